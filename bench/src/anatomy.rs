@@ -48,13 +48,41 @@ const WITHOUT_ITEMS: &str = "create or replace function overdue_items(id text) r
     language sql stable as $$ select 'null' $$";
 
 const PARTS: [Part; 14] = [
-    Part { name: "whole", what: "nothing left out", without: Without::Nothing },
-    Part { name: "events", what: "the events", without: Without::Text("announced as (", "armed as (") },
-    Part { name: "items", what: "the items in the events", without: Without::Schema(WITHOUT_ITEMS) },
-    Part { name: "log", what: "the row of the log", without: Without::Text("logged as (", "announced as (") },
-    Part { name: "key", what: "the idempotency key", without: Without::Text("recorded as (", "missing_skus as (") },
-    Part { name: "stock", what: "the stock", without: Without::Text("stock as materialized (", "recorded as (") },
-    Part { name: "checks", what: "CHECK constraints", without: Without::Schema(WITHOUT_CHECKS) },
+    Part {
+        name: "whole",
+        what: "nothing left out",
+        without: Without::Nothing,
+    },
+    Part {
+        name: "events",
+        what: "the events",
+        without: Without::Text("announced as (", "armed as ("),
+    },
+    Part {
+        name: "items",
+        what: "the items in the events",
+        without: Without::Schema(WITHOUT_ITEMS),
+    },
+    Part {
+        name: "log",
+        what: "the row of the log",
+        without: Without::Text("logged as (", "announced as ("),
+    },
+    Part {
+        name: "key",
+        what: "the idempotency key",
+        without: Without::Text("recorded as (", "missing_skus as ("),
+    },
+    Part {
+        name: "stock",
+        what: "the stock",
+        without: Without::Text("stock as materialized (", "recorded as ("),
+    },
+    Part {
+        name: "checks",
+        what: "CHECK constraints",
+        without: Without::Schema(WITHOUT_CHECKS),
+    },
     Part {
         name: "triggers",
         what: "triggers and the foreign key of the items",
@@ -83,8 +111,16 @@ const PARTS: [Part; 14] = [
         what: "compression of events",
         without: Without::Schema("alter table outbox alter column data set storage external"),
     },
-    Part { name: "inline_stock", what: "the stock's SQL, which a function has", without: Without::InlineStock },
-    Part { name: "lock", what: "the lock statement", without: Without::Lock },
+    Part {
+        name: "inline_stock",
+        what: "the stock's SQL, which a function has",
+        without: Without::InlineStock,
+    },
+    Part {
+        name: "lock",
+        what: "the lock statement",
+        without: Without::Lock,
+    },
 ];
 
 /// PostgreSQL infers the types of arguments from their use, and the part that is left out may have the only one.
@@ -125,14 +161,23 @@ pub(crate) async fn measure(servers: &Servers, orders: u32, runs: usize) -> Resu
 /// Loads and closes all orders over one connection. Returns the database's CPU time for closing, of that for loading.
 async fn close(servers: &Servers, count: u32, without: &Without) -> Result<f64> {
     let stage = Stage::set(servers).await;
-    let due = Orders { armed: false, ..Orders::due_at(stage.after(-1.0).await?, count) };
+    let due = Orders {
+        armed: false,
+        ..Orders::due_at(stage.after(-1.0).await?, count)
+    };
     stage.seed(due).await?;
     if let Without::Schema(statements) = without {
         stage.world.execute(statements).await;
     }
     stage.settle_down().await?;
     let statements = store::order_statements();
-    let text = |name| statements.iter().find(|(is, _)| *is == name).map(|(_, text)| *text).context("a statement");
+    let text = |name| {
+        statements
+            .iter()
+            .find(|(is, _)| *is == name)
+            .map(|(_, text)| *text)
+            .context("a statement")
+    };
     let (lock, load) = (text("lock")?, text("load")?);
     let close = match without {
         Without::Text(from, to) => text("close")?.replacen(between(text("close")?, from, to)?, "", 1) + ARGUMENTS,
@@ -161,7 +206,9 @@ async fn close(servers: &Servers, count: u32, without: &Without) -> Result<f64> 
             let (lock, close) = (client.prepare_cached(lock).await?, client.prepare_cached(&close).await?);
             let transaction = client.transaction().await?;
             // The worker sets this, too. Without it, a trigger takes the release of stock for the shop's own SQL.
-            transaction.batch_execute("set local overdue.agreeing_times = '{-infinity, infinity}'").await?;
+            transaction
+                .batch_execute("set local overdue.agreeing_times = '{-infinity, infinity}'")
+                .await?;
             if !matches!(without, Without::Lock) {
                 transaction.execute(&lock, &[&ids]).await?;
             }

@@ -24,7 +24,11 @@ const FOR: Duration = Duration::from_secs(5);
 pub(crate) async fn measure(servers: &Servers, calibration: &Calibration, runs: usize) -> Result<Measurement> {
     let run = async || {
         let limit = commits(servers, false).await?;
-        Ok(Run { rate: Some(commits(servers, true).await?), limit: Some(limit), ..Run::default() })
+        Ok(Run {
+            rate: Some(commits(servers, true).await?),
+            limit: Some(limit),
+            ..Run::default()
+        })
     };
     Ok(Measurement {
         name: "arming".to_owned(),
@@ -36,7 +40,11 @@ pub(crate) async fn measure(servers: &Servers, calibration: &Calibration, runs: 
 
 async fn commits(servers: &Servers, with_relay: bool) -> Result<f64> {
     let stage = Stage::set(servers).await;
-    let relay = if with_relay { Some(stage.start_quietly(&["--only", "relay"], "running").await?) } else { None };
+    let relay = if with_relay {
+        Some(stage.start_quietly(&["--only", "relay"], "running").await?)
+    } else {
+        None
+    };
     let (made, begun) = (Arc::new(AtomicU64::new(0)), Instant::now());
     let client = async || {
         let mut connection = PgConnection::connect(&stage.world.database_url).await?;
@@ -70,7 +78,11 @@ pub(crate) async fn snapshot(
     let run = async || {
         let limit = passing(servers, orders, false).await?;
         let begun = Instant::now();
-        let mut run = Run { rate: Some(passing(servers, orders, true).await?), limit: Some(limit), ..Run::default() };
+        let mut run = Run {
+            rate: Some(passing(servers, orders, true).await?),
+            limit: Some(limit),
+            ..Run::default()
+        };
         run.more.insert(OPEN, begun.elapsed().as_secs_f64());
         Ok(run)
     };
@@ -99,7 +111,13 @@ async fn passing(servers: &Servers, orders: u32, with_old: bool) -> Result<f64> 
              select 'o-{number}-' || g, now() + interval '30 minutes' from generate_series(1, {AT_A_TIME}) g"
         );
         stage.world.execute(&arm).await;
-        stage.until("they are gone", "select count(*) from (select from outbox limit 1) x", 0).await;
+        stage
+            .until(
+                "they are gone",
+                "select count(*) from (select from outbox limit 1) x",
+                0,
+            )
+            .await;
     }
     let rate = f64::from(orders) / begun.elapsed().as_secs_f64();
     old.close().await?;

@@ -17,7 +17,9 @@ const PARENTS: [&str; 2] = ["/sys/fs/cgroup/cpu", "/sys/fs/cgroup"];
 impl Background {
     /// Puts these processes into the background. Their children follow.
     pub(crate) fn of(processes: &[u32]) -> Result<Self> {
-        let parent = PARENTS.into_iter().find(|parent| Path::new(parent).join("cgroup.procs").exists());
+        let parent = PARENTS
+            .into_iter()
+            .find(|parent| Path::new(parent).join("cgroup.procs").exists());
         let parent = Path::new(parent.context("there are no control groups")?);
         // In the second version, groups have only the controllers that their parent names. Without this one, `cpu.idle`
         // is missing.
@@ -49,7 +51,12 @@ impl Drop for Background {
         // A server may start a process meanwhile.
         while fs::remove_dir(&self.group).is_err() {
             let processes = fs::read_to_string(self.group.join("cgroup.procs")).unwrap_or_default();
-            if processes.lines().filter(|process| fs::write(&parent, process).is_ok()).count() == 0 {
+            if processes
+                .lines()
+                .filter(|process| fs::write(&parent, process).is_ok())
+                .count()
+                == 0
+            {
                 break;
             }
         }

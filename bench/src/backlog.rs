@@ -26,7 +26,11 @@ pub(crate) async fn measure(servers: &Servers, orders: u32, pending: &[u32]) -> 
         let prefix = format!("w{level}-");
         if count > waiting {
             let deadline = stage.after(6.0 * 3600.0).await?;
-            let more = Orders { prefix: &prefix, armed: false, ..Orders::due_at(deadline, count - waiting) };
+            let more = Orders {
+                prefix: &prefix,
+                armed: false,
+                ..Orders::due_at(deadline, count - waiting)
+            };
             futures_util::future::try_join(stage.seed(more), limits::publish(&stage, more, "12h", false, 2)).await?;
             waiting = count;
         }
@@ -35,14 +39,20 @@ pub(crate) async fn measure(servers: &Servers, orders: u32, pending: &[u32]) -> 
             let (memory, node) = servers.broker_memory(&stage.world.vhost).await?;
             let disk = servers.broker_disk()?;
             run.more.insert(MEMORY, (memory - empty) / f64::from(waiting));
-            run.more.insert("broker disk B/order", (disk - empty_disk) / f64::from(waiting));
+            run.more
+                .insert("broker disk B/order", (disk - empty_disk) / f64::from(waiting));
             run.more.insert("broker's node MB", node / 1e6);
         }
         // Twice, so that the second time, which the deadline waits for, has little to do.
         stage.settle_down().await?;
         let prefix = format!("b{level}-");
         let deadline = stage.after(lead_s(orders) * 2.0).await?;
-        stage.seed(Orders { prefix: &prefix, ..Orders::due_at(deadline, orders) }).await?;
+        stage
+            .seed(Orders {
+                prefix: &prefix,
+                ..Orders::due_at(deadline, orders)
+            })
+            .await?;
         stage.arm().await?;
         stage.settle_down().await?;
         let mut watched = stage.start(&["--only", "worker"], 1, "consuming").await?;

@@ -65,7 +65,11 @@ impl Burst {
 
     pub(crate) async fn measure(&self, servers: &Servers, calibration: &Calibration) -> Result<Measurement> {
         let run = async || {
-            let mut run = if self.cold { self.cold(servers).await? } else { self.run(servers).await? };
+            let mut run = if self.cold {
+                self.cold(servers).await?
+            } else {
+                self.run(servers).await?
+            };
             run.limit = match self.beside {
                 Beside::Nothing => None,
                 Beside::Settle => Some(self.limit(servers, Beside::Settle).await?),
@@ -79,20 +83,32 @@ impl Burst {
             Beside::Settle => "the settle statement in a loop",
             Beside::Load => "the load query in a loop",
         };
-        Ok(Measurement { name: self.name.clone(), what: self.what.clone(), beside, runs })
+        Ok(Measurement {
+            name: self.name.clone(),
+            what: self.what.clone(),
+            beside,
+            runs,
+        })
     }
 
     async fn stage(&self, servers: &Servers) -> Result<Stage> {
         let stage = Stage::set(servers).await;
         if self.partitioned {
-            stage.world.execute(include_str!("../../docs/partitioned-tables.sql")).await;
+            stage
+                .world
+                .execute(include_str!("../../docs/partitioned-tables.sql"))
+                .await;
         }
         stage.seed_old(self.sweep.old_orders).await?;
         Ok(stage)
     }
 
     fn seed(&self, deadline: OffsetDateTime) -> Orders<'static> {
-        Orders { hot: self.hot, paid_percent: self.paid_percent, ..Orders::due_at(deadline, self.orders) }
+        Orders {
+            hot: self.hot,
+            paid_percent: self.paid_percent,
+            ..Orders::due_at(deadline, self.orders)
+        }
     }
 
     /// The product at work.
@@ -112,14 +128,26 @@ impl Burst {
         stage.seed(self.seed(stage.after(-1.0).await?)).await?;
         stage.arm().await?;
         stage.settle_down().await?;
-        let watched =
-            stage.start(&["--only", "worker", "--pipelines", &self.pipelines.to_string()], 1, "consuming").await?;
+        let watched = stage
+            .start(
+                &["--only", "worker", "--pipelines", &self.pipelines.to_string()],
+                1,
+                "consuming",
+            )
+            .await?;
         let log = watched.processes[0].log_text();
-        let line = log.lines().find(|line| line.contains("consuming")).context("it consumes")?;
+        let line = log
+            .lines()
+            .find(|line| line.contains("consuming"))
+            .context("it consumes")?;
         let begun = OffsetDateTime::parse(line.split_whitespace().next().unwrap_or_default(), &Rfc3339)?;
         let done = stage.settled(&watched, self.orders.into()).await?;
         let rate = f64::from(self.orders) / (done - begun).as_seconds_f64();
-        let run = Run { rate: Some(rate), cpu: Some(stage.used(&watched)?), ..Run::default() };
+        let run = Run {
+            rate: Some(rate),
+            cpu: Some(stage.used(&watched)?),
+            ..Run::default()
+        };
         stage.close(Some(watched)).await?;
         Ok(run)
     }
@@ -129,7 +157,12 @@ impl Burst {
         let stage = self.stage(servers).await?;
         let deadline = stage.after(lead_s).await?;
         // Paid orders were armed like all others: the outbox does not know what has happened since.
-        stage.seed(Orders { armed: false, ..self.seed(deadline) }).await?;
+        stage
+            .seed(Orders {
+                armed: false,
+                ..self.seed(deadline)
+            })
+            .await?;
         stage
             .world
             .execute("insert into outbox (order_id, due_at) select id, payment_deadline from orders where id like 'o%' order by id")
@@ -150,18 +183,29 @@ impl Burst {
         let done = stage.settled(&watched, self.orders.into()).await?;
         let cpu = stage.used(&watched)?;
         let rate = f64::from(self.orders) / (done - deadline).as_seconds_f64();
-        let mut run = Run { rate: Some(rate), cpu: Some(cpu), ..Run::default() };
+        let mut run = Run {
+            rate: Some(rate),
+            cpu: Some(cpu),
+            ..Run::default()
+        };
         run.lateness = Some(stage.lateness("o").await?);
         let hot = "select (100 * n_tup_hot_upd / greatest(n_tup_upd, 1))::bigint from pg_stat_user_tables where relname = 'inventory'";
-        run.more.insert("HOT updates of stock %", stage.world.number(hot).await as f64);
+        run.more
+            .insert("HOT updates of stock %", stage.world.number(hot).await as f64);
         let size = "select sum(pg_total_relation_size(relid))::bigint from pg_stat_user_tables where relname similar to '(orders|order_items|order_log|idempotency_keys)%'";
-        run.more.insert("database B/order", stage.world.number(size).await as f64 / f64::from(self.orders));
+        run.more.insert(
+            "database B/order",
+            stage.world.number(size).await as f64 / f64::from(self.orders),
+        );
         run.more.insert(SHARE, cpu.overdue / cpu.total() * 100.0);
         if self.sweep.old_orders > 0 {
-            run.more.insert("old orders deleted", stage.deleted_of(self.sweep.old_orders).await);
+            run.more
+                .insert("old orders deleted", stage.deleted_of(self.sweep.old_orders).await);
         }
         if self.relay {
-            stage.until("the events are sent", "select count(*) from outbox", 0).await;
+            stage
+                .until("the events are sent", "select count(*) from outbox", 0)
+                .await;
             let sent = stage.after(0.0).await? - deadline;
             run.more.insert("events sent after s", sent.as_seconds_f64());
         }
@@ -172,7 +216,10 @@ impl Burst {
     /// The same orders, overdue already, closed by the bare statement.
     async fn limit(&self, servers: &Servers, beside: Beside) -> Result<f64> {
         let stage = self.stage(servers).await?;
-        let orders = Orders { armed: false, ..self.seed(stage.after(-1.0).await?) };
+        let orders = Orders {
+            armed: false,
+            ..self.seed(stage.after(-1.0).await?)
+        };
         stage.seed(orders).await?;
         stage.settle_down().await?;
         let rate = if beside == Beside::Load {

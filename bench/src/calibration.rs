@@ -89,8 +89,13 @@ fn fixed_work() -> Duration {
 /// From proc(5), `/proc/stat`: time that the hypervisor gave to others, and all time.
 fn stolen_and_total() -> (f64, f64) {
     let stat = std::fs::read_to_string("/proc/stat").unwrap_or_default();
-    let fields: Vec<f64> =
-        stat.lines().next().unwrap_or_default().split_whitespace().filter_map(|word| word.parse().ok()).collect();
+    let fields: Vec<f64> = stat
+        .lines()
+        .next()
+        .unwrap_or_default()
+        .split_whitespace()
+        .filter_map(|word| word.parse().ok())
+        .collect();
     (fields.get(7).copied().unwrap_or_default(), fields.iter().take(8).sum())
 }
 

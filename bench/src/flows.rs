@@ -46,14 +46,28 @@ impl Flow {
     pub(crate) fn steady(per_second: u32, seconds: u32) -> Self {
         let what = format!("steady: {per_second} orders/s for {seconds} s, due after 10 s");
         let due = "clock_timestamp() + interval '10 seconds'".to_owned();
-        Self { name: "steady", what, per_second, seconds, due, sweep: SweepWork::default() }
+        Self {
+            name: "steady",
+            what,
+            per_second,
+            seconds,
+            due,
+            sweep: SweepWork::default(),
+        }
     }
 
     /// Due whenever.
     pub(crate) fn odd(per_second: u32, seconds: u32) -> Self {
         let what = format!("odd deadlines: {per_second} orders/s for {seconds} s, due uniformly after 3 to 30 s");
         let due = "clock_timestamp() + (3 + 27 * random()) * interval '1 second'".to_owned();
-        Self { name: "odd", what, per_second, seconds, due, sweep: SweepWork::default() }
+        Self {
+            name: "odd",
+            what,
+            per_second,
+            seconds,
+            due,
+            sweep: SweepWork::default(),
+        }
     }
 
     /// All due at one clock time, when the last of them has come.
@@ -76,7 +90,12 @@ impl Flow {
         runs: usize,
     ) -> Result<Measurement> {
         let runs = calibration.repeat(runs, async || self.run(servers).await).await?;
-        Ok(Measurement { name: self.name.to_owned(), what: self.what.clone(), beside: "", runs })
+        Ok(Measurement {
+            name: self.name.to_owned(),
+            what: self.what.clone(),
+            beside: "",
+            runs,
+        })
     }
 
     async fn run(&self, servers: &Servers) -> Result<Run> {
@@ -95,11 +114,18 @@ impl Flow {
         self.closed(&stage).await?;
         let cpu = stage.used(&watched)?;
         let told = watched.metrics().await?;
-        let mut run = Run { lateness: Some(stage.lateness("o").await?), cpu: Some(cpu), ..Run::default() };
+        let mut run = Run {
+            lateness: Some(stage.lateness("o").await?),
+            cpu: Some(cpu),
+            ..Run::default()
+        };
         run.rate = Some(f64::from(self.per_second) / kept_up);
         let each = |total: f64| total / f64::from(all);
         run.more.insert(LOOKS, each(told.sum("overdue_orders_total")));
-        run.more.insert(HOPS, each(told.sum("overdue_relay_orders_total") + told.sum("overdue_sent_on_total")));
+        run.more.insert(
+            HOPS,
+            each(told.sum("overdue_relay_orders_total") + told.sum("overdue_sent_on_total")),
+        );
         run.more.insert(CPU, each(cpu.total()) * 1e6);
         if self.sweep.old_orders > 0 {
             run.more.insert(
@@ -115,11 +141,18 @@ impl Flow {
 
     /// Waits until all are closed, and asks for that only when the last is due: the question costs CPU time, too.
     async fn closed(&self, stage: &Stage) -> Result<()> {
-        let last: OffsetDateTime =
-            sqlx::query_scalar("select max(payment_deadline) from orders").fetch_one(&stage.world.pool).await?;
+        let last: OffsetDateTime = sqlx::query_scalar("select max(payment_deadline) from orders")
+            .fetch_one(&stage.world.pool)
+            .await?;
         let remaining = last - stage.after(0.0).await?;
         tokio::time::sleep(Duration::try_from(remaining).unwrap_or_default()).await;
-        stage.until("all are closed", "select count(*) from orders where status = 'pending'", 0).await;
+        stage
+            .until(
+                "all are closed",
+                "select count(*) from orders where status = 'pending'",
+                0,
+            )
+            .await;
         Ok(())
     }
 
@@ -127,10 +160,17 @@ impl Flow {
     async fn create(&self, stage: &Stage, pool: &PgPool) -> Result<()> {
         let end = stage.after(f64::from(self.seconds)).await?;
         let due = self.due.replace("$CLOCK_TIME", &format!("timestamptz '{end}'"));
-        let create = creating(&due, "insert into outbox (order_id, due_at) select id, payment_deadline from made");
+        let create = creating(
+            &due,
+            "insert into outbox (order_id, due_at) select id, payment_deadline from made",
+        );
         paced(self.per_second, self.seconds, async |numbers| {
             let statement = sqlx::query(sqlx::AssertSqlSafe(create.as_str()));
-            statement.bind(numbers.start as i32).bind(numbers.end as i32 - 1).execute(pool).await?;
+            statement
+                .bind(numbers.start as i32)
+                .bind(numbers.end as i32 - 1)
+                .execute(pool)
+                .await?;
             Ok(())
         })
         .await
@@ -192,7 +232,12 @@ pub(crate) async fn catch_up(
     let flow = Flow::steady(per_second, seconds);
     let run = async || {
         let stage = Stage::set(servers).await;
-        stage.seed(Orders { armed: false, ..Orders::due_at(OffsetDateTime::now_utc(), 0) }).await?;
+        stage
+            .seed(Orders {
+                armed: false,
+                ..Orders::due_at(OffsetDateTime::now_utc(), 0)
+            })
+            .await?;
         let watched = stage.start_quietly(&["--only", "worker"], "consuming").await?;
         let pool = limits::pool(&stage.world.database_url)?;
         flow.create(&stage, &pool).await?;
@@ -200,11 +245,20 @@ pub(crate) async fn catch_up(
         let overdue = stage.world.number(overdue).await as f64;
         let back = stage.after(0.0).await?;
         let relay = stage.start_quietly(&["--only", "relay"], "running").await?;
-        stage.until("all are closed", "select count(*) from orders where status = 'pending'", 0).await;
+        stage
+            .until(
+                "all are closed",
+                "select count(*) from orders where status = 'pending'",
+                0,
+            )
+            .await;
         // Some milliseconds late is on time.
         let last = "select max(closed_at) from orders where closed_at > payment_deadline + interval '250 milliseconds'";
         let last: OffsetDateTime = sqlx::query_scalar(last).fetch_one(&stage.world.pool).await?;
-        let mut run = Run { lateness: Some(stage.lateness("o").await?), ..Run::default() };
+        let mut run = Run {
+            lateness: Some(stage.lateness("o").await?),
+            ..Run::default()
+        };
         run.more.insert(LAST_LATE, (last - back).as_seconds_f64());
         run.more.insert(OVERDUE, overdue);
         pool.close().await;
@@ -228,7 +282,12 @@ pub(crate) async fn ttl_alone(
     per_second: u32,
     seconds: u32,
 ) -> Result<Measurement> {
-    let run = async || Ok(Run { lateness: Some(ttl(servers, per_second, seconds).await?), ..Run::default() });
+    let run = async || {
+        Ok(Run {
+            lateness: Some(ttl(servers, per_second, seconds).await?),
+            ..Run::default()
+        })
+    };
     Ok(Measurement {
         name: "ttl_alone".to_owned(),
         what: format!("message TTL alone: {per_second} messages/s, 10 s, a consumer that does nothing"),
@@ -250,7 +309,13 @@ async fn ttl(servers: &Servers, per_second: u32, seconds: u32) -> Result<Latenes
             let body = deadline.unix_timestamp_nanos().to_string();
             let options = BasicPublishOptions::default();
             channel
-                .basic_publish("overdue.lanes".into(), "10s.payment".into(), options, body.as_bytes(), properties)
+                .basic_publish(
+                    "overdue.lanes".into(),
+                    "10s.payment".into(),
+                    options,
+                    body.as_bytes(),
+                    properties,
+                )
                 .await?;
         }
         Ok(())
@@ -278,14 +343,23 @@ pub(crate) async fn relay(
     let run = async |gap: Duration| {
         let stage = Stage::set(servers).await;
         let deadline = stage.after(1800.0).await?;
-        let waiting = Orders { apart: gap, ..Orders::due_at(deadline, orders) };
+        let waiting = Orders {
+            apart: gap,
+            ..Orders::due_at(deadline, orders)
+        };
         stage.seed(waiting).await?;
         stage.settle_down().await?;
         let watched = stage.start(&["--only", "relay"], 1, "running").await?;
         let begun = Instant::now();
-        stage.until("the outbox is empty", "select count(*) from outbox", 0).await;
+        stage
+            .until("the outbox is empty", "select count(*) from outbox", 0)
+            .await;
         let rate = f64::from(orders) / begun.elapsed().as_secs_f64();
-        let mut run = Run { rate: Some(rate), cpu: Some(stage.used(&watched)?), ..Run::default() };
+        let mut run = Run {
+            rate: Some(rate),
+            cpu: Some(stage.used(&watched)?),
+            ..Run::default()
+        };
         stage.close(Some(watched)).await?;
         if gap > Duration::ZERO {
             let stage = Stage::set(servers).await;
@@ -294,7 +368,9 @@ pub(crate) async fn relay(
         }
         Ok(run)
     };
-    let apart = calibration.repeat(runs, async || run(Duration::from_secs(2)).await).await?;
+    let apart = calibration
+        .repeat(runs, async || run(Duration::from_secs(2)).await)
+        .await?;
     let together = calibration.repeat(runs, async || run(Duration::ZERO).await).await?;
     Ok(vec![
         Measurement {

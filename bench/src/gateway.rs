@@ -48,7 +48,10 @@ async fn product(servers: &Servers, orders: u32) -> Result<Run> {
     let stage = Stage::set(servers).await;
     let simulator = simulator().await;
     simulator.delay(CALL);
-    let due = Orders { armed: true, ..Orders::due_at(stage.after(-1.0).await?, orders) };
+    let due = Orders {
+        armed: true,
+        ..Orders::due_at(stage.after(-1.0).await?, orders)
+    };
     stage.seed(due).await?;
     stage
         .world
@@ -63,12 +66,28 @@ async fn product(servers: &Servers, orders: u32) -> Result<Run> {
     environment.push(("OVERDUE_GATEWAY_CALLS_IN_FLIGHT_MAX", in_flight));
     environment.push(("OVERDUE_GATEWAY_CALLS_PER_SECOND_MAX", "100000".to_owned()));
     let begun = OffsetDateTime::now_utc();
-    let watched =
-        stage.start_with(&["--report-every", "20ms", "--only", "relay,worker"], 1, "consuming", &environment).await?;
-    stage.until("all are closed", "select count(*) from orders where status = 'pending'", 0).await;
+    let watched = stage
+        .start_with(
+            &["--report-every", "20ms", "--only", "relay,worker"],
+            1,
+            "consuming",
+            &environment,
+        )
+        .await?;
+    stage
+        .until(
+            "all are closed",
+            "select count(*) from orders where status = 'pending'",
+            0,
+        )
+        .await;
     let took = (OffsetDateTime::now_utc() - begun).as_seconds_f64();
     let cpu = stage.used(&watched)?;
-    let mut run = Run { rate: Some(f64::from(orders) / took), cpu: Some(cpu), ..Run::default() };
+    let mut run = Run {
+        rate: Some(f64::from(orders) / took),
+        cpu: Some(cpu),
+        ..Run::default()
+    };
     let calls = simulator.statistics().calls;
     ensure!(calls >= 3 * u64::from(orders), "only {calls} calls");
     run.more.insert("calls an order", calls as f64 / f64::from(orders));

@@ -12,14 +12,30 @@ pub(crate) fn goals(measurements: &[Measurement]) -> Vec<Goal> {
     if let Some(odd) = of("odd") {
         goals.push(Goal::at_most(10.0, "odd deadlines: lateness p50, ms", p50(odd)));
         goals.push(Goal::at_most(30.0, "odd deadlines: lateness p99, ms", p99(odd)));
-        goals.push(Goal::at_most(1.1, "odd deadlines: looks at the database an order", odd.more(flows::LOOKS)));
+        goals.push(Goal::at_most(
+            1.1,
+            "odd deadlines: looks at the database an order",
+            odd.more(flows::LOOKS),
+        ));
     }
     if let Some(odd) = of("timers_odd") {
-        goals.push(Goal::at_most(10.0, "timers at arbitrary times: lateness p50, ms", p50(odd)));
-        goals.push(Goal::at_most(30.0, "timers at arbitrary times: lateness p99, ms", p99(odd)));
+        goals.push(Goal::at_most(
+            10.0,
+            "timers at arbitrary times: lateness p50, ms",
+            p50(odd),
+        ));
+        goals.push(Goal::at_most(
+            30.0,
+            "timers at arbitrary times: lateness p99, ms",
+            p99(odd),
+        ));
     }
     if let Some(webhooks) = of("webhooks") {
-        goals.push(Goal::at_least(1_000.0, "webhooks: deliveries a second", webhooks.rate()));
+        goals.push(Goal::at_least(
+            1_000.0,
+            "webhooks: deliveries a second",
+            webhooks.rate(),
+        ));
         if let Some(dead) = of("webhooks_dead") {
             goals.push(Goal::at_least(
                 0.95,
@@ -29,20 +45,40 @@ pub(crate) fn goals(measurements: &[Measurement]) -> Vec<Goal> {
         }
     }
     if let Some(steady) = of("webhooks_steady") {
-        goals.push(Goal::at_most(5.0, "webhooks: from publishing to the endpoint p50, ms", p50(steady)));
+        goals.push(Goal::at_most(
+            5.0,
+            "webhooks: from publishing to the endpoint p50, ms",
+            p50(steady),
+        ));
     }
     if let (Some(clock_time), Some(burst)) = (of("clock_time"), of("clock_time_burst")) {
         let above = p99(clock_time) - p99(burst);
-        goals.push(Goal::at_most(30.0, "one clock time: lateness p99 above that of a burst, ms", above));
-        goals.push(Goal::at_most(3.0, "one clock time: hops an order", clock_time.more(flows::HOPS)));
+        goals.push(Goal::at_most(
+            30.0,
+            "one clock time: lateness p99 above that of a burst, ms",
+            above,
+        ));
+        goals.push(Goal::at_most(
+            3.0,
+            "one clock time: hops an order",
+            clock_time.more(flows::HOPS),
+        ));
     }
     if let (Some(catch_up), Some(burst)) = (of("catch_up"), of("burst")) {
         let physics = catch_up.more(flows::OVERDUE) / burst.rate();
         let late = catch_up.more(flows::LAST_LATE) - physics;
-        goals.push(Goal::at_most(2.0, "relay was down: last late order, after what a burst of them takes, s", late));
+        goals.push(Goal::at_most(
+            2.0,
+            "relay was down: last late order, after what a burst of them takes, s",
+            late,
+        ));
     }
     if let (Some(steady), Some(alone)) = (of("steady"), of("ttl_alone")) {
-        goals.push(Goal::at_most(10.0, "steady: lateness p99 above TTL alone, ms", p99(steady) - p99(alone)));
+        goals.push(Goal::at_most(
+            10.0,
+            "steady: lateness p99 above TTL alone, ms",
+            p99(steady) - p99(alone),
+        ));
         goals.push(Goal::at_most(
             325.0,
             "steady: CPU of the program and both servers an order, µs",
@@ -50,10 +86,18 @@ pub(crate) fn goals(measurements: &[Measurement]) -> Vec<Goal> {
         ));
     }
     if let Some(arming) = of("arming") {
-        goals.push(Goal::at_least(0.8, "arming beside a relay, of arming without one", arming.ratio()));
+        goals.push(Goal::at_least(
+            0.8,
+            "arming beside a relay, of arming without one",
+            arming.ratio(),
+        ));
     }
     if let Some(snapshot) = of("snapshot") {
-        goals.push(Goal::at_least(0.5, "relay beside an old transaction, of the rate without", snapshot.ratio()));
+        goals.push(Goal::at_least(
+            0.5,
+            "relay beside an old transaction, of the rate without",
+            snapshot.ratio(),
+        ));
     }
     if let Some(burst) = of("burst") {
         goals.push(Goal::at_least(0.9, "burst, of the settle limit", burst.ratio()));
@@ -77,23 +121,43 @@ pub(crate) fn goals(measurements: &[Measurement]) -> Vec<Goal> {
             ));
         }
         if let Some(one_by_one) = of("one_by_one") {
-            goals.push(Goal::at_least(20.0, "burst, times a transaction an order", burst.rate() / one_by_one.rate()));
+            goals.push(Goal::at_least(
+                20.0,
+                "burst, times a transaction an order",
+                burst.rate() / one_by_one.rate(),
+            ));
         }
     }
     if let Some(single) = of("single") {
-        goals.push(Goal::at_least(0.8, "one order a message, of bare consume", single.ratio()));
+        goals.push(Goal::at_least(
+            0.8,
+            "one order a message, of bare consume",
+            single.ratio(),
+        ));
     }
     if let Some(idle) = of("idle") {
         goals.push(Goal::at_most(0.5, "idle: CPU of a core, %", idle.more(idle::CPU)));
         goals.push(Goal::at_most(40.0, "idle: memory, MB", idle.more(idle::MEMORY)));
-        goals.push(Goal::at_most(10.0, "idle: connections to the database", idle.more(idle::CONNECTIONS)));
+        goals.push(Goal::at_most(
+            10.0,
+            "idle: connections to the database",
+            idle.more(idle::CONNECTIONS),
+        ));
     }
     if let Some(burst) = of("mall_unindexed_burst") {
-        goals.push(Goal::at_least(150.0, "mall without an index: burst, orders per second", burst.rate()));
+        goals.push(Goal::at_least(
+            150.0,
+            "mall without an index: burst, orders per second",
+            burst.rate(),
+        ));
     }
     for (shop, server) in [("mall", "MariaDB"), ("litemall", "MariaDB"), ("shop", "PostgreSQL")] {
         if let Some(burst) = of(&format!("{shop}_burst")) {
-            goals.push(Goal::at_least(0.6, &format!("{shop} in {server}: burst, of the loop"), burst.ratio()));
+            goals.push(Goal::at_least(
+                0.6,
+                &format!("{shop} in {server}: burst, of the loop"),
+                burst.ratio(),
+            ));
         }
         if let Some(odd) = of(&format!("{shop}_odd")) {
             let what = format!("{shop} in {server}: lateness p99 at 100 orders a second, ms");
@@ -106,10 +170,16 @@ pub(crate) fn goals(measurements: &[Measurement]) -> Vec<Goal> {
             goals.push(Goal::at_most(0.0, &what, customers.more(shops::DEADLOCKS)));
         }
     }
-    let backlog: Vec<&Measurement> =
-        measurements.iter().filter(|measurement| measurement.name.starts_with(backlog::NAME)).collect();
+    let backlog: Vec<&Measurement> = measurements
+        .iter()
+        .filter(|measurement| measurement.name.starts_with(backlog::NAME))
+        .collect();
     if let [first, .., last] = backlog[..] {
-        goals.push(Goal::at_least(0.9, "burst with the most pending, of that with none", last.rate() / first.rate()));
+        goals.push(Goal::at_least(
+            0.9,
+            "burst with the most pending, of that with none",
+            last.rate() / first.rate(),
+        ));
         goals.push(Goal::at_most(
             100.0,
             "broker memory a pending order, a message each, bytes",

@@ -38,13 +38,20 @@ pub(crate) async fn measure(
     };
     let inside = async |queue_type: &str| {
         // One stay of four seconds, or three: one, two and four.
-        let (one, three) =
-            (ladder(servers, seconds, 4, queue_type).await?, ladder(servers, seconds, 7, queue_type).await?);
+        let (one, three) = (
+            ladder(servers, seconds, 4, queue_type).await?,
+            ladder(servers, seconds, 7, queue_type).await?,
+        );
         Ok(a_hop(three.since(one), seconds, 2))
     };
     let measurement = |name: &str, what: &str, runs| {
         let what = format!("{what}, {PER_SECOND} messages/s");
-        Measurement { name: name.to_owned(), what, beside: "", runs }
+        Measurement {
+            name: name.to_owned(),
+            what,
+            beside: "",
+            runs,
+        }
     };
     Ok(vec![
         measurement("hop_worker", "a hop by a worker", calibration.repeat(runs, ours).await?),
@@ -73,9 +80,14 @@ fn a_hop(more: Cpu, seconds: u32, hops: u32) -> Run {
 /// Messages that are due tomorrow come out of a lane, and the worker sends them on; from a lane that is long enough, none comes.
 async fn by_a_worker(servers: &Servers, seconds: u32, lane: &str, wait: Duration) -> Result<Cpu> {
     let stage = Stage::set(servers).await;
-    let watched = stage.start_quietly(&["--only", "worker", "--listen", "127.0.0.1:0"], "consuming").await?;
+    let watched = stage
+        .start_quietly(&["--only", "worker", "--listen", "127.0.0.1:0"], "consuming")
+        .await?;
     let lane: Lane = lane.parse().map_err(|error| anyhow::anyhow!("{error}"))?;
-    let hop = Hop::Lane { lane, wait_ms: u64::try_from(wait.as_millis())? };
+    let hop = Hop::Lane {
+        lane,
+        wait_ms: u64::try_from(wait.as_millis())?,
+    };
     let comes_out = wait < Duration::from_secs(1);
     let deadline = Deadline::at(stage.after(24.0 * 3600.0).await?);
     let mut publisher = Publisher::new(stage.world.broker(), "hops", Publisher::CONFIRM_TIMEOUT);
@@ -92,7 +104,10 @@ async fn by_a_worker(servers: &Servers, seconds: u32, lane: &str, wait: Duration
     let all = u64::from(PER_SECOND * seconds);
     if comes_out {
         until_none_is_left("all are sent on", async || {
-            let told = watched.metrics().await.map_or(0.0, |told| told.sum("overdue_sent_on_total"));
+            let told = watched
+                .metrics()
+                .await
+                .map_or(0.0, |told| told.sum("overdue_sent_on_total"));
             all.saturating_sub(told as u64)
         })
         .await;
@@ -117,7 +132,10 @@ async fn ladder(servers: &Servers, seconds: u32, wait_s: u32, queue_type: &str) 
     let (_connection, channel) = channel(&stage.world.amqp_url).await?;
     declare(&channel, queue_type).await?;
     let before = stage.servers.cpu(&[])?;
-    let bits: Vec<String> = (0..LEVELS).rev().map(|level| (wait_s >> level & 1).to_string()).collect();
+    let bits: Vec<String> = (0..LEVELS)
+        .rev()
+        .map(|level| (wait_s >> level & 1).to_string())
+        .collect();
     let key = format!("{}.end", bits.join("."));
     let exchange = format!("ladder.{}", LEVELS - 1);
     paced(PER_SECOND, seconds, async |numbers| {
@@ -126,7 +144,11 @@ async fn ladder(servers: &Servers, seconds: u32, wait_s: u32, queue_type: &str) 
             let (options, body) = (BasicPublishOptions::default(), format!("o-{number}"));
             let properties = BasicProperties::default().with_delivery_mode(2);
             let (exchange, key) = (exchange.as_str().into(), key.as_str().into());
-            confirms.push(channel.basic_publish(exchange, key, options, body.as_bytes(), properties).await?);
+            confirms.push(
+                channel
+                    .basic_publish(exchange, key, options, body.as_bytes(), properties)
+                    .await?,
+            );
         }
         for confirm in confirms {
             confirm.await?;
@@ -136,8 +158,13 @@ async fn ladder(servers: &Servers, seconds: u32, wait_s: u32, queue_type: &str) 
     .await?;
     let all = u64::from(PER_SECOND * seconds);
     until_none_is_left("all have come to the end", async || {
-        let options = QueueDeclareOptions { passive: true, ..QueueDeclareOptions::default() };
-        let queue = channel.queue_declare("ladder.end".into(), options, FieldTable::default()).await;
+        let options = QueueDeclareOptions {
+            passive: true,
+            ..QueueDeclareOptions::default()
+        };
+        let queue = channel
+            .queue_declare("ladder.end".into(), options, FieldTable::default())
+            .await;
         all.saturating_sub(queue.map_or(0, |queue| queue.message_count().into()))
     })
     .await;
@@ -147,12 +174,29 @@ async fn ladder(servers: &Servers, seconds: u32, wait_s: u32, queue_type: &str) 
 }
 
 async fn declare(channel: &Channel, queue_type: &str) -> Result<()> {
-    let durable = QueueDeclareOptions { durable: true, ..QueueDeclareOptions::default() };
+    let durable = QueueDeclareOptions {
+        durable: true,
+        ..QueueDeclareOptions::default()
+    };
     let text = |text: &str| AMQPValue::LongString(text.into());
-    let below = |level: i32| if level > 0 { format!("ladder.{}", level - 1) } else { "ladder.end".to_owned() };
-    let options = ExchangeDeclareOptions { durable: true, ..ExchangeDeclareOptions::default() };
-    for name in (0..LEVELS).map(|level| format!("ladder.{level}")).chain(["ladder.end".to_owned()]) {
-        channel.exchange_declare(name.into(), ExchangeKind::Topic, options, FieldTable::default()).await?;
+    let below = |level: i32| {
+        if level > 0 {
+            format!("ladder.{}", level - 1)
+        } else {
+            "ladder.end".to_owned()
+        }
+    };
+    let options = ExchangeDeclareOptions {
+        durable: true,
+        ..ExchangeDeclareOptions::default()
+    };
+    for name in (0..LEVELS)
+        .map(|level| format!("ladder.{level}"))
+        .chain(["ladder.end".to_owned()])
+    {
+        channel
+            .exchange_declare(name.into(), ExchangeKind::Topic, options, FieldTable::default())
+            .await?;
     }
     for level in 0..LEVELS {
         let (name, next) = (format!("ladder.{level}"), below(level));
@@ -170,12 +214,38 @@ async fn declare(channel: &Channel, queue_type: &str) -> Result<()> {
         let pattern = |bit_is: &str| format!("{}{bit_is}.#", "*.".repeat(bit));
         let (queue, exchange) = (name.as_str().into(), name.as_str().into());
         let (set, unset) = (pattern("1"), pattern("0"));
-        channel.queue_bind(queue, exchange, set.into(), QueueBindOptions::default(), FieldTable::default()).await?;
+        channel
+            .queue_bind(
+                queue,
+                exchange,
+                set.into(),
+                QueueBindOptions::default(),
+                FieldTable::default(),
+            )
+            .await?;
         let (to, from) = (next.as_str().into(), name.as_str().into());
-        channel.exchange_bind(to, from, unset.into(), ExchangeBindOptions::default(), FieldTable::default()).await?;
+        channel
+            .exchange_bind(
+                to,
+                from,
+                unset.into(),
+                ExchangeBindOptions::default(),
+                FieldTable::default(),
+            )
+            .await?;
     }
-    channel.queue_declare("ladder.end".into(), durable, FieldTable::default()).await?;
+    channel
+        .queue_declare("ladder.end".into(), durable, FieldTable::default())
+        .await?;
     let (queue, exchange) = ("ladder.end".into(), "ladder.end".into());
-    channel.queue_bind(queue, exchange, "#".into(), QueueBindOptions::default(), FieldTable::default()).await?;
+    channel
+        .queue_bind(
+            queue,
+            exchange,
+            "#".into(),
+            QueueBindOptions::default(),
+            FieldTable::default(),
+        )
+        .await?;
     Ok(())
 }

@@ -33,15 +33,22 @@ pub(crate) async fn measure(servers: &Servers, calibration: &Calibration, runs: 
         let made = stage.world.number(transactions).await - made_before;
         let id = watched.processes[0].id();
         let status = std::fs::read_to_string(format!("/proc/{id}/status"))?;
-        let resident = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).context("VmRSS")?;
+        let resident = status
+            .lines()
+            .find_map(|line| line.strip_prefix("VmRSS:"))
+            .context("VmRSS")?;
         let kilobytes: f64 = resident.trim().trim_end_matches(" kB").parse()?;
-        let mut run = Run { cpu: Some(used), ..Run::default() };
+        let mut run = Run {
+            cpu: Some(used),
+            ..Run::default()
+        };
         run.more.insert(CPU, used.overdue / FOR.as_secs_f64() * 100.0);
         run.more.insert(MEMORY, kilobytes / 1024.0);
         run.more.insert(TRANSACTIONS, made as f64 / FOR.as_secs_f64());
         let connections = "select count(*) from pg_stat_activity
                            where datname = current_database() and application_name like 'overdue%'";
-        run.more.insert(CONNECTIONS, stage.world.number(connections).await as f64);
+        run.more
+            .insert(CONNECTIONS, stage.world.number(connections).await as f64);
         stage.close(Some(watched)).await?;
         Ok(run)
     };

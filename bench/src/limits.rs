@@ -34,12 +34,25 @@ pub(crate) async fn settle(stage: &Stage, orders: Orders<'_>) -> Result<f64> {
             let deadline = Deadline::at(orders.deadline);
             let closing = |number| {
                 let id = OrderId::new(&orders.id(number))?;
-                Ok(CloseRequest { id, deadline, revision: None, payments: Vec::new(), recheck: None })
+                Ok(CloseRequest {
+                    id,
+                    deadline,
+                    revision: None,
+                    payments: Vec::new(),
+                    recheck: None,
+                })
             };
             let closings: Vec<CloseRequest> = batch.map(closing).collect::<Result<_, order::BadOrderId>>()?;
             let replies = store.settle(&closings, &actor, None).await?.items;
-            let closed = replies.values().filter(|item| matches!(item, ItemReply::Done(_))).count();
-            ensure!(closed == closings.len(), "only {closed} of {} were closed", closings.len());
+            let closed = replies
+                .values()
+                .filter(|item| matches!(item, ItemReply::Done(_)))
+                .count();
+            ensure!(
+                closed == closings.len(),
+                "only {closed} of {} were closed",
+                closings.len()
+            );
         }
         Ok(())
     };
@@ -54,8 +67,13 @@ pub(crate) async fn load(stage: &Stage, orders: Orders<'_>) -> Result<f64> {
     let begun = Instant::now();
     let connection = async || {
         while let Some(batch) = next_batch(&next, &orders) {
-            let ids = batch.map(|number| OrderId::new(&orders.id(number))).collect::<Result<Vec<_>, _>>()?;
-            ensure!(store.load(&ids, None).await?.items.len() == ids.len(), "orders are missing");
+            let ids = batch
+                .map(|number| OrderId::new(&orders.id(number)))
+                .collect::<Result<Vec<_>, _>>()?;
+            ensure!(
+                store.load(&ids, None).await?.items.len() == ids.len(),
+                "orders are missing"
+            );
         }
         Ok(())
     };
@@ -103,7 +121,11 @@ pub(crate) async fn close_one(connection: &mut PgConnection, id: &str) -> Result
                 .await?;
         for (sku, quantity) in items {
             let restock = "update inventory set available = available + $2, reserved = reserved - $2 where sku_id = $1";
-            sqlx::query(restock).bind(sku).bind(quantity).execute(&mut *transaction).await?;
+            sqlx::query(restock)
+                .bind(sku)
+                .bind(quantity)
+                .execute(&mut *transaction)
+                .await?;
         }
         let log = "insert into order_log (order_id, from_status, to_status, reason, actor) values ($1, 'pending', 'closed', 'payment timeout', 'loop')";
         sqlx::query(log).bind(id).execute(&mut *transaction).await?;
@@ -144,15 +166,26 @@ pub(crate) async fn publish(
             }
             let mut properties = BasicProperties::default().with_delivery_mode(2);
             if expiring {
-                let remaining = (orders.deadline - OffsetDateTime::now_utc()).whole_milliseconds().max(0);
+                let remaining = (orders.deadline - OffsetDateTime::now_utc())
+                    .whole_milliseconds()
+                    .max(0);
                 properties = properties.with_expiration((remaining + 1).to_string().into());
             }
             let body = orders.id(number);
             let key = format!("{lane}.payment{}", shards.of(&body));
-            let options = BasicPublishOptions { mandatory: true, ..BasicPublishOptions::default() };
+            let options = BasicPublishOptions {
+                mandatory: true,
+                ..BasicPublishOptions::default()
+            };
             confirms.push_back(
                 channel
-                    .basic_publish("overdue.delay".into(), key.as_str().into(), options, body.as_bytes(), properties)
+                    .basic_publish(
+                        "overdue.delay".into(),
+                        key.as_str().into(),
+                        options,
+                        body.as_bytes(),
+                        properties,
+                    )
                     .await?,
             );
         }
@@ -168,7 +201,10 @@ pub(crate) async fn publish(
 
 async fn confirmed(confirm: Option<lapin::PublisherConfirm>) -> Result<()> {
     if let Some(confirm) = confirm {
-        ensure!(matches!(confirm.await?, Confirmation::Ack(None)), "the broker did not take a message");
+        ensure!(
+            matches!(confirm.await?, Confirmation::Ack(None)),
+            "the broker did not take a message"
+        );
     }
     Ok(())
 }
@@ -189,7 +225,12 @@ pub(crate) async fn consume(
         let (connection, channel) = channel(&stage.world.amqp_url).await?;
         channel.basic_qos(4096, BasicQosOptions::default()).await?;
         let mut consumer = channel
-            .basic_consume(queue.into(), "".into(), BasicConsumeOptions::default(), FieldTable::default())
+            .basic_consume(
+                queue.into(),
+                "".into(),
+                BasicConsumeOptions::default(),
+                FieldTable::default(),
+            )
             .await?;
         let mut unacked = 0;
         let (mut counted, mut changed_at) = (0, Instant::now());
@@ -200,7 +241,10 @@ pub(crate) async fn consume(
                 if now_taken != counted {
                     (counted, changed_at) = (now_taken, Instant::now());
                 }
-                ensure!(changed_at.elapsed() < SILENCE_MAX, "{counted} of {messages} messages arrived in {queues:?}");
+                ensure!(
+                    changed_at.elapsed() < SILENCE_MAX,
+                    "{counted} of {messages} messages arrived in {queues:?}"
+                );
                 continue;
             };
             let Some(delivery) = delivery.transpose()? else { break };
@@ -208,7 +252,9 @@ pub(crate) async fn consume(
             unacked += 1;
             let all = taken.fetch_add(1, Ordering::Relaxed) + 1;
             if unacked == 256 || all == messages {
-                channel.basic_ack(delivery.delivery_tag, BasicAckOptions { multiple: true }).await?;
+                channel
+                    .basic_ack(delivery.delivery_tag, BasicAckOptions { multiple: true })
+                    .await?;
                 unacked = 0;
             }
         }

@@ -137,7 +137,10 @@ impl Part {
     fn is_usual(self) -> bool {
         use Part::{Alternatives, Anatomy, Backlog, Gateway, Hops, Hot, Paid, Partitioned, Reads, Relay, Scale};
         use Part::{Pruning, ShopBurst, ShopCompare, ShopCustomers, ShopOdd, ShopPostgres};
-        let on_demand = matches!(self, Relay | Hot | Paid | Partitioned | Backlog | Gateway | Scale | Anatomy);
+        let on_demand = matches!(
+            self,
+            Relay | Hot | Paid | Partitioned | Backlog | Gateway | Scale | Anatomy
+        );
         !on_demand
             && !matches!(
                 self,
@@ -244,7 +247,10 @@ async fn main() -> Result<()> {
     let (mut measurements, mut without_figure) = (Vec::new(), Vec::new());
     for part in Part::value_variants() {
         if settings.only.contains(part) || settings.only.is_empty() && part.is_usual() {
-            let name = part.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default();
+            let name = part
+                .to_possible_value()
+                .map(|value| value.get_name().to_owned())
+                .unwrap_or_default();
             eprintln!("{:>4} s  {name}", begun.elapsed().as_secs());
             let measured = match measure(*part, &sizes, &servers, &calibration).await {
                 Ok(measured) => measured,
@@ -263,15 +269,25 @@ async fn main() -> Result<()> {
         }
     }
     results::print(&text(&measurements));
-    eprintln!("{:>4} s  done; results are in {}", begun.elapsed().as_secs(), settings.out.display());
-    anyhow::ensure!(without_figure.is_empty(), "without a figure: {}", without_figure.join(", "));
+    eprintln!(
+        "{:>4} s  done; results are in {}",
+        begun.elapsed().as_secs(),
+        settings.out.display()
+    );
+    anyhow::ensure!(
+        without_figure.is_empty(),
+        "without a figure: {}",
+        without_figure.join(", ")
+    );
     eprintln!("        every audit was clean");
     Ok(())
 }
 
 async fn describe(servers: &Servers) -> Result<Value> {
     let stage = Stage::set(servers).await;
-    let version: String = sqlx::query_scalar("show server_version").fetch_one(&stage.world.pool).await?;
+    let version: String = sqlx::query_scalar("show server_version")
+        .fetch_one(&stage.world.pool)
+        .await?;
     stage.world.close().await;
     Ok(servers.describe(&version).await)
 }
@@ -286,12 +302,20 @@ fn write(out: &Path, machine: &Value, measurements: &[Measurement]) -> Result<()
 }
 
 fn text(measurements: &[Measurement]) -> String {
-    format!("{}\n\n{}\n", results::table(measurements), results::goals_table(&goals(measurements)))
+    format!(
+        "{}\n\n{}\n",
+        results::table(measurements),
+        results::goals_table(&goals(measurements))
+    )
 }
 
 async fn measure(part: Part, sizes: &Sizes, servers: &Servers, calibration: &Calibration) -> Result<Vec<Measurement>> {
     let burst = Burst::of(sizes.orders, sizes.runs);
-    let named = |name: &str, what: &str| Burst { name: name.to_owned(), what: what.to_owned(), ..burst.clone() };
+    let named = |name: &str, what: &str| Burst {
+        name: name.to_owned(),
+        what: what.to_owned(),
+        ..burst.clone()
+    };
     let runs = sizes.runs;
     let one = match part {
         Part::Burst => burst.measure(servers, calibration).await?,
@@ -301,19 +325,42 @@ async fn measure(part: Part, sizes: &Sizes, servers: &Servers, calibration: &Cal
         }
         Part::Paid => {
             let paid = named("paid", "the same, 70 % paid before the deadline");
-            Burst { paid_percent: 70, beside: Beside::Load, ..paid }.measure(servers, calibration).await?
+            Burst {
+                paid_percent: 70,
+                beside: Beside::Load,
+                ..paid
+            }
+            .measure(servers, calibration)
+            .await?
         }
         Part::Events => {
             let events = named("events", "the same, a relay sends the events meanwhile");
-            Burst { relay: true, beside: Beside::Nothing, ..events }.measure(servers, calibration).await?
+            Burst {
+                relay: true,
+                beside: Beside::Nothing,
+                ..events
+            }
+            .measure(servers, calibration)
+            .await?
         }
         Part::Cold => {
             let cold = named("cold", "the same, overdue already when the worker starts");
-            Burst { cold: true, beside: Beside::Nothing, ..cold }.measure(servers, calibration).await?
+            Burst {
+                cold: true,
+                beside: Beside::Nothing,
+                ..cold
+            }
+            .measure(servers, calibration)
+            .await?
         }
         Part::Partitioned => {
             let partitioned = named("partitioned", "the same, tables in 8 hash partitions");
-            Burst { partitioned: true, ..partitioned }.measure(servers, calibration).await?
+            Burst {
+                partitioned: true,
+                ..partitioned
+            }
+            .measure(servers, calibration)
+            .await?
         }
         Part::Pruning => return pruning::measure(servers, calibration, &burst, sizes.steady_s).await,
         Part::Single => {
@@ -329,13 +376,27 @@ async fn measure(part: Part, sizes: &Sizes, servers: &Servers, calibration: &Cal
             let alone = flows::ttl_alone(servers, calibration, runs, 1_000, sizes.steady_s).await?;
             return Ok(vec![flow.measure(servers, calibration, runs).await?, alone]);
         }
-        Part::Odd => Flow::odd(300, sizes.steady_s).measure(servers, calibration, runs).await?,
+        Part::Odd => {
+            Flow::odd(300, sizes.steady_s)
+                .measure(servers, calibration, runs)
+                .await?
+        }
         Part::ClockTime => {
             let flow = Flow::clock_time(300, 2 * sizes.steady_s);
             let all = flow.per_second * flow.seconds;
             let what = format!("{all} orders of one timeout, for comparison");
-            let same = Burst { name: "clock_time_burst".to_owned(), what, orders: all, ..burst.clone() };
-            let same = Burst { beside: Beside::Nothing, ..same }.measure(servers, calibration).await?;
+            let same = Burst {
+                name: "clock_time_burst".to_owned(),
+                what,
+                orders: all,
+                ..burst.clone()
+            };
+            let same = Burst {
+                beside: Beside::Nothing,
+                ..same
+            }
+            .measure(servers, calibration)
+            .await?;
             return Ok(vec![flow.measure(servers, calibration, runs).await?, same]);
         }
         Part::CatchUp => flows::catch_up(servers, calibration, runs, 500, sizes.down_s).await?,
@@ -343,7 +404,10 @@ async fn measure(part: Part, sizes: &Sizes, servers: &Servers, calibration: &Cal
         Part::Snapshot => arming::snapshot(servers, calibration, runs, sizes.relay).await?,
         Part::Timers => {
             let at_once = timers::burst(servers, calibration, sizes.timers, runs).await?;
-            return Ok(vec![at_once, timers::odd(servers, calibration, 300, sizes.steady_s, runs).await?]);
+            return Ok(vec![
+                at_once,
+                timers::odd(servers, calibration, 300, sizes.steady_s, runs).await?,
+            ]);
         }
         Part::Webhooks => {
             let (events, dead) = (sizes.webhooks, sizes.webhooks_dead);
@@ -386,16 +450,27 @@ async fn measure(part: Part, sizes: &Sizes, servers: &Servers, calibration: &Cal
 async fn one_by_one(servers: &Servers, calibration: &Calibration, orders: u32, runs: usize) -> Result<Measurement> {
     let run = async || {
         let stage = Stage::set(servers).await;
-        let due = Orders { armed: false, ..Orders::due_at(stage.after(-1.0).await?, orders) };
+        let due = Orders {
+            armed: false,
+            ..Orders::due_at(stage.after(-1.0).await?, orders)
+        };
         stage.seed(due).await?;
         stage.settle_down().await?;
-        let run = Run { rate: Some(limits::one_by_one(&stage, due).await?), ..Run::default() };
+        let run = Run {
+            rate: Some(limits::one_by_one(&stage, due).await?),
+            ..Run::default()
+        };
         stage.close(None).await?;
         Ok(run)
     };
     let all = calibration.repeat(runs, run).await?;
     let what = format!("a transaction an order, {} connections", limits::CONNECTIONS);
-    Ok(Measurement { name: "one_by_one".to_owned(), what, beside: "", runs: all })
+    Ok(Measurement {
+        name: "one_by_one".to_owned(),
+        what,
+        beside: "",
+        runs: all,
+    })
 }
 
 async fn scale(servers: &Servers, calibration: &Calibration, orders: u32, runs: usize) -> Result<Vec<Measurement>> {

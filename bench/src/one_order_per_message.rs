@@ -30,7 +30,11 @@ pub(crate) async fn measure(
     };
     let all = calibration.repeat(runs, run).await?;
     Ok(Measurement {
-        name: if shards == 1 { "single".to_owned() } else { format!("single_{shards}_shards") },
+        name: if shards == 1 {
+            "single".to_owned()
+        } else {
+            format!("single_{shards}_shards")
+        },
         what: format!("one order a message: {orders} orders due at one instant, {shards} shards"),
         beside: "bare consume through the same lane",
         runs: all,
@@ -39,7 +43,10 @@ pub(crate) async fn measure(
 
 /// The due queues of other publishers' messages, one for each shard.
 fn queues(shards: Shards) -> Vec<String> {
-    shards.iter().map(|shard| foreign_due_queue(TimeoutKind::Payment, shard)).collect()
+    shards
+        .iter()
+        .map(|shard| foreign_due_queue(TimeoutKind::Payment, shard))
+        .collect()
 }
 
 /// How long publishing takes, reckoned generously.
@@ -53,7 +60,10 @@ const LANE: &str = "30s";
 async fn product(servers: &Servers, orders: u32, shards: u16) -> Result<Run> {
     let stage = Stage::spread(servers, shards).await;
     let deadline = stage.after(lead_s(orders) + 6.0).await?;
-    let due = Orders { armed: false, ..Orders::due_at(deadline, orders) };
+    let due = Orders {
+        armed: false,
+        ..Orders::due_at(deadline, orders)
+    };
     stage.seed(due).await?;
     stage.settle_down().await?;
     limits::publish(&stage, due, LANE, true, 2).await?;
@@ -63,7 +73,12 @@ async fn product(servers: &Servers, orders: u32, shards: u16) -> Result<Run> {
     let done = stage.settled(&watched, orders.into()).await?;
     let cpu = stage.used(&watched)?;
     let rate = f64::from(orders) / (done - deadline).as_seconds_f64();
-    let run = Run { rate: Some(rate), cpu: Some(cpu), lateness: Some(stage.lateness("o").await?), ..Run::default() };
+    let run = Run {
+        rate: Some(rate),
+        cpu: Some(cpu),
+        lateness: Some(stage.lateness("o").await?),
+        ..Run::default()
+    };
     stage.close(Some(watched)).await?;
     Ok(run)
 }
@@ -71,7 +86,17 @@ async fn product(servers: &Servers, orders: u32, shards: u16) -> Result<Run> {
 async fn bare(servers: &Servers, orders: u32, shards: u16) -> Result<f64> {
     let stage = Stage::spread(servers, shards).await;
     let deadline = stage.after(lead_s(orders)).await?;
-    limits::publish(&stage, Orders { armed: false, ..Orders::due_at(deadline, orders) }, LANE, true, 2).await?;
+    limits::publish(
+        &stage,
+        Orders {
+            armed: false,
+            ..Orders::due_at(deadline, orders)
+        },
+        LANE,
+        true,
+        2,
+    )
+    .await?;
     stage.is_before(deadline).await?;
     let last = Arc::new(AtomicI64::new(0));
     let seen = Arc::clone(&last);

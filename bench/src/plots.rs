@@ -20,11 +20,26 @@ pub(crate) fn write(directory: &Path, measurements: &[Measurement]) -> Result<()
             !measurement.rate().is_nan() && !measurement.name.contains('_') && measurement.name != "steady"
         })
         .collect();
-    bars(&directory.join("rates.svg"), "orders a second (grey: the limit beside it)", &rated)?;
+    bars(
+        &directory.join("rates.svg"),
+        "orders a second (grey: the limit beside it)",
+        &rated,
+    )?;
     let scale: Vec<&Measurement> = measurements.iter().filter(|m| m.name.starts_with("scale_")).collect();
-    bars(&directory.join("scale.svg"), "orders a second, by workers and pipelines", &scale)?;
-    let backlog: Vec<&Measurement> = measurements.iter().filter(|m| m.name.starts_with(backlog::NAME)).collect();
-    bars(&directory.join("backlog.svg"), "orders a second, by orders pending besides", &backlog)
+    bars(
+        &directory.join("scale.svg"),
+        "orders a second, by workers and pipelines",
+        &scale,
+    )?;
+    let backlog: Vec<&Measurement> = measurements
+        .iter()
+        .filter(|m| m.name.starts_with(backlog::NAME))
+        .collect();
+    bars(
+        &directory.join("backlog.svg"),
+        "orders a second, by orders pending besides",
+        &backlog,
+    )
 }
 
 fn bars(path: &Path, title: &str, measurements: &[&Measurement]) -> Result<()> {
@@ -35,8 +50,11 @@ fn bars(path: &Path, title: &str, measurements: &[&Measurement]) -> Result<()> {
 }
 
 fn draw(path: &Path, title: &str, measurements: &[&Measurement]) -> Result<(), Box<dyn std::error::Error>> {
-    let highest =
-        measurements.iter().flat_map(|m| [m.rate(), m.limit()]).filter(|value| !value.is_nan()).fold(0.0, f64::max);
+    let highest = measurements
+        .iter()
+        .flat_map(|m| [m.rate(), m.limit()])
+        .filter(|value| !value.is_nan())
+        .fold(0.0, f64::max);
     let area = SVGBackend::new(path, SIZE).into_drawing_area();
     area.fill(&WHITE)?;
     let count = measurements.len() as f64;
@@ -46,7 +64,12 @@ fn draw(path: &Path, title: &str, measurements: &[&Measurement]) -> Result<(), B
         .x_label_area_size(30)
         .y_label_area_size(70)
         .build_cartesian_2d(0.0..count, 0.0..highest * 1.1)?;
-    chart.configure_mesh().disable_x_mesh().x_labels(0).y_label_formatter(&|value| format!("{value:.0}")).draw()?;
+    chart
+        .configure_mesh()
+        .disable_x_mesh()
+        .x_labels(0)
+        .y_label_formatter(&|value| format!("{value:.0}"))
+        .draw()?;
     for (index, measurement) in measurements.iter().enumerate() {
         let left = index as f64;
         if !measurement.limit().is_nan() {
@@ -55,8 +78,15 @@ fn draw(path: &Path, title: &str, measurements: &[&Measurement]) -> Result<(), B
                 LIMIT.filled(),
             )])?;
         }
-        chart.draw_series([Rectangle::new([(left + 0.3, 0.0), (left + 0.8, measurement.rate())], OURS.filled())])?;
-        let name = measurement.name.trim_start_matches("scale_").trim_start_matches(backlog::NAME).to_owned();
+        chart.draw_series([Rectangle::new(
+            [(left + 0.3, 0.0), (left + 0.8, measurement.rate())],
+            OURS.filled(),
+        )])?;
+        let name = measurement
+            .name
+            .trim_start_matches("scale_")
+            .trim_start_matches(backlog::NAME)
+            .to_owned();
         let style = ("sans-serif", 13).into_font();
         chart.draw_series([Text::new(name, (left + 0.1, highest * 1.07), style)])?;
     }

@@ -12,10 +12,19 @@ use crate::stage::SweepWork;
 /// Old orders of each run. They outlast it.
 const OLD_ORDERS: u32 = 300_000;
 
-const PRUNES: SweepWork = SweepWork { old_orders: OLD_ORDERS, settings: &["--keep-orders", "90days"] };
-const REMINDS: SweepWork = SweepWork { old_orders: OLD_ORDERS, settings: &["--remind-before", "5s"] };
+const PRUNES: SweepWork = SweepWork {
+    old_orders: OLD_ORDERS,
+    settings: &["--keep-orders", "90days"],
+};
+const REMINDS: SweepWork = SweepWork {
+    old_orders: OLD_ORDERS,
+    settings: &["--remind-before", "5s"],
+};
 /// A sweep with its default settings.
-const IDLES: SweepWork = SweepWork { old_orders: OLD_ORDERS, settings: &["--sweep-every", "30s"] };
+const IDLES: SweepWork = SweepWork {
+    old_orders: OLD_ORDERS,
+    settings: &["--sweep-every", "30s"],
+};
 
 pub(crate) async fn measure(
     servers: &Servers,
@@ -25,17 +34,44 @@ pub(crate) async fn measure(
 ) -> Result<Vec<Measurement>> {
     let (steady, mut measured) = (Flow::steady(1_000, steady_s), Vec::new());
     for (name, what, sweep) in [
-        ("steady_with_old", format!("{}, beside {OLD_ORDERS} old orders", steady.what), IDLES),
+        (
+            "steady_with_old",
+            format!("{}, beside {OLD_ORDERS} old orders", steady.what),
+            IDLES,
+        ),
         ("steady_pruning", "the same, while they are deleted".to_owned(), PRUNES),
-        ("steady_reminding", "the same, each order with a reminder".to_owned(), REMINDS),
+        (
+            "steady_reminding",
+            "the same, each order with a reminder".to_owned(),
+            REMINDS,
+        ),
     ] {
-        measured.push(Flow { name, what, sweep, ..steady.clone() }.measure(servers, calibration, burst.runs).await?);
+        measured.push(
+            Flow {
+                name,
+                what,
+                sweep,
+                ..steady.clone()
+            }
+            .measure(servers, calibration, burst.runs)
+            .await?,
+        );
     }
     for (name, what, sweep) in [
-        ("burst_with_old", format!("{}, beside {OLD_ORDERS} old orders", burst.what), IDLES),
+        (
+            "burst_with_old",
+            format!("{}, beside {OLD_ORDERS} old orders", burst.what),
+            IDLES,
+        ),
         ("burst_pruning", "the same, while they are deleted".to_owned(), PRUNES),
     ] {
-        let burst = Burst { name: name.to_owned(), what, sweep, beside: Beside::Nothing, ..burst.clone() };
+        let burst = Burst {
+            name: name.to_owned(),
+            what,
+            sweep,
+            beside: Beside::Nothing,
+            ..burst.clone()
+        };
         measured.push(burst.measure(servers, calibration).await?);
     }
     Ok(measured)

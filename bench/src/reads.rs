@@ -52,9 +52,17 @@ enum Way {
 const WAYS: [(Way, &str, &str); 6] = [
     (Way::Sql, "sql", "SQL by key"),
     (Way::Get, "get", "GET /orders/{id}, end to end"),
-    (Way::GetTagged, "get_tagged", "the same with If-None-Match: 304 where nothing has changed"),
+    (
+        Way::GetTagged,
+        "get_tagged",
+        "the same with If-None-Match: 304 where nothing has changed",
+    ),
     (Way::Redis, "redis", "a Redis read through, each order kept for 10 s"),
-    (Way::InProcess, "in_process", "a cache in the process read through, each order kept for 10 s"),
+    (
+        Way::InProcess,
+        "in_process",
+        "a cache in the process read through, each order kept for 10 s",
+    ),
     (Way::Http, "http", "GET /healthz: what HTTP costs without any order"),
 ];
 
@@ -90,19 +98,36 @@ pub(crate) async fn measure(
     let redis = RedisServer::start().await?;
     let stage = Stage::set(servers).await;
     let deadline = OffsetDateTime::now_utc() + Duration::from_secs(24 * 3600);
-    stage.seed(Orders { armed: false, ..Orders::due_at(deadline, orders) }).await?;
+    stage
+        .seed(Orders {
+            armed: false,
+            ..Orders::due_at(deadline, orders)
+        })
+        .await?;
     stage.settle_down().await?;
-    let api = stage.start_quietly(&["--only", "api", "--listen", "127.0.0.1:0"], "listening").await?;
+    let api = stage
+        .start_quietly(&["--only", "api", "--listen", "127.0.0.1:0"], "listening")
+        .await?;
     let base = api.processes[0].http_base().await;
     let mut measurements = Vec::new();
     for (way, name, what) in WAYS {
         let run = async || {
             redis.empty().await?;
             // Payments of the run before are taken back.
-            stage.world.execute("update orders set status = 'pending', paid_at = null where status = 'paid'").await;
+            stage
+                .world
+                .execute("update orders set status = 'pending', paid_at = null where status = 'paid'")
+                .await;
             let cache = Cache::builder().time_to_live(KEPT_FOR).max_capacity(100_000).build();
             let (stage, redis, base) = (&stage, &redis, base.as_str());
-            let library = Library { stage, redis, base, cache, orders, paid: Mutex::default() };
+            let library = Library {
+                stage,
+                redis,
+                base,
+                cache,
+                orders,
+                paid: Mutex::default(),
+            };
             let ids = match way {
                 Way::Get | Way::GetTagged | Way::Http => vec![api.processes[0].id()],
                 Way::Sql | Way::InProcess => vec![std::process::id()],
@@ -111,7 +136,12 @@ pub(crate) async fn measure(
             library.run(way, seconds, &ids).await
         };
         let runs = calibration.repeat(runs, run).await?;
-        measurements.push(Measurement { name: format!("reads_{name}"), what: what.to_owned(), beside: "", runs });
+        measurements.push(Measurement {
+            name: format!("reads_{name}"),
+            what: what.to_owned(),
+            beside: "",
+            runs,
+        });
     }
     stage.stop(api).await?;
     stage.world.close().await;
@@ -155,7 +185,12 @@ impl Library<'_> {
                 let id = name.id(client.chance.u32(1..=among));
                 let begun = Instant::now();
                 let status = self.look(way, &mut client, &id).await?;
-                let paid = self.paid.lock().unwrap_or_else(PoisonError::into_inner).get(&id).copied();
+                let paid = self
+                    .paid
+                    .lock()
+                    .unwrap_or_else(PoisonError::into_inner)
+                    .get(&id)
+                    .copied();
                 client.stale += u32::from(status == "pending" && paid.is_some_and(|at| at < begun));
             }
             Ok(())
@@ -178,7 +213,9 @@ impl Library<'_> {
                         Ok(status)
                     }
                     ((tag, status), _) => {
-                        client.tags.insert(id.to_owned(), (tag.context("an ETag")?, status.clone()));
+                        client
+                            .tags
+                            .insert(id.to_owned(), (tag.context("an ETag")?, status.clone()));
                         Ok(status)
                     }
                 }
@@ -191,7 +228,12 @@ impl Library<'_> {
                 }
                 let status = sql(client, id).await?;
                 let (mut set, kept) = (redis::cmd("SET"), KEPT_FOR.as_secs());
-                set.arg(id).arg(&status).arg("EX").arg(kept).query_async::<()>(&mut client.redis).await?;
+                set.arg(id)
+                    .arg(&status)
+                    .arg("EX")
+                    .arg(kept)
+                    .query_async::<()>(&mut client.redis)
+                    .await?;
                 Ok(status)
             }
             Way::InProcess => {
@@ -204,7 +246,13 @@ impl Library<'_> {
                 Ok(status)
             }
             Way::Http => {
-                client.http.get(format!("{}/healthz", self.base)).send().await?.bytes().await?;
+                client
+                    .http
+                    .get(format!("{}/healthz", self.base))
+                    .send()
+                    .await?
+                    .bytes()
+                    .await?;
                 Ok(String::new())
             }
         }
@@ -220,7 +268,11 @@ impl Library<'_> {
         if answer.status() == StatusCode::NOT_MODIFIED {
             return Ok((None, String::new()));
         }
-        let tag = answer.headers().get(ETAG).and_then(|tag| tag.to_str().ok()).map(str::to_owned);
+        let tag = answer
+            .headers()
+            .get(ETAG)
+            .and_then(|tag| tag.to_str().ok())
+            .map(str::to_owned);
         let order: Value = answer.json().await?;
         Ok((tag, order["status"].as_str().context("a status")?.to_owned()))
     }

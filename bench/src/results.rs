@@ -21,9 +21,17 @@ impl Lateness {
     /// Of these times in milliseconds.
     pub(crate) fn of(mut late_ms: Vec<f64>) -> Self {
         late_ms.sort_unstable_by(f64::total_cmp);
-        let at = |share: f64| late_ms.get((late_ms.len().saturating_sub(1) as f64 * share) as usize).copied();
+        let at = |share: f64| {
+            late_ms
+                .get((late_ms.len().saturating_sub(1) as f64 * share) as usize)
+                .copied()
+        };
         let at = |share| at(share).unwrap_or(f64::NAN);
-        Self { p50_ms: at(0.5), p99_ms: at(0.99), max_ms: at(1.0) }
+        Self {
+            p50_ms: at(0.5),
+            p99_ms: at(0.99),
+            max_ms: at(1.0),
+        }
     }
 }
 
@@ -83,8 +91,10 @@ impl Measurement {
 
     pub(crate) fn median(&self, of: impl Fn(&Run) -> Option<f64>) -> f64 {
         let sorted = self.sorted(of);
-        let (Some(low), Some(high)) = (sorted.get(sorted.len().saturating_sub(1) / 2), sorted.get(sorted.len() / 2))
-        else {
+        let (Some(low), Some(high)) = (
+            sorted.get(sorted.len().saturating_sub(1) / 2),
+            sorted.get(sorted.len() / 2),
+        ) else {
             return f64::NAN;
         };
         f64::midpoint(*low, *high)
@@ -122,13 +132,22 @@ impl Measurement {
         if overdue.is_nan() {
             return String::new();
         }
-        format!("{overdue:.1} / {:.1} / {:.1}", of(|cpu| cpu.broker), of(|cpu| cpu.database))
+        format!(
+            "{overdue:.1} / {:.1} / {:.1}",
+            of(|cpu| cpu.broker),
+            of(|cpu| cpu.database)
+        )
     }
 
     fn more_text(&self) -> String {
         let mut text = String::new();
         for name in self.runs.first().into_iter().flat_map(|run| run.more.keys()) {
-            let _ = write!(text, "{}{name}: {}", if text.is_empty() { "" } else { ", " }, figure(self.more(name)));
+            let _ = write!(
+                text,
+                "{}{name}: {}",
+                if text.is_empty() { "" } else { ", " },
+                figure(self.more(name))
+            );
         }
         text
     }
@@ -136,11 +155,23 @@ impl Measurement {
 
 impl Goal {
     pub(crate) fn at_least(bound: f64, what: &str, value: f64) -> Self {
-        Self { what: what.to_owned(), value, at_least: Some(bound), at_most: None, met: value >= bound }
+        Self {
+            what: what.to_owned(),
+            value,
+            at_least: Some(bound),
+            at_most: None,
+            met: value >= bound,
+        }
     }
 
     pub(crate) fn at_most(bound: f64, what: &str, value: f64) -> Self {
-        Self { what: what.to_owned(), value, at_least: None, at_most: Some(bound), met: value <= bound }
+        Self {
+            what: what.to_owned(),
+            value,
+            at_least: None,
+            at_most: Some(bound),
+            met: value <= bound,
+        }
     }
 }
 
@@ -181,7 +212,12 @@ pub(crate) fn goals_table(goals: &[Goal]) -> String {
             (_, Some(bound)) => format!("at most {}", figure(bound)),
             _ => String::new(),
         };
-        table.add_row([goal.what.clone(), bound, figure(goal.value), if goal.met { "yes" } else { "no" }.to_owned()]);
+        table.add_row([
+            goal.what.clone(),
+            bound,
+            figure(goal.value),
+            if goal.met { "yes" } else { "no" }.to_owned(),
+        ]);
     }
     table.to_string()
 }
@@ -231,8 +267,14 @@ pub(crate) fn line(measurement: &Measurement) -> String {
 }
 
 pub(crate) fn machine_line(machine: &Value) -> String {
-    let text = |name: &str| machine[name].as_str().map_or_else(|| machine[name].to_string(), str::to_owned);
-    let redis = machine["redis"].as_str().map_or(String::new(), |version| format!(", Redis {version}"));
+    let text = |name: &str| {
+        machine[name]
+            .as_str()
+            .map_or_else(|| machine[name].to_string(), str::to_owned)
+    };
+    let redis = machine["redis"]
+        .as_str()
+        .map_or(String::new(), |version| format!(", Redis {version}"));
     format!(
         "{} x {}, {} of memory, Linux {}; RabbitMQ {} on Erlang {}, PostgreSQL {}{redis}; commit {}. Servers, program and bench share the machine.",
         text("cores"),

@@ -45,7 +45,9 @@ const TICKS_PER_SECOND: f64 = 100.0;
 impl Servers {
     pub(crate) fn local() -> Result<Self> {
         let directory = std::env::var("OVERDUE_LOCAL_SERVERS").context("run the bench with `make bench`")?;
-        Ok(Self { directory: directory.into() })
+        Ok(Self {
+            directory: directory.into(),
+        })
     }
 
     /// Returns the IDs of the servers' processes.
@@ -53,7 +55,10 @@ impl Servers {
         let postmaster: u32 = first_line(&self.directory.join("postgres/data/postmaster.pid"))?;
         let broker: u32 = first_line(&self.directory.join("rabbitmq/pid"))?;
         let is_server = |id, stat: &Stat| id == postmaster || stat.parent == postmaster || id == broker;
-        Ok(running()?.filter(|(id, stat)| is_server(*id, stat)).map(|(id, _)| id).collect())
+        Ok(running()?
+            .filter(|(id, stat)| is_server(*id, stat))
+            .map(|(id, _)| id)
+            .collect())
     }
 
     /// CPU time of the servers and of these processes of the program.
@@ -78,15 +83,23 @@ impl Servers {
 
     /// Bytes that the broker keeps on disk.
     pub(crate) fn broker_disk(&self) -> Result<f64> {
-        let output = Command::new("du").args(["-sb"]).arg(self.directory.join("rabbitmq/data")).output()?;
+        let output = Command::new("du")
+            .args(["-sb"])
+            .arg(self.directory.join("rabbitmq/data"))
+            .output()?;
         let text = String::from_utf8_lossy(&output.stdout);
-        text.split_whitespace().next().and_then(|word| word.parse().ok()).context("du prints a number")
+        text.split_whitespace()
+            .next()
+            .and_then(|word| word.parse().ok())
+            .context("du prints a number")
     }
 
     /// Bytes of memory of the broker: what the queues of a virtual host hold, and the whole node.
     pub(crate) async fn broker_memory(&self, vhost: &str) -> Result<(f64, f64)> {
         // Garbage of the processes is none of what waits.
-        let collected = Command::new("scripts/local").args(["rabbitmqctl", "force_gc"]).output()?;
+        let collected = Command::new("scripts/local")
+            .args(["rabbitmqctl", "force_gc"])
+            .output()?;
         anyhow::ensure!(
             collected.status.success(),
             "rabbitmqctl force_gc: {}",
@@ -95,7 +108,12 @@ impl Servers {
         // The figures of queues are gathered every five seconds.
         tokio::time::sleep(Duration::from_secs(7)).await;
         let queues = management(Method::GET, &["queues", vhost], None).await;
-        let queues: f64 = queues.as_array().into_iter().flatten().filter_map(|queue| queue["memory"].as_f64()).sum();
+        let queues: f64 = queues
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter_map(|queue| queue["memory"].as_f64())
+            .sum();
         let nodes = management(Method::GET, &["nodes"], None).await;
         let node = nodes[0]["name"].as_str().context("a node")?.to_owned();
         let memory = management(Method::GET, &["nodes", &node, "memory"], None).await;
@@ -108,7 +126,9 @@ impl Servers {
         let read = |path: &str| fs::read_to_string(path).unwrap_or_default();
         let field = |text: &str, name: &str| {
             let line = text.lines().find(|line| line.starts_with(name)).unwrap_or_default();
-            line.split_once(':').map(|(_, value)| value.trim().to_owned()).unwrap_or_default()
+            line.split_once(':')
+                .map(|(_, value)| value.trim().to_owned())
+                .unwrap_or_default()
         };
         let commit = Command::new("git").args(["describe", "--always", "--dirty"]).output();
         serde_json::json!({
@@ -128,12 +148,17 @@ impl Servers {
 /// Returns the version of Redis, if it is installed.
 fn redis_version() -> Option<String> {
     let output = Command::new("redis-server").arg("--version").output().ok()?;
-    String::from_utf8_lossy(&output.stdout).split(' ').find_map(|word| word.strip_prefix("v=")).map(str::to_owned)
+    String::from_utf8_lossy(&output.stdout)
+        .split(' ')
+        .find_map(|word| word.strip_prefix("v="))
+        .map(str::to_owned)
 }
 
 /// Returns all processes of the machine.
 fn running() -> Result<impl Iterator<Item = (u32, Stat)>> {
-    let ids = fs::read_dir("/proc")?.flatten().filter_map(|entry| entry.file_name().to_str()?.parse().ok());
+    let ids = fs::read_dir("/proc")?
+        .flatten()
+        .filter_map(|entry| entry.file_name().to_str()?.parse().ok());
     Ok(ids.filter_map(|id| Some((id, Stat::of(id)?))))
 }
 
@@ -149,7 +174,13 @@ impl Stat {
         let text = fs::read_to_string(format!("/proc/{id}/stat")).ok()?;
         // The name in parentheses may contain blanks.
         let fields: Vec<&str> = text.rsplit_once(')')?.1.split_whitespace().collect();
-        let seconds = |index: usize| fields.get(index)?.parse::<f64>().ok().map(|ticks| ticks / TICKS_PER_SECOND);
+        let seconds = |index: usize| {
+            fields
+                .get(index)?
+                .parse::<f64>()
+                .ok()
+                .map(|ticks| ticks / TICKS_PER_SECOND)
+        };
         Some(Self {
             parent: fields.get(1)?.parse().ok()?,
             own: seconds(11)? + seconds(12)?,

@@ -40,7 +40,16 @@ impl<'a> Orders<'a> {
     /// So many that are due at one instant.
     pub(crate) fn due_at(deadline: OffsetDateTime, count: u32) -> Orders<'a> {
         let (apart, armed) = (Duration::ZERO, true);
-        Orders { prefix: "o", count, skus: 1000, hot: false, paid_percent: 0, deadline, apart, armed }
+        Orders {
+            prefix: "o",
+            count,
+            skus: 1000,
+            hot: false,
+            paid_percent: 0,
+            deadline,
+            apart,
+            armed,
+        }
     }
 
     pub(crate) fn id(&self, number: u32) -> String {
@@ -83,7 +92,10 @@ const WARM_UP: u32 = 50;
 
 impl Stage {
     pub(crate) async fn set(servers: &Servers) -> Self {
-        Self { world: World::new().await, servers: servers.clone() }
+        Self {
+            world: World::new().await,
+            servers: servers.clone(),
+        }
     }
 
     /// The same with lanes that are spread over so many queues.
@@ -101,10 +113,23 @@ impl Stage {
 
     /// Writes orders in bulk, past the foreign keys, whose checks would take longer than all else.
     pub(crate) async fn seed(&self, orders: Orders<'_>) -> Result<()> {
-        let Orders { prefix, count, skus, hot, paid_percent, deadline, apart, armed } = orders;
+        let Orders {
+            prefix,
+            count,
+            skus,
+            hot,
+            paid_percent,
+            deadline,
+            apart,
+            armed,
+        } = orders;
         let deadline = deadline.format(&Rfc3339)?;
         let apart = apart.as_secs_f64();
-        let first = if hot { "'hot'".to_owned() } else { format!("'sku-' || (g::bigint * 7919 % {skus})") };
+        let first = if hot {
+            "'hot'".to_owned()
+        } else {
+            format!("'sku-' || (g::bigint * 7919 % {skus})")
+        };
         let outbox = if armed {
             format!(
                 "insert into outbox (order_id, due_at)
@@ -136,7 +161,10 @@ impl Stage {
              set session_replication_role = origin;"
         );
         let mut transaction = self.world.pool.begin().await?;
-        sqlx::raw_sql(AssertSqlSafe(statements)).execute(&mut *transaction).await.context("seeding")?;
+        sqlx::raw_sql(AssertSqlSafe(statements))
+            .execute(&mut *transaction)
+            .await
+            .context("seeding")?;
         transaction.commit().await?;
         Ok(())
     }
@@ -144,20 +172,35 @@ impl Stage {
     /// Adds orders that were paid 100 days ago.
     pub(crate) async fn seed_old(&self, count: u32) -> Result<()> {
         let deadline = self.after(-100.0 * 86_400.0).await?;
-        self.seed(Orders { prefix: "a", paid_percent: 100, armed: false, ..Orders::due_at(deadline, count) }).await
+        self.seed(Orders {
+            prefix: "a",
+            paid_percent: 100,
+            armed: false,
+            ..Orders::due_at(deadline, count)
+        })
+        .await
     }
 
     /// Returns how many of so many old orders are deleted.
     pub(crate) async fn deleted_of(&self, count: u32) -> f64 {
-        f64::from(count) - self.world.number("select count(*) from orders where id like 'a%'").await as f64
+        f64::from(count)
+            - self
+                .world
+                .number("select count(*) from orders where id like 'a%'")
+                .await as f64
     }
 
     /// What a database does now and then, so that it does not do it in the middle of a run.
     pub(crate) async fn settle_down(&self) -> Result<()> {
-        for statement in
-            ["vacuum (analyze) orders", "vacuum (analyze) order_items", "vacuum (analyze) inventory", "checkpoint"]
-        {
-            sqlx::raw_sql(AssertSqlSafe(statement)).execute(&self.world.pool).await?;
+        for statement in [
+            "vacuum (analyze) orders",
+            "vacuum (analyze) order_items",
+            "vacuum (analyze) inventory",
+            "checkpoint",
+        ] {
+            sqlx::raw_sql(AssertSqlSafe(statement))
+                .execute(&self.world.pool)
+                .await?;
         }
         Ok(())
     }
@@ -166,7 +209,12 @@ impl Stage {
     pub(crate) async fn arm(&self) -> Result<Duration> {
         let begun = std::time::Instant::now();
         let mut relay = self.world.start(&["run", "--only", "relay"]);
-        self.until("the outbox is empty", "select count(*) from outbox where event is null", 0).await;
+        self.until(
+            "the outbox is empty",
+            "select count(*) from outbox where event is null",
+            0,
+        )
+        .await;
         let took = begun.elapsed();
         relay.terminate().await;
         relay.ended().await;
@@ -176,13 +224,17 @@ impl Stage {
     /// Fails unless there is still time.
     pub(crate) async fn is_before(&self, deadline: OffsetDateTime) -> Result<()> {
         let remaining = deadline - self.after(0.0).await?;
-        ensure!(remaining.is_positive(), "it took longer to get ready than was reckoned with: {remaining}");
+        ensure!(
+            remaining.is_positive(),
+            "it took longer to get ready than was reckoned with: {remaining}"
+        );
         Ok(())
     }
 
     /// Starts the program with these arguments, so often, and waits until it is at work.
     pub(crate) async fn start(&self, arguments: &[&str], processes: usize, says: &str) -> Result<Watched> {
-        self.start_with(&[&["--report-every", "20ms"], arguments].concat(), processes, says, &[]).await
+        self.start_with(&[&["--report-every", "20ms"], arguments].concat(), processes, says, &[])
+            .await
     }
 
     /// A process that reports no more often than usual: for what lasts longer than a burst.
@@ -226,7 +278,11 @@ impl Stage {
         for process in &processes {
             process.says(says).await;
         }
-        let mut watched = Watched { processes, before: Cpu::default(), settled_before: 0 };
+        let mut watched = Watched {
+            processes,
+            before: Cpu::default(),
+            settled_before: 0,
+        };
         watched.before = self.cpu(&watched)?;
         Ok(watched)
     }
@@ -240,14 +296,21 @@ impl Stage {
         let shards = self.world.lanes.shards();
         for round in 0..ROUNDS {
             let prefix = format!("warm{begun}-{round}-");
-            let orders = Orders { prefix: &prefix, armed: false, ..Orders::due_at(deadline, WARM_UP) };
+            let orders = Orders {
+                prefix: &prefix,
+                armed: false,
+                ..Orders::due_at(deadline, WARM_UP)
+            };
             self.seed(orders).await?;
             for number in 1..=WARM_UP {
                 let body = orders.id(number);
                 let key = format!("now.payment{}", shards.of(&body));
                 let (options, properties) = (Default::default(), Default::default());
                 let exchange = "overdue.due".into();
-                channel.basic_publish(exchange, key.into(), options, body.as_bytes(), properties).await?.await?;
+                channel
+                    .basic_publish(exchange, key.into(), options, body.as_bytes(), properties)
+                    .await?
+                    .await?;
             }
             watched.settled_before += u64::from(WARM_UP);
             self.settled(watched, 0).await?;
@@ -271,8 +334,11 @@ impl Stage {
         let mut last = OffsetDateTime::UNIX_EPOCH;
         let wanted = orders + watched.settled_before;
         until_none_is_left(&format!("{orders} orders are settled"), async || {
-            let told: Vec<(u64, OffsetDateTime)> =
-                watched.processes.iter().filter_map(|p| last_told(&p.log_text())).collect();
+            let told: Vec<(u64, OffsetDateTime)> = watched
+                .processes
+                .iter()
+                .filter_map(|p| last_told(&p.log_text()))
+                .collect();
             last = told.iter().map(|(_, at)| *at).max().unwrap_or(last);
             wanted.saturating_sub(told.iter().map(|(settled, _)| settled).sum())
         })
@@ -290,14 +356,22 @@ impl Stage {
         let query = "select percentile_cont(0.5) within group (order by ms), percentile_cont(0.99) within group (order by ms), max(ms)
              from (select (extract(epoch from closed_at - payment_deadline) * 1000)::float8 as ms from orders where status = 'closed' and id like $1 || '%') x";
         let (p50, p99, max) = sqlx::query_as(query).bind(prefix).fetch_one(&self.world.pool).await?;
-        Ok(Lateness { p50_ms: p50, p99_ms: p99, max_ms: max })
+        Ok(Lateness {
+            p50_ms: p50,
+            p99_ms: p99,
+            max_ms: max,
+        })
     }
 
     pub(crate) async fn stop(&self, watched: Watched) -> Result<()> {
         for mut process in watched.processes {
             process.terminate().await;
             let status = process.ended().await;
-            ensure!(status.success(), "the program ended with {status}:\n{}", process.log_text());
+            ensure!(
+                status.success(),
+                "the program ended with {status}:\n{}",
+                process.log_text()
+            );
         }
         Ok(())
     }
@@ -318,7 +392,10 @@ impl Stage {
 fn last_told(log: &str) -> Option<(u64, OffsetDateTime)> {
     let line = log.lines().rev().find(|line| line.contains("worker settled "))?;
     let settled = line.split("worker settled ").nth(1)?.split(' ').next()?.parse().ok()?;
-    Some((settled, OffsetDateTime::parse(line.split_whitespace().next()?, &Rfc3339).ok()?))
+    Some((
+        settled,
+        OffsetDateTime::parse(line.split_whitespace().next()?, &Rfc3339).ok()?,
+    ))
 }
 
 /// Work that a sweep does while orders close.
@@ -333,7 +410,11 @@ pub(crate) struct SweepWork {
 impl SweepWork {
     /// Returns the arguments of a process with these other roles.
     pub(crate) fn arguments<'a>(&self, only: &'a str) -> Vec<&'a str> {
-        let sweep: &[&str] = if self.settings.is_empty() { &[] } else { &["--only", "sweep"] };
+        let sweep: &[&str] = if self.settings.is_empty() {
+            &[]
+        } else {
+            &["--only", "sweep"]
+        };
         [&["--only", only], sweep, self.settings].concat()
     }
 }

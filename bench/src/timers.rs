@@ -32,7 +32,12 @@ pub(crate) async fn burst(
     };
     let runs = calibration.repeat(runs, run).await?;
     let what = format!("timers: {timers} due at one instant");
-    Ok(Measurement { name: "timers".to_owned(), what, beside: "", runs })
+    Ok(Measurement {
+        name: "timers".to_owned(),
+        what,
+        beside: "",
+        runs,
+    })
 }
 
 async fn burst_after(servers: &Servers, timers: u32, lead_s: f64) -> Result<Option<Run>> {
@@ -55,11 +60,17 @@ async fn burst_after(servers: &Servers, timers: u32, lead_s: f64) -> Result<Opti
     }
     tokio::time::sleep(Duration::try_from(deadline - stage.after(0.0).await?).unwrap_or_default()).await;
     stage.until("all have fired", ARMED, 0).await;
-    let last: OffsetDateTime =
-        sqlx::query_scalar("select max(fired_at) from timers").fetch_one(&stage.world.pool).await?;
+    let last: OffsetDateTime = sqlx::query_scalar("select max(fired_at) from timers")
+        .fetch_one(&stage.world.pool)
+        .await?;
     let cpu = stage.used(&watched)?;
     let rate = f64::from(timers) / (last - deadline).as_seconds_f64();
-    let run = Run { rate: Some(rate), cpu: Some(cpu), lateness: Some(lateness(&stage).await?), ..Run::default() };
+    let run = Run {
+        rate: Some(rate),
+        cpu: Some(cpu),
+        lateness: Some(lateness(&stage).await?),
+        ..Run::default()
+    };
     stage.close(Some(watched)).await?;
     Ok(Some(run))
 }
@@ -79,22 +90,36 @@ pub(crate) async fn odd(
         let arm = "select overdue_arm('odd', 't' || g, clock_timestamp() + (3 + 27 * random()) * interval '1 second')
                    from generate_series($1, $2) g";
         paced(per_second, seconds, async |numbers| {
-            sqlx::query(arm).bind(numbers.start as i32).bind(numbers.end as i32 - 1).execute(&pool).await?;
+            sqlx::query(arm)
+                .bind(numbers.start as i32)
+                .bind(numbers.end as i32 - 1)
+                .execute(&pool)
+                .await?;
             Ok(())
         })
         .await?;
-        let last: OffsetDateTime =
-            sqlx::query_scalar("select max(due_at) from timers").fetch_one(&stage.world.pool).await?;
+        let last: OffsetDateTime = sqlx::query_scalar("select max(due_at) from timers")
+            .fetch_one(&stage.world.pool)
+            .await?;
         tokio::time::sleep(Duration::try_from(last - stage.after(0.0).await?).unwrap_or_default()).await;
         stage.until("all have fired", ARMED, 0).await;
-        let run = Run { lateness: Some(lateness(&stage).await?), cpu: Some(stage.used(&watched)?), ..Run::default() };
+        let run = Run {
+            lateness: Some(lateness(&stage).await?),
+            cpu: Some(stage.used(&watched)?),
+            ..Run::default()
+        };
         pool.close().await;
         stage.close(Some(watched)).await?;
         Ok(run)
     };
     let runs = calibration.repeat(runs, run).await?;
     let what = format!("timers: {per_second}/s for {seconds} s, due uniformly after 3 to 30 s");
-    Ok(Measurement { name: "timers_odd".to_owned(), what, beside: "", runs })
+    Ok(Measurement {
+        name: "timers_odd".to_owned(),
+        what,
+        beside: "",
+        runs,
+    })
 }
 
 const ARMED: &str = "select count(*) from timers where state = 'armed'";
@@ -104,5 +129,9 @@ async fn lateness(stage: &Stage) -> Result<Lateness> {
     let query = "select percentile_cont(0.5) within group (order by ms), percentile_cont(0.99) within group (order by ms), max(ms)
          from (select (extract(epoch from fired_at - due_at) * 1000)::float8 as ms from timers where state = 'fired') x";
     let (p50, p99, max) = sqlx::query_as(query).fetch_one(&stage.world.pool).await?;
-    Ok(Lateness { p50_ms: p50, p99_ms: p99, max_ms: max })
+    Ok(Lateness {
+        p50_ms: p50,
+        p99_ms: p99,
+        max_ms: max,
+    })
 }

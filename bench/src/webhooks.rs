@@ -39,19 +39,33 @@ pub(crate) async fn backlog(
         publish(&stage, "payment.late", 0..dead).await?;
         publish(&stage, "order.closed", 0..events).await?;
         stage.broker_idles().await?;
-        let watched = stage.start_quietly(&["--only", "webhooks", "--webhooks", file.path()], "running").await?;
+        let watched = stage
+            .start_quietly(&["--only", "webhooks", "--webhooks", file.path()], "running")
+            .await?;
         arrivals.reach(events).await;
         let cpu = stage.used(&watched)?;
-        let run = Run { rate: Some(arrivals.rate()), cpu: Some(cpu), ..Run::default() };
+        let run = Run {
+            rate: Some(arrivals.rate()),
+            cpu: Some(cpu),
+            ..Run::default()
+        };
         stage.close(Some(watched)).await?;
         Ok(run)
     };
     let runs = calibration.repeat(runs, run).await?;
     let (name, what) = match dead {
         0 => ("webhooks", format!("webhooks: {events} events wait for one endpoint")),
-        dead => ("webhooks_dead", format!("the same, {dead} more wait for an endpoint that is dead")),
+        dead => (
+            "webhooks_dead",
+            format!("the same, {dead} more wait for an endpoint that is dead"),
+        ),
     };
-    Ok(Measurement { name: name.to_owned(), what, beside: "", runs })
+    Ok(Measurement {
+        name: name.to_owned(),
+        what,
+        beside: "",
+        runs,
+    })
 }
 
 /// Events that come all the time: from publishing to the endpoint.
@@ -66,7 +80,9 @@ pub(crate) async fn steady(
         let (stage, receiver) = (Stage::set(servers).await, Receiver::start().await);
         let arrivals = Arrivals::of(&receiver);
         let file = Endpoints::declare(&stage, &receiver).await?;
-        let watched = stage.start_quietly(&["--only", "webhooks", "--webhooks", file.path()], "running").await?;
+        let watched = stage
+            .start_quietly(&["--only", "webhooks", "--webhooks", file.path()], "running")
+            .await?;
         let (_connection, channel) = channel(&stage.world.amqp_url).await?;
         paced(per_second, seconds, async |numbers| {
             for number in numbers {
@@ -77,13 +93,22 @@ pub(crate) async fn steady(
         .await?;
         arrivals.reach(per_second * seconds).await;
         let cpu = stage.used(&watched)?;
-        let run = Run { lateness: Some(arrivals.lateness()), cpu: Some(cpu), ..Run::default() };
+        let run = Run {
+            lateness: Some(arrivals.lateness()),
+            cpu: Some(cpu),
+            ..Run::default()
+        };
         stage.close(Some(watched)).await?;
         Ok(run)
     };
     let runs = calibration.repeat(runs, run).await?;
     let what = format!("webhooks: {per_second} events/s for {seconds} s, from publishing to the endpoint");
-    Ok(Measurement { name: "webhooks_steady".to_owned(), what, beside: "", runs })
+    Ok(Measurement {
+        name: "webhooks_steady".to_owned(),
+        what,
+        beside: "",
+        runs,
+    })
 }
 
 /// The file of a live endpoint and of a dead one; deleted in the end.
@@ -100,8 +125,14 @@ impl Endpoints {
         let text = endpoint("shop", &receiver.url(), "order.*") + &endpoint("dead", DEAD, "payment.*");
         let file = Self(std::env::temp_dir().join(format!("overdue-{}-endpoints.toml", stage.world.vhost)));
         std::fs::write(&file.0, text)?;
-        let declared = stage.world.overdue(&["topology", "declare", "--webhooks", file.path()]).await;
-        ensure!(declared.status.success(), "declaring the endpoints' queues: {declared:?}");
+        let declared = stage
+            .world
+            .overdue(&["topology", "declare", "--webhooks", file.path()])
+            .await;
+        ensure!(
+            declared.status.success(),
+            "declaring the endpoints' queues: {declared:?}"
+        );
         Ok(file)
     }
 
@@ -127,7 +158,10 @@ impl Arrivals {
         receiver.answers(move |received| {
             let sent_ns = received.event()["data"]["sent_ns"].as_i64().unwrap_or(0);
             let late_ms = (now_ns() - sent_ns) as f64 / 1e6;
-            shared.lock().unwrap_or_else(PoisonError::into_inner).push((Instant::now(), late_ms));
+            shared
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner)
+                .push((Instant::now(), late_ms));
             Reply::status(204)
         });
         Self(arrivals)
@@ -145,7 +179,9 @@ impl Arrivals {
     /// Deliveries a second, from the first to the last.
     fn rate(&self) -> f64 {
         let arrivals = self.get();
-        let (Some((first, _)), Some((last, _))) = (arrivals.first(), arrivals.last()) else { return f64::NAN };
+        let (Some((first, _)), Some((last, _))) = (arrivals.first(), arrivals.last()) else {
+            return f64::NAN;
+        };
         (arrivals.len() - 1) as f64 / (*last - *first).max(Duration::from_nanos(1)).as_secs_f64()
     }
 
@@ -172,8 +208,9 @@ async fn publish_one(channel: &Channel, kind: &str, number: u32) -> Result<()> {
     let id = format!("evt_{kind}_{number}").replace('.', "_");
     let data = json!({ "sent_ns": now_ns() });
     let event = json!({ "specversion": "1.0", "id": id, "type": kind, "source": "/overdue", "data": data });
-    let properties =
-        BasicProperties::default().with_content_type("application/cloudevents+json".into()).with_delivery_mode(2);
+    let properties = BasicProperties::default()
+        .with_content_type("application/cloudevents+json".into())
+        .with_delivery_mode(2);
     let (exchange, body) = ("overdue.events".into(), event.to_string());
     let confirm = channel.basic_publish(exchange, kind.into(), Default::default(), body.as_bytes(), properties);
     confirm.await?.await?;

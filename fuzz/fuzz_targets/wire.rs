@@ -12,12 +12,18 @@ libfuzzer_sys::fuzz_target!(|body: &[u8]| {
 });
 
 fn read(kind: TimeoutKind, body: &[u8]) {
-    let Ok(decoded) = wire::decode(kind, body, &IdFields::default()) else { return };
-    assert!(!decoded.ids.is_empty() || !decoded.bad_entries.is_empty(), "neither good nor bad");
+    let Ok(decoded) = wire::decode(kind, body, &IdFields::default()) else {
+        return;
+    };
+    assert!(
+        !decoded.ids.is_empty() || !decoded.bad_entries.is_empty(),
+        "neither good nor bad"
+    );
     assert!(decoded.ids.len() + decoded.bad_entries.len() <= ORDERS_MAX);
     for bad in &decoded.bad_entries {
         // Alone it is as bad as it was among others.
-        let alone = wire::decode(kind, &wire::encode_entries(&[&bad.json]), &IdFields::default()).expect("an envelope of ours");
+        let alone =
+            wire::decode(kind, &wire::encode_entries(&[&bad.json]), &IdFields::default()).expect("an envelope of ours");
         assert!(alone.ids.is_empty() && alone.bad_entries.len() == 1);
         assert_eq!(alone.bad_entries[0].error, bad.error);
     }

@@ -14,10 +14,18 @@ pub(crate) async fn succeed(command: Command) -> String {
     let output = output_of(command).await;
     let text = String::from_utf8(output.stdout).unwrap();
 
-    assert!(output.status.success(), "{}\n{text}\n{}", output.status, String::from_utf8_lossy(&output.stderr));
+    assert!(
+        output.status.success(),
+        "{}\n{text}\n{}",
+        output.status,
+        String::from_utf8_lossy(&output.stderr)
+    );
     text
 }
 
 pub(crate) async fn output_of(mut command: Command) -> Output {
-    timeout(LIMIT, command.kill_on_drop(true).output()).await.expect("the command ends").unwrap()
+    timeout(LIMIT, command.kill_on_drop(true).output())
+        .await
+        .expect("the command ends")
+        .unwrap()
 }

@@ -37,7 +37,10 @@ impl Database {
     /// Creates a user without privileges, named like the database, and returns its URL.
     pub(crate) async fn create_user(&self) -> Url {
         let name = &self.name;
-        execute_on_server(&format!("drop user if exists {name}; create user {name} password 'test'")).await;
+        execute_on_server(&format!(
+            "drop user if exists {name}; create user {name} password 'test'"
+        ))
+        .await;
 
         let mut url = self.url.clone();
         url.set_username(name).unwrap();
@@ -53,7 +56,10 @@ impl Database {
     /// Returns the first column of a query.
     pub(crate) async fn texts(&self, query: &str) -> Vec<String> {
         let mut connection = PgConnection::connect(self.url.as_str()).await.unwrap();
-        sqlx::query_scalar(AssertSqlSafe(query)).fetch_all(&mut connection).await.expect(query)
+        sqlx::query_scalar(AssertSqlSafe(query))
+            .fetch_all(&mut connection)
+            .await
+            .expect(query)
     }
 
     /// Deletes the database and its user.
@@ -69,6 +75,9 @@ async fn execute_on_server(statements: &str) {
 
 async fn execute(url: &str, statements: &str) -> PgConnection {
     let mut connection = PgConnection::connect(url).await.unwrap();
-    sqlx::raw_sql(AssertSqlSafe(statements)).execute(&mut connection).await.expect(statements);
+    sqlx::raw_sql(AssertSqlSafe(statements))
+        .execute(&mut connection)
+        .await
+        .expect(statements);
     connection
 }

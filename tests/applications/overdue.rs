@@ -28,14 +28,27 @@ impl<'a> Overdue<'a> {
         let file = NamedTempFile::new().unwrap();
         let text = shop_file_text(shop.application.name);
         let minutes = format!("minutes = {}", PAYMENT_TIMEOUT.as_secs_f64() / 60.0);
-        std::fs::write(&file, &*Regex::new("(?m)^minutes = .*").unwrap().replace(&text, minutes)).unwrap();
+        std::fs::write(
+            &file,
+            &*Regex::new("(?m)^minutes = .*").unwrap().replace(&text, minutes),
+        )
+        .unwrap();
 
         let endpoints = EndpointFile::with(world, &[endpoint("shop", &shop.url("overdue"), "")]);
-        let overdue = Self { world, file, endpoints, shop_url: shop.database.create_user().await };
+        let overdue = Self {
+            world,
+            file,
+            endpoints,
+            shop_url: shop.database.create_user().await,
+        };
 
         let check = output_of(overdue.shop_command("check")).await;
         let report = String::from_utf8_lossy(&check.stdout);
-        let grants: Vec<_> = report.lines().map(str::trim).filter(|line| line.starts_with("grant ")).collect();
+        let grants: Vec<_> = report
+            .lines()
+            .map(str::trim)
+            .filter(|line| line.starts_with("grant "))
+            .collect();
         assert!(!check.status.success() && !grants.is_empty(), "{check:?}");
         shop.database.execute(&grants.join("\n")).await;
 
@@ -50,7 +63,10 @@ impl<'a> Overdue<'a> {
     /// Runs `shop check`, which must pass and find so many waiting orders.
     pub(crate) async fn check(&self, waiting_orders: usize) {
         let report = succeed(self.shop_command("check")).await;
-        assert!(report.contains(&format!("(orders tried: {waiting_orders})")), "{report}");
+        assert!(
+            report.contains(&format!("(orders tried: {waiting_orders})")),
+            "{report}"
+        );
     }
 
     /// Starts `overdue run`, and lets it also close the orders that are already overdue.

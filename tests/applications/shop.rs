@@ -65,7 +65,12 @@ impl Shop {
         };
         eventually_within(LIMIT, "the shop listens", listens).await;
 
-        Self { application, database, port, process }
+        Self {
+            application,
+            database,
+            port,
+            process,
+        }
     }
 
     /// Places an order, and returns its ID.
@@ -106,7 +111,12 @@ impl Shop {
     }
 
     pub(crate) fn post(&self, path: &str) -> reqwest::RequestBuilder {
-        reqwest::Client::builder().no_proxy().timeout(LIMIT).build().unwrap().post(self.url(path))
+        reqwest::Client::builder()
+            .no_proxy()
+            .timeout(LIMIT)
+            .build()
+            .unwrap()
+            .post(self.url(path))
     }
 
     pub(crate) fn url(&self, path: &str) -> String {
@@ -118,11 +128,18 @@ impl Shop {
     }
 
     pub(crate) async fn is_cancelled(&self, id: &str) -> bool {
-        self.database.texts(self.application.cancelled_orders).await.iter().any(|cancelled| cancelled == id)
+        self.database
+            .texts(self.application.cancelled_orders)
+            .await
+            .iter()
+            .any(|cancelled| cancelled == id)
     }
 
     pub(crate) async fn until_cancelled(&self, id: &str) {
-        eventually(&format!("order {id} is cancelled"), async || self.is_cancelled(id).await).await;
+        eventually(&format!("order {id} is cancelled"), async || {
+            self.is_cancelled(id).await
+        })
+        .await;
     }
 
     /// Returns true while the shop presents the product of `last-piece` as sold out.

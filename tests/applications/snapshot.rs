@@ -18,7 +18,14 @@ impl Snapshot {
                        from pg_tables where schemaname = 'public'";
         let all_rows = database.texts(queries).await.join(" union all ");
 
-        Self(database.texts(&all_rows).await.iter().map(|row| serde_json::from_str(row).unwrap()).collect())
+        Self(
+            database
+                .texts(&all_rows)
+                .await
+                .iter()
+                .map(|row| serde_json::from_str(row).unwrap())
+                .collect(),
+        )
     }
 
     /// Returns one line per row, without the `ignored` columns. IDs and times are masked if they are new since `before`,
@@ -50,6 +57,9 @@ impl Snapshot {
     }
 
     fn find(&self, table: &str, id: Option<&Value>) -> Option<&Row> {
-        self.0.iter().find(|(name, row)| name == table && row.get("id") == id).map(|(_, row)| row)
+        self.0
+            .iter()
+            .find(|(name, row)| name == table && row.get("id") == id)
+            .map(|(_, row)| row)
     }
 }

@@ -14,24 +14,40 @@ pub(crate) async fn roles() -> String {
         assert!(made.status.success(), "{made:?}");
     }
     let user = format!("{}_relay", world.vhost);
-    world.execute(&format!("create user {user} password 'secret' in role overdue_relay")).await;
+    world
+        .execute(&format!("create user {user} password 'secret' in role overdue_relay"))
+        .await;
     world.stock("tea", 5).await;
     world.order("tea", Duration::from_secs(3600)).await;
     let mut url: Url = world.database_url.parse().expect("a URL");
-    url.set_username(&user).and_then(|()| url.set_password(Some("secret"))).expect("a user");
+    url.set_username(&user)
+        .and_then(|()| url.set_password(Some("secret")))
+        .expect("a user");
     let mut command = world.command(&["run", "--only", "relay"]);
     command.env("OVERDUE_DATABASE_URL", url.as_str());
     let relay = world.start_command(command);
-    eventually("the relay works", async || world.number("select count(*) from outbox").await == 0).await;
+    eventually("the relay works", async || {
+        world.number("select count(*) from outbox").await == 0
+    })
+    .await;
     relay.kill().await;
     world.close().await;
 
     // They belong to all databases of the server.
-    let mut server = PgConnection::connect(&env("OVERDUE_DATABASE_URL")).await.expect("the server");
-    let roles = ["relay", "worker", "mirror", "api", "operator", "timers", "webhooks", "console"];
+    let mut server = PgConnection::connect(&env("OVERDUE_DATABASE_URL"))
+        .await
+        .expect("the server");
+    let roles = [
+        "relay", "worker", "mirror", "api", "operator", "timers", "webhooks", "console",
+    ];
     for role in [user].into_iter().chain(roles.map(|role| format!("overdue_{role}"))) {
         // One that somebody uses elsewhere stays.
-        let _ = sqlx::raw_sql(AssertSqlSafe(format!("drop role {role}"))).execute(&mut server).await;
+        let _ = sqlx::raw_sql(AssertSqlSafe(format!("drop role {role}")))
+            .execute(&mut server)
+            .await;
     }
-    format!("{} made by `overdue migrate --roles`; a relay works as a user in one of them", roles.len())
+    format!(
+        "{} made by `overdue migrate --roles`; a relay works as a user in one of them",
+        roles.len()
+    )
 }

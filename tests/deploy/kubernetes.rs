@@ -14,13 +14,19 @@ use crate::tools::{succeeds, tool};
 async fn rendered(values: &str, settings: &[&str]) -> (Vec<Value>, Vec<String>) {
     let chart = repository("deploy/helm/overdue");
     let mut command = tool("python3");
-    command.arg(repository("tests/deploy/render.py")).arg(&chart).arg(chart.join(format!("ci/{values}-values.yaml")));
+    command
+        .arg(repository("tests/deploy/render.py"))
+        .arg(&chart)
+        .arg(chart.join(format!("ci/{values}-values.yaml")));
     split(&succeeds(command.args(settings)).await)
 }
 
 pub(crate) fn split(json: &str) -> (Vec<Value>, Vec<String>) {
     let mut all: Value = serde_json::from_str(json).expect("JSON");
-    (all["objects"].as_array().cloned().expect("objects"), serde_json::from_value(all["wrong"].take()).expect("texts"))
+    (
+        all["objects"].as_array().cloned().expect("objects"),
+        serde_json::from_value(all["wrong"].take()).expect("texts"),
+    )
 }
 
 /// One set of values.
@@ -30,7 +36,10 @@ pub(crate) async fn chart(values: &'static str) -> String {
     let (settings, files) = (known_settings().await, Files::new(values).await);
     let mut pods = 0;
     for object in &objects {
-        let Some(pod) = object.pointer("/spec/template/spec").filter(|pod| pod["containers"].is_array()) else {
+        let Some(pod) = object
+            .pointer("/spec/template/spec")
+            .filter(|pod| pod["containers"].is_array())
+        else {
             continue;
         };
         pods += 1;
@@ -39,13 +48,20 @@ pub(crate) async fn chart(values: &'static str) -> String {
         for container in pod["containers"].as_array().into_iter().flatten() {
             assert_eq!(container["securityContext"]["readOnlyRootFilesystem"], true, "{name}");
             assert_eq!(container["securityContext"]["capabilities"]["drop"][0], "ALL", "{name}");
-            let arguments: Vec<&str> =
-                container["args"].as_array().expect("arguments").iter().filter_map(Value::as_str).collect();
+            let arguments: Vec<&str> = container["args"]
+                .as_array()
+                .expect("arguments")
+                .iter()
+                .filter_map(Value::as_str)
+                .collect();
             let mut command = overdue();
             command.args(&arguments).env_clear().envs(ISOLATION);
             for variable in container["env"].as_array().into_iter().flatten() {
                 let [variable, value] = ["name", "value"].map(|key| variable[key].as_str().expect("a text"));
-                assert!(settings.contains(variable), "{name} sets {variable}, which the program does not know");
+                assert!(
+                    settings.contains(variable),
+                    "{name} sets {variable}, which the program does not know"
+                );
                 command.env(variable, files.here(value));
             }
             // All that it lacks are the servers.
@@ -56,13 +72,21 @@ pub(crate) async fn chart(values: &'static str) -> String {
                 continue;
             }
             let output = command.output().await.expect("the program runs");
-            assert_eq!(output.status.code(), Some(3), "{name}: {}", String::from_utf8_lossy(&output.stderr));
+            assert_eq!(
+                output.status.code(),
+                Some(3),
+                "{name}: {}",
+                String::from_utf8_lossy(&output.stderr)
+            );
         }
     }
     for object in objects.iter().filter(|object| object["kind"] == "PrometheusRule") {
         assert!(
-            read("deploy/prometheus/alerts.yml")
-                .contains(object["spec"]["groups"][0]["rules"][0]["alert"].as_str().expect("an alert"))
+            read("deploy/prometheus/alerts.yml").contains(
+                object["spec"]["groups"][0]["rules"][0]["alert"]
+                    .as_str()
+                    .expect("an alert")
+            )
         );
     }
     let own = validated_by_operators(&objects).await;
@@ -84,13 +108,19 @@ impl Files {
         std::fs::copy(keys.merchant_key_file(), file("merchant.pem")).expect("the merchant's key");
         std::fs::copy(keys.public_key_file(gateway_sim::Signer::PublicKey), file("wechat.pem")).expect("a public key");
         for (name, text) in [
-            ("database-url", "postgres://overdue:secret@127.0.0.1:1/overdue?sslmode=disable"),
+            (
+                "database-url",
+                "postgres://overdue:secret@127.0.0.1:1/overdue?sslmode=disable",
+            ),
             ("amqp-url", "amqp://overdue:secret@127.0.0.1:1"),
             ("management-url", "http://overdue:secret@127.0.0.1:1"),
             ("api-token", "sixteen-bytes-or-more"),
             ("shop-secret", "thirty-two bytes, or a few more of them"),
             ("wechat-api-v3-key", "0123456789abcdef0123456789abcdef"),
-            ("endpoints.toml", &tests::endpoint("shop", "https://127.0.0.1:9/hooks", "")),
+            (
+                "endpoints.toml",
+                &tests::endpoint("shop", "https://127.0.0.1:9/hooks", ""),
+            ),
             (
                 "users.toml",
                 "[alice]\nrole = \"look\"\npassword = \"$argon2id$v=19$m=8,t=1,p=1$c2FsdHNhbHQ$c2FsdHNhbHRzYWx0\"\n",
@@ -104,8 +134,12 @@ impl Files {
     /// A value as it is on this machine.
     fn here(&self, value: &str) -> String {
         let folder = self.0.to_str().expect("a path");
-        let value = value.replace("/run/secrets/overdue", folder).replace("/etc/overdue", folder);
-        value.replace(":8080", ":0").replace("https://orders.shop.svc", "https://127.0.0.1:9")
+        let value = value
+            .replace("/run/secrets/overdue", folder)
+            .replace("/etc/overdue", folder);
+        value
+            .replace(":8080", ":0")
+            .replace("https://orders.shop.svc", "https://127.0.0.1:9")
     }
 }
 
@@ -134,7 +168,10 @@ pub(crate) async fn bad_values() -> String {
     }
 
     let (_, wrong) = rendered("elsewhere", &["shopFile=\"url = ''\""]).await;
-    assert!(wrong.iter().any(|text| text.contains("OVERDUE_SHOP_URL")), "two shops: {wrong:?}");
+    assert!(
+        wrong.iter().any(|text| text.contains("OVERDUE_SHOP_URL")),
+        "two shops: {wrong:?}"
+    );
 
     format!("{} mistakes refused by name", cases.len() + 1)
 }
@@ -155,12 +192,20 @@ pub(crate) async fn odd_values() -> String {
     let (objects, _) = rendered("small", &["roles.api.replicas=1", clients]).await;
     let policies = objects.iter().filter(|object| object["kind"] == "NetworkPolicy");
     let opens_api = policies.filter(|policy| {
-        let among = policy.pointer("/spec/podSelector/matchExpressions/0/values").and_then(Value::as_array);
+        let among = policy
+            .pointer("/spec/podSelector/matchExpressions/0/values")
+            .and_then(Value::as_array);
         among.is_none_or(|roles| roles.contains(&"api".into()))
     });
     let from: Vec<&Value> = opens_api.map(|policy| &policy["spec"]["ingress"][0]["from"]).collect();
-    assert_eq!(from, [&serde_json::json!([{ "podSelector": { "matchLabels": { "app": "shop" } } }])]);
-    format!("{} odd sets of values taken; the API is open to its clients alone", cases.len())
+    assert_eq!(
+        from,
+        [&serde_json::json!([{ "podSelector": { "matchLabels": { "app": "shop" } } }])]
+    );
+    format!(
+        "{} odd sets of values taken; the API is open to its clients alone",
+        cases.len()
+    )
 }
 
 /// The examples for RabbitMQ's operator and CloudNativePG.
@@ -177,12 +222,16 @@ pub(crate) async fn servers() -> String {
     // The node's configuration exists once more here, since an operator takes it as a text.
     let is_setting = |line: &&str| !line.trim().is_empty() && !line.trim().starts_with(['#', '%']);
     let inner = objects[0]["spec"]["rabbitmq"].clone();
-    for (file, field) in
-        [("rabbitmq/rabbitmq.conf", "additionalConfig"), ("rabbitmq/advanced.config", "advancedConfig")]
-    {
+    for (file, field) in [
+        ("rabbitmq/rabbitmq.conf", "additionalConfig"),
+        ("rabbitmq/advanced.config", "advancedConfig"),
+    ] {
         let text = inner[field].as_str().expect("a text");
         for line in read(file).lines().filter(is_setting) {
-            assert!(text.lines().any(|own| own.trim() == line.trim()), "{field} lacks `{line}` of {file}");
+            assert!(
+                text.lines().any(|own| own.trim() == line.trim()),
+                "{field} lacks `{line}` of {file}"
+            );
         }
     }
     assert_eq!(validated_by_operators(&objects).await, 1, "CloudNativePG's schema");
@@ -197,7 +246,10 @@ fn overdue() -> tokio::process::Command {
 async fn known_settings() -> BTreeSet<String> {
     let help = succeeds(overdue().args(["run", "--help"]).env("COLUMNS", "1000")).await;
     let words = help.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
-    words.filter(|word| word.starts_with("OVERDUE_")).map(str::to_owned).collect()
+    words
+        .filter(|word| word.starts_with("OVERDUE_"))
+        .map(str::to_owned)
+        .collect()
 }
 
 /// Resources of the Prometheus Operator and of CloudNativePG, by their own definitions. Returns how many there were.
@@ -216,8 +268,17 @@ async fn validated_by_operators(objects: &[Value]) -> usize {
         .spawn()
         .expect("node");
     let json = serde_json::to_vec(objects).expect("JSON");
-    child.stdin.take().expect("standard input").write_all(&json).await.expect("it reads");
+    child
+        .stdin
+        .take()
+        .expect("standard input")
+        .write_all(&json)
+        .await
+        .expect("it reads");
     let output = child.wait_with_output().await.expect("it ends");
     assert!(output.status.success(), "a resource is not valid: see above");
-    String::from_utf8_lossy(&output.stdout).trim().parse().expect("a number")
+    String::from_utf8_lossy(&output.stdout)
+        .trim()
+        .parse()
+        .expect("a number")
 }

@@ -25,13 +25,23 @@ type Check = (&'static str, fn() -> Pin<Box<dyn Future<Output = String>>>);
 const ALWAYS: [Check; 14] = [
     ("Helm chart, small", || Box::pin(kubernetes::chart("small"))),
     ("Helm chart, production", || Box::pin(kubernetes::chart("production"))),
-    ("Helm chart, orders elsewhere", || Box::pin(kubernetes::chart("elsewhere"))),
+    ("Helm chart, orders elsewhere", || {
+        Box::pin(kubernetes::chart("elsewhere"))
+    }),
     ("Helm chart, bad values", || Box::pin(kubernetes::bad_values())),
     ("Helm chart, odd values", || Box::pin(kubernetes::odd_values())),
-    ("shop example, Helm", || Box::pin(containers::helm::example_watches_first())),
-    ("shop example, Helm upgrades", || Box::pin(containers::helm::upgrades_keep_the_mode())),
-    ("shop example, Compose", || Box::pin(containers::compose::example_watches_first())),
-    ("RabbitMQ and PostgreSQL on Kubernetes", || Box::pin(kubernetes::servers())),
+    ("shop example, Helm", || {
+        Box::pin(containers::helm::example_watches_first())
+    }),
+    ("shop example, Helm upgrades", || {
+        Box::pin(containers::helm::upgrades_keep_the_mode())
+    }),
+    ("shop example, Compose", || {
+        Box::pin(containers::compose::example_watches_first())
+    }),
+    ("RabbitMQ and PostgreSQL on Kubernetes", || {
+        Box::pin(kubernetes::servers())
+    }),
     ("database roles", || Box::pin(database::roles())),
     ("compose.yaml and Dockerfile", || Box::pin(image::files())),
     ("systemd units", || Box::pin(systemd::units())),

@@ -13,8 +13,14 @@ pub(crate) async fn workflow() -> String {
 
 /// What a shop's service in Rust depends on can be published: all that it needs goes with it.
 pub(crate) async fn library() -> String {
-    let packages =
-        ["overdue-order", "overdue-trace", "overdue-outbox"].into_iter().flat_map(|name| ["--package", name]);
-    succeeds(tool("cargo").args(["publish", "--dry-run", "--allow-dirty"]).args(packages)).await;
+    let packages = ["overdue-order", "overdue-trace", "overdue-outbox"]
+        .into_iter()
+        .flat_map(|name| ["--package", name]);
+    succeeds(
+        tool("cargo")
+            .args(["publish", "--dry-run", "--allow-dirty"])
+            .args(packages),
+    )
+    .await;
     "overdue-outbox and what it needs: packed, and built from the packages".to_owned()
 }

@@ -23,13 +23,21 @@ pub(crate) async fn units() -> String {
     for role in ["relay", "worker", "sweep", "webhooks", "api", "console"] {
         units.push(folder.join(format!("overdue@{role}.service")));
         std::fs::write(units.last().expect("a path"), &unit).expect("a unit");
-        let arguments =
-            unit.lines().find_map(|line| line.strip_prefix("ExecStart=")).expect("a command").replace("%i", role);
+        let arguments = unit
+            .lines()
+            .find_map(|line| line.strip_prefix("ExecStart="))
+            .expect("a command")
+            .replace("%i", role);
         succeeds(tool("bash").args(["-c", &format!("{arguments} --help")])).await;
     }
     units.push(folder.join("overdue.target"));
     std::fs::write(units.last().expect("a path"), read("deploy/systemd/overdue.target")).expect("a unit");
-    let said = tool("systemd-analyze").args(["verify", "--man=no"]).args(&units).output().await.expect("it runs");
+    let said = tool("systemd-analyze")
+        .args(["verify", "--man=no"])
+        .args(&units)
+        .output()
+        .await
+        .expect("it runs");
     let said = String::from_utf8_lossy(&said.stderr).into_owned();
     // Those of this machine are none of ours.
     let ours: Vec<&str> = said.lines().filter(|line| line.contains("overdue")).collect();
@@ -37,7 +45,10 @@ pub(crate) async fn units() -> String {
     let security = ["security", "--offline=true", EXPOSURE_MAX];
     let report = succeeds(tool("systemd-analyze").args(security).arg(&units[0])).await;
     std::fs::remove_dir_all(folder).expect("the folder");
-    let exposure = report.lines().find_map(|line| line.split("overdue@relay.service: ").nth(1)).expect("a level");
+    let exposure = report
+        .lines()
+        .find_map(|line| line.split("overdue@relay.service: ").nth(1))
+        .expect("a level");
     let exposure = exposure.split(' ').next().unwrap_or_default();
     format!("{} units verified; exposure {exposure} of 10", units.len())
 }
@@ -52,8 +63,13 @@ pub(crate) async fn sandbox() -> String {
     std::fs::write(folder.join("amqp-url"), &world.amqp_url).expect("a credential");
     let calls = folder.join("calls");
     let mut command = tool("strace");
-    command.env_clear().args(["--follow-forks", "--summary-only", "--output"]).arg(&calls);
-    command.arg(repository("target/dist/overdue")).args(["run", "--only", "relay,worker,sweep"]);
+    command
+        .env_clear()
+        .args(["--follow-forks", "--summary-only", "--output"])
+        .arg(&calls);
+    command
+        .arg(repository("target/dist/overdue"))
+        .args(["run", "--only", "relay,worker,sweep"]);
     for line in read(UNIT).lines().filter_map(|line| line.strip_prefix("Environment=")) {
         let (name, value) = line.split_once('=').expect("a variable");
         command.env(name, value.replace("%d", folder.to_str().expect("a path")));
@@ -63,12 +79,24 @@ pub(crate) async fn sandbox() -> String {
     let order = world.order("tea", Duration::from_secs(1)).await;
     world.becomes(&order.id, "closed").await;
     let log = role.log_text();
-    let process = log.split("pid=").nth(1).and_then(|rest| rest.split_whitespace().next()).expect("its ID").to_owned();
+    let process = log
+        .split("pid=")
+        .nth(1)
+        .and_then(|rest| rest.split_whitespace().next())
+        .expect("its ID")
+        .to_owned();
     succeeds(tool("kill").args(["-TERM", &process])).await;
     assert!(Process::ended(&mut role).await.success(), "{}", role.log_text());
     let made = std::fs::read_to_string(&calls).expect("the calls");
-    let made: BTreeSet<&str> = made.lines().skip(2).filter_map(|line| line.split_whitespace().last()).collect();
-    let made: BTreeSet<&str> = made.into_iter().filter(|name| *name != "total" && !name.starts_with('-')).collect();
+    let made: BTreeSet<&str> = made
+        .lines()
+        .skip(2)
+        .filter_map(|line| line.split_whitespace().last())
+        .collect();
+    let made: BTreeSet<&str> = made
+        .into_iter()
+        .filter(|name| *name != "total" && !name.starts_with('-'))
+        .collect();
     assert!(made.contains("epoll_wait") && made.len() > 20, "{made:?}");
 
     let mut allowed = group("@system-service").await;
@@ -88,7 +116,12 @@ async fn group(name: &str) -> BTreeSet<String> {
     let (mut calls, mut groups) = (BTreeSet::new(), vec![name.to_owned()]);
     while let Some(group) = groups.pop() {
         let listed = succeeds(tool("systemd-analyze").args(["syscall-filter", &group])).await;
-        for name in listed.lines().map(str::trim).skip(1).filter(|line| !line.is_empty() && !line.starts_with('#')) {
+        for name in listed
+            .lines()
+            .map(str::trim)
+            .skip(1)
+            .filter(|line| !line.is_empty() && !line.starts_with('#'))
+        {
             if name.starts_with('@') {
                 groups.push(name.to_owned())
             } else {

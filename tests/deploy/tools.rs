@@ -11,22 +11,37 @@ use tokio::process::Command;
 pub(crate) fn tool(name: &str) -> Command {
     let python = env("OVERDUE_TEST_DEPLOY_PYTHON");
     let own = Path::new(&python).join("bin").join(name);
-    let mut command = if own.is_file() { Command::new(own) } else { Command::new(name) };
-    command.current_dir(repository("")).env("PYTHONPATH", python).env("NODE_PATH", env("OVERDUE_TEST_DEPLOY_NODE"));
+    let mut command = if own.is_file() {
+        Command::new(own)
+    } else {
+        Command::new(name)
+    };
+    command
+        .current_dir(repository(""))
+        .env("PYTHONPATH", python)
+        .env("NODE_PATH", env("OVERDUE_TEST_DEPLOY_NODE"));
     command
 }
 
 /// Runs it.
 pub(crate) async fn output(command: &mut Command) -> Output {
     let program = command.as_std().get_program().to_owned();
-    command.output().await.unwrap_or_else(|error| panic!("{}: {error}", program.display()))
+    command
+        .output()
+        .await
+        .unwrap_or_else(|error| panic!("{}: {error}", program.display()))
 }
 
 /// Runs it, and fails unless it succeeds. Returns what it printed.
 pub(crate) async fn succeeds(command: &mut Command) -> String {
     let output = output(command).await;
     let [out, err] = [output.stdout, output.stderr].map(|text| String::from_utf8_lossy(&text).into_owned());
-    assert!(output.status.success(), "{:?}: {}\n{out}{err}", command.as_std(), output.status);
+    assert!(
+        output.status.success(),
+        "{:?}: {}\n{out}{err}",
+        command.as_std(),
+        output.status
+    );
     out
 }
 

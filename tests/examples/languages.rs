@@ -28,9 +28,13 @@ async fn languages() -> Vec<Language> {
     };
     let classes = java("java").await;
     let mut go = plain("go", &["go", "run"], ".go");
-    go.environment =
-        vec![("GO111MODULE", "off".to_owned()), ("GOPATH", "/usr/share/gocode".to_owned()), ("GOFLAGS", String::new())];
-    go.environment.push(("GOCACHE", format!("{}/go", env!("CARGO_TARGET_TMPDIR"))));
+    go.environment = vec![
+        ("GO111MODULE", "off".to_owned()),
+        ("GOPATH", "/usr/share/gocode".to_owned()),
+        ("GOFLAGS", String::new()),
+    ];
+    go.environment
+        .push(("GOCACHE", format!("{}/go", env!("CARGO_TARGET_TMPDIR"))));
     vec![
         plain("python", &["python3"], ".py"),
         plain("node", &["node"], ".js"),
@@ -67,7 +71,9 @@ impl Language {
     /// How many vectors of this folder it has passed; fails if it has not passed all.
     async fn passes(&self, world: &World, vectors: &Path) -> u32 {
         let run = self.run("vectors", world, &[vectors.display().to_string()]).await;
-        let passed = run.strip_suffix(" passed, 0 failed").and_then(|passed| passed.parse().ok());
+        let passed = run
+            .strip_suffix(" passed, 0 failed")
+            .and_then(|passed| passed.parse().ok());
         passed.unwrap_or_else(|| panic!("{}: {run}", self.name))
     }
 }
@@ -93,16 +99,32 @@ async fn services_in_six_languages_publish_hear_and_verify() {
     let signatures = signatures_of(&vectors, &world);
     let mut table = String::from("\nlanguage    vectors passed  signatures verified  published  closed\n");
     for language in languages().await {
-        let (passed, verified) = (language.passes(&world, &vectors).await, language.passes(&world, &signatures).await);
-        assert!(passed > 40 && verified > 20, "{}: {passed} vectors, {verified} signatures", language.name);
+        let (passed, verified) = (
+            language.passes(&world, &vectors).await,
+            language.passes(&world, &signatures).await,
+        );
+        assert!(
+            passed > 40 && verified > 20,
+            "{}: {passed} vectors, {verified} signatures",
+            language.name
+        );
         // An ID has whatever a shop gives it.
-        let ids: Vec<String> = (0..20).map(|number| format!("#{} 订单/{number}", language.name)).collect();
+        let ids: Vec<String> = (0..20)
+            .map(|number| format!("#{} 订单/{number}", language.name))
+            .collect();
         let log = std::env::temp_dir().join(format!("overdue-listen-{}-{}", world.vhost, language.name));
         let file = std::fs::File::create(&log).expect("a file");
         let heard = || std::fs::read_to_string(&log).unwrap_or_default();
-        let mut listener =
-            language.command("listen", &world).arg(ids.len().to_string()).stdout(file).spawn().expect("it starts");
-        eventually(&format!("{} listens", language.name), async || heard().contains("listening")).await;
+        let mut listener = language
+            .command("listen", &world)
+            .arg(ids.len().to_string())
+            .stdout(file)
+            .spawn()
+            .expect("it starts");
+        eventually(&format!("{} listens", language.name), async || {
+            heard().contains("listening")
+        })
+        .await;
         for id in &ids {
             let new = shop::NewOrder {
                 id: OrderId::new(id).unwrap(),
@@ -116,12 +138,27 @@ async fn services_in_six_languages_publish_hear_and_verify() {
             world.becomes(&OrderId::new(id).unwrap(), "closed").await;
         }
         let ended = tokio::time::timeout(std::time::Duration::from_secs(60), listener.wait()).await;
-        assert!(ended.unwrap_or_else(|_| panic!("{} hears: {}", language.name, heard())).expect("a status").success());
+        assert!(
+            ended
+                .unwrap_or_else(|_| panic!("{} hears: {}", language.name, heard()))
+                .expect("a status")
+                .success()
+        );
         for id in &ids {
-            assert!(heard().contains(&format!("order.closed {id}\n")), "{} hears: {}", language.name, heard());
+            assert!(
+                heard().contains(&format!("order.closed {id}\n")),
+                "{} hears: {}",
+                language.name,
+                heard()
+            );
         }
         let _ = std::fs::remove_file(&log);
-        table += &format!("{:10} {passed:>15} {verified:>20} {:>10} {:>7}\n", language.name, ids.len(), ids.len());
+        table += &format!(
+            "{:10} {passed:>15} {verified:>20} {:>10} {:>7}\n",
+            language.name,
+            ids.len(),
+            ids.len()
+        );
     }
     println!("{table}");
     std::fs::remove_dir_all(signatures).expect("its own folder");
@@ -138,8 +175,15 @@ async fn a_listener_that_is_cut_off_ends_or_hears_again() {
     for language in languages().await {
         for trouble in ["queue", "connection"] {
             let file = std::fs::File::create(&log).expect("a file");
-            let mut listener = language.command("listen", &world).stdout(file).spawn().expect("it starts");
-            eventually(&format!("{} listens", language.name), async || heard().contains("listening")).await;
+            let mut listener = language
+                .command("listen", &world)
+                .stdout(file)
+                .spawn()
+                .expect("it starts");
+            eventually(&format!("{} listens", language.name), async || {
+                heard().contains("listening")
+            })
+            .await;
             match trouble {
                 "queue" => {
                     let queue = format!("example.{}", language.name);
@@ -148,14 +192,24 @@ async fn a_listener_that_is_cut_off_ends_or_hears_again() {
                 _ => eventually("its connection is closed", async || world.hang_up().await > 0).await,
             }
             let foreign = world.foreign().await;
-            eventually(&format!("{} notices that its {trouble} is gone", language.name), async || {
-                // What the one before has not acked comes again.
-                let subject = format!("after the {trouble}");
-                let event = json!({ "id": "7", "type": "order.closed", "subject": subject }).to_string();
-                foreign.publish("overdue.events", "order.closed", event.as_bytes(), BasicProperties::default()).await;
-                let ended = listener.try_wait().expect("a status");
-                ended.map_or_else(|| heard().contains(&subject), |status| !status.success())
-            })
+            eventually(
+                &format!("{} notices that its {trouble} is gone", language.name),
+                async || {
+                    // What the one before has not acked comes again.
+                    let subject = format!("after the {trouble}");
+                    let event = json!({ "id": "7", "type": "order.closed", "subject": subject }).to_string();
+                    foreign
+                        .publish(
+                            "overdue.events",
+                            "order.closed",
+                            event.as_bytes(),
+                            BasicProperties::default(),
+                        )
+                        .await;
+                    let ended = listener.try_wait().expect("a status");
+                    ended.map_or_else(|| heard().contains(&subject), |status| !status.success())
+                },
+            )
             .await;
         }
     }

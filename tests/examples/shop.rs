@@ -19,8 +19,16 @@ pub(crate) struct Shop {
 impl Shop {
     async fn open(world: &World, settings: &[(&'static str, &str)]) -> Self {
         let mariadb = MySqlServer::start(world, MySqlKind::MariaDb, &[]).await;
-        let settings = settings.iter().map(|(name, value)| (*name, (*value).to_owned())).collect();
-        let mut shop = Self { mariadb, port: free_port(), settings, process: None };
+        let settings = settings
+            .iter()
+            .map(|(name, value)| (*name, (*value).to_owned()))
+            .collect();
+        let mut shop = Self {
+            mariadb,
+            port: free_port(),
+            settings,
+            process: None,
+        };
         shop.run(world).await;
         shop
     }
@@ -60,17 +68,28 @@ impl Shop {
     /// The names of the checks that have not passed.
     async fn verify(&self, world: &World) -> Vec<String> {
         let mut command = world.command(&["shop", "verify", "--json"]);
-        let output = command.envs(self.environment()).output().await.expect("the program runs");
+        let output = command
+            .envs(self.environment())
+            .output()
+            .await
+            .expect("the program runs");
         let checks: Vec<Value> = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
         let bad: Vec<&Value> = checks.iter().filter(|check| check["verdict"] != "passed").collect();
         assert_eq!(output.status.code(), Some(i32::from(!bad.is_empty())), "{output:?}");
         assert!(checks.len() > 30, "{} checks", checks.len());
-        bad.iter().map(|check| check["name"].as_str().unwrap().to_owned()).collect()
+        bad.iter()
+            .map(|check| check["name"].as_str().unwrap().to_owned())
+            .collect()
     }
 
     async fn call(&self, path: &str, body: Value) -> Value {
         let url = format!("http://127.0.0.1:{}/shop/{path}", self.port);
-        let answer = reqwest::Client::new().post(url).json(&body).send().await.expect("the shop answers");
+        let answer = reqwest::Client::new()
+            .post(url)
+            .json(&body)
+            .send()
+            .await
+            .expect("the shop answers");
         let status = answer.status();
         assert!(status.is_success(), "{path}: {status}");
         answer.json().await.expect("JSON")
@@ -87,7 +106,10 @@ impl Shop {
 
     /// Until more orders are closed than before: its calls are under way.
     async fn is_closing(&self, before: u64) {
-        eventually("orders are being closed", async || self.books().await["closed"].as_u64().unwrap() > before).await;
+        eventually("orders are being closed", async || {
+            self.books().await["closed"].as_u64().unwrap() > before
+        })
+        .await;
     }
 
     async fn books(&self) -> Value {
@@ -147,8 +169,15 @@ async fn the_shop_is_proved_and_each_fault_is_found() {
 async fn nothing_is_lost_whatever_of_the_shop_is_killed() {
     let world = World::with_timeouts(&["2s"]).await;
     let mut shop = Shop::open(&world, &[("OVERDUE_AMQP_URL", &world.amqp_url)]).await;
-    let mut command =
-        world.command(&["run", "--only", "relay,worker,sweep", "--sweep-every", "1s", "--sweep-grace", "5s"]);
+    let mut command = world.command(&[
+        "run",
+        "--only",
+        "relay,worker,sweep",
+        "--sweep-every",
+        "1s",
+        "--sweep-grace",
+        "5s",
+    ]);
     command.envs(shop.environment()).env("OVERDUE_SHOP_CALL_TIMEOUT", "1s");
     let overdue = world.start_command(command);
     overdue.says("consuming").await;
@@ -213,10 +242,20 @@ async fn an_order_that_another_transaction_holds_keeps_no_other_open() {
     let shop = Shop::open(&world, &[]).await;
     let all = ids("held", 40);
     shop.orders(&all, 0, None).await;
-    let holder = shop.mariadb.hold("shop", "select id from orders where id = 'held/7' for update").await;
+    let holder = shop
+        .mariadb
+        .hold("shop", "select id from orders where id = 'held/7' for update")
+        .await;
     let body = json!({ "v": 1, "orders": all }).to_string();
     let foreign = world.foreign().await;
-    foreign.publish("overdue.due", "30m.payment", body.as_bytes(), lapin::BasicProperties::default()).await;
+    foreign
+        .publish(
+            "overdue.due",
+            "30m.payment",
+            body.as_bytes(),
+            lapin::BasicProperties::default(),
+        )
+        .await;
     let mut command = world.command(&["run", "--only", "worker"]);
     command.envs(shop.environment());
     let overdue = world.start_command(command);
@@ -241,7 +280,14 @@ async fn orders_close_beside_each_other_where_calls_take_20_ms() {
     let foreign = world.foreign().await;
     for part in all.chunks(250) {
         let body = json!({ "v": 1, "orders": part }).to_string();
-        foreign.publish("overdue.due", "30m.payment", body.as_bytes(), lapin::BasicProperties::default()).await;
+        foreign
+            .publish(
+                "overdue.due",
+                "30m.payment",
+                body.as_bytes(),
+                lapin::BasicProperties::default(),
+            )
+            .await;
     }
     let mut command = world.command(&["run", "--only", "worker"]);
     command.envs(shop.environment());

@@ -6,7 +6,13 @@ use tests::repository;
 use tokio::process::Command;
 use tokio::sync::OnceCell;
 
-const JARS: [&str; 5] = ["amqp-client.jar", "gson.jar", "mariadb-java-client.jar", "slf4j-api.jar", "slf4j-nop.jar"];
+const JARS: [&str; 5] = [
+    "amqp-client.jar",
+    "gson.jar",
+    "mariadb-java-client.jar",
+    "slf4j-api.jar",
+    "slf4j-nop.jar",
+];
 
 pub(crate) fn examples() -> PathBuf {
     repository("examples")
@@ -15,7 +21,10 @@ pub(crate) fn examples() -> PathBuf {
 /// Debian's libraries, and these classes.
 pub(crate) fn class_path(classes: &Path) -> String {
     let jars = JARS.map(|jar| format!("/usr/share/java/{jar}"));
-    std::iter::once(classes.display().to_string()).chain(jars).collect::<Vec<_>>().join(":")
+    std::iter::once(classes.display().to_string())
+        .chain(jars)
+        .collect::<Vec<_>>()
+        .join(":")
 }
 
 /// The classes of this folder of examples.
@@ -24,11 +33,20 @@ pub(crate) async fn java(folder: &str) -> PathBuf {
     std::fs::create_dir_all(&classes).expect("a folder");
     let sources = std::fs::read_dir(examples().join(folder)).expect("the folder");
     let sources = sources.map(|entry| entry.expect("a file").path());
-    let sources: Vec<PathBuf> =
-        sources.filter(|path| path.extension().is_some_and(|extension| extension == "java")).collect();
+    let sources: Vec<PathBuf> = sources
+        .filter(|path| path.extension().is_some_and(|extension| extension == "java"))
+        .collect();
     let mut compiler = Command::new("javac");
-    compiler.args(["-Xlint:all", "-Werror", "-d"]).arg(&classes).arg("-cp").arg(class_path(&classes)).args(sources);
-    let built = compiler.output().await.expect("javac runs: scripts/examples-tools installs it");
+    compiler
+        .args(["-Xlint:all", "-Werror", "-d"])
+        .arg(&classes)
+        .arg("-cp")
+        .arg(class_path(&classes))
+        .args(sources);
+    let built = compiler
+        .output()
+        .await
+        .expect("javac runs: scripts/examples-tools installs it");
     assert!(built.status.success(), "{}", String::from_utf8_lossy(&built.stderr));
     classes
 }

@@ -23,8 +23,10 @@ pub(crate) async fn database_restored() -> Outcome {
     // As docs/deploy.md has it: roles off, database back, roles on.
     roles.stop().await;
     let admin = env("OVERDUE_DATABASE_URL");
-    for statement in [format!("drop database {} with (force)", world.vhost), format!("create database {}", world.vhost)]
-    {
+    for statement in [
+        format!("drop database {} with (force)", world.vhost),
+        format!("create database {}", world.vhost),
+    ] {
         postgres("psql", &["--quiet", "--command", &statement, &admin]).await;
     }
     postgres("pg_restore", &["--dbname", &world.database_url, file]).await;
@@ -39,7 +41,10 @@ pub(crate) async fn database_restored() -> Outcome {
     later.leave().await;
     shop.is_quiet().await;
     let gone = orders.iter().filter(|id| !after.contains_key(id.as_str())).count();
-    let undone = after.iter().filter(|(id, status)| *status == "pending" && before[*id] == "closed").count();
+    let undone = after
+        .iter()
+        .filter(|(id, status)| *status == "pending" && before[*id] == "closed")
+        .count();
     assert!(gone > 0 && undone > 0, "{gone} {undone}");
     let parked = "select count(*) from parked where reason = 'unknown_order'";
     eventually("what is gone is parked", async || shop.number(parked).await > 0).await;
@@ -47,7 +52,12 @@ pub(crate) async fn database_restored() -> Outcome {
     roles.stop().await;
     world.close().await;
     let remarks = format!("{undone} closes forgotten and done again");
-    Outcome { recovered, orders: orders.len(), gone, remarks }
+    Outcome {
+        recovered,
+        orders: orders.len(),
+        gone,
+        remarks,
+    }
 }
 
 /// A broker without data: the topology is declared anew, and the sweep closes what waited.
@@ -67,12 +77,20 @@ pub(crate) async fn broker_lost() -> Outcome {
     let orders = customers.leave().await;
     shop.is_quiet().await;
     let known = shop.statuses().await;
-    assert!(orders.iter().all(|id| known[id.as_str()] == "closed"), "every order closed");
+    assert!(
+        orders.iter().all(|id| known[id.as_str()] == "closed"),
+        "every order closed"
+    );
     shop.overdue(&world, &["audit"]).await;
     roles.stop().await;
     world.close().await;
     let remarks = "the sweep closed the orders whose messages were lost".to_owned();
-    Outcome { recovered, orders: orders.len(), gone: 0, remarks }
+    Outcome {
+        recovered,
+        orders: orders.len(),
+        gone: 0,
+        remarks,
+    }
 }
 
 /// A shop with customers, whose orders have begun to close.
@@ -98,5 +116,9 @@ async fn postgres(program: &str, arguments: &[&str]) {
         .output()
         .await
         .expect("the clients of PostgreSQL are installed");
-    assert!(output.status.success(), "{program}: {}", String::from_utf8_lossy(&output.stderr));
+    assert!(
+        output.status.success(),
+        "{program}: {}",
+        String::from_utf8_lossy(&output.stderr)
+    );
 }

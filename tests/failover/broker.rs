@@ -23,16 +23,29 @@ pub(crate) async fn node_killed() -> Outcome {
     let node = scene.cluster.worker_node(&scene.world).await;
     let failed = Instant::now();
     scene.cluster.kill(node).await;
-    let later = scene.shop.order("later", None, Duration::from_secs(30)).await.expect("an order");
+    let later = scene
+        .shop
+        .order("later", None, Duration::from_secs(30))
+        .await
+        .expect("an order");
     // The worker still closes the orders that it holds.
     scene.shop.closes(20).await;
     let recovered = failed.elapsed();
     let is_closed = format!("select count(*) from orders where id = '{later}' and status = 'closed'");
-    eventually("the later order closes", async || scene.shop.number(&is_closed).await == 1).await;
+    eventually("the later order closes", async || {
+        scene.shop.number(&is_closed).await == 1
+    })
+    .await;
     let late = "select count(*) from orders where status = 'pending' and payment_deadline < now() - interval '15 s'";
-    assert_eq!(scene.shop.number(late).await, 0, "orders that the worker held are still open");
+    assert_eq!(
+        scene.shop.number(late).await,
+        0,
+        "orders that the worker held are still open"
+    );
     scene.cluster.restart(node).await;
-    scene.end(customers, roles, recovered, "nothing was lost".to_owned()).await
+    scene
+        .end(customers, roles, recovered, "nothing was lost".to_owned())
+        .await
 }
 
 /// Without a majority of its nodes RabbitMQ takes and gives nothing. The sweep does not need it.
@@ -64,17 +77,33 @@ impl Scene {
         let cluster = Cluster::start("1").await;
         let world = World::with_timeouts(&["2s"]).await;
         world.stock("tea", 100_000).await;
-        Self { cluster, shop: Shop::at(&world.database_url), world }
+        Self {
+            cluster,
+            shop: Shop::at(&world.database_url),
+            world,
+        }
     }
 
     fn roles(&self, only: &str) -> Process {
         let host = |node| {
             let url = self.cluster.amqp_url(node);
-            url.split('@').nth(1).and_then(|rest| rest.split('/').next()).expect("host and port")
+            url.split('@')
+                .nth(1)
+                .and_then(|rest| rest.split('/').next())
+                .expect("host and port")
         };
         let all = ["1", "2", "3"].map(host).join(",");
-        let arguments =
-            ["run", "--only", only, "--sweep-every", "1s", "--sweep-grace", "2s", "--confirm-timeout", "3s"];
+        let arguments = [
+            "run",
+            "--only",
+            only,
+            "--sweep-every",
+            "1s",
+            "--sweep-grace",
+            "2s",
+            "--confirm-timeout",
+            "3s",
+        ];
         let mut command = self.world.command(&arguments);
         command.args(["--claim-lease", "4s"]);
         command.env("OVERDUE_AMQP_URL", self.world.amqp_url.replacen(host("1"), &all, 1));
@@ -85,13 +114,21 @@ impl Scene {
         let orders = customers.leave().await;
         self.shop.is_quiet().await;
         let known = self.shop.statuses().await;
-        let gone = orders.iter().filter(|id| known.get(id.as_str()).is_none_or(|status| status != "closed")).count();
+        let gone = orders
+            .iter()
+            .filter(|id| known.get(id.as_str()).is_none_or(|status| status != "closed"))
+            .count();
         assert_eq!(gone, 0, "every order closed");
         self.shop.overdue(&self.world, &["audit"]).await;
         assert!(!roles.log_text().contains("panicked"), "{}", roles.log_text());
         roles.kill().await;
         self.world.close().await;
         self.cluster.end().await;
-        Outcome { recovered, orders: orders.len(), gone, remarks }
+        Outcome {
+            recovered,
+            orders: orders.len(),
+            gone,
+            remarks,
+        }
     }
 }

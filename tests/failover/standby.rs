@@ -21,10 +21,14 @@ struct Pair {
 /// The primary confirms nothing that the standby does not have: nothing is lost.
 pub(crate) async fn synchronous() -> Outcome {
     let pair = Pair::start().await;
-    pair.at_primary("alter system set synchronous_standby_names = '*'").await;
+    pair.at_primary("alter system set synchronous_standby_names = '*'")
+        .await;
     pair.at_primary("select pg_reload_conf()").await;
     let follows = "select count(*) from pg_stat_replication where sync_state = 'sync'";
-    eventually("the standby is synchronous", async || pair.shop.number(follows).await == 1).await;
+    eventually("the standby is synchronous", async || {
+        pair.shop.number(follows).await == 1
+    })
+    .await;
     let roles = pair.roles();
     let customers = Customers::come(&pair.shop, "c");
     pair.shop.closes(50).await;
@@ -39,7 +43,12 @@ pub(crate) async fn synchronous() -> Outcome {
     assert_eq!(gone, 0, "what was confirmed is there");
     pair.shop.overdue(&pair.world, &["audit"]).await;
     pair.end(roles).await;
-    Outcome { recovered, orders: orders.len(), gone, remarks: "nothing was lost".to_owned() }
+    Outcome {
+        recovered,
+        orders: orders.len(),
+        gone,
+        remarks: "nothing was lost".to_owned(),
+    }
 }
 
 /// The standby lacks the last commits. Messages were acked for closes that are gone.
@@ -57,13 +66,20 @@ pub(crate) async fn behind() -> Outcome {
         let order = pair.shop.order(name, Some("wechat"), due).await.expect("an order");
         simulator.ledger().open(order.as_str(), 1999, "CNY");
         let mut connection = pair.world.connection().await;
-        shop::prepay_created(&mut connection, &order, "wechat", None).await.expect("the payment is on record");
+        shop::prepay_created(&mut connection, &order, "wechat", None)
+            .await
+            .expect("the payment is on record");
         order
     };
     let refunded = at_wechat("refunded").await;
     for number in 0..PAID {
         at_gateway.push(at_wechat(&format!("wechat-{number}")).await);
-        at_shop.push(pair.shop.order(&format!("cash-{number}"), None, due).await.expect("an order"));
+        at_shop.push(
+            pair.shop
+                .order(&format!("cash-{number}"), None, due)
+                .await
+                .expect("an order"),
+        );
     }
     let customers = Customers::come(&pair.shop, "c");
     pair.shop.closes(50).await;
@@ -90,20 +106,34 @@ pub(crate) async fn behind() -> Outcome {
     later.leave().await;
     // The order is pending again, but its refund is found at the gateway.
     let is_closed = format!("select count(*) from orders where id = '{refunded}' and status = 'closed'");
-    eventually("the refunded order closes", async || pair.shop.number(&is_closed).await == 1).await;
+    eventually("the refunded order closes", async || {
+        pair.shop.number(&is_closed).await == 1
+    })
+    .await;
     let waiting = "select count(*) from refunds where state = 'needs_person'";
     assert_eq!(pair.shop.number(waiting).await, 0, "nobody has to decide");
     pair.shop.is_quiet().await;
 
     let (gone, there): (Vec<_>, Vec<_>) = orders.iter().partition(|id| !after.contains_key(id.as_str()));
-    assert!(!gone.is_empty() && gone.iter().all(|id| !had.contains_key(id.as_str())), "the last orders are gone");
+    assert!(
+        !gone.is_empty() && gone.iter().all(|id| !had.contains_key(id.as_str())),
+        "the last orders are gone"
+    );
     let is = |all: &BTreeMap<String, String>, id: &str, status: &str| all.get(id).is_some_and(|is| is == status);
-    let undone =
-        there.iter().filter(|id| is(&before, id.as_str(), "closed") && is(&after, id.as_str(), "pending")).count();
+    let undone = there
+        .iter()
+        .filter(|id| is(&before, id.as_str(), "closed") && is(&after, id.as_str(), "pending"))
+        .count();
     assert!(undone > 0, "closes were undone");
     let settled = pair.shop.statuses().await;
-    assert!(there.iter().all(|id| is(&settled, id.as_str(), "closed")), "they are closed again");
-    assert!(at_gateway.iter().all(|id| is(&settled, id.as_str(), "paid")), "the gateway knows of their payment");
+    assert!(
+        there.iter().all(|id| is(&settled, id.as_str(), "closed")),
+        "they are closed again"
+    );
+    assert!(
+        at_gateway.iter().all(|id| is(&settled, id.as_str(), "paid")),
+        "the gateway knows of their payment"
+    );
     assert_eq!(simulator.ledger().refunds().len(), 1, "the money goes back once");
     // Nobody can tell: the shop has to say it again.
     assert!(at_shop.iter().all(|id| is(&settled, id.as_str(), "closed")));
@@ -115,7 +145,12 @@ pub(crate) async fn behind() -> Outcome {
         "{undone} closes forgotten and done again; {PAID} payments found at the gateway, {PAID} that only the shop knew of not"
     );
     pair.end(roles).await;
-    Outcome { recovered, orders: orders.len(), gone: gone.len(), remarks }
+    Outcome {
+        recovered,
+        orders: orders.len(),
+        gone: gone.len(),
+        remarks,
+    }
 }
 
 impl Pair {
@@ -128,11 +163,18 @@ impl Pair {
         standby_url.set_port(standby.trim().parse().ok()).expect("a port");
         let both = format!(":{port},127.0.0.1:{}/", standby.trim());
         let url = world.database_url.replacen(&format!(":{port}/"), &both, 1);
-        Self { shop: Shop::at(&url), world, url, standby_url: standby_url.into() }
+        Self {
+            shop: Shop::at(&url),
+            world,
+            url,
+            standby_url: standby_url.into(),
+        }
     }
 
     fn roles(&self) -> Process {
-        let mut command = self.world.command(&["run", "--sweep-every", "1s", "--sweep-grace", "2s"]);
+        let mut command = self
+            .world
+            .command(&["run", "--sweep-every", "1s", "--sweep-grace", "2s"]);
         command.env("OVERDUE_DATABASE_URL", &self.url);
         self.world.start_command(command)
     }
@@ -159,14 +201,22 @@ impl Pair {
         at(&self.standby_url, "alter system set primary_conninfo = ''").await;
         at(&self.standby_url, "select pg_reload_conf()").await;
         let receives = "select count(*) from pg_stat_replication";
-        eventually("the standby gets nothing more", async || self.world.number(receives).await == 0).await;
+        eventually("the standby gets nothing more", async || {
+            self.world.number(receives).await == 0
+        })
+        .await;
     }
 
     /// Orders by their IDs, with their status, as the standby has them.
     async fn known_to_standby(&self) -> BTreeMap<String, String> {
         let mut standby = PgConnection::connect(&self.standby_url).await.expect("the standby");
         let orders = sqlx::query_as::<_, (String, String)>("select id::text, status::text from orders");
-        orders.fetch_all(&mut standby).await.expect("the orders").into_iter().collect()
+        orders
+            .fetch_all(&mut standby)
+            .await
+            .expect("the orders")
+            .into_iter()
+            .collect()
     }
 
     /// The primary is killed, and whoever watches over the servers promotes the standby.
@@ -188,5 +238,8 @@ impl Pair {
 
 async fn at(url: &str, statement: &str) {
     let mut connection = PgConnection::connect(url).await.expect("the server answers");
-    sqlx::raw_sql(AssertSqlSafe(statement)).execute(&mut connection).await.expect(statement);
+    sqlx::raw_sql(AssertSqlSafe(statement))
+        .execute(&mut connection)
+        .await
+        .expect(statement);
 }

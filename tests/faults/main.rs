@@ -30,7 +30,9 @@ struct Row {
 
 /// Number of times that each fault is made: `OVERDUE_FAULT_ROUNDS`. Without it, only the short round is run.
 fn rounds() -> Option<u32> {
-    std::env::var("OVERDUE_FAULT_ROUNDS").ok().and_then(|text| text.parse().ok())
+    std::env::var("OVERDUE_FAULT_ROUNDS")
+        .ok()
+        .and_then(|text| text.parse().ok())
 }
 
 /// Scenarios whose name contains `OVERDUE_FAULT_ONLY`; without it, all of a long run, or the short round.
@@ -49,12 +51,21 @@ async fn whatever_breaks_nothing_is_lost() {
         println!("{name} ...");
         let (times, books) = with_servers_put_back(run(rounds().unwrap_or(1))).await;
         println!("{name}: {times} times, {} orders, {}", books.orders, books.verdict());
-        rows.push(Row { name, times, books, took_s: begun.elapsed().as_secs() });
+        rows.push(Row {
+            name,
+            times,
+            books,
+            took_s: begun.elapsed().as_secs(),
+        });
     }
     let table = table(&rows);
     println!("\n{table}");
     assert!(!rows.is_empty(), "no fault was made");
-    let bad: Vec<&str> = rows.iter().filter(|row| row.books.verdict() != "clean").map(|row| row.name).collect();
+    let bad: Vec<&str> = rows
+        .iter()
+        .filter(|row| row.books.verdict() != "clean")
+        .map(|row| row.name)
+        .collect();
     assert!(bad.is_empty(), "something was lost or wrong: {bad:?}\n{table}");
 }
 
@@ -75,7 +86,13 @@ fn table(rows: &[Row]) -> String {
         "late max",
         "took"
     );
-    for Row { name, times, books, took_s } in rows {
+    for Row {
+        name,
+        times,
+        books,
+        took_s,
+    } in rows
+    {
         let _ = writeln!(
             text,
             "{name:44} {times:>5} {:>7} {:>7} {:>6} {:>9} {:>8} {:>7} {:>7} {:>9} {:>5} {:>7.2}s {took_s:>4}s  {}",

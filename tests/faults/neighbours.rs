@@ -52,8 +52,14 @@ pub(crate) async fn locked_sku(rounds: u32) -> (u32, Books) {
         for _ in 0..5 {
             order(&stage.world).await;
         }
-        let mut holder = PgConnection::connect(&stage.world.database_url).await.expect("a connection");
-        execute(&mut holder, "begin; select from inventory where sku_id = 'coffee' for update").await;
+        let mut holder = PgConnection::connect(&stage.world.database_url)
+            .await
+            .expect("a connection");
+        execute(
+            &mut holder,
+            "begin; select from inventory where sku_id = 'coffee' for update",
+        )
+        .await;
         stage.shop.goes_on(150).await;
         execute(&mut holder, "rollback").await;
     }
@@ -115,13 +121,23 @@ pub(crate) async fn hasty_broker(rounds: u32) -> (u32, Books) {
             foreign.due_now(order.id.as_str().as_bytes()).await;
         }
         until_none_is_left("orders at the slow gateway", async || {
-            world.number("select count(*) from orders where status = 'pending'").await.unsigned_abs()
+            world
+                .number("select count(*) from orders where status = 'pending'")
+                .await
+                .unsigned_abs()
         })
         .await;
-        assert_eq!(world.number("select count(*) from parked").await, 0, "{}", worker.log_text());
+        assert_eq!(
+            world.number("select count(*) from parked").await,
+            0,
+            "{}",
+            worker.log_text()
+        );
         // From 4.3 on it gives consumers the time that they ask for.
         let version = management(Method::GET, &["overview"], None).await["rabbitmq_version"].to_string();
-        let is_hasty = ["\"3.", "\"4.0", "\"4.1", "\"4.2"].iter().any(|older| version.starts_with(older));
+        let is_hasty = ["\"3.", "\"4.0", "\"4.1", "\"4.2"]
+            .iter()
+            .any(|older| version.starts_with(older));
         let learned = worker.log_text().contains("the broker's consumer_timeout is shorter");
         assert_eq!(learned, is_hasty, "{version}: {}", worker.log_text());
         worker.kill().await;
@@ -135,7 +151,12 @@ pub(crate) async fn hasty_broker(rounds: u32) -> (u32, Books) {
 /// A service writes rows into the outbox that are none.
 pub(crate) async fn odd_checkout(rounds: u32) -> (u32, Books) {
     let stage = Stage::set().await;
-    let traces = ["01-zz", "00-4BF92F3577B34DA6A3CE929D0E0E4736-00F067AA0BA902B7-01", "", "\u{fffd}"];
+    let traces = [
+        "01-zz",
+        "00-4BF92F3577B34DA6A3CE929D0E0E4736-00F067AA0BA902B7-01",
+        "",
+        "\u{fffd}",
+    ];
     let count = 10 * rounds;
     for number in 0..count {
         let trace = traces[number as usize % traces.len()];
@@ -163,7 +184,10 @@ pub(crate) async fn standby_promoted(_: u32) -> (u32, Books) {
     while !follows(&mut primary).await {
         lasts(0.1).await;
     }
-    use_servers(Some(HashMap::from([("OVERDUE_DATABASE_URL".to_owned(), url.to_string())])));
+    use_servers(Some(HashMap::from([(
+        "OVERDUE_DATABASE_URL".to_owned(),
+        url.to_string(),
+    )])));
     let stage = Stage::set().await;
     let database = stage.world.vhost.clone();
     server.cut();
@@ -180,19 +204,29 @@ pub(crate) async fn standby_promoted(_: u32) -> (u32, Books) {
     use_servers(None);
     drop(promoted);
     script("local", &["standby-down"]).await;
-    execute(&mut primary, &format!("drop database if exists {database} with (force)")).await;
+    execute(
+        &mut primary,
+        &format!("drop database if exists {database} with (force)"),
+    )
+    .await;
     (1, books)
 }
 
 async fn follows(primary: &mut PgConnection) -> bool {
     let synchronous = "select exists (select from pg_stat_replication where sync_state = 'sync')";
-    sqlx::query_scalar(synchronous).fetch_one(primary).await.expect("an answer")
+    sqlx::query_scalar(synchronous)
+        .fetch_one(primary)
+        .await
+        .expect("an answer")
 }
 
 /// An order of the neighbours', due in a second.
 async fn order(world: &World) {
     let timeout = Duration::from_secs(1);
-    let new = NewOrder { amount_minor: BAD, ..world.new_order(&[(SKU, 1)], timeout) };
+    let new = NewOrder {
+        amount_minor: BAD,
+        ..world.new_order(&[(SKU, 1)], timeout)
+    };
     world.create(&new).await.expect("it is created");
 }
 
@@ -206,5 +240,8 @@ async fn requeue_until_closed(world: &World) {
 }
 
 async fn execute(connection: &mut PgConnection, statement: &str) {
-    sqlx::raw_sql(AssertSqlSafe(statement)).execute(connection).await.expect("it is done");
+    sqlx::raw_sql(AssertSqlSafe(statement))
+        .execute(connection)
+        .await
+        .expect("it is done");
 }

@@ -241,14 +241,26 @@ async fn delayed(rounds: u32) -> (u32, Books) {
 async fn disk_alarm(rounds: u32) -> (u32, Books) {
     let stage = Stage::set().await;
     // Idle, so that it learns of the alarm from its readiness alone.
-    let idle = stage.world.start(&["run", "--only", "worker", "--listen", "127.0.0.1:0"]);
+    let idle = stage
+        .world
+        .start(&["run", "--only", "worker", "--listen", "127.0.0.1:0"]);
     let ready_at = format!("{}/readyz", idle.http_base().await);
-    let readiness = async || reqwest::get(&ready_at).await.expect("an answer").text().await.expect("a text");
+    let readiness = async || {
+        reqwest::get(&ready_at)
+            .await
+            .expect("an answer")
+            .text()
+            .await
+            .expect("a text")
+    };
     for _ in 0..rounds {
         eventually("it is ready", async || readiness().await == "ready\n").await;
         script("local", &["rabbitmqctl", "--quiet", "set_disk_free_limit", "9000GB"]).await;
         stage.shop.goes_on(60).await;
-        eventually("it is not ready", async || readiness().await.contains("blocks publishers")).await;
+        eventually("it is not ready", async || {
+            readiness().await.contains("blocks publishers")
+        })
+        .await;
         let mut doctor = stage.world.command(&["doctor", "--json"]);
         doctor.env("OVERDUE_MANAGEMENT_URL", env("OVERDUE_MANAGEMENT_URL"));
         let report = tokio::time::timeout(Duration::from_secs(60), doctor.output()).await;
@@ -293,7 +305,9 @@ async fn connections_exhausted(rounds: u32) -> (u32, Books) {
         let ended = sqlx::query(
             "select pg_terminate_backend(pid) from pg_stat_activity where application_name = 'overdue' and datname = current_database()",
         );
-        let mut admin = PgConnection::connect(&stage.world.database_url).await.expect("a connection");
+        let mut admin = PgConnection::connect(&stage.world.database_url)
+            .await
+            .expect("a connection");
         ended.execute(&mut admin).await.expect("terminated");
         while let Ok(connection) = PgConnection::connect(&stage.world.database_url).await {
             taken.push(connection);
@@ -350,8 +364,14 @@ async fn fuzzed(rounds: u32) -> (u32, Books) {
             }
             _ => good[..(random() % good.len() as u64) as usize].to_vec(),
         };
-        let queue = if random().is_multiple_of(2) { "30m.payment" } else { "30m.gateway" };
-        foreign.publish("overdue.due", queue, &body, BasicProperties::default()).await;
+        let queue = if random().is_multiple_of(2) {
+            "30m.payment"
+        } else {
+            "30m.gateway"
+        };
+        foreign
+            .publish("overdue.due", queue, &body, BasicProperties::default())
+            .await;
     }
     stage.shop.goes_on(40).await;
     (count, stage.end().await)

@@ -61,7 +61,8 @@ impl Books {
     pub(crate) fn deliver(&mut self, delivered: u64) {
         self.delivered = delivered;
         if delivered != self.facts() {
-            self.wrong.push(format!("{delivered} events delivered for {} facts", self.facts()));
+            self.wrong
+                .push(format!("{delivered} events delivered for {} facts", self.facts()));
         }
     }
 
@@ -128,9 +129,14 @@ impl Shop {
         {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
-        let mut books = Books { orders: known.len() as u64, ..Books::default() };
-        let rows: Vec<(String, String)> =
-            sqlx::query_as("select id, status from orders").fetch_all(&world.pool).await.expect("the orders");
+        let mut books = Books {
+            orders: known.len() as u64,
+            ..Books::default()
+        };
+        let rows: Vec<(String, String)> = sqlx::query_as("select id, status from orders")
+            .fetch_all(&world.pool)
+            .await
+            .expect("the orders");
         let status: HashMap<&str, &str> = rows.iter().map(|(id, status)| (id.as_str(), status.as_str())).collect();
         for (id, did) in &known {
             let is = status.get(id.as_str()).copied();
@@ -154,8 +160,13 @@ impl Shop {
                 _ => books.lost += 1,
             }
         }
-        books.late_max_s = sqlx::query_scalar(LATE_MAX).fetch_one(&world.pool).await.expect("the lateness");
-        books.rescued = world.number("select count(*) from order_log where actor = 'sweep'").await as u64;
+        books.late_max_s = sqlx::query_scalar(LATE_MAX)
+            .fetch_one(&world.pool)
+            .await
+            .expect("the lateness");
+        books.rescued = world
+            .number("select count(*) from order_log where actor = 'sweep'")
+            .await as u64;
         let (available, reserved) = world.shelf("tea").await;
         if (available, reserved) != (STOCK - books.paid as i64, books.lost as i64) {
             books.wrong.push(format!("the stock is {available} and {reserved}"));
@@ -165,9 +176,14 @@ impl Shop {
         }
         let audit = world.look_at_the_books().await;
         if !audit.clean {
-            books
-                .wrong
-                .push(format!("{:?}", audit.checks.iter().filter(|check| check.violations > 0).collect::<Vec<_>>()));
+            books.wrong.push(format!(
+                "{:?}",
+                audit
+                    .checks
+                    .iter()
+                    .filter(|check| check.violations > 0)
+                    .collect::<Vec<_>>()
+            ));
         }
         books.timers = world.number("select count(*) from timers where state = 'fired'").await as u64;
         if count(world, armed).await != Some(0) {
@@ -191,7 +207,12 @@ async fn count(world: &World, query: &'static str) -> Option<i64> {
 }
 
 async fn trade(world: Arc<World>, stop: CancellationToken, known: Arc<Mutex<HashMap<OrderId, Did>>>) {
-    let note = |id: &OrderId, did| known.lock().unwrap_or_else(PoisonError::into_inner).insert(id.clone(), did);
+    let note = |id: &OrderId, did| {
+        known
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .insert(id.clone(), did)
+    };
     let mut foreign = Publisher::new(world.broker(), "foreign", Duration::from_secs(1));
     let lanes = Lanes::standard(&["2s".parse().expect("a lane"), "3s".parse().expect("a lane")]);
     for number in 0_u64.. {
@@ -199,10 +220,20 @@ async fn trade(world: Arc<World>, stop: CancellationToken, known: Arc<Mutex<Hash
             break;
         }
         let timeout = Duration::from_secs(2 + number % 2);
-        let new = NewOrder { payment_timeout: timeout, ..world.new_order(&[("tea", 1)], timeout) };
+        let new = NewOrder {
+            payment_timeout: timeout,
+            ..world.new_order(&[("tea", 1)], timeout)
+        };
         let id = new.id.clone();
         let created = bounded(world.create(&new)).await;
-        note(&id, if created == Some(true) { Did::Nothing } else { Did::Unclear });
+        note(
+            &id,
+            if created == Some(true) {
+                Did::Nothing
+            } else {
+                Did::Unclear
+            },
+        );
         // With each a reminder, which one customer in seven does not want.
         let _ = bounded(remind(&world, &id, number % 7 == 0)).await;
         if created == Some(true) {
@@ -257,8 +288,15 @@ pub(crate) async fn listen(world: &World) {
     let foreign = world.foreign().await;
     let mut arguments = FieldTable::default();
     arguments.insert("x-queue-type".into(), AMQPValue::LongString("quorum".into()));
-    let options = QueueDeclareOptions { durable: true, ..QueueDeclareOptions::default() };
-    foreign.channel.queue_declare(LISTENER.into(), options, arguments).await.expect("the listener's queue");
+    let options = QueueDeclareOptions {
+        durable: true,
+        ..QueueDeclareOptions::default()
+    };
+    foreign
+        .channel
+        .queue_declare(LISTENER.into(), options, arguments)
+        .await
+        .expect("the listener's queue");
     let exchange = "overdue.events".into();
     let bound = foreign.channel.queue_bind(
         LISTENER.into(),
@@ -276,8 +314,11 @@ async fn heard(world: &World, wanted: u64) -> u64 {
     let mut ids = std::collections::HashSet::new();
     let deadline = tokio::time::Instant::now() + Duration::from_secs(30);
     while tokio::time::Instant::now() < deadline {
-        let got =
-            foreign.channel.basic_get(LISTENER.into(), BasicGetOptions { no_ack: true }).await.expect("basic.get");
+        let got = foreign
+            .channel
+            .basic_get(LISTENER.into(), BasicGetOptions { no_ack: true })
+            .await
+            .expect("basic.get");
         match got {
             Some(message) => {
                 let event: Value = serde_json::from_slice(&message.delivery.data).expect("an event");

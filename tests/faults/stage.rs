@@ -22,7 +22,9 @@ pub(crate) struct Stage {
     listener: Listener,
 }
 
-pub(crate) const ROLES: [&str; 8] = ["relay", "relay", "worker", "worker", "sweep", "sweep", "webhooks", "webhooks"];
+pub(crate) const ROLES: [&str; 8] = [
+    "relay", "relay", "worker", "worker", "sweep", "sweep", "webhooks", "webhooks",
+];
 
 impl Stage {
     pub(crate) async fn set() -> Self {
@@ -49,10 +51,22 @@ impl Stage {
             ("OVERDUE_DATABASE_URL".to_owned(), database_url),
             ("OVERDUE_WEBHOOKS".to_owned(), listener.file().to_owned()),
         ];
-        all.extend(environment.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())));
+        all.extend(
+            environment
+                .iter()
+                .map(|(name, value)| ((*name).to_owned(), (*value).to_owned())),
+        );
         let shop = Shop::open(&world).await;
         let cast = ROLES.map(|role| (role, None)).into();
-        let mut stage = Self { world, shop, cast, to_broker, to_database, environment: all, listener };
+        let mut stage = Self {
+            world,
+            shop,
+            cast,
+            to_broker,
+            to_database,
+            environment: all,
+            listener,
+        };
         for index in 0..ROLES.len() {
             stage.start(index).await;
         }
@@ -95,7 +109,9 @@ impl Stage {
         (0..self.cast.len()).find(|index| {
             let (role, process) = &self.cast[*index];
             *role == "sweep"
-                && process.as_ref().is_some_and(|process| process.log_text().contains("sweeping as the leader"))
+                && process
+                    .as_ref()
+                    .is_some_and(|process| process.log_text().contains("sweeping as the leader"))
         })
     }
 
@@ -112,7 +128,9 @@ impl Stage {
         for (role, process) in self.cast {
             let Some(mut process) = process else { continue };
             if process.has_ended() {
-                books.wrong.push(format!("a {role} ended by itself: {}", process.log_text()));
+                books
+                    .wrong
+                    .push(format!("a {role} ended by itself: {}", process.log_text()));
             }
             if process.log_text().contains("panicked") {
                 books.wrong.push(format!("a {role} panicked: {}", process.log_text()));

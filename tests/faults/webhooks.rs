@@ -31,7 +31,11 @@ impl Listener {
             let mut refused = refused.lock().unwrap_or_else(PoisonError::into_inner);
             // One in twenty is not taken at first; not twice, since the third attempt is made after minutes.
             if !taken.contains(&id) && refused.len() <= taken.len() / 20 && refused.insert(id.clone()) {
-                return if refused.len().is_multiple_of(3) { Reply::HangsUp } else { Reply::status(503) };
+                return if refused.len().is_multiple_of(3) {
+                    Reply::HangsUp
+                } else {
+                    Reply::status(503)
+                };
             }
             taken.insert(id);
             Reply::status(204)
@@ -43,8 +47,14 @@ impl Listener {
         );
         let file = std::env::temp_dir().join(format!("overdue-{}-endpoints.toml", world.vhost));
         std::fs::write(&file, text).expect("the file is written");
-        let listener = Self { taken, file, _receiver: receiver };
-        let declared = world.overdue(&["topology", "declare", "--webhooks", listener.file()]).await;
+        let listener = Self {
+            taken,
+            file,
+            _receiver: receiver,
+        };
+        let declared = world
+            .overdue(&["topology", "declare", "--webhooks", listener.file()])
+            .await;
         assert!(declared.status.success(), "{declared:?}");
         listener
     }

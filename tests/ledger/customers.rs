@@ -90,12 +90,20 @@ pub(crate) async fn sell<S: ShopCode>(stage: &Stage, seed: u64, time: Duration) 
 /// Places an order, and may pay or cancel it. Returns `None` if the shop has refused the order.
 async fn customer<S: ShopCode>(stage: &Stage, number: u64, mut dice: Rng) -> Option<Sale> {
     let mut order = new_order(number, &mut dice);
-    let held = if dice.u8(..100) < 5 { Duration::from_millis(dice.u64(1000..2000)) } else { Duration::ZERO };
+    let held = if dice.u8(..100) < 5 {
+        Duration::from_millis(dice.u64(1000..2000))
+    } else {
+        Duration::ZERO
+    };
     let is_rolled_back = dice.u8(..100) < 3;
     let created = transact(stage, async |shop| {
         let id = S::create(shop, &order).await?;
         sleep(held).await;
-        if is_rolled_back { Err(sqlx::Error::RowNotFound) } else { Ok(id) }
+        if is_rolled_back {
+            Err(sqlx::Error::RowNotFound)
+        } else {
+            Ok(id)
+        }
     });
     let (id, is_certain) = match created.await {
         Outcome::Done(id) => (id, true),
@@ -120,7 +128,10 @@ async fn customer<S: ShopCode>(stage: &Stage, number: u64, mut dice: Rng) -> Opt
             && let Outcome::Done(()) =
                 transact(stage, async |shop| S::begin_second_payment(shop, &sale.order).await).await
         {
-            stage.gateway.ledger().open(&sale.order.second_trade_no(), sale.order.amount_minor, "CNY");
+            stage
+                .gateway
+                .ledger()
+                .open(&sale.order.second_trade_no(), sale.order.amount_minor, "CNY");
         }
     }
     if dice.u8(..100) < 10 {
@@ -141,7 +152,10 @@ async fn customer<S: ShopCode>(stage: &Stage, number: u64, mut dice: Rng) -> Opt
 fn new_order(number: u64, dice: &mut Rng) -> Order {
     let mut lines: Vec<Line> = Vec::new();
     for _ in 0..dice.u8(1..=3) {
-        let line = Line { sku: dice.u64(1..=SKUS), quantity: dice.i64(1..5) };
+        let line = Line {
+            sku: dice.u64(1..=SKUS),
+            quantity: dice.i64(1..5),
+        };
         if lines.iter().all(|other| other.sku != line.sku) {
             lines.push(line);
         }
@@ -161,7 +175,10 @@ fn new_order(number: u64, dice: &mut Rng) -> Order {
 /// Adds pieces to a line of the order, as staff does.
 async fn edit<S: ShopCode>(stage: &Stage, sale: &mut Sale, dice: &mut Rng) {
     let place = dice.usize(..sale.order.lines.len());
-    let more = Line { quantity: dice.i64(1..4), ..sale.order.lines[place] };
+    let more = Line {
+        quantity: dice.i64(1..4),
+        ..sale.order.lines[place]
+    };
     match transact(stage, async |shop| S::edit(shop, &sale.order, more).await).await {
         Outcome::Done(()) => sale.order.lines[place].quantity += more.quantity,
         Outcome::Unclear(()) => sale.has_certain_lines = false,
@@ -199,7 +216,10 @@ async fn cancel_and_pay<S: ShopCode>(stage: &Stage, sale: &mut Sale, dice: &mut 
 
     sleep(Duration::from_millis(dice.u64(..TIMEOUT_S * 1500))).await;
     if sale.payment == Payment::Late {
-        stage.gateway.ledger().open(&S::trade_no(&sale.order), sale.order.amount_minor, "CNY");
+        stage
+            .gateway
+            .ledger()
+            .open(&S::trade_no(&sale.order), sale.order.amount_minor, "CNY");
     }
     pay::<S>(stage, sale, dice).await;
 }
@@ -209,7 +229,10 @@ async fn begin_payment<S: ShopCode>(stage: &Stage, sale: &mut Sale, payment: Pay
     match transact(stage, async |shop| S::begin_payment(shop, &sale.order).await).await {
         Outcome::Done(()) => {
             sleep(call).await;
-            stage.gateway.ledger().open(&S::trade_no(&sale.order), sale.order.amount_minor, "CNY");
+            stage
+                .gateway
+                .ledger()
+                .open(&S::trade_no(&sale.order), sale.order.amount_minor, "CNY");
             sale.payment = payment;
         }
         Outcome::Unclear(()) => sale.payment = Payment::Unclear,
@@ -258,8 +281,12 @@ async fn call_back<S: ShopCode>(stage: &Stage, sale: &Sale) {
 
 /// Runs statements of the shop in a transaction.
 async fn transact<T>(stage: &Stage, work: impl AsyncFnOnce(&mut MySqlConnection) -> sqlx::Result<T>) -> Outcome<T> {
-    let Ok(mut connection) = stage.connect(SHOP).await else { return Outcome::Failed };
-    let Ok(mut transaction) = connection.begin().await else { return Outcome::Failed };
+    let Ok(mut connection) = stage.connect(SHOP).await else {
+        return Outcome::Failed;
+    };
+    let Ok(mut transaction) = connection.begin().await else {
+        return Outcome::Failed;
+    };
     match work(&mut transaction).await {
         Ok(done) => match transaction.commit().await {
             Ok(()) => Outcome::Done(done),
@@ -268,7 +295,11 @@ async fn transact<T>(stage: &Stage, work: impl AsyncFnOnce(&mut MySqlConnection)
         Err(error) => {
             // Without an answer, the connection has ended, and the transaction with it.
             let _ = transaction.rollback().await;
-            if matches!(error, sqlx::Error::RowNotFound) { Outcome::Refused } else { Outcome::Failed }
+            if matches!(error, sqlx::Error::RowNotFound) {
+                Outcome::Refused
+            } else {
+                Outcome::Failed
+            }
         }
     }
 }

@@ -24,7 +24,11 @@ type Orders = HashMap<String, OrderState>;
 /// Returns what Overdue has done about an order.
 pub(crate) async fn history(stage: &Stage, id: u64) -> String {
     let steps = "select concat_ws(' ', at, actor, step, detail) from order_trail where subject = $1 order by at";
-    let steps: Vec<String> = sqlx::query_scalar(steps).bind(id.to_string()).fetch_all(&stage.world.pool).await.unwrap();
+    let steps: Vec<String> = sqlx::query_scalar(steps)
+        .bind(id.to_string())
+        .fetch_all(&stage.world.pool)
+        .await
+        .unwrap();
     steps.join("\n    ")
 }
 
@@ -37,7 +41,9 @@ pub(crate) async fn differences<S: ShopCode>(stage: &Stage, sales: &[Sale]) -> V
     run(&mut ledger, "set autocommit = 0").await.unwrap();
     for sale in sales {
         if let Some(found) = orders.get(&sale.order.number) {
-            replay::<S>(&mut shop, &mut ledger, sale, *found).await.unwrap_or_else(|error| panic!("{sale:?}: {error}"));
+            replay::<S>(&mut shop, &mut ledger, sale, *found)
+                .await
+                .unwrap_or_else(|error| panic!("{sale:?}: {error}"));
         }
     }
     run(&mut ledger, "commit").await.unwrap();
@@ -53,7 +59,13 @@ pub(crate) async fn differences<S: ShopCode>(stage: &Stage, sales: &[Sale]) -> V
         .map(|(row, count)| format!("{} {row}", if count > 0 { "in the shop:  " } else { "in the ledger:" }))
         .collect();
     if let Some(query) = S::MISTAKES {
-        differences.extend(rows(&mut shop, query).await.unwrap().iter().map(|row| format!("mistake: {row:?}")));
+        differences.extend(
+            rows(&mut shop, query)
+                .await
+                .unwrap()
+                .iter()
+                .map(|row| format!("mistake: {row:?}")),
+        );
     }
     differences
 }
@@ -94,13 +106,17 @@ async fn replay<S: ShopCode>(
     let has_begun = match (sale.payment, S::TRADE) {
         (Payment::None, _) | (Payment::Unclear, None) => false,
         (Payment::Early | Payment::Late, _) => true,
-        (Payment::Unclear, Some(query)) => !rows(shop, &format!("{query} '{}'", S::trade_no(&order))).await?.is_empty(),
+        (Payment::Unclear, Some(query)) => !rows(shop, &format!("{query} '{}'", S::trade_no(&order)))
+            .await?
+            .is_empty(),
     };
     if has_begun {
         S::begin_payment(ledger, &order).await?;
     }
     if let Some(query) = S::TRADE
-        && !rows(shop, &format!("{query} '{}'", order.second_trade_no())).await?.is_empty()
+        && !rows(shop, &format!("{query} '{}'", order.second_trade_no()))
+            .await?
+            .is_empty()
     {
         S::begin_second_payment(ledger, &order).await?;
     }
@@ -134,7 +150,10 @@ async fn all_rows<S: ShopCode>(connection: &mut MySqlConnection, database: &str)
     let mut all = Vec::new();
     for name in rows(connection, &names).await.unwrap().into_iter().flatten().flatten() {
         let query = format!("select * from {database}.{name}");
-        let rows = sqlx::raw_sql(AssertSqlSafe(query)).fetch_all(&mut *connection).await.unwrap();
+        let rows = sqlx::raw_sql(AssertSqlSafe(query))
+            .fetch_all(&mut *connection)
+            .await
+            .unwrap();
         all.extend(rows.iter().map(|row| {
             let columns = row
                 .columns()
@@ -142,8 +161,10 @@ async fn all_rows<S: ShopCode>(connection: &mut MySqlConnection, database: &str)
                 .filter(|column| !S::UNORDERED.contains(&format!("{name}.{}", column.name()).as_str()));
             let values = columns.map(|column| {
                 let value: Option<Vec<u8>> = row.try_get_unchecked(column.ordinal()).unwrap();
-                let value =
-                    value.map_or_else(|| "null".to_owned(), |value| String::from_utf8_lossy(&value).into_owned());
+                let value = value.map_or_else(
+                    || "null".to_owned(),
+                    |value| String::from_utf8_lossy(&value).into_owned(),
+                );
                 format!(" {}={}", column.name(), if is_time(&value) { "time" } else { &value })
             });
             format!("{name}{}", values.collect::<String>())

@@ -101,7 +101,9 @@ async fn play<S: ShopCode>(seed: u64) -> Vec<String> {
 /// Waits until everything is settled. Returns the rest after `PATIENCE` without progress.
 async fn settle<S: ShopCode>(stage: &Stage, sales: &[Sale]) -> Vec<String> {
     let lost = sales.iter().filter(|sale| sale.action == Action::PaidUnrecorded);
-    let lost: Vec<String> = lost.flat_map(|sale| [S::trade_no(&sale.order), sale.order.second_trade_no()]).collect();
+    let lost: Vec<String> = lost
+        .flat_map(|sale| [S::trade_no(&sale.order), sale.order.second_trade_no()])
+        .collect();
 
     let (mut least, mut since) = (usize::MAX, Instant::now());
     loop {
@@ -127,11 +129,16 @@ async fn settle<S: ShopCode>(stage: &Stage, sales: &[Sale]) -> Vec<String> {
 async fn summary<S: ShopCode>(stage: &Stage, sales: &[Sale], kills: Kills) -> String {
     let count = |action: Action| sales.iter().filter(|sale| sale.action == action).count();
     let orders = orders::<S>(&mut stage.connect(SHOP).await.unwrap()).await;
-    let closed: Vec<u64> =
-        orders.values().filter(|order| order.end == Some(End::Closed)).map(|order| order.age_s).collect();
+    let closed: Vec<u64> = orders
+        .values()
+        .filter(|order| order.end == Some(End::Closed))
+        .map(|order| order.age_s)
+        .collect();
     let has_ended = |sale: &&Sale| orders.get(&sale.order.number).is_some_and(|order| order.end.is_some());
-    let late =
-        sales.iter().filter(has_ended).filter(|sale| matches!(sale.action, Action::Paid | Action::PaidUnrecorded));
+    let late = sales
+        .iter()
+        .filter(has_ended)
+        .filter(|sale| matches!(sale.action, Action::Paid | Action::PaidUnrecorded));
     let cells = [
         orders.len(),
         closed.len(),
@@ -140,7 +147,10 @@ async fn summary<S: ShopCode>(stage: &Stage, sales: &[Sale], kills: Kills) -> St
         count(Action::Cancelled),
         late.count(),
         stage.gateway.ledger().refunds().len(),
-        stage.world.number("select count(*) from refunds where state = 'needs_person'").await as usize,
+        stage
+            .world
+            .number("select count(*) from refunds where state = 'needs_person'")
+            .await as usize,
         kills.overdue,
         kills.database,
         kills.broker,
@@ -150,6 +160,9 @@ async fn summary<S: ShopCode>(stage: &Stage, sales: &[Sale], kills: Kills) -> St
 }
 
 fn row(name: &str, cells: &[impl std::fmt::Display]) -> String {
-    let cells = cells.iter().zip(COLUMNS).map(|(cell, column)| format!("  {cell:>width$}", width = column.len()));
+    let cells = cells
+        .iter()
+        .zip(COLUMNS)
+        .map(|(cell, column)| format!("  {cell:>width$}", width = column.len()));
     format!("{name:9}{}", cells.collect::<String>())
 }

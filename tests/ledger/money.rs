@@ -29,7 +29,9 @@ pub(crate) async fn unsettled<S: ShopCode>(stage: &Stage, sales: &[Sale]) -> Vec
         sales_by_trade.insert(S::trade_no(&sale.order), (sale, true));
         sales_by_trade.insert(sale.order.second_trade_no(), (sale, false));
 
-        let Some(order) = orders.get(&sale.order.number) else { continue };
+        let Some(order) = orders.get(&sale.order.number) else {
+            continue;
+        };
         let is_paid = matches!(sale.action, Action::Paid | Action::PaidUnrecorded);
         let text = match order.end {
             None if !is_paid => "waits",
@@ -47,7 +49,10 @@ pub(crate) async fn unsettled<S: ShopCode>(stage: &Stage, sales: &[Sale]) -> Vec
 
     for (trade_no, trade) in trades {
         let (sale, is_first) = sales_by_trade[&trade_no];
-        let (order, records) = (orders[&sale.order.number], records.get(&trade_no).copied().unwrap_or_default());
+        let (order, records) = (
+            orders[&sale.order.number],
+            records.get(&trade_no).copied().unwrap_or_default(),
+        );
 
         // Without `paid_with`, only an operator can tell which of two payments the shop has recorded.
         let is_paid_twice = paid.contains(&S::trade_no(&sale.order)) && paid.contains(&sale.order.second_trade_no());
@@ -55,7 +60,10 @@ pub(crate) async fn unsettled<S: ShopCode>(stage: &Stage, sales: &[Sale]) -> Vec
             continue;
         }
         if let Some(text) = trade_problem::<S>(sale, order, is_first, trade.state, records) {
-            problems.push((order.id, format!("trade {trade_no} {text}: {records:?}, {order:?}, {sale:?}")));
+            problems.push((
+                order.id,
+                format!("trade {trade_no} {text}: {records:?}, {order:?}, {sale:?}"),
+            ));
         }
     }
     problems
@@ -96,7 +104,15 @@ async fn records(stage: &Stage) -> HashMap<String, Records> {
     let rows: Vec<(String, bool, bool, bool, bool)> = sqlx::query_as(query).fetch_all(&stage.world.pool).await.unwrap();
 
     let entry = |(trade_no, is_decided, is_applied, has_had_entry, needs_operator)| {
-        (trade_no, Records { is_decided, is_applied, has_had_entry, needs_operator })
+        (
+            trade_no,
+            Records {
+                is_decided,
+                is_applied,
+                has_had_entry,
+                needs_operator,
+            },
+        )
     };
     rows.into_iter().map(entry).collect()
 }
@@ -109,7 +125,9 @@ pub(crate) async fn imbalance(stage: &Stage) -> Option<String> {
 
     let balances = stage.world.look_at_the_books().await.balances;
     let received: i64 = balances.iter().map(|balance| balance.received_minor).sum();
-    let is_explained = balances.iter().all(|balance| balance.unexplained == 0 && balance.deciding_minor == 0);
+    let is_explained = balances
+        .iter()
+        .all(|balance| balance.unexplained == 0 && balance.deciding_minor == 0);
 
     (received != at_gateway || !is_explained).then(|| format!("the gateway has {at_gateway}, the audit {balances:?}"))
 }

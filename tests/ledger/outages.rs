@@ -63,5 +63,9 @@ async fn goes_on(end: &CancellationToken, ms: u64) -> bool {
 /// Checks that a process still runs, and has not panicked.
 pub(crate) fn check(overdue: &mut Process) {
     let ended = overdue.has_ended();
-    assert!(!ended && !overdue.log_text().contains("panicked"), "Overdue has failed: {}", overdue.log_text());
+    assert!(
+        !ended && !overdue.log_text().contains("panicked"),
+        "Overdue has failed: {}",
+        overdue.log_text()
+    );
 }

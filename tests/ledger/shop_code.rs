@@ -108,7 +108,13 @@ pub(crate) trait ShopCode {
 pub(crate) async fn lines_of<S: ShopCode>(shop: &mut MySqlConnection, order: &Order) -> sqlx::Result<Vec<Line>> {
     let rows = rows(shop, &format!("{} '{}'", S::LINES, order.number)).await?;
     let number = |text: &Option<String>| text.as_ref().and_then(|text| text.parse().ok()).unwrap_or_default();
-    Ok(rows.iter().map(|row| Line { sku: number(&row[0]), quantity: number(&row[1]) as i64 }).collect())
+    Ok(rows
+        .iter()
+        .map(|row| Line {
+            sku: number(&row[0]),
+            quantity: number(&row[1]) as i64,
+        })
+        .collect())
 }
 
 /// Returns the products of these lines with their quantities.
@@ -133,7 +139,11 @@ pub(crate) async fn run(shop: &mut MySqlConnection, statement: &str) -> sqlx::Re
 /// Runs a statement that must match a row.
 pub(crate) async fn must(shop: &mut MySqlConnection, statement: &str) -> sqlx::Result<()> {
     let matched = run(shop, statement).await?.rows_affected();
-    if matched == 0 { Err(sqlx::Error::RowNotFound) } else { Ok(()) }
+    if matched == 0 {
+        Err(sqlx::Error::RowNotFound)
+    } else {
+        Ok(())
+    }
 }
 
 /// Returns the first value of a query that must find a row.
@@ -147,6 +157,10 @@ pub(crate) async fn rows(shop: &mut MySqlConnection, query: &str) -> sqlx::Resul
     let rows = sqlx::raw_sql(AssertSqlSafe(query)).fetch_all(shop).await?;
     let text = |bytes: Vec<u8>| String::from_utf8_lossy(&bytes).into_owned();
     rows.iter()
-        .map(|row| (0..row.len()).map(|at| Ok(row.try_get_unchecked::<Option<_>, _>(at)?.map(text))).collect())
+        .map(|row| {
+            (0..row.len())
+                .map(|at| Ok(row.try_get_unchecked::<Option<_>, _>(at)?.map(text)))
+                .collect()
+        })
         .collect()
 }

@@ -36,7 +36,11 @@ impl Stage {
         let text = shop_file_text(S::NAME);
         let minutes = text.lines().find(|line| line.starts_with("minutes = ")).unwrap();
         let file = std::env::temp_dir().join(format!("overdue-{}.toml", world.vhost));
-        std::fs::write(&file, text.replace(minutes, &format!("minutes = {}", TIMEOUT_S as f64 / 60.0))).unwrap();
+        std::fs::write(
+            &file,
+            text.replace(minutes, &format!("minutes = {}", TIMEOUT_S as f64 / 60.0)),
+        )
+        .unwrap();
 
         let gateway = simulator().await;
         let credentials = if S::USES_V2_AND_CERTIFICATES {
@@ -46,7 +50,13 @@ impl Stage {
             [wechat_environment(&gateway), alipay_environment(&gateway)].concat()
         };
 
-        let stage = Self { world, gateway, credentials, port: server.port, file };
+        let stage = Self {
+            world,
+            gateway,
+            credentials,
+            port: server.port,
+            file,
+        };
         stage.create::<S>(SHOP).await;
         (stage, server)
     }
@@ -54,7 +64,9 @@ impl Stage {
     /// Creates a database with the shop's tables before its first order.
     pub(crate) async fn create<S: ShopCode>(&self, name: &str) -> MySqlConnection {
         let mut connection = self.connect("mysql").await.unwrap();
-        run(&mut connection, &format!("create database {name}; use {name}")).await.unwrap();
+        run(&mut connection, &format!("create database {name}; use {name}"))
+            .await
+            .unwrap();
         let sql = shop_tables(S::NAME);
         let (tables, _sample_rows) = sql.split_once("\ninsert ").unwrap();
         run(&mut connection, tables).await.unwrap();
@@ -64,8 +76,16 @@ impl Stage {
 
     /// Connects as the shop does.
     pub(crate) async fn connect(&self, database: &str) -> sqlx::Result<MySqlConnection> {
-        let options = MySqlConnectOptions::new().host("127.0.0.1").port(self.port).username("root").database(database);
-        options.timezone(Some("+08:00".to_owned())).disable_statement_logging().connect().await
+        let options = MySqlConnectOptions::new()
+            .host("127.0.0.1")
+            .port(self.port)
+            .username("root")
+            .database(database);
+        options
+            .timezone(Some("+08:00".to_owned()))
+            .disable_statement_logging()
+            .connect()
+            .await
     }
 
     /// Starts Overdue as its users do, but with shorter waits.
@@ -88,7 +108,9 @@ impl Stage {
         }
         command.envs(self.credentials.clone());
         let url = format!("mysql://root@127.0.0.1:{}/{SHOP}", self.port);
-        command.env("OVERDUE_SHOP_FILE", &self.file).env("OVERDUE_SHOP_DATABASE_URL", url);
+        command
+            .env("OVERDUE_SHOP_FILE", &self.file)
+            .env("OVERDUE_SHOP_DATABASE_URL", url);
         self.world.start_command(command)
     }
 

@@ -72,7 +72,11 @@ impl Authorizations {
             gateway: "stripe".to_owned(),
             trade_no: "pi_1".to_owned(),
             amount: price(),
-            prepay: if self.0 == Some(Mistake::MissingMeansUnpaid) { Prepay::Attempted } else { Prepay::Created },
+            prepay: if self.0 == Some(Mistake::MissingMeansUnpaid) {
+                Prepay::Attempted
+            } else {
+                Prepay::Created
+            },
             created_at: now() - Duration::from_hours(2),
             not_found_at: Some(now() - Duration::from_hours(1)),
             payable_until: None,
@@ -93,7 +97,11 @@ impl Authorizations {
             }
         };
 
-        let trade = Trade { transaction_id: Some("pi_1".to_owned()), amount: Some(price()), ..Trade::in_state(state) };
+        let trade = Trade {
+            transaction_id: Some("pi_1".to_owned()),
+            amount: Some(price()),
+            ..Trade::in_state(state)
+        };
         TradeReport { phase, ..trade.into() }
     }
 
@@ -101,7 +109,10 @@ impl Authorizations {
     fn advance(&self, state: &mut State, number: usize, report: &TradeReport) {
         state.workers[number] = match state.workers[number].clone() {
             Worker::Idle if state.row != PaymentState::Open => Worker::Idle,
-            Worker::Idle => Worker::Query { loaded: state.order, last: LastRequest::None },
+            Worker::Idle => Worker::Query {
+                loaded: state.order,
+                last: LastRequest::None,
+            },
             Worker::Query { loaded, last } => self.after_query(report, loaded, last),
             Worker::Send { loaded, request } => {
                 state.intent = match (state.intent, request) {
@@ -129,23 +140,48 @@ impl Authorizations {
             OrderStatus::Paid => self.0 == Some(Mistake::ReleasesForPaidOrders),
             OrderStatus::Closed | OrderStatus::Cancelled => true,
         };
-        let answer = GatewayAnswer::Trade { trade: &report.trade, after_close: last != LastRequest::None };
-        let step = next_step(&self.payment(PaymentState::Open), &CloseRules::default(), &answer, now());
+        let answer = GatewayAnswer::Trade {
+            trade: &report.trade,
+            after_close: last != LastRequest::None,
+        };
+        let step = next_step(
+            &self.payment(PaymentState::Open),
+            &CloseRules::default(),
+            &answer,
+            now(),
+        );
 
         match (report.action(last, is_abandoned), step) {
-            (Some(PhaseAction::Release), _) => Worker::Send { loaded, request: LastRequest::Release },
+            (Some(PhaseAction::Release), _) => Worker::Send {
+                loaded,
+                request: LastRequest::Release,
+            },
             (Some(PhaseAction::ReportCancelledAuthorization), Step::Conclude(verdict)) => Worker::Report(verdict),
             (_, Step::Conclude(verdict)) => Worker::Write(verdict),
-            (_, Step::Close) => Worker::Send { loaded, request: LastRequest::Close },
+            (_, Step::Close) => Worker::Send {
+                loaded,
+                request: LastRequest::Close,
+            },
             (_, Step::Query) => Worker::Query { loaded, last },
         }
     }
 
     fn write(&self, state: &mut State, verdict: &Verdict) {
         let payment = self.payment(state.row);
-        let order = OrderFacts { status: state.order, deadline: Deadline::at(now()), payments: vec![payment.clone()] };
+        let order = OrderFacts {
+            status: state.order,
+            deadline: Deadline::at(now()),
+            payments: vec![payment.clone()],
+        };
 
-        match decide(Some(&order), &[GatewayReport { payment: &payment, verdict }], now()) {
+        match decide(
+            Some(&order),
+            &[GatewayReport {
+                payment: &payment,
+                verdict,
+            }],
+            now(),
+        ) {
             Decision::Close(_) => state.order = OrderStatus::Closed,
             Decision::Pay(..) if state.order == OrderStatus::Pending => state.order = OrderStatus::Paid,
             _ => {}
@@ -186,7 +222,11 @@ impl Model for Authorizations {
             actions.extend([OrderStatus::Cancelled, OrderStatus::Paid].map(Action::Shop));
         }
         for number in 0..state.workers.len() {
-            actions.extend([Action::Advance(number), Action::QueryWithWrongKey(number), Action::Crash(number)]);
+            actions.extend([
+                Action::Advance(number),
+                Action::QueryWithWrongKey(number),
+                Action::Crash(number),
+            ]);
         }
     }
 
@@ -216,7 +256,9 @@ impl Model for Authorizations {
             Property::always(REPORTS_RACE, |_, state: &State| {
                 state.intent != Intent::Raced || state.row == PaymentState::Open || state.is_operator_told
             }),
-            Property::sometimes("an authorization is released", |_, state: &State| state.intent == Intent::Released),
+            Property::sometimes("an authorization is released", |_, state: &State| {
+                state.intent == Intent::Released
+            }),
             Property::sometimes("an order closes after a race", |_, state: &State| {
                 state.intent == Intent::Raced && state.order == OrderStatus::Closed
             }),
@@ -239,6 +281,10 @@ fn each_mistake_breaks_its_property() {
         (Mistake::ReleasesForPaidOrders, KEEPS_AUTHORIZATION),
         (Mistake::CloseLeavesNoMark, REPORTS_RACE),
     ] {
-        Authorizations(Some(mistake)).checker().spawn_bfs().join().assert_any_discovery(property);
+        Authorizations(Some(mistake))
+            .checker()
+            .spawn_bfs()
+            .join()
+            .assert_any_discovery(property);
     }
 }

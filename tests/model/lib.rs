@@ -65,25 +65,78 @@ const NOTHING: Left = Left {
 };
 
 impl Scenario {
-    const ALL: [Self; 5] = [Self::OneTrade, Self::UnderWay, Self::TwoAttempts, Self::Ended, Self::ByDefault];
+    const ALL: [Self; 5] = [
+        Self::OneTrade,
+        Self::UnderWay,
+        Self::TwoAttempts,
+        Self::Ended,
+        Self::ByDefault,
+    ];
 
     fn protocol(self, mistake: Mistake) -> Protocol {
         let confirmed = Attempt::begun(Gateway::NotPaid, Prepay::Created);
         let under_way = Attempt::begun(Gateway::Absent, Prepay::Attempted);
-        let unknown = Attempt { row: None, ..confirmed.clone() };
+        let unknown = Attempt {
+            row: None,
+            ..confirmed.clone()
+        };
         let (first, left) = match self {
-            Self::OneTrade => (confirmed, Left { duplicates: 1, sweeps: 1, crashes: 2, lost_answers: 1, ..NOTHING }),
-            Self::UnderWay => {
-                (under_way, Left { duplicates: 1, crashes: 1, lost_answers: 1, appearances: 1, ..NOTHING })
-            }
-            Self::TwoAttempts => (confirmed, Left { duplicates: 1, crashes: 1, lost_answers: 1, begins: 1, ..NOTHING }),
+            Self::OneTrade => (
+                confirmed,
+                Left {
+                    duplicates: 1,
+                    sweeps: 1,
+                    crashes: 2,
+                    lost_answers: 1,
+                    ..NOTHING
+                },
+            ),
+            Self::UnderWay => (
+                under_way,
+                Left {
+                    duplicates: 1,
+                    crashes: 1,
+                    lost_answers: 1,
+                    appearances: 1,
+                    ..NOTHING
+                },
+            ),
+            Self::TwoAttempts => (
+                confirmed,
+                Left {
+                    duplicates: 1,
+                    crashes: 1,
+                    lost_answers: 1,
+                    begins: 1,
+                    ..NOTHING
+                },
+            ),
             Self::Ended => {
-                let left = Left { sweeps: 1, crashes: 1, lost_messages: 1, ends: 1, begins: 1, ..NOTHING };
+                let left = Left {
+                    sweeps: 1,
+                    crashes: 1,
+                    lost_messages: 1,
+                    ends: 1,
+                    begins: 1,
+                    ..NOTHING
+                };
                 (confirmed, left)
             }
-            Self::ByDefault => (unknown, Left { duplicates: 1, crashes: 1, ..NOTHING }),
+            Self::ByDefault => (
+                unknown,
+                Left {
+                    duplicates: 1,
+                    crashes: 1,
+                    ..NOTHING
+                },
+            ),
         };
-        Protocol { mistake, first, left, blind: self == Self::ByDefault && mistake == Mistake::None }
+        Protocol {
+            mistake,
+            first,
+            left,
+            blind: self == Self::ByDefault && mistake == Mistake::None,
+        }
     }
 
     fn check(self, mistake: Mistake) -> impl Checker<Protocol> {
@@ -132,7 +185,11 @@ fn the_known_mistakes_are_found() {
         (Scenario::ByDefault, Mistake::NoGatewayHere),
     ] {
         let checked = scenario.check(mistake);
-        let broken = if mistake == Mistake::OwnRefundClaimed { CLAIMED_TWICE } else { CLOSED_AND_PAID };
+        let broken = if mistake == Mistake::OwnRefundClaimed {
+            CLAIMED_TWICE
+        } else {
+            CLOSED_AND_PAID
+        };
         let counter_example = checked.assert_any_discovery(broken);
         println!("{mistake:?}: money is lost after {:?}", counter_example.into_actions());
     }
@@ -143,7 +200,9 @@ fn the_known_mistakes_are_found() {
 fn what_the_model_mirrors_exists() {
     let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
     let mut files = Vec::new();
-    let mut directories = ["crates", "migrations"].map(|name| std::path::Path::new(root).join(name)).to_vec();
+    let mut directories = ["crates", "migrations"]
+        .map(|name| std::path::Path::new(root).join(name))
+        .to_vec();
     while let Some(directory) = directories.pop() {
         for entry in std::fs::read_dir(directory).unwrap().map(Result::unwrap) {
             let path = entry.path();
@@ -154,10 +213,15 @@ fn what_the_model_mirrors_exists() {
             }
         }
     }
-    let source =
-        |path: &std::path::PathBuf| path.extension().is_some_and(|extension| extension == "rs" || extension == "sql");
-    let sources: Vec<String> =
-        files.iter().filter(|path| source(path)).map(|path| std::fs::read_to_string(path).unwrap()).collect();
+    let source = |path: &std::path::PathBuf| {
+        path.extension()
+            .is_some_and(|extension| extension == "rs" || extension == "sql")
+    };
+    let sources: Vec<String> = files
+        .iter()
+        .filter(|path| source(path))
+        .map(|path| std::fs::read_to_string(path).unwrap())
+        .collect();
     let exists = |name: &str| {
         let last = name.rsplit("::").next().unwrap();
         let defined = |text: &String| {
@@ -169,10 +233,17 @@ fn what_the_model_mirrors_exists() {
         };
         files.iter().any(|path| path.ends_with(name)) || sources.iter().any(defined)
     };
-    let rows = include_str!("lib.rs").lines().filter_map(|line| line.strip_prefix("//! | [")?.split_once(" | "));
-    let names: Vec<&str> = rows.flat_map(|(_, there)| there.split('`').skip(1).step_by(2)).collect();
+    let rows = include_str!("lib.rs")
+        .lines()
+        .filter_map(|line| line.strip_prefix("//! | [")?.split_once(" | "));
+    let names: Vec<&str> = rows
+        .flat_map(|(_, there)| there.split('`').skip(1).step_by(2))
+        .collect();
     assert!(names.len() > 12, "{names:?}");
-    for name in names.iter().filter(|name| !["broker", "worker", "store"].contains(name)) {
+    for name in names
+        .iter()
+        .filter(|name| !["broker", "worker", "store"].contains(name))
+    {
         assert!(exists(name), "{name} is gone; the table of the model names it still");
     }
     assert!(!exists("PlanRules::plan_orders_of_nobody"), "the test can tell");

@@ -35,7 +35,10 @@ pub(crate) enum Mistake {
 impl Mistake {
     /// Asking about orders that have ended heals some of the others: money that they lose is found late, and goes back.
     pub(crate) fn asks_about_ended_orders(self) -> bool {
-        !matches!(self, Self::EndedOrdersNotAsked | Self::LocalFirst | Self::GatewayNotCompared)
+        !matches!(
+            self,
+            Self::EndedOrdersNotAsked | Self::LocalFirst | Self::GatewayNotCompared
+        )
     }
 }
 
@@ -165,7 +168,10 @@ impl Worker {
 
 impl TradeAnswer {
     fn heard(&self) -> GatewayReport<'_> {
-        GatewayReport { payment: &self.query.facts, verdict: &self.verdict }
+        GatewayReport {
+            payment: &self.query.facts,
+            verdict: &self.verdict,
+        }
     }
 
     /// Whether the gateway has shown the trade.
@@ -174,7 +180,10 @@ impl TradeAnswer {
     }
 }
 
-const DONE: At = At::Done { again: false, look_again: false };
+const DONE: At = At::Done {
+    again: false,
+    look_again: false,
+};
 
 impl Protocol {
     /// `Rules::plan_order`.
@@ -199,10 +208,16 @@ impl Protocol {
         let decision = decide(Some(&facts), &heard, now());
         let next = match decision {
             Decision::Ask(_) if self.mistake == Mistake::LocalFirst && facts.status == OrderStatus::Pending => {
-                At::Write { decision: Write::Close, answers }
+                At::Write {
+                    decision: Write::Close,
+                    answers,
+                }
             }
             // `Decision::Hold`: without settings it cannot ask.
-            Decision::Ask(_) if self.blind && worker == 1 => At::Done { again: true, look_again: false },
+            Decision::Ask(_) if self.blind && worker == 1 => At::Done {
+                again: true,
+                look_again: false,
+            },
             Decision::Ask(payments) => {
                 let query = |facts: &PaymentFacts| TradeQuery {
                     attempt: usize::from(facts.gateway == "1"),
@@ -211,16 +226,29 @@ impl Protocol {
                     late: world.late,
                 };
                 let queries = payments.into_iter().map(query).collect();
-                At::Ask { answers, queries, call: Call::Query { after_close: false } }
+                At::Ask {
+                    answers,
+                    queries,
+                    call: Call::Query { after_close: false },
+                }
             }
-            Decision::Close(_) => At::Write { decision: Write::Close, answers },
+            Decision::Close(_) => At::Write {
+                decision: Write::Close,
+                answers,
+            },
             Decision::Pay(payment, _) => {
                 let attempt = usize::from(payment.gateway == "1");
-                At::Write { decision: Write::Pay(attempt), answers }
+                At::Write {
+                    decision: Write::Pay(attempt),
+                    answers,
+                }
             }
             Decision::Retry(_) | Decision::Hold(_) => {
                 answers.iter().for_each(|answer| note(world, answer));
-                At::Done { again: true, look_again: false }
+                At::Done {
+                    again: true,
+                    look_again: false,
+                }
             }
             Decision::Nothing(_) => self.after_end(world, &answers),
             Decision::Wait(_) | Decision::Park { .. } | Decision::Unknown => DONE,
@@ -256,7 +284,10 @@ impl Protocol {
                 }
             }
         }
-        At::Done { again: false, look_again }
+        At::Done {
+            again: false,
+            look_again,
+        }
     }
 
     /// `Rules::after_end`.
@@ -285,7 +316,10 @@ impl Protocol {
                 look_again |= !late;
             }
         }
-        At::Done { again: false, look_again }
+        At::Done {
+            again: false,
+            look_again,
+        }
     }
 
     /// One call to a gateway, and what follows from its answer; `lost`: it is done, and the answer never comes.
@@ -307,22 +341,45 @@ impl Protocol {
                 if trade.state != TradeState::NotFound && !lost {
                     query.facts.prepay = Prepay::Created;
                 }
-                let heard = GatewayAnswer::Trade { trade: &trade, after_close };
+                let heard = GatewayAnswer::Trade {
+                    trade: &trade,
+                    after_close,
+                };
                 (next_step(&query.facts, &rules, &heard, now()), after_close)
             }
             Call::Close => {
                 let outcome = world.close_at_gateway(query.attempt);
                 let step = match self.mistake {
                     Mistake::WithoutConfirm => Step::Conclude(Verdict::Unpaid),
-                    _ => next_step(&query.facts, &rules, &GatewayAnswer::Close { outcome, queried_at: now() }, now()),
+                    _ => next_step(
+                        &query.facts,
+                        &rules,
+                        &GatewayAnswer::Close {
+                            outcome,
+                            queried_at: now(),
+                        },
+                        now(),
+                    ),
                 };
                 (step, true)
             }
         };
-        let step = if lost { Step::Conclude(Verdict::Unclear("no answer".to_owned())) } else { step };
+        let step = if lost {
+            Step::Conclude(Verdict::Unclear("no answer".to_owned()))
+        } else {
+            step
+        };
         world.workers[worker].at = match step {
-            Step::Query => At::Ask { answers, queries, call: Call::Query { after_close } },
-            Step::Close => At::Ask { answers, queries, call: Call::Close },
+            Step::Query => At::Ask {
+                answers,
+                queries,
+                call: Call::Query { after_close },
+            },
+            Step::Close => At::Ask {
+                answers,
+                queries,
+                call: Call::Close,
+            },
             Step::Conclude(verdict) => {
                 let query = queries.remove(0);
                 answers.retain(|known| known.query.attempt != query.attempt);
@@ -330,14 +387,20 @@ impl Protocol {
                 if queries.is_empty() {
                     At::Load(answers)
                 } else {
-                    At::Ask { answers, queries, call: Call::Query { after_close: false } }
+                    At::Ask {
+                        answers,
+                        queries,
+                        call: Call::Query { after_close: false },
+                    }
                 }
             }
         };
     }
 
     fn write(&self, world: &mut World, worker: usize) {
-        let At::Write { decision, mut answers } = world.workers[worker].at.clone() else { return };
+        let At::Write { decision, mut answers } = world.workers[worker].at.clone() else {
+            return;
+        };
         world.workers[worker].at = match decision {
             Write::Pay(attempt) => {
                 world.pay_here(attempt, self.mistake);
@@ -363,7 +426,11 @@ fn note(world: &mut World, answer: &TradeAnswer) {
         Verdict::NotFoundYet(_) => world.note(attempt, |row| row.missed = true),
         Verdict::Unpaid => world.note(attempt, |row| row.state = PaymentState::Closed),
         _ if answer.exists() => world.note(attempt, |row| {
-            *row = Row { prepay: Prepay::Created, missed: false, state: PaymentState::Open };
+            *row = Row {
+                prepay: Prepay::Created,
+                missed: false,
+                state: PaymentState::Open,
+            };
         }),
         _ => {}
     }
@@ -374,7 +441,10 @@ impl Model for Protocol {
     type Action = Action;
 
     fn init_states(&self) -> Vec<World> {
-        let idle = Worker { message: false, at: At::Idle };
+        let idle = Worker {
+            message: false,
+            at: At::Idle,
+        };
         vec![World {
             status: OrderStatus::Pending,
             paid_by: PaidBy::Nothing,
@@ -408,7 +478,10 @@ impl Model for Protocol {
         }
         if world.left.appearances == 0
             && !world.expired
-            && world.attempts.iter().any(|a| a.gateway == Gateway::Absent && a.row.is_some())
+            && world
+                .attempts
+                .iter()
+                .any(|a| a.gateway == Gateway::Absent && a.row.is_some())
         {
             actions.push(Action::Expire);
         }
@@ -496,8 +569,11 @@ impl Model for Protocol {
                 world.attempts[1] = Attempt::begun(Gateway::NotPaid, Prepay::Created);
                 if world.status != OrderStatus::Pending {
                     // Without the fence, a row that was done with says `attempted` again.
-                    world.attempts[1].row =
-                        Some(Row { prepay: Prepay::Attempted, missed: true, state: PaymentState::Closed });
+                    world.attempts[1].row = Some(Row {
+                        prepay: Prepay::Attempted,
+                        missed: true,
+                        state: PaymentState::Closed,
+                    });
                 }
             }
             Action::Replace => {
@@ -527,14 +603,22 @@ impl Model for Protocol {
             }
             Action::Take(worker) => {
                 world.messages -= 1;
-                world.workers[worker] = Worker { message: true, at: At::Load(Vec::new()) };
+                world.workers[worker] = Worker {
+                    message: true,
+                    at: At::Load(Vec::new()),
+                };
             }
             Action::Sweep(worker) => {
                 world.left.sweeps = world.left.sweeps.saturating_sub(1);
-                world.workers[worker] = Worker { message: false, at: At::Load(Vec::new()) };
+                world.workers[worker] = Worker {
+                    message: false,
+                    at: At::Load(Vec::new()),
+                };
             }
             Action::Decide(worker) => {
-                let At::Load(answers) = world.workers[worker].at.clone() else { return None };
+                let At::Load(answers) = world.workers[worker].at.clone() else {
+                    return None;
+                };
                 self.decide(&mut world, worker, answers);
             }
             Action::Call(worker) => self.call(&mut world, worker, false),
@@ -544,16 +628,24 @@ impl Model for Protocol {
             }
             Action::Write(worker) => self.write(&mut world, worker),
             Action::Ack(worker) => {
-                let At::Done { again, look_again } = world.workers[worker].at else { return None };
+                let At::Done { again, look_again } = world.workers[worker].at else {
+                    return None;
+                };
                 // A sweep sends nothing: it comes again by itself, and the store arms the second look.
                 world.messages += u8::from(again && world.workers[worker].message);
                 world.look_again |= look_again;
-                world.workers[worker] = Worker { message: false, at: At::Idle };
+                world.workers[worker] = Worker {
+                    message: false,
+                    at: At::Idle,
+                };
             }
             Action::Crash(worker) => {
                 world.left.crashes -= 1;
                 world.messages += u8::from(world.workers[worker].message);
-                world.workers[worker] = Worker { message: false, at: At::Idle };
+                world.workers[worker] = Worker {
+                    message: false,
+                    at: At::Idle,
+                };
             }
         }
         Some(world)
@@ -561,17 +653,24 @@ impl Model for Protocol {
 
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
-            Property::always("stock is released at most once, and never for a paid order", |_, world: &World| {
-                let gone = matches!(world.status, OrderStatus::Closed | OrderStatus::Cancelled);
-                world.released <= 1 && (world.released == 0 || gone)
+            Property::always(
+                "stock is released at most once, and never for a paid order",
+                |_, world: &World| {
+                    let gone = matches!(world.status, OrderStatus::Closed | OrderStatus::Cancelled);
+                    world.released <= 1 && (world.released == 0 || gone)
+                },
+            ),
+            Property::always("what is paid here was paid there", |_, world: &World| {
+                match world.paid_by {
+                    PaidBy::Attempt(attempt) => world.attempts[attempt].gateway == Gateway::Paid,
+                    PaidBy::Otherwise | PaidBy::Nothing => true,
+                }
             }),
-            Property::always("what is paid here was paid there", |_, world: &World| match world.paid_by {
-                PaidBy::Attempt(attempt) => world.attempts[attempt].gateway == Gateway::Paid,
-                PaidBy::Otherwise | PaidBy::Nothing => true,
-            }),
-            Property::always("no refund of what pays the order", |_, world: &World| match world.paid_by {
-                PaidBy::Attempt(attempt) => world.attempts[attempt].refund == Refund::None,
-                PaidBy::Otherwise | PaidBy::Nothing => true,
+            Property::always("no refund of what pays the order", |_, world: &World| {
+                match world.paid_by {
+                    PaidBy::Attempt(attempt) => world.attempts[attempt].refund == Refund::None,
+                    PaidBy::Otherwise | PaidBy::Nothing => true,
+                }
             }),
             Property::always(crate::CLAIMED_TWICE, |_, world: &World| !world.own_money_claimed),
             Property::always(crate::CLOSED_AND_PAID, |protocol: &Self, world: &World| {

@@ -96,16 +96,32 @@ pub(crate) fn now() -> OffsetDateTime {
 }
 
 pub(crate) fn price() -> Money {
-    Money { minor: 1999, currency: "CNY".to_owned() }
+    Money {
+        minor: 1999,
+        currency: "CNY".to_owned(),
+    }
 }
 
 impl Attempt {
     pub(crate) fn none() -> Self {
-        Self { gateway: Gateway::Absent, row: None, notification: false, refund: Refund::None }
+        Self {
+            gateway: Gateway::Absent,
+            row: None,
+            notification: false,
+            refund: Refund::None,
+        }
     }
 
     pub(crate) fn begun(gateway: Gateway, prepay: Prepay) -> Self {
-        Self { gateway, row: Some(Row { prepay, missed: false, state: PaymentState::Open }), ..Self::none() }
+        Self {
+            gateway,
+            row: Some(Row {
+                prepay,
+                missed: false,
+                state: PaymentState::Open,
+            }),
+            ..Self::none()
+        }
     }
 
     pub(crate) fn is_open(&self) -> bool {
@@ -140,7 +156,11 @@ impl World {
             payments.extend(payment((0, &first)));
         }
         let deadline = Deadline::at(now() - Duration::from_secs(60));
-        OrderFacts { status: self.status, deadline, payments }
+        OrderFacts {
+            status: self.status,
+            deadline,
+            payments,
+        }
     }
 
     pub(crate) fn trade(&self, attempt: usize) -> Trade {
@@ -153,7 +173,11 @@ impl World {
         };
         let paid = state == TradeState::Paid;
         let transaction_id = paid.then(|| format!("4200-{attempt}"));
-        Trade { transaction_id, amount: paid.then(price), ..Trade::in_state(state) }
+        Trade {
+            transaction_id,
+            amount: paid.then(price),
+            ..Trade::in_state(state)
+        }
     }
 
     pub(crate) fn close_at_gateway(&mut self, attempt: usize) -> CloseOutcome {
@@ -179,8 +203,11 @@ impl World {
                     same && answer.query.prepay == row.prepay
                 })
         };
-        let mut rows =
-            self.attempts.iter().enumerate().filter_map(|(number, attempt)| Some((number, attempt.row.as_ref()?)));
+        let mut rows = self
+            .attempts
+            .iter()
+            .enumerate()
+            .filter_map(|(number, attempt)| Some((number, attempt.row.as_ref()?)));
         let stands = match mistake {
             Mistake::LocalFirst | Mistake::NoGatewayHere => true,
             _ if self.attempts.iter().all(|attempt| attempt.row.is_none()) => {
@@ -220,7 +247,11 @@ impl World {
         let prepay = attempt.row.as_ref().map_or(Prepay::Attempted, |row| row.prepay);
         let was_pending = self.paid_by == PaidBy::Attempt(number)
             && attempt.row.as_ref().is_none_or(|row| row.state == PaymentState::Open);
-        attempt.row = Some(Row { prepay, missed: false, state: PaymentState::Paid });
+        attempt.row = Some(Row {
+            prepay,
+            missed: false,
+            state: PaymentState::Paid,
+        });
         if was_pending {
             self.ended(mistake);
         }

@@ -26,7 +26,11 @@ async fn the_check_shows_each_changed_row_and_keeps_none() {
 
     assert_eq!(faults(&report), "");
     let rows = report.trials[0].changes.iter();
-    let changes = rows.flat_map(|row| row.columns.iter().map(|it| format!("{} {}", row.table, row.describe(it))));
+    let changes = rows.flat_map(|row| {
+        row.columns
+            .iter()
+            .map(|it| format!("{} {}", row.table, row.describe(it)))
+    });
     let changes: Vec<_> = changes.collect();
     for expected in [
         "Shop.Order UNPAID -> EXPIRED",
@@ -36,7 +40,10 @@ async fn the_check_shows_each_changed_row_and_keeps_none() {
         "holds 7",
         "inventory 100 -> 1",
     ] {
-        assert!(changes.iter().any(|change| change == expected), "{expected}: {changes:#?}");
+        assert!(
+            changes.iter().any(|change| change == expected),
+            "{expected}: {changes:#?}"
+        );
     }
     assert_eq!(shop.state().await, "UNPAID UNPAID UNPAID 94");
     shop.finish().await;
@@ -48,7 +55,8 @@ async fn the_printed_grants_suffice_and_statements_are_batched() {
     shop.use_new_user().await;
 
     let missing = faults(&shop.check().await);
-    shop.execute(&missing.lines().filter(|line| line.ends_with(';')).collect::<String>()).await;
+    shop.execute(&missing.lines().filter(|line| line.ends_with(';')).collect::<String>())
+        .await;
 
     let report = shop.check().await;
     assert_eq!(faults(&report), "", "{missing}");
@@ -65,10 +73,14 @@ async fn row_security_is_reported_and_never_hides_a_row() {
     let connector = shop.connector();
     crate::shop::close(&*connector, &["1"]).await.unwrap();
 
-    shop.execute(r#"alter table "OrderLine" enable row level security"#).await;
+    shop.execute(r#"alter table "OrderLine" enable row level security"#)
+        .await;
 
     let error = crate::shop::close(&*connector, &["2"]).await.unwrap_err();
-    assert!(error.kind == ErrorKind::Misconfigured && error.text.contains("row-level security"), "{error}");
+    assert!(
+        error.kind == ErrorKind::Misconfigured && error.text.contains("row-level security"),
+        "{error}"
+    );
     assert_eq!(shop.state().await, "EXPIRED UNPAID UNPAID 96");
 
     let problems = connector.examine().await.unwrap();
@@ -82,7 +94,8 @@ async fn row_security_is_reported_and_never_hides_a_row() {
 async fn missing_indexes_get_their_statements() {
     let shop = Shop::open().await;
     shop.add_change(r#"update order_log set note = '' where "orderId" = :order_id"#);
-    shop.execute(r#"drop index by_order, by_time; insert into "Order" values (4, default, 'CART', null)"#).await;
+    shop.execute(r#"drop index by_order, by_time; insert into "Order" values (4, default, 'CART', null)"#)
+        .await;
 
     let report = shop.check().await;
     assert_eq!(faults(&report), "");
@@ -100,7 +113,11 @@ async fn mistakes_are_reported_with_their_line() {
     let shop = Shop::open().await;
 
     for (from, to, expected) in [
-        (r#"'"placedAt"'"#, "'placedAt'", r#"line 8: `created`: column "placedat" does not exist"#),
+        (
+            r#"'"placedAt"'"#,
+            "'placedAt'",
+            r#"line 8: `created`: column "placedat" does not exist"#,
+        ),
         ("'EXPIRED'", "'GONE'", "line 14: `set`: invalid input value for enum"),
         ("stock - -:quantity", "stock +", "line 18: `must_change`: syntax error"),
         ("Shop.Order", "Order", "search_path"),
@@ -139,13 +156,20 @@ async fn a_waiting_order_without_a_time_is_reported_and_a_cart_is_not() {
         if column == "token" {
             shop.use_uuids();
         }
-        shop.execute(r#"update "Order" set "placedAt" = null where id <= 2"#).await;
-        shop.execute(r#"update "Order" set "orderStatus" = 'CART' where id = 2"#).await;
+        shop.execute(r#"update "Order" set "placedAt" = null where id <= 2"#)
+            .await;
+        shop.execute(r#"update "Order" set "orderStatus" = 'CART' where id = 2"#)
+            .await;
 
         let faults = faults(&shop.check().await);
 
-        let ids = shop.texts(&format!(r#"select {column} from "Order" where id <= 2 order by id"#)).await;
-        assert!(faults.contains(&format!("order {} cannot be closed", ids[0])), "{column}: {faults}");
+        let ids = shop
+            .texts(&format!(r#"select {column} from "Order" where id <= 2 order by id"#))
+            .await;
+        assert!(
+            faults.contains(&format!("order {} cannot be closed", ids[0])),
+            "{column}: {faults}"
+        );
         assert!(!faults.contains(&format!("order {} ", ids[1])), "{column}: {faults}");
         shop.finish().await;
     }

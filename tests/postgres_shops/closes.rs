@@ -9,10 +9,16 @@ async fn orders_close_with_quoted_names_casts_json_operators_and_dollar_quotes()
     let shop = Shop::open().await;
     assert_eq!(load(&*shop.connector(), "1").await.amount.minor, 1999);
 
-    assert_eq!(shop.close(&["1", "2"]).await, [Outcome::Done(None), Outcome::Done(None)]);
+    assert_eq!(
+        shop.close(&["1", "2"]).await,
+        [Outcome::Done(None), Outcome::Done(None)]
+    );
 
     assert_eq!(shop.state().await, "EXPIRED EXPIRED UNPAID 98");
-    assert_eq!(shop.texts("select note from order_log order by id").await, ["it's :late; 1", "it's :late; 2"]);
+    assert_eq!(
+        shop.texts("select note from order_log order by id").await,
+        ["it's :late; 1", "it's :late; 2"]
+    );
     shop.finish().await;
 }
 
@@ -68,7 +74,10 @@ async fn an_order_that_fails_in_a_statement_trigger_or_commit_does_not_stop_the_
     ] {
         let shop = Shop::open().await;
         shop.execute(obstacle).await;
-        assert!(faults(&shop.check().await).contains("order 2 cannot be closed"), "{obstacle}");
+        assert!(
+            faults(&shop.check().await).contains("order 2 cannot be closed"),
+            "{obstacle}"
+        );
 
         let outcomes = shop.close(&["1", "2", "3"]).await;
 
@@ -81,7 +90,10 @@ async fn an_order_that_fails_in_a_statement_trigger_or_commit_does_not_stop_the_
 #[tokio::test]
 async fn a_deferred_trigger_sees_each_close_by_itself() {
     let shop = Shop::open().await;
-    shop.execute(&hook(r#"insert into levels select stock from inventory where "skuId" = 1"#)).await;
+    shop.execute(&hook(
+        r#"insert into levels select stock from inventory where "skuId" = 1"#,
+    ))
+    .await;
     shop.execute(
         r#"create table levels (stock int);
            create constraint trigger hook after update on "Order" initially deferred for each row execute function hook()"#,
@@ -90,7 +102,10 @@ async fn a_deferred_trigger_sees_each_close_by_itself() {
 
     shop.close(&["1", "2", "3"]).await;
 
-    assert_eq!(shop.texts("select stock from levels order by 1").await, ["96", "98", "100"]);
+    assert_eq!(
+        shop.texts("select stock from levels order by 1").await,
+        ["96", "98", "100"]
+    );
     shop.finish().await;
 }
 
@@ -105,6 +120,9 @@ async fn a_change_may_start_with_a_common_table_expression() {
     assert_eq!(faults(&shop.check().await), "");
     shop.close(&["1", "2"]).await;
 
-    assert_eq!(shop.texts(r#"select stock from inventory where "skuId" = 2"#).await, ["104"]);
+    assert_eq!(
+        shop.texts(r#"select stock from inventory where "skuId" = 2"#).await,
+        ["104"]
+    );
     shop.finish().await;
 }

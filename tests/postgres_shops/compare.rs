@@ -16,8 +16,12 @@ const OWN_CLOSE: &str = r#"
 async fn compare_with(shop: &Shop, own_close: impl AsyncFnOnce(&Notify)) -> CloseComparison {
     let (connector, polled, ids) = (shop.connector(), Notify::new(), [id("1")]);
     let on_wait = |_: &[_], _| polled.notify_one();
-    let request =
-        CompareRequest { ids: &ids, timeout: Duration::from_mins(1), grace: Duration::ZERO, on_wait: &on_wait };
+    let request = CompareRequest {
+        ids: &ids,
+        timeout: Duration::from_mins(1),
+        grace: Duration::ZERO,
+        on_wait: &on_wait,
+    };
 
     let closing = async {
         polled.notified().await;
@@ -51,7 +55,13 @@ async fn deferred_triggers_count_for_the_file_and_tables_of_overdue_do_not_count
 
     assert_eq!(comparison.result, Agreement::Same, "{comparison:#?}");
     assert!(comparison.diff.both.iter().any(|row| row.table == "audit.trail"));
-    assert!(comparison.evidence.not_verified.iter().all(|finding| finding.object != "audit.trail.id"));
+    assert!(
+        comparison
+            .evidence
+            .not_verified
+            .iter()
+            .all(|finding| finding.object != "audit.trail.id")
+    );
     shop.finish().await;
 }
 
@@ -68,7 +78,10 @@ async fn a_missing_change_of_a_partitioned_table_gets_a_hint() {
     let comparison = compare(&shop, &format!(r#"{OWN_CLOSE} update "Points" set "Sum" = 15"#)).await;
 
     assert_eq!(comparison.result, Agreement::Different);
-    assert_eq!(comparison.diff.hints, [r#"update "Points" set "Sum" = "Sum" + 5 where "id" = 1"#]);
+    assert_eq!(
+        comparison.diff.hints,
+        [r#"update "Points" set "Sum" = "Sum" + 5 where "id" = 1"#]
+    );
     shop.finish().await;
 }
 
@@ -76,12 +89,17 @@ async fn a_missing_change_of_a_partitioned_table_gets_a_hint() {
 async fn a_table_with_hidden_rows_is_not_verified_and_the_others_are_compared() {
     let mut shop = Shop::open().await;
     shop.use_new_user().await;
-    shop.execute("create table accounts (id int); alter table accounts enable row level security").await;
+    shop.execute("create table accounts (id int); alter table accounts enable row level security")
+        .await;
     shop.grant_all_tables().await;
 
     let comparison = compare(&shop, OWN_CLOSE).await;
 
-    assert_eq!((comparison.result, comparison.diff.both.len()), (Agreement::NotVerified, 3), "{comparison:#?}");
+    assert_eq!(
+        (comparison.result, comparison.diff.both.len()),
+        (Agreement::NotVerified, 3),
+        "{comparison:#?}"
+    );
     assert_eq!(comparison.evidence.not_verified[0].object, "table accounts");
     shop.finish().await;
 }
@@ -93,7 +111,8 @@ async fn a_table_that_changes_during_the_wait_does_not_count_against_the_file() 
 
     let comparison = compare_with(&shop, async |polled| {
         shop.execute("insert into visits values (1)").await;
-        shop.until_exists("pg_stat_user_tables where relname = 'visits' and n_tup_ins = 1").await;
+        shop.until_exists("pg_stat_user_tables where relname = 'visits' and n_tup_ins = 1")
+            .await;
         for _ in 0..4 {
             polled.notified().await;
         }
@@ -109,7 +128,11 @@ async fn a_table_that_changes_during_the_wait_does_not_count_against_the_file() 
 async fn a_default_does_not_hide_a_wrong_reference_or_a_wrong_update() {
     let (insert, update) = ("insert into notes select", "update notes set target = ");
     for (definition, statement, column) in [
-        (r#"uuid primary key default gen_random_uuid() references "Order" (token)"#, insert, "token"),
+        (
+            r#"uuid primary key default gen_random_uuid() references "Order" (token)"#,
+            insert,
+            "token",
+        ),
         ("uuid default gen_random_uuid()", insert, "token"),
         (r#"bigserial references "Order""#, insert, "id"),
         ("uuid unique default gen_random_uuid()", update, "token"),
@@ -125,7 +148,10 @@ async fn a_default_does_not_hide_a_wrong_reference_or_a_wrong_update() {
         ))
         .await;
 
-        let own_close = format!("set local session_replication_role = replica; {OWN_CLOSE} {}", refer_to(1));
+        let own_close = format!(
+            "set local session_replication_role = replica; {OWN_CLOSE} {}",
+            refer_to(1)
+        );
         let comparison = compare(&shop, &own_close).await;
 
         assert_eq!(comparison.result, Agreement::Different, "{definition}: {comparison:#?}");

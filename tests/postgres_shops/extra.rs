@@ -15,9 +15,16 @@ async fn a_transaction_pooler_works_and_the_shop_inherits_no_setting() {
     shop.close(&["1", "2"]).await;
     assert_eq!(shop.state().await, "EXPIRED EXPIRED UNPAID 98");
 
-    let options = shop.url.parse::<sqlx::postgres::PgConnectOptions>().unwrap().extra_float_digits(None);
+    let options = shop
+        .url
+        .parse::<sqlx::postgres::PgConnectOptions>()
+        .unwrap()
+        .extra_float_digits(None);
     let mut customer = PgConnection::connect_with(&options).await.unwrap();
-    assert_eq!(run(&mut customer, "show row_security; show lock_timeout").await, ["on", "0"]);
+    assert_eq!(
+        run(&mut customer, "show row_security; show lock_timeout").await,
+        ["on", "0"]
+    );
     drop(pooler);
     shop.finish().await;
 }

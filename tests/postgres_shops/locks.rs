@@ -12,9 +12,16 @@ async fn a_payment_that_commits_while_the_close_waits_wins() {
     let shop = Shop::open().await;
     // The close must not depend on the default isolation level.
     let name = &shop.world.vhost;
-    shop.execute(&format!(r#"alter database "{name}" set default_transaction_isolation = 'repeatable read'"#)).await;
-    shop.edit("not details ? 'invoice'", r#"not exists (select from receipts r where r.id = "Order".id)"#);
-    shop.execute(r#"create table receipts (id bigint references "Order")"#).await;
+    shop.execute(&format!(
+        r#"alter database "{name}" set default_transaction_isolation = 'repeatable read'"#
+    ))
+    .await;
+    shop.edit(
+        "not details ? 'invoice'",
+        r#"not exists (select from receipts r where r.id = "Order".id)"#,
+    );
+    shop.execute(r#"create table receipts (id bigint references "Order")"#)
+        .await;
 
     let connector = shop.connector();
     let due = [(id("1"), load(&*connector, "1").await.revision)];
@@ -42,15 +49,27 @@ async fn a_payment_that_commits_while_the_close_waits_wins() {
 async fn a_close_holds_no_other_stock_while_it_waits_for_a_customer() {
     let shop = Shop::open().await;
     shop.execute(r#"insert into "OrderLine" values (1, 2, 1)"#).await;
-    let mut customer = shop.execute(r#"begin; update inventory set stock = stock - 5 where "skuId" = 2"#).await;
+    let mut customer = shop
+        .execute(r#"begin; update inventory set stock = stock - 5 where "skuId" = 2"#)
+        .await;
 
-    let closing = eventually("the order closes", async || close(&*shop.connector(), &["1"]).await.is_ok());
+    let closing = eventually("the order closes", async || {
+        close(&*shop.connector(), &["1"]).await.is_ok()
+    });
     tokio::join!(closing, async {
-        shop.until_exists(&format!("{WAITING} and query like '%for no key update%'")).await;
-        run(&mut customer, r#"update inventory set stock = stock - 5 where "skuId" = 1; commit"#).await;
+        shop.until_exists(&format!("{WAITING} and query like '%for no key update%'"))
+            .await;
+        run(
+            &mut customer,
+            r#"update inventory set stock = stock - 5 where "skuId" = 1; commit"#,
+        )
+        .await;
     });
 
-    assert_eq!(shop.texts(r#"select stock from inventory order by "skuId""#).await, ["91", "96"]);
+    assert_eq!(
+        shop.texts(r#"select stock from inventory order by "skuId""#).await,
+        ["91", "96"]
+    );
     shop.finish().await;
 }
 
@@ -58,7 +77,9 @@ async fn a_close_holds_no_other_stock_while_it_waits_for_a_customer() {
 async fn a_locked_row_delays_only_the_orders_that_need_it() {
     let shop = Shop::open().await;
     shop.execute(r#"insert into "OrderLine" values (2, 2, 1)"#).await;
-    let customer = shop.execute(r#"begin; update inventory set stock = 0 where "skuId" = 2"#).await;
+    let customer = shop
+        .execute(r#"begin; update inventory set stock = 0 where "skuId" = 2"#)
+        .await;
 
     let outcomes = shop.close(&["1", "2", "3"]).await;
 

@@ -32,7 +32,10 @@ async fn an_unpaid_trade_is_closed_and_a_missed_payment_is_recorded() {
 
     shop.until_state("EXPIRED PAID 98").await;
     assert_eq!(simulator.ledger().trade("trade-1").unwrap().state, State::Closed);
-    let recorded = shop.texts(r#"select details ->> 'id' from "Order" where "paidAt" is not null"#).await.pop();
+    let recorded = shop
+        .texts(r#"select details ->> 'id' from "Order" where "paidAt" is not null"#)
+        .await
+        .pop();
     assert_eq!(recorded, simulator.ledger().trade("trade-2").unwrap().transaction_id);
     process.stop().await;
     shop.finish().await;
@@ -41,7 +44,14 @@ async fn an_unpaid_trade_is_closed_and_a_missed_payment_is_recorded() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_watch_changes_nothing_until_overdue_goes_live() {
     let shop = quick_shop().await;
-    assert!(shop.command(&["watch", "start"]).output().await.unwrap().status.success());
+    assert!(
+        shop.command(&["watch", "start"])
+            .output()
+            .await
+            .unwrap()
+            .status
+            .success()
+    );
     let process = shop.start(Vec::new()).await;
 
     shop.place(1).await;
@@ -76,11 +86,17 @@ async fn a_waiting_order_gets_its_reminder() {
 async fn orders_wait_for_a_migration_and_doctor_names_a_column_that_it_removed() {
     let shop = quick_shop().await;
     let process = shop.start(Vec::new()).await;
-    let mut migration = shop.execute("begin; alter table order_log alter note type varchar(200)").await;
+    let mut migration = shop
+        .execute("begin; alter table order_log alter note type varchar(200)")
+        .await;
 
     shop.place(1).await;
     process.says("lock timeout").await;
-    run(&mut migration, r#"alter table "Order" alter total type numeric(20, 2); commit"#).await;
+    run(
+        &mut migration,
+        r#"alter table "Order" alter total type numeric(20, 2); commit"#,
+    )
+    .await;
     shop.until_state("EXPIRED 100").await;
 
     shop.execute("alter table order_log drop note").await;

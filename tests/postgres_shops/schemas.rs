@@ -5,14 +5,20 @@ use crate::shop::{Shop, close, hook};
 #[tokio::test]
 async fn triggers_find_the_tables_of_the_shop_and_not_those_of_overdue() {
     let mut shop = Shop::open().await;
-    shop.execute(&hook(r#"insert into order_log ("orderId") values (0); insert into trail values (1)"#)).await;
+    shop.execute(&hook(
+        r#"insert into order_log ("orderId") values (0); insert into trail values (1)"#,
+    ))
+    .await;
     shop.execute(
         "create schema audit; create table audit.trail (n int);
          create trigger hook after update on inventory for each row execute function hook()",
     )
     .await;
     let error = close(&*shop.connector(), &["1"]).await.unwrap_err();
-    assert!(error.text.contains("\"trail\"") && error.text.contains("search_path"), "{error}");
+    assert!(
+        error.text.contains("\"trail\"") && error.text.contains("search_path"),
+        "{error}"
+    );
 
     shop.url = shop.world.database_url_in("public,audit");
     shop.close(&["1"]).await;

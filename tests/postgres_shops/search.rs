@@ -5,18 +5,26 @@ use connector::OrderFeed;
 use crate::shop::Shop;
 
 async fn poll(feed: &mut dyn OrderFeed) -> Vec<String> {
-    feed.poll().await.unwrap().waiting.iter().map(|order| order.id.to_string()).collect()
+    feed.poll()
+        .await
+        .unwrap()
+        .waiting
+        .iter()
+        .map(|order| order.id.to_string())
+        .collect()
 }
 
 #[tokio::test]
 async fn the_next_poll_finds_a_cart_that_has_become_an_order_once() {
     let shop = Shop::open().await;
-    shop.execute(r#"update "Order" set "orderStatus" = 'CART', "placedAt" = null"#).await;
+    shop.execute(r#"update "Order" set "orderStatus" = 'CART', "placedAt" = null"#)
+        .await;
     let mut feed = shop.connector().new_orders(None).await.unwrap();
     assert!(feed.has_ids() && poll(&mut *feed).await.is_empty());
 
     shop.place(4).await;
-    shop.execute(r#"update "Order" set "orderStatus" = 'UNPAID', "placedAt" = now() where id = 2"#).await;
+    shop.execute(r#"update "Order" set "orderStatus" = 'UNPAID', "placedAt" = now() where id = 2"#)
+        .await;
 
     assert_eq!(poll(&mut *feed).await, ["4", "2"]);
     assert!(poll(&mut *feed).await.is_empty());
@@ -26,14 +34,19 @@ async fn the_next_poll_finds_a_cart_that_has_become_an_order_once() {
 #[tokio::test]
 async fn without_an_index_carts_are_left_to_the_reading_of_the_table() {
     let shop = Shop::open().await;
-    shop.execute(r#"drop index by_time; update "Order" set "orderStatus" = 'CART', "placedAt" = null"#).await;
+    shop.execute(r#"drop index by_time; update "Order" set "orderStatus" = 'CART', "placedAt" = null"#)
+        .await;
     let mut feed = shop.connector().new_orders(None).await.unwrap();
     poll(&mut *feed).await;
 
-    shop.execute(r#"update "Order" set "orderStatus" = 'UNPAID', "placedAt" = now() where id = 2"#).await;
+    shop.execute(r#"update "Order" set "orderStatus" = 'UNPAID', "placedAt" = now() where id = 2"#)
+        .await;
 
     assert!(poll(&mut *feed).await.is_empty());
-    assert_eq!(shop.connector().waiting_after(None).await.unwrap().orders.waiting.len(), 1);
+    assert_eq!(
+        shop.connector().waiting_after(None).await.unwrap().orders.waiting.len(),
+        1
+    );
     shop.finish().await;
 }
 
@@ -41,12 +54,16 @@ async fn without_an_index_carts_are_left_to_the_reading_of_the_table() {
 async fn orders_with_uuids_are_found_by_their_time() {
     let shop = Shop::open().await;
     shop.edit("id = \"id\"", "id = \"token\"");
-    shop.execute(r#"update "Order" set "placedAt" = now() - interval '1 hour'"#).await;
+    shop.execute(r#"update "Order" set "placedAt" = now() - interval '1 hour'"#)
+        .await;
     let mut feed = shop.connector().new_orders(None).await.unwrap();
 
     shop.place(4).await;
 
-    assert_eq!(poll(&mut *feed).await, shop.texts(r#"select token from "Order" where id = 4"#).await);
+    assert_eq!(
+        poll(&mut *feed).await,
+        shop.texts(r#"select token from "Order" where id = 4"#).await
+    );
     shop.finish().await;
 }
 
@@ -55,7 +72,8 @@ async fn an_order_whose_checkout_commits_late_is_found_within_ten_polls() {
     for column in ["id", "token"] {
         let shop = Shop::open().await;
         shop.edit("id = \"id\"", &format!("id = \"{column}\""));
-        shop.execute(r#"update "Order" set "orderStatus" = 'CART', "placedAt" = null"#).await;
+        shop.execute(r#"update "Order" set "orderStatus" = 'CART', "placedAt" = null"#)
+            .await;
         let mut feed = shop.connector().new_orders(None).await.unwrap();
         for _ in 0..9 {
             poll(&mut *feed).await;

@@ -30,35 +30,50 @@ impl Shop {
     }
 
     pub(crate) async fn empty(world: World) -> Self {
-        let shop = Self { url: world.database_url.clone(), world, file: NamedTempFile::new().unwrap() };
-        shop.execute(concat!("create schema \"Shop\";", include_str!("shop.sql"))).await;
+        let shop = Self {
+            url: world.database_url.clone(),
+            world,
+            file: NamedTempFile::new().unwrap(),
+        };
+        shop.execute(concat!("create schema \"Shop\";", include_str!("shop.sql")))
+            .await;
         shop.write_file(include_str!("shop.toml"));
         shop
     }
 
     pub(crate) async fn finish(self) {
         let user = self.user();
-        if self.world.number(&format!("select count(*) from pg_roles where rolname = '{user}'")).await > 0 {
-            self.execute(&format!("drop owned by {user} cascade; drop role {user}")).await;
+        if self
+            .world
+            .number(&format!("select count(*) from pg_roles where rolname = '{user}'"))
+            .await
+            > 0
+        {
+            self.execute(&format!("drop owned by {user} cascade; drop role {user}"))
+                .await;
         }
         self.world.close().await;
     }
 
     pub(crate) fn user(&self) -> String {
-        format!("shop_user{}", self.file.path().file_name().unwrap().display()).replace('.', "_").to_lowercase()
+        format!("shop_user{}", self.file.path().file_name().unwrap().display())
+            .replace('.', "_")
+            .to_lowercase()
     }
 
     /// Lets the new user read and write the shop's tables. A role such as `pg_write_all_data` would also apply to the
     /// databases of other tests.
     pub(crate) async fn grant_all_tables(&self) {
         for objects in ["schema", "all tables in schema", "all sequences in schema"] {
-            self.execute(&format!(r#"grant all on {objects} "Shop" to {}"#, self.user())).await;
+            self.execute(&format!(r#"grant all on {objects} "Shop" to {}"#, self.user()))
+                .await;
         }
     }
 
     /// Lets Overdue log in as a new user without privileges.
     pub(crate) async fn use_new_user(&mut self) {
-        self.execute(&format!("create role {} login password 'secret'", self.user())).await;
+        self.execute(&format!("create role {} login password 'secret'", self.user()))
+            .await;
 
         let mut url = Url::parse(&self.url).unwrap();
         url.set_username(&self.user()).unwrap();
@@ -99,7 +114,10 @@ impl Shop {
 
     /// Waits until `rows`, which is a query after `from`, finds a row among Overdue's tables or in the catalog.
     pub(crate) async fn until_exists(&self, rows: &str) {
-        eventually(rows, async || self.world.number(&format!("select count(*) from {rows}")).await > 0).await;
+        eventually(rows, async || {
+            self.world.number(&format!("select count(*) from {rows}")).await > 0
+        })
+        .await;
     }
 
     pub(crate) fn edit(&self, from: &str, to: &str) {
@@ -111,7 +129,10 @@ impl Shop {
     pub(crate) fn use_uuids(&self) {
         self.edit("id = \"id\"", "id = \"token\"");
         self.edit(r#"select "orderId""#, "select token");
-        self.edit(r#"where "orderId" in"#, r#"join "Order" o on o.id = "orderId" where token in"#);
+        self.edit(
+            r#"where "orderId" in"#,
+            r#"join "Order" o on o.id = "orderId" where token in"#,
+        );
         self.edit("values (:order_id,", "values (0,");
     }
 
@@ -137,7 +158,11 @@ impl Shop {
     }
 
     pub(crate) fn connector(&self) -> Arc<dyn Connector> {
-        postgres::connector(ShopFile::parse("shop.toml", &self.file_text()).unwrap(), self.parsed_url(), None)
+        postgres::connector(
+            ShopFile::parse("shop.toml", &self.file_text()).unwrap(),
+            self.parsed_url(),
+            None,
+        )
     }
 
     pub(crate) async fn check(&self) -> Report {
@@ -150,7 +175,9 @@ impl Shop {
 
     pub(crate) fn command(&self, arguments: &[&str]) -> Command {
         let mut command = self.world.command(arguments);
-        command.env("OVERDUE_SHOP_FILE", self.file.path()).env("OVERDUE_SHOP_DATABASE_URL", &self.url);
+        command
+            .env("OVERDUE_SHOP_FILE", self.file.path())
+            .env("OVERDUE_SHOP_DATABASE_URL", &self.url);
         command
     }
 
@@ -167,7 +194,10 @@ impl Shop {
 
 /// Runs statements, and returns the first column of all their rows.
 pub(crate) async fn run(connection: &mut PgConnection, statements: &str) -> Vec<String> {
-    let rows = sqlx::raw_sql(AssertSqlSafe(statements)).fetch_all(connection).await.unwrap();
+    let rows = sqlx::raw_sql(AssertSqlSafe(statements))
+        .fetch_all(connection)
+        .await
+        .unwrap();
     rows.iter().map(|row| row.get_unchecked(0)).collect()
 }
 
@@ -198,7 +228,11 @@ pub(crate) fn faults(report: &Report) -> String {
 
 /// Returns faults and notes.
 pub(crate) fn findings(report: &Report) -> String {
-    report.findings.iter().map(|(_, finding)| format!("{finding}\n")).collect()
+    report
+        .findings
+        .iter()
+        .map(|(_, finding)| format!("{finding}\n"))
+        .collect()
 }
 
 /// Returns the statement that creates the trigger function `hook`.

@@ -7,8 +7,13 @@ use crate::shop::{Shop, load};
 #[tokio::test]
 async fn a_time_without_a_zone_is_in_that_of_the_file_or_else_of_the_database() {
     let shop = Shop::open().await;
-    shop.execute(&format!(r#"alter database "{}" set timezone = 'Asia/Tokyo'"#, shop.world.vhost)).await;
-    shop.execute(r#"update "Order" set "placedAt" = '2026-07-01 12:00Z', "paidAt" = '2026-07-01 12:00'"#).await;
+    shop.execute(&format!(
+        r#"alter database "{}" set timezone = 'Asia/Tokyo'"#,
+        shop.world.vhost
+    ))
+    .await;
+    shop.execute(r#"update "Order" set "placedAt" = '2026-07-01 12:00Z', "paidAt" = '2026-07-01 12:00'"#)
+        .await;
 
     for (setting, expected) in [
         ("", datetime!(2026-07-01 12:00 +9)),
@@ -17,7 +22,10 @@ async fn a_time_without_a_zone_is_in_that_of_the_file_or_else_of_the_database() 
         ("time_zone = 'Europe/Berlin'", datetime!(2026-07-01 12:00 +2)),
     ] {
         shop.write_file(&format!("{setting}\n{}", include_str!("shop.toml")));
-        assert_eq!(load(&*shop.connector(), "1").await.times.created_at, datetime!(2026-07-01 12:00 UTC));
+        assert_eq!(
+            load(&*shop.connector(), "1").await.times.created_at,
+            datetime!(2026-07-01 12:00 UTC)
+        );
 
         shop.edit("placedAt", "paidAt");
         let times = load(&*shop.connector(), "1").await.times;
@@ -36,11 +44,16 @@ async fn a_local_time_occurs_twice_only_when_clocks_are_put_back() {
     shop.edit("placedAt", "paidAt");
 
     for (local, first, second) in [
-        ("2026-11-01 01:30", datetime!(2026-11-01 01:30 -4), Some(datetime!(2026-11-01 01:30 -5))),
+        (
+            "2026-11-01 01:30",
+            datetime!(2026-11-01 01:30 -4),
+            Some(datetime!(2026-11-01 01:30 -5)),
+        ),
         ("2026-11-01 02:30", datetime!(2026-11-01 02:30 -5), None),
         ("2026-03-08 03:30", datetime!(2026-03-08 03:30 -4), None),
     ] {
-        shop.execute(&format!(r#"update "Order" set "paidAt" = '{local}'"#)).await;
+        shop.execute(&format!(r#"update "Order" set "paidAt" = '{local}'"#))
+            .await;
 
         let times = load(&*shop.connector(), "1").await.times;
         assert_eq!((times.created_at, times.repeated_at), (first, second), "{local}");

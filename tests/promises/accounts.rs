@@ -24,7 +24,9 @@ fn account(simulator: &Simulator, host: &str) -> String {
 /// A process whose orders without a row in `payments` are paid at this account.
 fn process(world: &World, simulator: &Simulator, account: &str) -> Command {
     let mut command = impatient_command(world, simulator, "relay,worker,sweep");
-    command.args(["--gateway", "http"]).env("OVERDUE_HTTP_GATEWAY_URL", account);
+    command
+        .args(["--gateway", "http"])
+        .env("OVERDUE_HTTP_GATEWAY_URL", account);
     command
 }
 
@@ -40,7 +42,13 @@ fn said(output: &Output) -> String {
 
 async fn order(world: &World, simulator: &Simulator, id: &str) -> OrderId {
     let new = world.new_order(&[("tea", 1)], Duration::from_secs(3600));
-    let order = world.create(&NewOrder { id: OrderId::new(id).unwrap(), ..new }).await.unwrap();
+    let order = world
+        .create(&NewOrder {
+            id: OrderId::new(id).unwrap(),
+            ..new
+        })
+        .await
+        .unwrap();
     simulator.ledger().open(id, 1999, "CNY");
     order.id
 }
@@ -56,9 +64,15 @@ async fn a_trade_belongs_to_the_account_where_it_began() {
     let unpaid = order(&world, &old, "unpaid").await;
     // Another account may take its place only if an operator allows it, and the trades stay.
     let refused = process(&world, &new, &new_account).output().await.unwrap();
-    assert!(refused.status.code() == Some(2) && said(&refused).contains("OVERDUE_PREVIOUS_"), "{refused:?}");
+    assert!(
+        refused.status.code() == Some(2) && said(&refused).contains("OVERDUE_PREVIOUS_"),
+        "{refused:?}"
+    );
     let kept = world.overdue(&["gateway", "forget", "http"]).await;
-    assert!(kept.status.code() == Some(1) && said(&kept).contains("paid-there"), "{kept:?}");
+    assert!(
+        kept.status.code() == Some(1) && said(&kept).contains("paid-there"),
+        "{kept:?}"
+    );
     let alone = started(&world, process(&world, &new, &new_account)).await;
     for id in [&paid, &late] {
         assert!(old.ledger().pay(id.as_str()));
@@ -68,7 +82,10 @@ async fn a_trade_belongs_to_the_account_where_it_began() {
         world.set_deadline(id, 0.0).await;
     }
     alone.says("the payment gateway http@").await;
-    assert_eq!((world.status(&paid).await, world.status(&unpaid).await), ("pending".to_owned(), "pending".to_owned()));
+    assert_eq!(
+        (world.status(&paid).await, world.status(&unpaid).await),
+        ("pending".to_owned(), "pending".to_owned())
+    );
     alone.stop().await;
     // With the settings of both, each account is queried about its own trades, and refunds the money that it has.
     let mut both = process(&world, &new, &new_account);
@@ -89,7 +106,10 @@ async fn a_trade_belongs_to_the_account_where_it_began() {
 async fn an_operator_decides_about_orders_at_an_account_that_is_gone() {
     let (world, old, new) = (World::new().await, simulator().await, simulator().await);
     world.stock("tea", 10).await;
-    started(&world, process(&world, &old, &account(&old, "127.0.0.1"))).await.stop().await;
+    started(&world, process(&world, &old, &account(&old, "127.0.0.1")))
+        .await
+        .stop()
+        .await;
     let id = order(&world, &old, "at-a-gone-account").await;
     assert!(old.ledger().pay(id.as_str()));
     let gone = world.overdue(&["gateway", "forget", "http", "--gone"]).await;
@@ -111,7 +131,10 @@ async fn another_default_gateway_leaves_the_payments_that_began_where_they_are()
     let id = order(&world, &simulator, "at-the-default").await;
     assert!(simulator.ledger().pay(id.as_str()));
     let refused = world.overdue(&["gateway", "default", "none"]).await;
-    assert!(refused.status.code() == Some(1) && said(&refused).contains("at-the-default"), "{refused:?}");
+    assert!(
+        refused.status.code() == Some(1) && said(&refused).contains("at-the-default"),
+        "{refused:?}"
+    );
     let changed = world.overdue(&["gateway", "default", "none", "--keep-trades"]).await;
     assert!(changed.status.success(), "{changed:?}");
     world.set_deadline(&id, 0.0).await;
@@ -130,7 +153,12 @@ async fn a_copy_of_a_database_leaves_the_customers_of_the_original_alone() {
         command.args(["--gateway", "http"]).env("OVERDUE_WEBHOOKS", file.path());
         command
     };
-    let declared = world.command(&["topology", "declare"]).env("OVERDUE_WEBHOOKS", file.path()).output().await.unwrap();
+    let declared = world
+        .command(&["topology", "declare"])
+        .env("OVERDUE_WEBHOOKS", file.path())
+        .output()
+        .await
+        .unwrap();
     assert!(declared.status.success(), "{declared:?}");
     started(&world, run()).await.stop().await;
     let copied = order(&world, &simulator, "of-the-original").await;
@@ -138,23 +166,36 @@ async fn a_copy_of_a_database_leaves_the_customers_of_the_original_alone() {
     let copy = "update gateways set owner = '1/2/3'; update registered_services set owner = '1/2/3'";
     world.execute(copy).await;
     let refused = run().output().await.unwrap();
-    assert!(refused.status.code() == Some(2) && said(&refused).contains("--copy"), "{refused:?}");
+    assert!(
+        refused.status.code() == Some(2) && said(&refused).contains("--copy"),
+        "{refused:?}"
+    );
     for arguments in [&["gateway", "forget", "http"][..], &["gateway", "default", "none"]] {
         let refused = world.overdue(arguments).await;
-        assert!(refused.status.code() == Some(1) && said(&refused).contains("forget http --copy"), "{refused:?}");
+        assert!(
+            refused.status.code() == Some(1) && said(&refused).contains("forget http --copy"),
+            "{refused:?}"
+        );
     }
     for name in ["http", "wechat", "alipay"] {
         let forgotten = world.overdue(&["gateway", "forget", name, "--copy"]).await;
         assert!(forgotten.status.success(), "{forgotten:?}");
     }
     let refused = run().output().await.unwrap();
-    assert!(refused.status.code() == Some(2) && said(&refused).contains("webhook endpoints: shop"), "{refused:?}");
+    assert!(
+        refused.status.code() == Some(2) && said(&refused).contains("webhook endpoints: shop"),
+        "{refused:?}"
+    );
     let claimed = world.overdue(&["topology", "claim"]).await;
     assert!(claimed.status.success(), "{claimed:?}");
     let process = started(&world, run()).await;
     world.set_deadline(&copied, 0.0).await;
     world.becomes(&copied, "closed").await;
-    assert_eq!(state(&simulator, copied.as_str()), State::NotPaid, "its customer can still pay");
+    assert_eq!(
+        state(&simulator, copied.as_str()),
+        State::NotPaid,
+        "its customer can still pay"
+    );
     // After a restore, the payments are this database's own.
     let own = order(&world, &simulator, "of-its-own").await;
     process.stop().await;
@@ -180,10 +221,18 @@ async fn a_notification_that_comes_again_after_a_change_of_account_refunds_nothi
     };
     let database = world.client(2, Purpose::Shop);
     let register = async |gateways: &Gateways| {
-        assert_eq!(store::register_gateways(&database, &gateways.entries(), Some("http")).await.unwrap(), []);
+        assert_eq!(
+            store::register_gateways(&database, &gateways.entries(), Some("http"))
+                .await
+                .unwrap(),
+            []
+        );
         gateways.assign(&store::registered_gateways(&database).await.unwrap(), &[]);
     };
-    let (paid, late) = (order(&world, &old, "paid-before").await, order(&world, &old, "late-before").await);
+    let (paid, late) = (
+        order(&world, &old, "paid-before").await,
+        order(&world, &old, "late-before").await,
+    );
     let before = Gateways::new([("http".to_owned(), client(&old, "127.0.0.1"))].into(), impatient());
     register(&before).await;
     world.cancel(&late).await.unwrap();
@@ -196,8 +245,13 @@ async fn a_notification_that_comes_again_after_a_change_of_account_refunds_nothi
         world.notifications(&before).take("http", headers, body).await.unwrap();
     }
     let refunds = "select count(*) from refunds";
-    assert_eq!((world.status(&paid).await.as_str(), world.number(refunds).await), ("paid", 1));
-    world.execute("update refunds set state = 'succeeded', succeeded_at = now()").await;
+    assert_eq!(
+        (world.status(&paid).await.as_str(), world.number(refunds).await),
+        ("paid", 1)
+    );
+    world
+        .execute("update refunds set state = 'succeeded', succeeded_at = now()")
+        .await;
     let previous = vec![("http".to_owned(), client(&old, "127.0.0.1"))];
     let present = [("http".to_owned(), client(&new, "localhost"))].into();
     let after = Gateways::with_previous(present, previous, impatient());

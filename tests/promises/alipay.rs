@@ -18,9 +18,15 @@ use crate::wechat::{FixedClock, FixedNonce, Scripted, openssl_signs, openssl_ver
 
 async fn scripted() -> (Arc<Scripted>, Alipay) {
     let transport = Arc::<Scripted>::default();
-    let environment =
-        Environment { transport: transport.clone(), clock: Arc::new(FixedClock), nonce: Arc::new(FixedNonce) };
-    (transport, Alipay::new(&alipay_settings(&simulator().await), environment))
+    let environment = Environment {
+        transport: transport.clone(),
+        clock: Arc::new(FixedClock),
+        nonce: Arc::new(FixedNonce),
+    };
+    (
+        transport,
+        Alipay::new(&alipay_settings(&simulator().await), environment),
+    )
 }
 
 pub(crate) fn refund_request() -> RefundRequest {
@@ -28,15 +34,23 @@ pub(crate) fn refund_request() -> RefundRequest {
         trade_no: "842317".to_owned(),
         transaction_id: "2026".to_owned(),
         refund_no: "overdue-842317".to_owned(),
-        amount: Money { minor: 1905, currency: "CNY".to_owned() },
+        amount: Money {
+            minor: 1905,
+            currency: "CNY".to_owned(),
+        },
         reason: "the order was closed & gone".to_owned(),
     }
 }
 
 /// What Alipay's documents say is signed: every parameter but `sign`, sorted, unescaped.
 fn text_to_sign(pairs: &BTreeMap<String, String>) -> String {
-    let signed = pairs.iter().filter(|(name, value)| *name != "sign" && !value.is_empty());
-    signed.map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join("&")
+    let signed = pairs
+        .iter()
+        .filter(|(name, value)| *name != "sign" && !value.is_empty());
+    signed
+        .map(|(name, value)| format!("{name}={value}"))
+        .collect::<Vec<_>>()
+        .join("&")
 }
 
 #[tokio::test]
@@ -48,15 +62,23 @@ async fn every_request_is_signed_so_that_openssl_verifies_it() {
     let _ = client.refund(&refund_request()).await;
     let _ = client.query_refund(&refund_request()).await;
     let asked = std::mem::take(&mut *transport.asked.lock().unwrap());
-    let methods =
-        ["alipay.trade.query", "alipay.trade.close", "alipay.trade.refund", "alipay.trade.fastpay.refund.query"];
+    let methods = [
+        "alipay.trade.query",
+        "alipay.trade.close",
+        "alipay.trade.refund",
+        "alipay.trade.fastpay.refund.query",
+    ];
     assert_eq!(asked.len(), methods.len());
     for (request, method) in asked.iter().zip(methods) {
         let mut pairs: BTreeMap<String, String> =
             parse(request.uri().query().unwrap().as_bytes()).into_owned().collect();
         pairs.extend(parse(request.body()).into_owned());
         assert_eq!(
-            (pairs["method"].as_str(), pairs["sign_type"].as_str(), pairs["version"].as_str()),
+            (
+                pairs["method"].as_str(),
+                pairs["sign_type"].as_str(),
+                pairs["version"].as_str()
+            ),
             (method, "RSA2", "1.0")
         );
         let text = text_to_sign(&pairs);
@@ -91,26 +113,51 @@ async fn an_answer_that_openssl_has_signed_is_believed_and_no_other() {
     answer("alipay.trade.query", node, Some(&signature));
     assert_eq!(client.query("842317").await.unwrap().state, TradeState::Closed);
     answer("alipay.trade.query", node, Some(&signature));
-    assert!(matches!(client.query("842318").await, Err(GatewayFault::Protocol(_))), "about another trade");
+    assert!(
+        matches!(client.query("842318").await, Err(GatewayFault::Protocol(_))),
+        "about another trade"
+    );
     let altered = node.replace("TRADE_CLOSED", "WAIT_BUYER_PAY");
-    let others =
-        [Some(signature.clone()), Some(openssl_signs(&foreign, altered.as_bytes())), Some("!".to_owned()), None];
+    let others = [
+        Some(signature.clone()),
+        Some(openssl_signs(&foreign, altered.as_bytes())),
+        Some("!".to_owned()),
+        None,
+    ];
     for other in others {
         answer("alipay.trade.query", &altered, other.as_deref());
-        assert!(matches!(client.query("842317").await, Err(GatewayFault::Protocol(_))), "{other:?}");
+        assert!(
+            matches!(client.query("842317").await, Err(GatewayFault::Protocol(_))),
+            "{other:?}"
+        );
     }
     let closed = r#"{"code":"10000","msg":"Success"}"#;
-    answer("alipay.trade.close", closed, Some(&openssl_signs(&key, closed.as_bytes())));
+    answer(
+        "alipay.trade.close",
+        closed,
+        Some(&openssl_signs(&key, closed.as_bytes())),
+    );
     assert_eq!(client.close("842317").await.unwrap(), CloseOutcome::Accepted);
     answer("alipay.trade.close", closed, None);
-    assert!(matches!(client.close("842317").await, Err(GatewayFault::Protocol(_))), "a success must be signed");
+    assert!(
+        matches!(client.close("842317").await, Err(GatewayFault::Protocol(_))),
+        "a success must be signed"
+    );
     // Nor does a refusal count without a signature, or with a wrong one.
     let missing = r#"{"code":"40004","msg":"Business Failed","sub_code":"ACQ.TRADE_NOT_EXIST","sub_msg":"x"}"#;
-    answer("alipay.trade.query", missing, Some(&openssl_signs(&key, missing.as_bytes())));
+    answer(
+        "alipay.trade.query",
+        missing,
+        Some(&openssl_signs(&key, missing.as_bytes())),
+    );
     assert_eq!(client.query("842317").await.unwrap().state, TradeState::NotFound);
     // Alipay's own SDKs verify the text without escaped slashes as well.
     let escaped = missing.replace("\"x\"", r#""a\/b""#);
-    answer("alipay.trade.query", &escaped, Some(&openssl_signs(&key, escaped.replace(r"\/", "/").as_bytes())));
+    answer(
+        "alipay.trade.query",
+        &escaped,
+        Some(&openssl_signs(&key, escaped.replace(r"\/", "/").as_bytes())),
+    );
     assert_eq!(client.query("842317").await.unwrap().state, TradeState::NotFound);
     answer("alipay.trade.query", missing, None);
     assert!(matches!(client.query("842317").await, Err(GatewayFault::Protocol(_))));
@@ -119,7 +166,11 @@ async fn an_answer_that_openssl_has_signed_is_believed_and_no_other() {
     // Money moved; or it had moved before.
     for (change, state) in [("Y", RefundState::Succeeded), ("N", RefundState::Processing)] {
         let node = format!(r#"{{"code":"10000","msg":"Success","fund_change":"{change}"}}"#);
-        answer("alipay.trade.refund", &node, Some(&openssl_signs(&key, node.as_bytes())));
+        answer(
+            "alipay.trade.refund",
+            &node,
+            Some(&openssl_signs(&key, node.as_bytes())),
+        );
         assert_eq!(client.refund(&refund_request()).await.unwrap().state, state);
     }
     for (node, state) in [
@@ -129,13 +180,24 @@ async fn an_answer_that_openssl_has_signed_is_believed_and_no_other() {
         ),
         (r#"{"code":"10000","msg":"Success"}"#, RefundState::NotFound),
     ] {
-        answer("alipay.trade.fastpay.refund.query", node, Some(&openssl_signs(&key, node.as_bytes())));
+        answer(
+            "alipay.trade.fastpay.refund.query",
+            node,
+            Some(&openssl_signs(&key, node.as_bytes())),
+        );
         assert_eq!(client.query_refund(&refund_request()).await.unwrap().state, state);
     }
     let other = r#"{"code":"10000","out_request_no":"overdue-842318","refund_status":"REFUND_SUCCESS"}"#;
-    answer("alipay.trade.fastpay.refund.query", other, Some(&openssl_signs(&key, other.as_bytes())));
+    answer(
+        "alipay.trade.fastpay.refund.query",
+        other,
+        Some(&openssl_signs(&key, other.as_bytes())),
+    );
     let answered = client.query_refund(&refund_request()).await;
-    assert!(matches!(answered, Err(GatewayFault::Protocol(_))), "about another refund: {answered:?}");
+    assert!(
+        matches!(answered, Err(GatewayFault::Protocol(_))),
+        "about another refund: {answered:?}"
+    );
 }
 
 #[tokio::test]
@@ -155,7 +217,13 @@ async fn a_notification_that_openssl_has_signed_is_believed_and_no_other() {
         panic!("it is about a trade")
     };
     assert_eq!((trade_no.as_str(), &trade.state), ("trade_1", &TradeState::Paid));
-    assert_eq!(trade.amount, Some(Money { minor: 1999, currency: "CNY".to_owned() }));
+    assert_eq!(
+        trade.amount,
+        Some(Money {
+            minor: 1999,
+            currency: "CNY".to_owned()
+        })
+    );
     assert!(trade.discrepancy.is_none() && trade.paid_at.is_some() && trade.transaction_id.is_some());
     let key = public_key.with_extension("key");
     let signed = |form: &str| {
@@ -170,10 +238,18 @@ async fn a_notification_that_openssl_has_signed_is_believed_and_no_other() {
         (form.replace("TRADE_SUCCESS", "TRADE_FINISHED"), TradeState::Paid),
         (form.replace("TRADE_SUCCESS", "WAIT_BUYER_PAY"), TradeState::NotPaid),
         (form.replace("TRADE_SUCCESS", "TRADE_CLOSED"), TradeState::Closed),
-        (format!("{form}&gmt_payment=2026-11-22 08:30:00&refund_fee=0.01"), TradeState::Refunded),
+        (
+            format!("{form}&gmt_payment=2026-11-22 08:30:00&refund_fee=0.01"),
+            TradeState::Refunded,
+        ),
     ] {
-        let parsed = client.parse_notification(&HeaderMap::new(), &signed(&form)).await.unwrap();
-        let Notification::Trade { trade, .. } = parsed else { panic!("{form}") };
+        let parsed = client
+            .parse_notification(&HeaderMap::new(), &signed(&form))
+            .await
+            .unwrap();
+        let Notification::Trade { trade, .. } = parsed else {
+            panic!("{form}")
+        };
         assert_eq!(trade.state, state, "{form}");
     }
     let foreign = signed(&form.replace("2021000000000001", "2021000000000009"));
@@ -193,7 +269,10 @@ async fn a_notification_that_openssl_has_signed_is_believed_and_no_other() {
         String::new(),
     ] {
         let refused = client.parse_notification(&headers, forged.as_bytes()).await;
-        assert!(matches!(refused, Err(GatewayFault::Protocol(_))), "{forged}: {refused:?}");
+        assert!(
+            matches!(refused, Err(GatewayFault::Protocol(_))),
+            "{forged}: {refused:?}"
+        );
     }
     assert_eq!(client.acknowledgement(b"").body, "success");
 }
@@ -210,7 +289,9 @@ pub(crate) async fn order(
         simulator.ledger().plan(order.id.as_str(), *call, mishap.clone());
     }
     let mut connection = world.connection().await;
-    shop::prepay_created(&mut connection, &order.id, "alipay", None).await.unwrap();
+    shop::prepay_created(&mut connection, &order.id, "alipay", None)
+        .await
+        .unwrap();
     order
 }
 
@@ -218,5 +299,11 @@ pub(crate) async fn order(
 pub(crate) async fn untold(world: &World) -> Order {
     let new = world.new_order(&[("tea", 1)], Duration::from_secs(3600));
     let id = OrderId::new(&format!("trade_{}", new.id.as_str().replace('-', "_"))).unwrap();
-    world.create_overdue(&NewOrder { id, gateway: Some("alipay".to_owned()), ..new }).await
+    world
+        .create_overdue(&NewOrder {
+            id,
+            gateway: Some("alipay".to_owned()),
+            ..new
+        })
+        .await
 }

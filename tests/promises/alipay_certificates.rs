@@ -16,13 +16,23 @@ async fn setup() -> (Simulator, Alipay) {
     simulator.ledger().pay("trade_1");
 
     let keys = simulator.keys();
-    let files =
-        [keys.alipay_app_certificate_file(), keys.alipay_certificate_file(), keys.alipay_root_certificate_file()];
+    let files = [
+        keys.alipay_app_certificate_file(),
+        keys.alipay_certificate_file(),
+        keys.alipay_root_certificate_file(),
+    ];
     let [application, alipay, roots] = files.map(|path| key_file(&path).certificates().unwrap().to_vec());
     let certificates = Some(AlipayCertificates::new(&application[0], &alipay, &roots));
 
-    let settings = AlipaySettings { certificates, public_keys: Vec::new(), ..alipay_settings(&simulator) };
-    (simulator, Alipay::new(&settings, Environment::system(Duration::from_secs(30)).unwrap()))
+    let settings = AlipaySettings {
+        certificates,
+        public_keys: Vec::new(),
+        ..alipay_settings(&simulator)
+    };
+    (
+        simulator,
+        Alipay::new(&settings, Environment::system(Duration::from_secs(30)).unwrap()),
+    )
 }
 
 #[tokio::test]
@@ -31,7 +41,10 @@ async fn concurrent_queries_download_a_renewed_certificate_once() {
     simulator.renew_alipay_certificate();
 
     let (first, second) = tokio::join!(client.query("trade_1"), client.query("trade_1"));
-    assert_eq!([first.unwrap().state, second.unwrap().state], [TradeState::Paid, TradeState::Paid]);
+    assert_eq!(
+        [first.unwrap().state, second.unwrap().state],
+        [TradeState::Paid, TradeState::Paid]
+    );
     assert_eq!(simulator.statistics().calls, 3);
 }
 
@@ -53,5 +66,8 @@ async fn a_certificate_from_another_root_is_not_trusted() {
     simulator.outage(Some(Mishap::UnknownKey));
 
     let fault = client.query("trade_1").await.unwrap_err();
-    assert!(matches!(&fault, GatewayFault::Protocol(text) if text.contains("do not vouch")), "{fault}");
+    assert!(
+        matches!(&fault, GatewayFault::Protocol(text) if text.contains("do not vouch")),
+        "{fault}"
+    );
 }

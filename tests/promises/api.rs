@@ -26,11 +26,19 @@ impl Server {
 
     pub(crate) async fn start_with(world: &World, arguments: &[&str], environment: &[(&str, &str)]) -> Self {
         let mut command = world.command(&["run", "--listen", "127.0.0.1:0"]);
-        command.args(arguments).env("OVERDUE_API_TOKEN", TOKEN).envs(environment.iter().copied());
+        command
+            .args(arguments)
+            .env("OVERDUE_API_TOKEN", TOKEN)
+            .envs(environment.iter().copied());
         let process = world.start_command(command);
         let base = process.http_base().await;
         let client = Client::builder().timeout(Duration::from_secs(60)).build().unwrap();
-        let mut server = Self { process, base, client, document: Value::Null };
+        let mut server = Self {
+            process,
+            base,
+            client,
+            document: Value::Null,
+        };
         server.document = server.send(Method::GET, "/openapi.json", &[], None).await.1;
         server
     }
@@ -47,7 +55,10 @@ impl Server {
         headers: &[(&str, &str)],
         body: Option<Value>,
     ) -> (StatusCode, Value) {
-        let mut request = self.client.request(method.clone(), format!("{}{path}", self.base)).bearer_auth(TOKEN);
+        let mut request = self
+            .client
+            .request(method.clone(), format!("{}{path}", self.base))
+            .bearer_auth(TOKEN);
         for (name, value) in headers {
             request = request.header(*name, *value);
         }
@@ -56,7 +67,10 @@ impl Server {
         }
         let response = request.send().await.unwrap();
         let status = response.status();
-        let kind = response.headers().get("content-type").map(|kind| kind.to_str().unwrap().to_owned());
+        let kind = response
+            .headers()
+            .get("content-type")
+            .map(|kind| kind.to_str().unwrap().to_owned());
         let text = response.text().await.unwrap();
         if status.as_u16() >= 400 {
             assert_eq!(kind.as_deref(), Some("application/problem+json"), "{path}: {text}");
@@ -78,27 +92,49 @@ impl Server {
 
     pub(crate) async fn close(&self, id: &str, key: &str, reason: &str) -> (StatusCode, Value) {
         let body = json!({ "operator_type": "merchant", "operator": "alice", "reason": reason });
-        self.send(Method::POST, &format!("/orders/{id}/close"), &[("Idempotency-Key", key)], Some(body)).await
+        self.send(
+            Method::POST,
+            &format!("/orders/{id}/close"),
+            &[("Idempotency-Key", key)],
+            Some(body),
+        )
+        .await
     }
 
     /// Fails unless the document has this path with this status and a schema that the body is of.
     pub(crate) fn assert_documented(&self, method: &Method, path: &str, status: StatusCode, body: &Value) {
         let path = path.split('?').next().unwrap();
         let wanted: Vec<&str> = path.trim_start_matches('/').split('/').collect();
-        let template = self.document["paths"].as_object().unwrap().iter().find(|(template, _)| {
-            let parts: Vec<&str> = template.trim_start_matches('/').split('/').collect();
-            parts.len() == wanted.len()
-                && parts.iter().zip(&wanted).all(|(part, got)| part.starts_with('{') || part == got)
-        });
+        let template = self.document["paths"]
+            .as_object()
+            .unwrap()
+            .iter()
+            .find(|(template, _)| {
+                let parts: Vec<&str> = template.trim_start_matches('/').split('/').collect();
+                parts.len() == wanted.len()
+                    && parts
+                        .iter()
+                        .zip(&wanted)
+                        .all(|(part, got)| part.starts_with('{') || part == got)
+            });
         let Some((_, operations)) = template else { return };
         let responses = &operations[method.as_str().to_lowercase()]["responses"];
         if responses.is_null() {
             return assert_eq!(status, 405, "{method} {path} is not documented");
         }
         let exact = &responses[status.as_str()];
-        let response = if exact.is_object() { exact } else { &responses[format!("{}XX", status.as_u16() / 100)] };
-        assert!(response.is_object(), "{method} {path} is not documented to answer {status}");
-        let Some(content) = response["content"].as_object() else { return };
+        let response = if exact.is_object() {
+            exact
+        } else {
+            &responses[format!("{}XX", status.as_u16() / 100)]
+        };
+        assert!(
+            response.is_object(),
+            "{method} {path} is not documented to answer {status}"
+        );
+        let Some(content) = response["content"].as_object() else {
+            return;
+        };
         let mut schema = content.values().next().unwrap()["schema"].clone();
         schema["components"] = self.document["components"].clone();
         let validator = jsonschema::validator_for(&schema).unwrap();
@@ -168,7 +204,10 @@ async fn an_order_and_its_log_are_read_in_one_statement() {
             continue;
         }
         let last = seen["log"].as_array().unwrap().last().unwrap();
-        assert_eq!((&seen["status"], &last["to"]), (&json!("cancelled"), &json!("cancelled")));
+        assert_eq!(
+            (&seen["status"], &last["to"]),
+            (&json!("cancelled"), &json!("cancelled"))
+        );
         break;
     }
     world.close().await;
@@ -181,8 +220,15 @@ async fn an_order_that_has_not_changed_is_not_sent_again() {
     let server = Server::start(&world, &[]).await;
     server.post("/orders", order("A-1", 1, 1800)).await;
     let look = async |tag: Option<&str>| {
-        let request = server.client.get(format!("{}/orders/A-1", server.base)).bearer_auth(TOKEN);
-        let request = if let Some(tag) = tag { request.header("If-None-Match", tag) } else { request };
+        let request = server
+            .client
+            .get(format!("{}/orders/A-1", server.base))
+            .bearer_auth(TOKEN);
+        let request = if let Some(tag) = tag {
+            request.header("If-None-Match", tag)
+        } else {
+            request
+        };
         let answer = request.send().await.unwrap();
         let tag = answer.headers()["etag"].to_str().unwrap().to_owned();
         assert_eq!(answer.headers()["cache-control"], "private, no-cache");
@@ -211,13 +257,23 @@ async fn whoever_looks_at_an_overdue_order_finds_it_closed() {
     assert!(answers.iter().all(|(status, _)| status.is_success()));
     assert_eq!(server.get(&path).await.1["status"], "closed");
     assert_eq!(
-        world.number("select count(*) from order_log where actor = 'passive' and to_status = 'closed'").await,
+        world
+            .number("select count(*) from order_log where actor = 'passive' and to_status = 'closed'")
+            .await,
         1
     );
     // Nobody may pay it any more, and it closes by itself.
-    problem(&server.post(&format!("/orders/{}/pay", paid.id), json!({})).await, 409, "order-overdue");
+    problem(
+        &server.post(&format!("/orders/{}/pay", paid.id), json!({})).await,
+        409,
+        "order-overdue",
+    );
     world.becomes(&paid.id, "closed").await;
-    problem(&server.post(&format!("/orders/{}/pay", paid.id), json!({})).await, 409, "order-not-pending");
+    problem(
+        &server.post(&format!("/orders/{}/pay", paid.id), json!({})).await,
+        409,
+        "order-not-pending",
+    );
     assert_eq!(world.shelf("tea").await, (5, 0));
     server.process.kill().await;
     world.audit().await;
@@ -232,7 +288,11 @@ async fn an_operator_closes_an_order_once_whatever_is_sent_again() {
     let id = order.id.as_str();
     let server = Server::start(&world, &[]).await;
     let body = json!({ "operator_type": "merchant", "operator": "alice", "reason": "r" });
-    problem(&server.post(&format!("/orders/{id}/close"), body).await, 400, "idempotency-key-missing");
+    problem(
+        &server.post(&format!("/orders/{id}/close"), body).await,
+        400,
+        "idempotency-key-missing",
+    );
     problem(&server.close("nothing", "k-0", "r").await, 404, "unknown-order");
 
     // The first is held up in the middle; the same again meanwhile is told so.
@@ -251,8 +311,16 @@ async fn an_operator_closes_an_order_once_whatever_is_sent_again() {
     // Done: the same answer, with and without quotes; anything else under that key is refused.
     assert_eq!(server.close(id, "k-1", "customer called").await, first);
     assert_eq!(server.close(id, "\"k-1\"", "customer called").await, first);
-    problem(&server.close(id, "k-1", "another reason").await, 422, "idempotency-key-reused");
-    problem(&server.close("o-99", "k-1", "customer called").await, 422, "idempotency-key-reused");
+    problem(
+        &server.close(id, "k-1", "another reason").await,
+        422,
+        "idempotency-key-reused",
+    );
+    problem(
+        &server.close("o-99", "k-1", "customer called").await,
+        422,
+        "idempotency-key-reused",
+    );
     // A refusal is an answer, too.
     assert_eq!(server.close("nothing", "k-0", "r").await.0.as_u16(), 404);
 
@@ -266,7 +334,10 @@ async fn an_operator_closes_an_order_once_whatever_is_sent_again() {
     assert_eq!(log.len(), 3, "{log:?}");
     let (status, reason, kind, operator) = &log[2];
     assert_eq!((status.as_str(), reason.as_str()), ("closed", "customer called"));
-    assert_eq!((kind.as_deref(), operator.as_deref()), (Some("merchant"), Some("alice")));
+    assert_eq!(
+        (kind.as_deref(), operator.as_deref()),
+        (Some("merchant"), Some("alice"))
+    );
     assert_eq!(world.shelf("tea").await, (5, 0));
     server.process.kill().await;
     world.audit().await;
@@ -279,12 +350,18 @@ async fn many_who_look_at_one_order_have_its_gateway_asked_once() {
     world.stock("tea", 5).await;
     let unpaid = world.order_at_gateway(&simulator, &[]).await;
     let environment = tests::wechat_environment(&simulator);
-    let environment: Vec<(&str, &str)> = environment.iter().map(|(name, value)| (*name, value.as_str())).collect();
+    let environment: Vec<(&str, &str)> = environment
+        .iter()
+        .map(|(name, value)| (*name, value.as_str()))
+        .collect();
     let server = Server::start(&world, &environment).await;
     simulator.delay(Duration::from_millis(200));
     let path = format!("/orders/{}", unpaid.id);
     let answers = join_all((0..30).map(|_| server.get(&path))).await;
-    assert!(answers.iter().all(|(_, order)| order["status"] == "closed"), "all wait for the same");
+    assert!(
+        answers.iter().all(|(_, order)| order["status"] == "closed"),
+        "all wait for the same"
+    );
     assert_eq!(simulator.statistics().calls, 3, "query, close, query");
     // One that cannot be settled is left alone for a while.
     simulator.delay(Duration::ZERO);
@@ -328,16 +405,38 @@ async fn who_only_looks_asks_the_replica_and_gets_the_truth_where_it_matters() {
     let amount = async |id: &order::OrderId, headers: &[(&str, &str)]| {
         let (status, view) = server.send(Method::GET, &format!("/orders/{id}"), headers, None).await;
         assert_eq!(status, StatusCode::OK, "{view}");
-        (view["amount_minor"].as_i64().unwrap(), view["status"].as_str().unwrap().to_owned())
+        (
+            view["amount_minor"].as_i64().unwrap(),
+            view["status"].as_str().unwrap().to_owned(),
+        )
     };
     let pending = |amount: i64| (amount, "pending".to_owned());
-    eventually("the replica answers", async || amount(&order.id, &[]).await == pending(7)).await;
-    assert_eq!(amount(&order.id, &[("cache-control", "max-age=0, no-cache")]).await, pending(1999), "the primary was");
-    assert_eq!(amount(&new.id, &[]).await, pending(1999), "what has not arrived there is found");
-    eventually("a read closes the overdue order", async || amount(&late.id, &[]).await == (1999, "closed".to_owned()))
+    eventually("the replica answers", async || {
+        amount(&order.id, &[]).await == pending(7)
+    })
+    .await;
+    assert_eq!(
+        amount(&order.id, &[("cache-control", "max-age=0, no-cache")]).await,
+        pending(1999),
+        "the primary was"
+    );
+    assert_eq!(
+        amount(&new.id, &[]).await,
+        pending(1999),
+        "what has not arrived there is found"
+    );
+    eventually("a read closes the overdue order", async || {
+        amount(&late.id, &[]).await == (1999, "closed".to_owned())
+    })
+    .await;
+    assert_eq!(
+        replica.status(&late.id).await,
+        "pending",
+        "nothing is written to the replica"
+    );
+    let (_, timeline) = server
+        .send(Method::GET, &format!("/orders/{}/timeline", new.id), &[], None)
         .await;
-    assert_eq!(replica.status(&late.id).await, "pending", "nothing is written to the replica");
-    let (_, timeline) = server.send(Method::GET, &format!("/orders/{}/timeline", new.id), &[], None).await;
     assert_eq!(timeline["entries"][0]["what"], "created", "{timeline}");
 
     proxy.cut();
@@ -382,8 +481,16 @@ async fn a_request_that_met_a_lock_succeeds_when_it_is_sent_again_with_its_key()
     world.stock("tea", 5).await;
     let server = Server::start(&world, &[]).await;
     assert_eq!(server.post("/orders", order("A-1", 1, 3600)).await.0, 201);
-    let pay =
-        async || server.send(Method::POST, "/orders/A-1/pay", &[("Idempotency-Key", "pay-1")], Some(json!({}))).await;
+    let pay = async || {
+        server
+            .send(
+                Method::POST,
+                "/orders/A-1/pay",
+                &[("Idempotency-Key", "pay-1")],
+                Some(json!({})),
+            )
+            .await
+    };
     let session = world.lock(&"A-1".parse().unwrap()).await;
     problem(&pay().await, 503, "order-locked");
     session.rollback().await.unwrap();

@@ -25,26 +25,41 @@ async fn an_error_of_the_database_is_reported_by_its_code_and_only_a_wait_for_a_
     let server = Server::start(&world, &[]).await;
     let arm = async |code: &str, message: &str| {
         let body = json!({ "after_s": 60, "data": { "message": message } });
-        server.send(Method::PUT, &format!("/timers/sms/{code}"), &[], Some(body)).await
+        server
+            .send(Method::PUT, &format!("/timers/sms/{code}"), &[], Some(body))
+            .await
     };
     let cases = [
         ("OV004", "the timer is not valid", "invalid-request", true),
         ("OV006", "the view has two rows", "refused", true),
         ("OV007", "the deployment watches", "watching", true),
         ("53100", "the disk is full", "database-away", false),
-        ("57014", "canceling statement due to statement timeout", "database-away", false),
+        (
+            "57014",
+            "canceling statement due to statement timeout",
+            "database-away",
+            false,
+        ),
         ("P0001", "the shop forbids this user request", "refused", false),
     ];
     for (attempts, (code, message, name, shows_message)) in (1..).zip(cases) {
         let (_, body) = arm(code, message).await;
         assert_eq!(body["type"], format!("urn:overdue:problem:{name}"), "{code}");
         assert_eq!(body["detail"] == message, shows_message, "{code}: {body}");
-        assert_eq!(world.number("select last_value from attempts").await, attempts, "{code}");
+        assert_eq!(
+            world.number("select last_value from attempts").await,
+            attempts,
+            "{code}"
+        );
     }
     // On a slow machine, the first attempt of a request may use up its time.
     eventually("a request has made several attempts", async || {
         let before = world.number("select last_value from attempts").await;
-        problem(&arm("55P03", "canceling statement due to lock timeout").await, 503, "order-locked");
+        problem(
+            &arm("55P03", "canceling statement due to lock timeout").await,
+            503,
+            "order-locked",
+        );
         world.number("select last_value from attempts").await > before + 1
     })
     .await;
@@ -57,7 +72,10 @@ async fn an_order_needs_a_configured_gateway_or_none_and_its_payment_a_valid_tra
     let (world, simulator) = (World::new().await, simulator().await);
     world.stock("tea", 5).await;
     let environment = tests::wechat_environment(&simulator);
-    let environment: Vec<(&str, &str)> = environment.iter().map(|(name, value)| (*name, value.as_str())).collect();
+    let environment: Vec<(&str, &str)> = environment
+        .iter()
+        .map(|(name, value)| (*name, value.as_str()))
+        .collect();
     let server = Server::start(&world, &environment).await;
     let create = async |gateway: &str| {
         let mut body = order(&format!("order-{gateway}"), 1, 3600);
@@ -68,7 +86,11 @@ async fn an_order_needs_a_configured_gateway_or_none_and_its_payment_a_valid_tra
         assert_eq!(create(gateway).await.0, StatusCode::CREATED, "{gateway}");
     }
     problem(&create("alipay").await, 422, "unknown-gateway");
-    let pay = async |id: &str| server.post("/orders/order-none/pay", json!({ "transaction_id": id })).await;
+    let pay = async |id: &str| {
+        server
+            .post("/orders/order-none/pay", json!({ "transaction_id": id }))
+            .await
+    };
     for id in ["", "two\nlines", &"x".repeat(256)] {
         problem(&pay(id).await, 422, "invalid-request");
     }
@@ -82,10 +104,17 @@ async fn rejected_requests_leave_an_overdue_order_for_its_operator_to_close() {
     let world = World::new().await;
     world.stock("tea", 5).await;
     let order = world.overdue_order("tea").await;
-    world.execute("alter table order_log add constraint polite check (reason not like '%forbidden%')").await;
+    world
+        .execute("alter table order_log add constraint polite check (reason not like '%forbidden%')")
+        .await;
     let server = Server::start(&world, &[]).await;
     let id = order.id.as_str();
-    let extended = server.post(&format!("/orders/{id}/extend"), json!({ "payment_deadline": "tomorrow" })).await;
+    let extended = server
+        .post(
+            &format!("/orders/{id}/extend"),
+            json!({ "payment_deadline": "tomorrow" }),
+        )
+        .await;
     problem(&extended, 422, "invalid-request");
     let refused = server.close(id, "k-1", "forbidden").await;
     assert_eq!(refused.1["type"], "urn:overdue:problem:refused");
@@ -95,7 +124,9 @@ async fn rejected_requests_leave_an_overdue_order_for_its_operator_to_close() {
     assert!(server.close(id, "k-2", "customer called").await.0.is_success());
     world.becomes(&order.id, "closed").await;
     assert_eq!(
-        world.number("select count(*) from order_log where to_status = 'closed' and operator = 'alice'").await,
+        world
+            .number("select count(*) from order_log where to_status = 'closed' and operator = 'alice'")
+            .await,
         1
     );
     assert_eq!(server.close(id, "k-3", "customer called again").await.0, StatusCode::OK);
@@ -110,17 +141,31 @@ async fn while_the_primary_is_down_changes_are_rejected_and_the_replica_shows_or
     let path = format!("/orders/{}", world.order("tea", Duration::from_hours(1)).await.id);
     let mut url = world.database_url.clone();
     let primary = Proxy::before(&mut url).await;
-    let environment = [("OVERDUE_DATABASE_URL", url.as_str()), ("OVERDUE_READ_DATABASE_URL", &world.database_url)];
+    let environment = [
+        ("OVERDUE_DATABASE_URL", url.as_str()),
+        ("OVERDUE_READ_DATABASE_URL", &world.database_url),
+    ];
     let server = Server::start(&world, &environment).await;
     primary.cut();
     // The pool lends out broken connections for a moment. An error with the address shows that none is left.
     let address = format!("127.0.0.1:{}", primary.port());
     eventually("no connection can be made", async || {
-        problem(&server.post(&format!("{path}/pay"), json!({})).await, 503, "database-away");
-        server.process.log_text().lines().any(|line| line.contains("a request failed") && line.contains(&address))
+        problem(
+            &server.post(&format!("{path}/pay"), json!({})).await,
+            503,
+            "database-away",
+        );
+        server
+            .process
+            .log_text()
+            .lines()
+            .any(|line| line.contains("a request failed") && line.contains(&address))
     })
     .await;
-    eventually("the order is shown", async || server.get(&path).await.1["status"] == "pending").await;
+    eventually("the order is shown", async || {
+        server.get(&path).await.1["status"] == "pending"
+    })
+    .await;
     server.process.kill().await;
     world.close().await;
 }
@@ -140,7 +185,14 @@ async fn the_api_is_not_ready_while_the_clock_of_the_database_differs() {
         .await;
     let server = Server::start(&world, &[]).await;
     world.execute("update clock.ahead set span = '2 hours'").await;
-    let names_the_clock = async || server.get("/readyz").await.1.to_string().contains("the database's clock shows");
+    let names_the_clock = async || {
+        server
+            .get("/readyz")
+            .await
+            .1
+            .to_string()
+            .contains("the database's clock shows")
+    };
     eventually("it is not ready", names_the_clock).await;
     server.process.kill().await;
     world.close().await;

@@ -26,21 +26,37 @@ async fn make_settable(world: &World) {
              $$ select pg_catalog.{name}() + seconds * interval '1 second' from clock.ahead $$;"
         )
     };
-    let functions = [clock("clock_timestamp", "volatile"), clock("statement_timestamp", "stable")].concat();
-    let path = format!("alter database {} set search_path = clock, pg_catalog, public", world.vhost);
+    let functions = [
+        clock("clock_timestamp", "volatile"),
+        clock("statement_timestamp", "stable"),
+    ]
+    .concat();
+    let path = format!(
+        "alter database {} set search_path = clock, pg_catalog, public",
+        world.vhost
+    );
     world
-        .execute(&format!("create schema clock; create table clock.ahead as select 0 as seconds; {functions} {path}"))
+        .execute(&format!(
+            "create schema clock; create table clock.ahead as select 0 as seconds; {functions} {path}"
+        ))
         .await;
 }
 
 async fn set_clock(world: &World, ahead_s: i32) {
-    world.execute(&format!("update clock.ahead set seconds = {ahead_s}")).await;
+    world
+        .execute(&format!("update clock.ahead set seconds = {ahead_s}"))
+        .await;
 }
 
 #[track_caller]
 fn names_both_clocks<T>(result: Result<T, StoreError>) {
-    let Err(StoreError::Unavailable(text)) = result else { panic!("the clocks differ") };
-    assert!(text.contains("database's clock shows") && text.contains("this process"), "{text}");
+    let Err(StoreError::Unavailable(text)) = result else {
+        panic!("the clocks differ")
+    };
+    assert!(
+        text.contains("database's clock shows") && text.contains("this process"),
+        "{text}"
+    );
 }
 
 /// All that was decided by the right clock is refused inside the statement, since the clock is set in between.
@@ -58,10 +74,19 @@ async fn no_statement_settles_anything_while_the_clocks_differ() {
     let ids: [OrderId; 2] = [due.id.clone(), later.id.clone()];
     let loaded = store.load(&ids, None).await.unwrap();
     assert_eq!(loaded.items.len(), 2);
-    let close =
-        [CloseRequest { id: due.id.clone(), deadline: due.deadline, revision: None, payments: vec![], recheck: None }];
+    let close = [CloseRequest {
+        id: due.id.clone(),
+        deadline: due.deadline,
+        revision: None,
+        payments: vec![],
+        recheck: None,
+    }];
     let timer = look(&world, "receipt:1").await;
-    let fire = [FireRequest { id: id("receipt:1"), due: Deadline::at(timer.due_at), revision: timer.revision }];
+    let fire = [FireRequest {
+        id: id("receipt:1"),
+        due: Deadline::at(timer.due_at),
+        revision: timer.revision,
+    }];
     let early = [EarlyTimeout {
         id: TimeoutId::from(later.id.clone()),
         kind: TimeoutKind::Payment,
@@ -83,22 +108,42 @@ async fn no_statement_settles_anything_while_the_clocks_differ() {
         names_both_clocks(register_order_location(&client, OrderLocation::Database).await);
         if ahead_s == 7200 {
             // A payment in time is not refused for good.
-            assert!(matches!(shop::pay(&mut shop, &later.id, None).await, Err(OrderError::Database(_))));
+            assert!(matches!(
+                shop::pay(&mut shop, &later.id, None).await,
+                Err(OrderError::Database(_))
+            ));
         }
         assert_eq!(
-            (world.status(&due.id).await.as_str(), world.status(&later.id).await.as_str()),
+            (
+                world.status(&due.id).await.as_str(),
+                world.status(&later.id).await.as_str()
+            ),
             ("pending", "pending")
         );
         assert_eq!(look(&world, "receipt:1").await.state, TimerState::Armed);
-        assert_eq!((world.shelf("tea").await, world.number("select count(*) from outbox").await), ((8, 2), rows));
+        assert_eq!(
+            (
+                world.shelf("tea").await,
+                world.number("select count(*) from outbox").await
+            ),
+            ((8, 2), rows)
+        );
     }
     // Clocks that are some minutes apart are no fault.
     set_clock(&world, 290).await;
     let closed = store.settle(&close, &by, None).await.unwrap();
     assert!(matches!(closed.items[&due.id], ItemReply::Done(_)), "{closed:?}");
-    assert!(matches!(timers.fire(&fire, None).await.unwrap().items[&id("receipt:1")], ItemReply::Done(_)));
+    assert!(matches!(
+        timers.fire(&fire, None).await.unwrap().items[&id("receipt:1")],
+        ItemReply::Done(_)
+    ));
     assert!(SweepLock::acquire(&client).await.unwrap().is_some());
-    assert!(register_order_location(&client, OrderLocation::Database).await.unwrap().is_none());
+    assert!(
+        register_order_location(&client, OrderLocation::Database)
+            .await
+            .unwrap()
+            .is_none()
+    );
     world.close().await;
 }
 
@@ -116,7 +161,13 @@ async fn no_refund_is_claimed_or_moved_on_while_the_clocks_differ() {
         set_clock(&world, ahead_s).await;
         let claimed = refunds.claim(&["wechat".to_owned()], 10, HOUR).await.unwrap();
         assert_eq!(claimed.len(), usize::from(agrees));
-        assert_eq!(refunds.record("overdue-1", &RefundProgress::Succeeded(None)).await.unwrap(), agrees);
+        assert_eq!(
+            refunds
+                .record("overdue-1", &RefundProgress::Succeeded(None))
+                .await
+                .unwrap(),
+            agrees
+        );
     }
     world.close().await;
 }
@@ -130,8 +181,13 @@ async fn a_reply_without_rows_has_the_latest_known_time() {
     let ids = [order.id.clone()];
     let (store, timers) = (world.store(), Timers::new(world.client(1, Purpose::Settle)));
     let holder = world.lock(&order.id).await;
-    let close =
-        [CloseRequest { id: order.id, deadline: order.deadline, revision: None, payments: vec![], recheck: None }];
+    let close = [CloseRequest {
+        id: order.id,
+        deadline: order.deadline,
+        revision: None,
+        payments: vec![],
+        recheck: None,
+    }];
     let by = Actor::on_timeout("test");
     let times = [
         store.close_due(&ids, &by, None).await.unwrap().time,
@@ -156,7 +212,15 @@ async fn after_a_jump_of_the_databases_clock_the_orders_close_at_their_deadlines
     world.stock("tea", 10).await;
     let order = world.order("tea", HOUR).await;
     arm(&world, "receipt:1", HOUR).await;
-    let process = world.start(&["run", "--listen", "127.0.0.1:0", "--sweep-every", "200ms", "--sweep-grace", "0s"]);
+    let process = world.start(&[
+        "run",
+        "--listen",
+        "127.0.0.1:0",
+        "--sweep-every",
+        "200ms",
+        "--sweep-grace",
+        "0s",
+    ]);
     process.says("sweeping").await;
     let base = process.http_base().await;
     let readyz = async || {
@@ -168,22 +232,37 @@ async fn after_a_jump_of_the_databases_clock_the_orders_close_at_their_deadlines
     set_clock(&world, 7200).await;
     let foreign = world.foreign().await;
     foreign.due_now(order.id.as_str().as_bytes()).await;
-    foreign.publish("overdue.due", "30m.timer", b"receipt:1", Default::default()).await;
+    foreign
+        .publish("overdue.due", "30m.timer", b"receipt:1", Default::default())
+        .await;
     process.says("orders cannot be loaded").await;
     process.says("timers cannot be looked up").await;
     process.says("stops leading the sweep").await;
-    assert!(process.log_text().contains("the database's clock shows"), "{}", process.log_text());
+    assert!(
+        process.log_text().contains("the database's clock shows"),
+        "{}",
+        process.log_text()
+    );
     let differs = async || readyz().await.1.contains("the database's clock shows");
     eventually("it is not ready", differs).await;
     let doctor = world.overdue(&["doctor"]).await;
     let text = String::from_utf8_lossy(&doctor.stdout).into_owned();
-    assert!(text.contains("it shows 20") && text.contains("the database's 20") && text.contains("NTP"), "{text}");
-    assert_eq!((world.status(&order.id).await.as_str(), world.shelf("tea").await), ("pending", (9, 1)));
+    assert!(
+        text.contains("it shows 20") && text.contains("the database's 20") && text.contains("NTP"),
+        "{text}"
+    );
+    assert_eq!(
+        (world.status(&order.id).await.as_str(), world.shelf("tea").await),
+        ("pending", (9, 1))
+    );
     assert_eq!(look(&world, "receipt:1").await.state, TimerState::Armed);
 
     set_clock(&world, 0).await;
     eventually("it is ready again", async || readyz().await.0 == StatusCode::OK).await;
-    assert_eq!((world.status(&order.id).await.as_str(), world.shelf("tea").await), ("pending", (9, 1)));
+    assert_eq!(
+        (world.status(&order.id).await.as_str(), world.shelf("tea").await),
+        ("pending", (9, 1))
+    );
     world.set_deadline(&order.id, 0.0).await;
     world.becomes(&order.id, "closed").await;
     foreign.queue_holds("overdue.v1.parked", 0).await;

@@ -22,7 +22,9 @@ async fn an_unpaid_order_closes_and_its_stock_comes_back() {
 
     world.becomes(&order.id, "closed").await;
     assert_eq!(world.shelf("tea").await, (10, 0));
-    let early = world.number("select count(*) from orders where closed_at < payment_deadline").await;
+    let early = world
+        .number("select count(*) from orders where closed_at < payment_deadline")
+        .await;
     assert_eq!(early, 0, "closed before its deadline");
     let key = format!("payment-timeout:{}:{}", order.id, order.deadline);
     let recorded: (String, String) = sqlx::query_as("select order_id, outcome from idempotency_keys where key = $1")
@@ -43,22 +45,49 @@ async fn only_due_orders_that_nobody_pays_close_without_being_loaded() {
     let world = World::new().await;
     world.stock("tea", 10).await;
     let due = world.overdue_order("tea").await;
-    let [waiting, paid, at_gateway] =
-        [world.order("tea", LATER).await, world.order("tea", LATER).await, world.overdue_order("tea").await];
+    let [waiting, paid, at_gateway] = [
+        world.order("tea", LATER).await,
+        world.order("tea", LATER).await,
+        world.overdue_order("tea").await,
+    ];
     world.pay(&paid.id, Some("wx-1")).await.unwrap();
     world.set_deadline(&paid.id, -1.0).await;
-    world.execute(&format!("insert into payments (order_id, gateway) values ('{}', 'wechat')", at_gateway.id)).await;
+    world
+        .execute(&format!(
+            "insert into payments (order_id, gateway) values ('{}', 'wechat')",
+            at_gateway.id
+        ))
+        .await;
     let ids = [&due, &waiting, &paid, &at_gateway].map(|order| order.id.clone());
 
-    let closed = world.store().close_due(&ids, &Actor::on_timeout("worker"), None).await.unwrap();
+    let closed = world
+        .store()
+        .close_due(&ids, &Actor::on_timeout("worker"), None)
+        .await
+        .unwrap();
     assert_eq!(closed.items.keys().collect::<Vec<_>>(), [&due.id]);
     // The same key as for an order that was loaded, so that both ways exclude each other.
-    let deadline = world.store().load(std::slice::from_ref(&due.id), None).await.unwrap().items.remove(&due.id);
-    let Some(ItemReply::Done(LoadedOrder { facts, .. })) = deadline else { panic!("{deadline:?}") };
-    let request =
-        CloseRequest { id: due.id, deadline: facts.deadline, revision: None, payments: Vec::new(), recheck: None };
-    let keys: Vec<String> =
-        sqlx::query_scalar("select key from idempotency_keys").fetch_all(&world.pool).await.unwrap();
+    let deadline = world
+        .store()
+        .load(std::slice::from_ref(&due.id), None)
+        .await
+        .unwrap()
+        .items
+        .remove(&due.id);
+    let Some(ItemReply::Done(LoadedOrder { facts, .. })) = deadline else {
+        panic!("{deadline:?}")
+    };
+    let request = CloseRequest {
+        id: due.id,
+        deadline: facts.deadline,
+        revision: None,
+        payments: Vec::new(),
+        recheck: None,
+    };
+    let keys: Vec<String> = sqlx::query_scalar("select key from idempotency_keys")
+        .fetch_all(&world.pool)
+        .await
+        .unwrap();
     assert_eq!(keys, [request.idempotency_key()]);
     world.audit().await;
     world.close().await;
@@ -70,11 +99,19 @@ async fn an_order_of_the_default_gateway_does_not_close_without_being_loaded() {
     let world = World::new().await;
     world.stock("tea", 10).await;
     let accounts = vec!["a".to_owned()];
-    let gateway = GatewayEntry { name: "wechat".to_owned(), accounts, trade_numbers: None, currencies: None };
+    let gateway = GatewayEntry {
+        name: "wechat".to_owned(),
+        accounts,
+        trade_numbers: None,
+        currencies: None,
+    };
     let registered = store::register_gateways(&world.client(1, Purpose::Shop), &[gateway], Some("wechat")).await;
     assert_eq!(registered.unwrap(), []);
     let due = world.overdue_order("tea").await;
-    let closed = world.store().close_due(std::slice::from_ref(&due.id), &Actor::on_timeout("worker"), None).await;
+    let closed = world
+        .store()
+        .close_due(std::slice::from_ref(&due.id), &Actor::on_timeout("worker"), None)
+        .await;
     assert!(closed.unwrap().items.is_empty(), "its gateway was not queried");
     assert_eq!(world.status(&due.id).await, "pending");
     world.close().await;
@@ -95,7 +132,11 @@ async fn an_order_whose_refund_needs_a_person_does_not_close_without_being_loade
             ))
             .await;
     }
-    let closed = world.store().close_due(&[kept, back.clone()], &Actor::on_timeout("worker"), None).await.unwrap();
+    let closed = world
+        .store()
+        .close_due(&[kept, back.clone()], &Actor::on_timeout("worker"), None)
+        .await
+        .unwrap();
     assert_eq!(closed.items.keys().collect::<Vec<_>>(), [&back]);
     world.close().await;
 }
@@ -114,10 +155,21 @@ async fn paid_and_cancelled_orders_are_left_alone() {
         foreign.due_now(id.as_str().as_bytes()).await;
     }
 
-    eventually("the worker has looked at both", async || worker.counted().unchanged == 2).await;
-    assert_eq!((world.status(&paid.id).await, world.status(&cancelled.id).await), ("paid".into(), "cancelled".into()));
+    eventually("the worker has looked at both", async || {
+        worker.counted().unchanged == 2
+    })
+    .await;
+    assert_eq!(
+        (world.status(&paid.id).await, world.status(&cancelled.id).await),
+        ("paid".into(), "cancelled".into())
+    );
     assert_eq!(world.shelf("tea").await, (9, 0), "one is sold, one is back");
-    assert_eq!(world.number("select count(*) from order_log where to_status = 'closed'").await, 0);
+    assert_eq!(
+        world
+            .number("select count(*) from order_log where to_status = 'closed'")
+            .await,
+        0
+    );
     assert_eq!(world.number("select count(*) from idempotency_keys").await, 0);
     world.audit().await;
     relay.stop().await;
@@ -133,7 +185,11 @@ async fn a_short_timeout_does_not_wait_for_a_long_one() {
     // The long ones go first, so that they would be ahead in a common queue.
     let mut short = Vec::new();
     for _ in 0..20 {
-        for long in [Duration::from_secs(120), Duration::from_secs(90), Duration::from_secs(31)] {
+        for long in [
+            Duration::from_secs(120),
+            Duration::from_secs(90),
+            Duration::from_secs(31),
+        ] {
             world.order("tea", long).await;
         }
         short.push(world.order("tea", Duration::from_secs(2)).await);
@@ -141,14 +197,20 @@ async fn a_short_timeout_does_not_wait_for_a_long_one() {
     for order in &short {
         world.becomes(&order.id, "closed").await;
     }
-    let closed = world.number("select count(*) from orders where status = 'closed'").await;
+    let closed = world
+        .number("select count(*) from orders where status = 'closed'")
+        .await;
     let overtaken = world
         .number(
             "select count(*) from orders
              where status = 'pending' and payment_deadline > (select max(closed_at) from orders where status = 'closed')",
         )
         .await;
-    assert_eq!((closed, overtaken), (20, 60), "the short ones, and they alone, are closed while the long ones wait");
+    assert_eq!(
+        (closed, overtaken),
+        (20, 60),
+        "the short ones, and they alone, are closed while the long ones wait"
+    );
     relay.stop().await;
     worker.stop().await;
     world.close().await;
@@ -171,7 +233,12 @@ async fn ten_duplicates_close_once_and_release_once() {
     });
     eventually("all ten are handled", async || worker.counted().messages == 10).await;
     assert_eq!(world.shelf("tea").await, (5, 0));
-    assert_eq!(world.number("select count(*) from order_log where to_status = 'closed'").await, 1);
+    assert_eq!(
+        world
+            .number("select count(*) from order_log where to_status = 'closed'")
+            .await,
+        1
+    );
     assert_eq!(world.number("select count(*) from idempotency_keys").await, 1);
     world.audit().await;
     worker.stop().await;
@@ -191,7 +258,12 @@ async fn an_early_message_waits_for_the_deadline() {
     assert_eq!(world.status(&order.id).await, "pending");
 
     world.becomes(&order.id, "closed").await;
-    assert_eq!(world.number("select count(*) from orders where closed_at < payment_deadline").await, 0);
+    assert_eq!(
+        world
+            .number("select count(*) from orders where closed_at < payment_deadline")
+            .await,
+        0
+    );
     worker.stop().await;
     world.close().await;
 }
@@ -217,15 +289,33 @@ async fn a_wrong_order_in_a_message_does_not_hold_up_the_others() {
     let world = World::new().await;
     world.stock("tea", 50).await;
     world.stock("broken", 50).await;
-    let good = [world.overdue_order("tea").await, world.overdue_order("tea").await, world.overdue_order("tea").await];
+    let good = [
+        world.overdue_order("tea").await,
+        world.overdue_order("tea").await,
+        world.overdue_order("tea").await,
+    ];
     let bad = world.overdue_order("broken").await;
     // Stock that somebody took out by hand: releasing it would make it negative, which the table refuses.
-    world.execute("update inventory set reserved = 0 where sku_id = 'broken'").await;
+    world
+        .execute("update inventory set reserved = 0 where sku_id = 'broken'")
+        .await;
     let entry = |id: &order::OrderId| format!("{{\"id\":\"{id}\"}}");
-    let entries = [entry(&good[0].id), entry(&good[1].id), entry(&bad.id), entry(&good[2].id)];
+    let entries = [
+        entry(&good[0].id),
+        entry(&good[1].id),
+        entry(&bad.id),
+        entry(&good[2].id),
+    ];
     let foreign = world.foreign().await;
     let body = format!("{{\"v\":1,\"orders\":[{}]}}", entries.join(","));
-    foreign.publish("overdue.due", "30m.payment", body.as_bytes(), BasicProperties::default()).await;
+    foreign
+        .publish(
+            "overdue.due",
+            "30m.payment",
+            body.as_bytes(),
+            BasicProperties::default(),
+        )
+        .await;
 
     let worker = world.worker();
     for order in &good {
@@ -233,7 +323,11 @@ async fn a_wrong_order_in_a_message_does_not_hold_up_the_others() {
     }
     let parked = foreign.parked(1).await;
     assert_eq!(parked[0].reason(), "refused_by_database");
-    assert_eq!(parked[0].body, format!("{{\"v\":1,\"orders\":[{}]}}", entry(&bad.id)).as_bytes(), "it alone is parked");
+    assert_eq!(
+        parked[0].body,
+        format!("{{\"v\":1,\"orders\":[{}]}}", entry(&bad.id)).as_bytes(),
+        "it alone is parked"
+    );
     assert_eq!(world.status(&bad.id).await, "pending");
     assert_eq!(world.shelf("tea").await, (50, 0));
     worker.stop().await;

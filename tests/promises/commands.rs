@@ -37,7 +37,9 @@ async fn a_schema_behind_or_ahead_is_refused_with_a_sentence() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_schema_whose_migration_has_another_content_is_refused() {
     let world = World::new().await;
-    world.execute("update overdue_migrations set checksum = '\\x00' where version = 25").await;
+    world
+        .execute("update overdue_migrations set checksum = '\\x00' where version = 25")
+        .await;
     refused(&world.overdue(&["migrate"]).await, 4, "25");
     refused(&world.overdue(&["audit"]).await, 4, "migration 25 has another content");
     world.close().await;
@@ -47,16 +49,42 @@ async fn a_schema_whose_migration_has_another_content_is_refused() {
 async fn settings_that_cannot_be_used_are_refused_with_a_sentence() {
     let world = World::new().await;
     refused(
-        &world.overdue(&["run", "--claim-lease", "5s", "--confirm-timeout", "10s"]).await,
+        &world
+            .overdue(&["run", "--claim-lease", "5s", "--confirm-timeout", "10s"])
+            .await,
         2,
         "must be longer than --confirm-timeout",
     );
-    refused(&world.overdue(&["run", "--coalesce-window", "11s"]).await, 2, "in memory");
-    refused(&world.overdue(&["run", "--payment-timeouts", "30x"]).await, 2, "is not a lane");
-    refused(&world.overdue(&["run", "--prefetch-messages", "0"]).await, 2, "prefetch-messages");
-    refused(&world.overdue(&["run", "--database-url", "mysql://127.0.0.1:9"]).await, 2, "URL is not valid");
-    refused(&world.overdue(&["run", "--amqp-url", "http://127.0.0.1:9"]).await, 2, "URL is not valid");
-    refused(&world.overdue(&["run", "--amqp-ca-file", "/nowhere"]).await, 2, "/nowhere");
+    refused(
+        &world.overdue(&["run", "--coalesce-window", "11s"]).await,
+        2,
+        "in memory",
+    );
+    refused(
+        &world.overdue(&["run", "--payment-timeouts", "30x"]).await,
+        2,
+        "is not a lane",
+    );
+    refused(
+        &world.overdue(&["run", "--prefetch-messages", "0"]).await,
+        2,
+        "prefetch-messages",
+    );
+    refused(
+        &world.overdue(&["run", "--database-url", "mysql://127.0.0.1:9"]).await,
+        2,
+        "URL is not valid",
+    );
+    refused(
+        &world.overdue(&["run", "--amqp-url", "http://127.0.0.1:9"]).await,
+        2,
+        "URL is not valid",
+    );
+    refused(
+        &world.overdue(&["run", "--amqp-ca-file", "/nowhere"]).await,
+        2,
+        "/nowhere",
+    );
     refused(&world.overdue(&["run", "--only", "cook"]).await, 2, "cook");
     let mut no_url = world.command(&["audit"]);
     let output = no_url.env_remove("OVERDUE_DATABASE_URL").output().await.unwrap();
@@ -69,8 +97,14 @@ async fn servers_that_cannot_be_reached_are_named_without_their_passwords() {
     let world = World::new().await;
     let closed = "127.0.0.1:1";
     for (arguments, text) in [
-        (&["audit", "--database-url", "postgres://u:hidden@127.0.0.1:1/x"][..], closed),
-        (&["topology", "verify", "--amqp-url", "amqp://u:hidden@127.0.0.1:1/x"], closed),
+        (
+            &["audit", "--database-url", "postgres://u:hidden@127.0.0.1:1/x"][..],
+            closed,
+        ),
+        (
+            &["topology", "verify", "--amqp-url", "amqp://u:hidden@127.0.0.1:1/x"],
+            closed,
+        ),
     ] {
         let output = world.overdue(arguments).await;
         refused(&output, 3, text);
@@ -78,17 +112,33 @@ async fn servers_that_cannot_be_reached_are_named_without_their_passwords() {
         // The roles wait for the server.
         let process = world.start(&[&["run"], &arguments[arguments.len() - 2..]].concat());
         process.says("the process waits for a server").await;
-        assert!(process.log_text().contains(text) && !process.log_text().contains("hidden"), "{}", process.log_text());
+        assert!(
+            process.log_text().contains(text) && !process.log_text().contains("hidden"),
+            "{}",
+            process.log_text()
+        );
         process.stop().await;
     }
     let wrong = env("OVERDUE_AMQP_URL").replace('@', "wrong@");
-    refused(&world.overdue(&["run", "--amqp-url", &wrong]).await, 3, "refused access");
+    refused(
+        &world.overdue(&["run", "--amqp-url", &wrong]).await,
+        3,
+        "refused access",
+    );
     let nowhere = format!("{}x", world.amqp_url);
     refused(&world.overdue(&["run", "--amqp-url", &nowhere]).await, 3, "vhost");
     let wrong = world.database_url.replace('@', "wrong@");
-    refused(&world.overdue(&["run", "--database-url", &wrong]).await, 3, "password authentication failed");
+    refused(
+        &world.overdue(&["run", "--database-url", &wrong]).await,
+        3,
+        "password authentication failed",
+    );
     let nowhere = world.database_url.replace(&world.vhost, "nowhere");
-    refused(&world.overdue(&["run", "--database-url", &nowhere]).await, 3, "does not exist");
+    refused(
+        &world.overdue(&["run", "--database-url", &nowhere]).await,
+        3,
+        "does not exist",
+    );
     world.close().await;
 }
 
@@ -100,27 +150,63 @@ async fn the_life_of_an_order_on_the_command_line() {
         assert_eq!(output.status.code(), Some(0), "{arguments:?}: {}", err(&output));
         out(&output)
     };
-    assert_eq!(done(&["stock", "add", "tea", "5"]).await, "tea: 5 available, 0 reserved\n");
+    assert_eq!(
+        done(&["stock", "add", "tea", "5"]).await,
+        "tea: 5 available, 0 reserved\n"
+    );
     let create = |id: &'static str| {
-        ["order", "create", id, "--item", "tea=2", "--amount-minor", "1999", "--payment-timeout", "30m"]
+        [
+            "order",
+            "create",
+            id,
+            "--item",
+            "tea=2",
+            "--amount-minor",
+            "1999",
+            "--payment-timeout",
+            "30m",
+        ]
     };
     assert!(done(&create("A-1")).await.contains("order A-1 must be paid by"));
     refused(&world.overdue(&create("A-1")).await, 1, "exists already");
     done(&create("A-2")).await;
-    refused(&world.overdue(&create("A-3")).await, 1, "not enough stock of tea: 2 wanted, 1 available");
-    refused(&world.overdue(&["order", "create", "A\t4", "--item", "tea=1"]).await, 2, "not allowed in an order ID");
-    refused(&world.overdue(&["order", "create", "A-4", "--item", "tea"]).await, 2, "SKU=QUANTITY");
+    refused(
+        &world.overdue(&create("A-3")).await,
+        1,
+        "not enough stock of tea: 2 wanted, 1 available",
+    );
+    refused(
+        &world.overdue(&["order", "create", "A\t4", "--item", "tea=1"]).await,
+        2,
+        "not allowed in an order ID",
+    );
+    refused(
+        &world.overdue(&["order", "create", "A-4", "--item", "tea"]).await,
+        2,
+        "SKU=QUANTITY",
+    );
     done(&["order", "pay", "A-1", "--transaction-id", "wx-7"]).await;
     done(&["order", "cancel", "A-2"]).await;
-    refused(&world.overdue(&["order", "pay", "A-2"]).await, 1, "order A-2 is cancelled already");
-    refused(&world.overdue(&["order", "show", "A-9"]).await, 1, "there is no order A-9");
+    refused(
+        &world.overdue(&["order", "pay", "A-2"]).await,
+        1,
+        "order A-2 is cancelled already",
+    );
+    refused(
+        &world.overdue(&["order", "show", "A-9"]).await,
+        1,
+        "there is no order A-9",
+    );
     let shown = done(&["order", "show", "A-1"]).await;
     assert!(
         shown.contains("status    paid") && shown.contains("wx-7") && shown.contains("  paid (paid, by order-service)"),
         "{shown}"
     );
     let json: serde_json::Value = serde_json::from_str(&done(&["order", "show", "A-1", "--json"]).await).unwrap();
-    assert_eq!((&json["status"], json["log"].as_array().map(Vec::len)), (&"paid".into(), Some(2)));
+    assert_eq!(
+        (&json["status"], json["log"].as_array().map(Vec::len)),
+        (&"paid".into(), Some(2))
+    );
     world.close().await;
 }
 
@@ -169,7 +255,10 @@ async fn the_audit_finds_each_kind_of_wrong() {
     }
     refused(&broken, 1, "21 rules are broken");
     let table = out(&world.overdue(&["audit"]).await);
-    assert!(table.contains("no order is pending past its deadline") && table.contains("o-0"), "{table}");
+    assert!(
+        table.contains("no order is pending past its deadline") && table.contains("o-0"),
+        "{table}"
+    );
     world.close().await;
 }
 
@@ -220,11 +309,24 @@ async fn the_audit_names_every_way_in_which_money_was_lost() {
     assert_eq!(audit.status.code(), Some(1), "{}", err(&audit));
     let audit: serde_json::Value = serde_json::from_str(&out(&audit)).unwrap();
     let named = |rule: &str| -> Vec<String> {
-        let check = audit["checks"].as_array().unwrap().iter().find(|check| check["name"] == rule).expect(rule);
-        check["examples"].as_array().unwrap().iter().map(|example| example.as_str().unwrap().to_owned()).collect()
+        let check = audit["checks"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .find(|check| check["name"] == rule)
+            .expect(rule);
+        check["examples"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .map(|example| example.as_str().unwrap().to_owned())
+            .collect()
     };
     for (rule, expected) in [
-        ("payments_followed", &["begun-late", "cash-open", "message-lost", "moved-gateway", "replaced"][..]),
+        (
+            "payments_followed",
+            &["begun-late", "cash-open", "message-lost", "moved-gateway", "replaced"][..],
+        ),
         ("not_given_up_early", &["missed-twice"]),
         ("paid_once", &["cash-twice", "shared-second"]),
         ("refunds_arrive", &["unplaced-1", "unplaced-2"]),
@@ -245,8 +347,13 @@ async fn logs_carry_neither_secrets_nor_bodies() {
     let mut noisy = world.start(&["run", "--log", "trace,lapin=trace", "--log-format", "json"]);
     noisy.says("consuming").await;
     let foreign = world.foreign().await;
-    foreign.due_now(b"{\"v\":1,\"orders\":[{\"id\":\"customer phone\\t555-0100\"}]}").await;
-    eventually("it is parked", async || world.number("select count(*) from parked").await == 1).await;
+    foreign
+        .due_now(b"{\"v\":1,\"orders\":[{\"id\":\"customer phone\\t555-0100\"}]}")
+        .await;
+    eventually("it is parked", async || {
+        world.number("select count(*) from parked").await == 1
+    })
+    .await;
     noisy.terminate().await;
     noisy.ended().await;
     let log = noisy.log_text();
@@ -256,7 +363,10 @@ async fn logs_carry_neither_secrets_nor_bodies() {
     }
     let lines: Vec<&str> = log.lines().collect();
     assert!(
-        lines.len() > 3 && lines.iter().all(|line| serde_json::from_str::<serde_json::Value>(line).is_ok()),
+        lines.len() > 3
+            && lines
+                .iter()
+                .all(|line| serde_json::from_str::<serde_json::Value>(line).is_ok()),
         "{log}"
     );
     world.close().await;
@@ -283,7 +393,10 @@ async fn an_id_cannot_reverse_a_line_of_the_terminal() {
         &["order", "show", id],
     ] {
         let output = world.overdue(arguments).await;
-        assert!(out(&output).contains(r"a\u{202e}b") && !out(&output).contains(id), "{arguments:?}: {output:?}");
+        assert!(
+            out(&output).contains(r"a\u{202e}b") && !out(&output).contains(id),
+            "{arguments:?}: {output:?}"
+        );
     }
     world.close().await;
 }

@@ -10,7 +10,12 @@ use crate::topology::live;
 
 /// Lets the virtual host have so many `max-connections` or `max-queues`. A negative number is no limit.
 async fn limit(world: &World, what: &str, number: i64) {
-    management(Method::PUT, &["vhost-limits", &world.vhost, what], Some(json!({ "value": number }))).await;
+    management(
+        Method::PUT,
+        &["vhost-limits", &world.vhost, what],
+        Some(json!({ "value": number })),
+    )
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -24,9 +29,14 @@ async fn a_process_needs_no_more_connections_than_it_says() {
     let base = process.http_base().await;
     let order = world.order("tea", Duration::from_millis(500)).await;
     world.becomes(&order.id, "closed").await;
-    eventually("the event is sent", async || world.number("select count(*) from outbox").await == 0).await;
+    eventually("the event is sent", async || {
+        world.number("select count(*) from outbox").await == 0
+    })
+    .await;
     eventually("there is one left for the check", async || {
-        reqwest::get(format!("{base}/readyz")).await.is_ok_and(|answer| answer.status() == StatusCode::OK)
+        reqwest::get(format!("{base}/readyz"))
+            .await
+            .is_ok_and(|answer| answer.status() == StatusCode::OK)
     })
     .await;
     process.stop().await;
@@ -52,7 +62,9 @@ async fn a_channel_that_the_broker_closes_ends_no_other_consumer() {
     let process = world.start(&["run", "--only", "worker"]);
     let consuming = |queue: &str| {
         let log = process.log_text();
-        log.lines().filter(|line| line.contains("consuming") && line.contains(queue)).count()
+        log.lines()
+            .filter(|line| line.contains("consuming") && line.contains(queue))
+            .count()
     };
     eventually("all consume", async || consuming("overdue.v1.due.") == 9).await;
     // The broker closes the channel of each attempt to consume a queue that is missing.
@@ -74,8 +86,15 @@ async fn a_broker_that_allows_few_queues_gets_few() {
     let refused = world.overdue(&["topology", "declare"]).await;
     let error = String::from_utf8_lossy(&refused.stderr);
     assert_eq!(refused.status.code(), Some(4), "{error}");
-    assert!(error.contains("this topology has 52") && error.contains("few"), "{error}");
-    assert_eq!(live(&world.vhost).await["queues"], json!([]), "they would take the places of others");
+    assert!(
+        error.contains("this topology has 52") && error.contains("few"),
+        "{error}"
+    );
+    assert_eq!(
+        live(&world.vhost).await["queues"],
+        json!([]),
+        "they would take the places of others"
+    );
     let few = |arguments: &[&str]| {
         let mut command = world.command(arguments);
         command.env("OVERDUE_PAYMENT_TIMEOUTS", "few,30m");
@@ -83,7 +102,11 @@ async fn a_broker_that_allows_few_queues_gets_few() {
     };
     let declared = few(&["topology", "declare"]).output().await.unwrap();
     assert!(declared.status.success(), "{declared:?}");
-    assert_eq!(live(&world.vhost).await["queues"].as_array().unwrap().len(), 30, "docs/operations.md has the number");
+    assert_eq!(
+        live(&world.vhost).await["queues"].as_array().unwrap().len(),
+        30,
+        "docs/operations.md has the number"
+    );
     let process = world.start_command(few(&["run"]));
     let order = world.order("tea", Duration::from_millis(500)).await;
     world.becomes(&order.id, "closed").await;

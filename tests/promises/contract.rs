@@ -41,7 +41,10 @@ fn assert_valid(document: &Value, schema: &Value, body: &[u8], what: &str) {
     let body: Value = serde_json::from_slice(body).unwrap_or_else(|error| panic!("{what}: {error}"));
     let mut schema = schema.clone();
     schema["components"] = document["components"].clone();
-    let validator = jsonschema::options().should_validate_formats(true).build(&schema).unwrap();
+    let validator = jsonschema::options()
+        .should_validate_formats(true)
+        .build(&schema)
+        .unwrap();
     let errors: Vec<String> = validator.iter_errors(&body).map(|error| error.to_string()).collect();
     assert!(errors.is_empty(), "{what}: {errors:?} in {body}");
 }
@@ -52,10 +55,16 @@ fn operation<'a>(document: &'a Value, method: &Method, path: &str) -> &'a Value 
     let paths = document["paths"].as_object().unwrap();
     let matches = |template: &str| {
         let parts: Vec<&str> = template.trim_start_matches('/').split('/').collect();
-        parts.len() == wanted.len() && parts.iter().zip(&wanted).all(|(part, got)| part.starts_with('{') || part == got)
+        parts.len() == wanted.len()
+            && parts
+                .iter()
+                .zip(&wanted)
+                .all(|(part, got)| part.starts_with('{') || part == got)
     };
-    let (_, operations) =
-        paths.iter().find(|(template, _)| matches(template)).unwrap_or_else(|| panic!("no path {path}"));
+    let (_, operations) = paths
+        .iter()
+        .find(|(template, _)| matches(template))
+        .unwrap_or_else(|| panic!("no path {path}"));
     let operation = &operations[method.as_str().to_lowercase()];
     assert!(operation.is_object(), "{path} has no {method}");
     operation
@@ -63,19 +72,29 @@ fn operation<'a>(document: &'a Value, method: &Method, path: &str) -> &'a Value 
 
 fn assert_headers(document: &Value, operation: &Value, headers: &HeaderMap, what: &str) {
     for parameter in operation["parameters"].as_array().unwrap() {
-        let Some(reference) = parameter["$ref"].as_str() else { continue };
+        let Some(reference) = parameter["$ref"].as_str() else {
+            continue;
+        };
         let parameter = document.pointer(reference.trim_start_matches('#')).unwrap();
-        assert!(headers.contains_key(parameter["name"].as_str().unwrap()), "{what}: {} is missing", parameter["name"]);
+        assert!(
+            headers.contains_key(parameter["name"].as_str().unwrap()),
+            "{what}: {} is missing",
+            parameter["name"]
+        );
     }
 }
 
 #[tokio::test]
 async fn client_and_simulator_keep_the_contract() {
     let simulator = simulator().await;
-    let recorder =
-        Arc::new(Recorder { transport: HttpTransport::new(Duration::from_secs(2)).unwrap(), calls: Mutex::default() });
-    let environment =
-        Environment { transport: recorder.clone(), ..Environment::system(Duration::from_secs(2)).unwrap() };
+    let recorder = Arc::new(Recorder {
+        transport: HttpTransport::new(Duration::from_secs(2)).unwrap(),
+        calls: Mutex::default(),
+    });
+    let environment = Environment {
+        transport: recorder.clone(),
+        ..Environment::system(Duration::from_secs(2)).unwrap()
+    };
     let client = SignedHttp::new(&service_settings(&simulator), environment).unwrap();
     let ledger = simulator.ledger();
     for trade in ["unpaid", "paid", "closed"] {
@@ -98,18 +117,35 @@ async fn client_and_simulator_keep_the_contract() {
         trade_no: "paid".to_owned(),
         transaction_id: ledger.trade("paid").unwrap().transaction_id.unwrap(),
         refund_no: "overdue-paid".to_owned(),
-        amount: Money { minor: 1999, currency: "CNY".to_owned() },
+        amount: Money {
+            minor: 1999,
+            currency: "CNY".to_owned(),
+        },
         reason: "too late".to_owned(),
     };
     for _ in 0..2 {
         assert_eq!(client.refund(&request).await.unwrap().state, RefundState::Processing);
     }
-    assert_eq!(client.query_refund(&request).await.unwrap().state, RefundState::Succeeded);
     assert_eq!(
-        client.query_refund(&RefundRequest { refund_no: "unknown".to_owned(), ..request }).await.unwrap().state,
+        client.query_refund(&request).await.unwrap().state,
+        RefundState::Succeeded
+    );
+    assert_eq!(
+        client
+            .query_refund(&RefundRequest {
+                refund_no: "unknown".to_owned(),
+                ..request
+            })
+            .await
+            .unwrap()
+            .state,
         RefundState::NotFound
     );
-    assert_eq!(ledger.refunds()["overdue-paid"].requests, 2, "one refund, asked for twice");
+    assert_eq!(
+        ledger.refunds()["overdue-paid"].requests,
+        2,
+        "one refund, asked for twice"
+    );
 
     let document = document();
     let calls = std::mem::take(&mut *recorder.calls.lock().unwrap());
@@ -123,8 +159,17 @@ async fn client_and_simulator_keep_the_contract() {
             assert_valid(&document, schema, request.body(), &what);
         }
         let answer = &operation["responses"][response.status().as_str()];
-        assert!(answer.is_object(), "{what}: {} is not in the contract", response.status());
-        assert_valid(&document, &answer["content"]["application/json"]["schema"], response.body(), &what);
+        assert!(
+            answer.is_object(),
+            "{what}: {} is not in the contract",
+            response.status()
+        );
+        assert_valid(
+            &document,
+            &answer["content"]["application/json"]["schema"],
+            response.body(),
+            &what,
+        );
         for header in answer["headers"].as_object().unwrap().keys() {
             assert!(response.headers().contains_key(header), "{what}: {header} is missing");
         }
@@ -143,7 +188,10 @@ fn the_example_in_the_contract_is_signed_as_it_says() {
         "593bec0c930bf1afeb40b4a08c8fb242",
         b"",
     );
-    assert!(document()["info"]["description"].as_str().unwrap().contains(&signature), "{signature}");
+    assert!(
+        document()["info"]["description"].as_str().unwrap().contains(&signature),
+        "{signature}"
+    );
 }
 
 /// The way of signing that the document describes, done by hand, is the one that client and service use.
@@ -154,7 +202,16 @@ async fn a_request_signed_by_hand_is_accepted() {
     let timestamp = time::OffsetDateTime::now_utc().unix_timestamp().to_string();
     let nonce = "0123456789abcdef";
     let key = openssl_hmac(&format!("GET /service/trades/1\n{timestamp}\n{nonce}\n\n"));
-    assert_eq!(key, hmac_signature(SERVICE_KEY.1.as_bytes(), "GET /service/trades/1", &timestamp, nonce, b""));
+    assert_eq!(
+        key,
+        hmac_signature(
+            SERVICE_KEY.1.as_bytes(),
+            "GET /service/trades/1",
+            &timestamp,
+            nonce,
+            b""
+        )
+    );
     let transport = HttpTransport::new(Duration::from_secs(2)).unwrap();
     let request = Request::get(format!("{}/trades/1", simulator.service_url()))
         .header("Overdue-Key-Id", SERVICE_KEY.0)
@@ -167,8 +224,16 @@ async fn a_request_signed_by_hand_is_accepted() {
     assert_eq!(body["state"], json!("not_paid"));
     let header = |name: &str| response.headers()[name].to_str().unwrap().to_owned();
     let text = String::from_utf8(response.body().clone()).unwrap();
-    let message = format!("200 {nonce}\n{}\n{}\n{text}\n", header("overdue-timestamp"), header("overdue-nonce"));
-    assert_eq!(header("overdue-signature"), openssl_hmac(&message), "the answer is bound to the request");
+    let message = format!(
+        "200 {nonce}\n{}\n{}\n{text}\n",
+        header("overdue-timestamp"),
+        header("overdue-nonce")
+    );
+    assert_eq!(
+        header("overdue-signature"),
+        openssl_hmac(&message),
+        "the answer is bound to the request"
+    );
 }
 
 /// `openssl dgst -hmac`, in base64.
@@ -202,12 +267,18 @@ async fn a_secret_is_changed_without_a_gap() {
     let (headers, body) = simulator.service_notification("trade-1");
     let (changing, changed) = (client(next, Some(SERVICE_KEY.1)), client(next, None));
     assert!(changing.parse_notification(&headers, &body).await.is_ok());
-    assert!(matches!(changed.parse_notification(&headers, &body).await, Err(GatewayFault::Protocol(_))));
+    assert!(matches!(
+        changed.parse_notification(&headers, &body).await,
+        Err(GatewayFault::Protocol(_))
+    ));
     let mut forged = body.clone();
     forged.push(b' ');
     assert!(changing.parse_notification(&headers, &forged).await.is_err());
     // The simulator knows only the old one.
-    assert!(matches!(changing.query("trade-1").await, Err(GatewayFault::Unauthenticated(_))));
+    assert!(matches!(
+        changing.query("trade-1").await,
+        Err(GatewayFault::Unauthenticated(_))
+    ));
 }
 
 /// What a service may say beyond the ordinary, as the document lists it.
@@ -217,11 +288,17 @@ async fn every_word_of_the_contract_is_understood() {
     let environment = Environment::system(Duration::from_secs(5)).unwrap();
     let client = SignedHttp::new(&service_settings(&simulator), environment).unwrap();
     let document: Value = serde_json::from_str(include_str!("../../docs/payment-service.openapi.json")).unwrap();
-    for state in document["components"]["schemas"]["Trade"]["properties"]["state"]["enum"].as_array().unwrap() {
+    for state in document["components"]["schemas"]["Trade"]["properties"]["state"]["enum"]
+        .as_array()
+        .unwrap()
+    {
         let data = json!({ "trade_no": "t", "state": state, "transaction_id": "1", "amount_minor": 5, "currency": "CNY",
                            "combined": true, "refunded_minor": 2 });
         let body = json!({ "event": "trade", "data": data }).to_string().into_bytes();
-        let (timestamp, nonce) = (time::OffsetDateTime::now_utc().unix_timestamp().to_string(), "n".repeat(32));
+        let (timestamp, nonce) = (
+            time::OffsetDateTime::now_utc().unix_timestamp().to_string(),
+            "n".repeat(32),
+        );
         let signature = hmac_signature(SERVICE_KEY.1.as_bytes(), "NOTIFICATION", &timestamp, &nonce, &body);
         let mut headers = http::HeaderMap::new();
         headers.insert("overdue-timestamp", timestamp.parse().unwrap());
@@ -244,36 +321,70 @@ async fn a_payment_service_is_proved() {
         command
             .env("OVERDUE_HTTP_GATEWAY_URL", simulator.service_url())
             .env("OVERDUE_HTTP_GATEWAY_KEY_ID", SERVICE_KEY.0);
-        let output = command.env("OVERDUE_HTTP_GATEWAY_SECRET", SERVICE_KEY.1).output().await.unwrap();
+        let output = command
+            .env("OVERDUE_HTTP_GATEWAY_SECRET", SERVICE_KEY.1)
+            .output()
+            .await
+            .unwrap();
         let checks: Vec<Value> = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
         let failed = checks.iter().filter(|check| check["verdict"] == "failed");
         let failed: Vec<String> = failed.map(|check| check["name"].as_str().unwrap().to_owned()).collect();
         (output.status.code(), failed, checks.len())
     };
     for trade_no in ["open-1", "open-2", "open-3", "paid-1", "paid-2", "paid-3", "paid-4"] {
-        simulator.ledger().open(trade_no, 1999, if trade_no == "paid-4" { "cny" } else { "CNY" });
+        simulator
+            .ledger()
+            .open(trade_no, 1999, if trade_no == "paid-4" { "cny" } else { "CNY" });
         if trade_no.starts_with("paid") {
             simulator.ledger().pay(trade_no);
         }
     }
-    assert_eq!(verify(&["--unpaid", "open-1", "--paid", "paid-1", "--refund", "paid-2"]).await, (Some(0), vec![], 23));
+    assert_eq!(
+        verify(&["--unpaid", "open-1", "--paid", "paid-1", "--refund", "paid-2"]).await,
+        (Some(0), vec![], 23)
+    );
     assert_eq!(simulator.ledger().refunds().len(), 1);
-    assert_eq!(verify(&[]).await, (Some(1), vec![], 23), "what was not made is not proved");
+    assert_eq!(
+        verify(&[]).await,
+        (Some(1), vec![], 23),
+        "what was not made is not proved"
+    );
     for number in 1..=6 {
-        simulator.ledger().plan("paid-3", gateway_sim::Call::Refund(number), gateway_sim::Mishap::ForgetRefund);
+        simulator.ledger().plan(
+            "paid-3",
+            gateway_sim::Call::Refund(number),
+            gateway_sim::Mishap::ForgetRefund,
+        );
     }
     let (_, failed, _) = verify(&["--paid", "paid-4", "--refund", "paid-3"]).await;
-    assert_eq!(failed, ["paid", "close_paid", "refund", "refund_again"], "its currency is no code, its refund another");
+    assert_eq!(
+        failed,
+        ["paid", "close_paid", "refund", "refund_again"],
+        "its currency is no code, its refund another"
+    );
     for number in 1..=40 {
-        simulator.ledger().plan("open-2", gateway_sim::Call::Close(number), gateway_sim::Mishap::PretendToClose);
-        simulator.ledger().plan("open-3", gateway_sim::Call::Query(number), gateway_sim::Mishap::Unsigned);
+        simulator.ledger().plan(
+            "open-2",
+            gateway_sim::Call::Close(number),
+            gateway_sim::Mishap::PretendToClose,
+        );
+        simulator.ledger().plan(
+            "open-3",
+            gateway_sim::Call::Query(number),
+            gateway_sim::Mishap::Unsigned,
+        );
     }
     let (code, failed, _) = verify(&["--unpaid", "open-2", "--paid", "paid-1"]).await;
-    assert_eq!((code, failed), (Some(1), vec!["close".to_owned(), "close_again".to_owned()]));
+    assert_eq!(
+        (code, failed),
+        (Some(1), vec!["close".to_owned(), "close_again".to_owned()])
+    );
     let (_, failed, _) = verify(&["--unpaid", "open-3", "--paid", "open-3"]).await;
     assert!(failed.contains(&"unpaid".to_owned()), "{failed:?}");
     let mut command = world.command(&["gateway", "verify"]);
-    command.env("OVERDUE_HTTP_GATEWAY_URL", "http://127.0.0.1:9").env("OVERDUE_HTTP_GATEWAY_SECRET", SERVICE_KEY.1);
+    command
+        .env("OVERDUE_HTTP_GATEWAY_URL", "http://127.0.0.1:9")
+        .env("OVERDUE_HTTP_GATEWAY_SECRET", SERVICE_KEY.1);
     let output = command.output().await.unwrap();
     assert_eq!(output.status.code(), Some(1));
     assert!(String::from_utf8_lossy(&output.stdout).contains("FAILED"), "{output:?}");
@@ -286,7 +397,9 @@ async fn a_response_of_more_than_one_mebibyte_is_rejected() {
     let transport = HttpTransport::new(Duration::from_secs(60)).unwrap();
     for (bytes, expected) in [(1 << 20, Ok(1 << 20)), ((1 << 20) + 1, Err(NoAnswer::TooLarge))] {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let request = Request::get(format!("http://{}/", listener.local_addr().unwrap())).body(Vec::new()).unwrap();
+        let request = Request::get(format!("http://{}/", listener.local_addr().unwrap()))
+            .body(Vec::new())
+            .unwrap();
         tokio::spawn(async move {
             let mut lines = BufReader::new(listener.accept().await.unwrap().0).lines();
             while lines.next_line().await.unwrap().is_some_and(|line| !line.is_empty()) {}
@@ -294,6 +407,11 @@ async fn a_response_of_more_than_one_mebibyte_is_rejected() {
             let _ = lines.get_mut().write_all(response.as_bytes()).await;
         });
         let received = transport.send(request).await;
-        assert_eq!(received.map(|response| response.body().len()).map_err(|fault| fault.kind), expected);
+        assert_eq!(
+            received
+                .map(|response| response.body().len())
+                .map_err(|fault| fault.kind),
+            expected
+        );
     }
 }

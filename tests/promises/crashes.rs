@@ -15,23 +15,38 @@ async fn a_relay_killed_between_publish_and_delete_does_no_harm() {
     let relay = world.start(&["run", "--only", "relay"]);
     relay.says("running").await;
     let order = world.order("tea", Duration::from_secs(3)).await;
-    eventually("the relay is about to delete", async || world.waiting_for_locks().await == 1).await;
+    eventually("the relay is about to delete", async || {
+        world.waiting_for_locks().await == 1
+    })
+    .await;
     let foreign = world.foreign().await;
     foreign.queue_holds("overdue.v1.due.payment", 1).await;
     relay.kill().await;
     world.disconnect_everybody().await;
     gate.open().await;
-    assert_eq!(world.number("select count(*) from outbox").await, 1, "the row is still there");
+    assert_eq!(
+        world.number("select count(*) from outbox").await,
+        1,
+        "the row is still there"
+    );
     world.end_leases().await;
 
     let relay = world.start(&["run", "--only", "relay"]);
-    eventually("the row is sent once more", async || world.number("select count(*) from outbox").await == 0).await;
+    eventually("the row is sent once more", async || {
+        world.number("select count(*) from outbox").await == 0
+    })
+    .await;
     foreign.queue_holds("overdue.v1.due.payment", 2).await;
     let worker = world.worker();
     eventually("both messages are handled", async || worker.counted().messages == 2).await;
     world.becomes(&order.id, "closed").await;
     assert_eq!(world.shelf("tea").await, (5, 0));
-    assert_eq!(world.number("select count(*) from order_log where to_status = 'closed'").await, 1);
+    assert_eq!(
+        world
+            .number("select count(*) from order_log where to_status = 'closed'")
+            .await,
+        1
+    );
     world.audit().await;
     worker.stop().await;
     relay.kill().await;
@@ -85,7 +100,12 @@ async fn a_worker_killed_between_commit_and_ack_closes_once() {
     eventually("the message has come again", async || worker.counted().messages == 1).await;
     assert_eq!((worker.counted().closed, worker.counted().unchanged), (0, 1));
     assert_eq!(world.shelf("tea").await, (5, 0), "released once");
-    assert_eq!(world.number("select count(*) from order_log where to_status = 'closed'").await, 1);
+    assert_eq!(
+        world
+            .number("select count(*) from order_log where to_status = 'closed'")
+            .await,
+        1
+    );
     world.audit().await;
     worker.stop().await;
     world.close().await;
@@ -101,12 +121,18 @@ async fn a_message_is_not_acked_before_its_follow_up_is_confirmed() {
     // The early message must go back to this lane, which is not to be reached.
     let lane = "overdue.v1.delay.1h";
     let nothing = lapin::types::FieldTable::default;
-    foreign.channel.queue_unbind(lane.into(), "overdue.lanes".into(), "1h.payment".into(), nothing()).await.unwrap();
+    foreign
+        .channel
+        .queue_unbind(lane.into(), "overdue.lanes".into(), "1h.payment".into(), nothing())
+        .await
+        .unwrap();
     let worker = world.worker();
     foreign.due_now(order.id.as_str().as_bytes()).await;
     eventually("the follow-up has come back", async || worker.counted().held >= 1).await;
     assert_eq!(worker.counted().messages, 0, "not acked");
-    broker::declare(&broker::Topology::new(&world.lanes), &world.broker()).await.unwrap();
+    broker::declare(&broker::Topology::new(&world.lanes), &world.broker())
+        .await
+        .unwrap();
     eventually("it is acked", async || worker.counted().messages == 1).await;
     foreign.queue_holds(lane, 1).await;
     worker.stop().await;

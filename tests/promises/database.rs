@@ -47,14 +47,19 @@ fn socket_directory(port: u16, target: String) -> PathBuf {
 /// What both drivers find under this URL; they must agree.
 pub(crate) async fn seen(url: &str) -> Vec<(&'static str, String)> {
     let parsed = DatabaseUrl::parse(&url.into()).unwrap();
-    let (by_sqlx, by_tokio) =
-        database::session_properties(&parsed, ANSWER_TIMEOUT).await.unwrap_or_else(|error| panic!("{url}: {error}"));
+    let (by_sqlx, by_tokio) = database::session_properties(&parsed, ANSWER_TIMEOUT)
+        .await
+        .unwrap_or_else(|error| panic!("{url}: {error}"));
     assert_eq!(database::differences(&by_sqlx, &by_tokio), [], "{url}");
     by_sqlx.facts
 }
 
 pub(crate) fn fact<'a>(facts: &'a [(&'static str, String)], name: &str) -> &'a str {
-    facts.iter().find(|(known, _)| *known == name).map(|(_, value)| value.as_str()).unwrap()
+    facts
+        .iter()
+        .find(|(known, _)| *known == name)
+        .map(|(_, value)| value.as_str())
+        .unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -98,7 +103,9 @@ async fn orders_close_over_ipv6_to_both_servers() {
         url.set_port(Some(proxy.port())).unwrap();
     }
     let mut command = world.command(&["run"]);
-    command.env("OVERDUE_DATABASE_URL", database.as_str()).env("OVERDUE_AMQP_URL", amqp.as_str());
+    command
+        .env("OVERDUE_DATABASE_URL", database.as_str())
+        .env("OVERDUE_AMQP_URL", amqp.as_str());
     let program = world.start_command(command);
     let order = world.order("tea", Duration::from_secs(2)).await;
     world.becomes(&order.id, "closed").await;
@@ -119,7 +126,10 @@ async fn a_client_certificate_is_shown_to_both_servers() {
         ["CLIENT_CERT", "CLIENT_KEY", "CA"].map(|name| env(&format!("OVERDUE_TEST_TLS_{name}_FILE")));
     let mut database: Url = env("OVERDUE_TEST_TLS_DATABASE_URL").parse().unwrap();
     database.set_path(&world.vhost);
-    database.query_pairs_mut().append_pair("sslcert", &certificate).append_pair("sslkey", &key);
+    database
+        .query_pairs_mut()
+        .append_pair("sslcert", &certificate)
+        .append_pair("sslkey", &key);
     let mut amqp: Url = env("OVERDUE_TEST_TLS_AMQP_URL").parse().unwrap();
     amqp.set_path(&world.vhost);
     amqp.query_pairs_mut()
@@ -127,7 +137,9 @@ async fn a_client_certificate_is_shown_to_both_servers() {
         .append_pair("certfile", &certificate)
         .append_pair("keyfile", &key);
     let mut command = world.command(&["run"]);
-    command.env("OVERDUE_DATABASE_URL", database.as_str()).env("OVERDUE_AMQP_URL", amqp.as_str());
+    command
+        .env("OVERDUE_DATABASE_URL", database.as_str())
+        .env("OVERDUE_AMQP_URL", amqp.as_str());
     let program = world.start_command(command);
     program.says("consuming").await;
     let order = world.order("tea", Duration::from_secs(2)).await;
@@ -136,12 +148,23 @@ async fn a_client_certificate_is_shown_to_both_servers() {
                     where datname = current_database() and application_name = 'overdue'";
     let named = format!("{sessions} and client_dn = '/CN=overdue-client'");
     assert!(world.number(&named).await >= 3, "relay, listener and worker");
-    assert_eq!(world.number(&format!("{sessions} and client_dn is distinct from '/CN=overdue-client'")).await, 0);
+    assert_eq!(
+        world
+            .number(&format!(
+                "{sessions} and client_dn is distinct from '/CN=overdue-client'"
+            ))
+            .await,
+        0
+    );
     // The broker tells of its connections some seconds after they were made.
     eventually("the broker has seen the certificate", async || {
         let connections = management(Method::GET, &["connections"], None).await;
-        let ours: Vec<&Value> =
-            connections.as_array().into_iter().flatten().filter(|it| it["vhost"] == world.vhost.as_str()).collect();
+        let ours: Vec<&Value> = connections
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter(|it| it["vhost"] == world.vhost.as_str())
+            .collect();
         !ours.is_empty() && ours.iter().all(|it| it["peer_cert_subject"] == "CN=overdue-client")
     })
     .await;
@@ -175,7 +198,10 @@ async fn what_cannot_be_honoured_is_refused_by_its_name() {
             command.env("OVERDUE_DATABASE_URL", url.as_str());
         })
         .await;
-        assert!(text.contains(name) && !text.contains(url.password().unwrap()), "{parameter}: {text}");
+        assert!(
+            text.contains(name) && !text.contains(url.password().unwrap()),
+            "{parameter}: {text}"
+        );
     }
     for name in ["PGHOSTADDR", "PGSERVICE", "PGSSLCRL", "PGREQUIREAUTH", "PGTZ"] {
         let text = refusal(&|command| {
@@ -191,7 +217,11 @@ async fn what_cannot_be_honoured_is_refused_by_its_name() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_connection_whose_server_takes_no_writes_any_more_is_dialled_anew() {
     let world = World::without_broker().await;
-    let settings = PoolSettings { connections_max: 1, statement_timeout: ANSWER_TIMEOUT, purpose: Purpose::Settle };
+    let settings = PoolSettings {
+        connections_max: 1,
+        statement_timeout: ANSWER_TIMEOUT,
+        purpose: Purpose::Settle,
+    };
     let pool = SqlxPool::new(&world.url(), &settings).unwrap();
     let client = Client::new(&world.url(), &settings).unwrap();
     let process = "select pg_backend_pid()";
@@ -202,11 +232,18 @@ async fn a_connection_whose_server_takes_no_writes_any_more_is_dialled_anew() {
     };
     let tokio_process = async || client.within(async |client| client.query_one(process, &[]).await).await;
     let first: (i32, i32) = (sqlx_process().await.unwrap(), tokio_process().await.unwrap().get(0));
-    assert_eq!(first.0, sqlx_process().await.unwrap(), "a connection is kept while it is good");
+    assert_eq!(
+        first.0,
+        sqlx_process().await.unwrap(),
+        "a connection is kept while it is good"
+    );
     // Both sessions live on, and take no writes from now on.
     {
         let mut connection = pool.get().await.unwrap();
-        sqlx::query("set default_transaction_read_only = on").execute(&mut *connection).await.unwrap();
+        sqlx::query("set default_transaction_read_only = on")
+            .execute(&mut *connection)
+            .await
+            .unwrap();
         client
             .within(async |client| client.batch_execute("set default_transaction_read_only = on").await)
             .await
@@ -214,14 +251,30 @@ async fn a_connection_whose_server_takes_no_writes_any_more_is_dialled_anew() {
     }
     // Nobody looks each time, but not much later.
     eventually("sqlx dials anew", async || sqlx_process().await.unwrap() != first.0).await;
-    eventually("tokio-postgres dials anew", async || tokio_process().await.unwrap().get::<_, i32>(0) != first.1).await;
-    world.execute(&format!("alter database {} set default_transaction_read_only = on", world.vhost)).await;
+    eventually("tokio-postgres dials anew", async || {
+        tokio_process().await.unwrap().get::<_, i32>(0) != first.1
+    })
+    .await;
+    world
+        .execute(&format!(
+            "alter database {} set default_transaction_read_only = on",
+            world.vhost
+        ))
+        .await;
     world.disconnect_everybody().await;
     let tells = |error: String| error.contains("does not accept writes");
-    eventually("sqlx tells why", async || sqlx_process().await.is_err_and(|error| tells(error.to_string()))).await;
+    eventually("sqlx tells why", async || {
+        sqlx_process().await.is_err_and(|error| tells(error.to_string()))
+    })
+    .await;
     let told = async || tokio_process().await.is_err_and(|error| tells(error.to_string()));
     eventually("tokio-postgres tells why", told).await;
-    world.execute(&format!("alter database {} reset default_transaction_read_only", world.vhost)).await;
+    world
+        .execute(&format!(
+            "alter database {} reset default_transaction_read_only",
+            world.vhost
+        ))
+        .await;
     sqlx_process().await.unwrap();
     tokio_process().await.unwrap();
     world.close().await;
@@ -234,30 +287,52 @@ async fn what_was_begun_and_given_up_is_rolled_back_at_once() {
     world.stock("tea", 1).await;
     // Long enough for the server not to end it by itself.
     let statement_timeout = Duration::from_mins(30);
-    let settings = PoolSettings { connections_max: 1, statement_timeout, purpose: Purpose::Shop };
+    let settings = PoolSettings {
+        connections_max: 1,
+        statement_timeout,
+        purpose: Purpose::Shop,
+    };
     let pool = SqlxPool::new(&world.url(), &settings).unwrap();
     let mut connection = pool.get().await.unwrap();
     let new = world.new_order(&[("tea", 2)], Duration::from_secs(60));
-    shop::create(&mut connection, &new).await.expect_err("there is too little stock");
+    shop::create(&mut connection, &new)
+        .await
+        .expect_err("there is too little stock");
     drop(connection);
     let lock = "select count(*) from (select from inventory for update nowait) row";
-    eventually("the row is free", async || sqlx::query(lock).execute(&world.pool).await.is_ok()).await;
+    eventually("the row is free", async || {
+        sqlx::query(lock).execute(&world.pool).await.is_ok()
+    })
+    .await;
     world.close().await;
 }
 
 /// Creates an order by HTTP.
 pub(crate) async fn create(base: &str, id: &str) -> u16 {
     let order = serde_json::json!({ "id": id, "items": [{ "sku": "tea", "quantity": 1 }], "amount_minor": 1, "currency": "CNY" });
-    reqwest::Client::new().post(format!("{base}/orders")).json(&order).send().await.unwrap().status().as_u16()
+    reqwest::Client::new()
+        .post(format!("{base}/orders"))
+        .json(&order)
+        .send()
+        .await
+        .unwrap()
+        .status()
+        .as_u16()
 }
 
 pub(crate) async fn number(url: &str, query: &str) -> i64 {
     let mut connection = PgConnection::connect(url).await.unwrap();
-    sqlx::query_scalar(AssertSqlSafe(query)).fetch_one(&mut connection).await.unwrap()
+    sqlx::query_scalar(AssertSqlSafe(query))
+        .fetch_one(&mut connection)
+        .await
+        .unwrap()
 }
 
 pub(crate) async fn execute(connection: &mut PgConnection, statement: &str) {
-    sqlx::raw_sql(AssertSqlSafe(statement)).execute(connection).await.unwrap();
+    sqlx::raw_sql(AssertSqlSafe(statement))
+        .execute(connection)
+        .await
+        .unwrap();
 }
 
 /// A shop may have given its database defaults of its own. Under `serializable` most of our changes would be refused.
@@ -265,28 +340,48 @@ pub(crate) async fn execute(connection: &mut PgConnection, statement: &str) {
 async fn defaults_of_a_database_do_not_change_what_we_rely_on() {
     let world = World::new().await;
     let name = &world.vhost;
-    for default in ["default_transaction_isolation = 'serializable'", "jit = on", "standard_conforming_strings = off"] {
+    for default in [
+        "default_transaction_isolation = 'serializable'",
+        "jit = on",
+        "standard_conforming_strings = off",
+    ] {
         world.execute(&format!("alter database \"{name}\" set {default}")).await;
     }
     // PostgreSQL 17 and later end a transaction after this time; a migration may take longer.
-    let has_timeout = world.number("select count(*) from pg_settings where name = 'transaction_timeout'").await == 1;
+    let has_timeout = world
+        .number("select count(*) from pg_settings where name = 'transaction_timeout'")
+        .await
+        == 1;
     if has_timeout {
-        world.execute(&format!("alter database \"{name}\" set transaction_timeout = '1s'")).await;
+        world
+            .execute(&format!("alter database \"{name}\" set transaction_timeout = '1s'"))
+            .await;
     }
     let url = DatabaseUrl::parse(&world.database_url.as_str().into()).unwrap();
     for purpose in [Purpose::Settle, Purpose::Relay, Purpose::Shop, Purpose::Clients] {
-        let settings = PoolSettings { connections_max: 1, statement_timeout: ANSWER_TIMEOUT, purpose };
+        let settings = PoolSettings {
+            connections_max: 1,
+            statement_timeout: ANSWER_TIMEOUT,
+            purpose,
+        };
         let mut connection = SqlxPool::new(&url, &settings).unwrap().get().await.unwrap();
         let in_effect = "select current_setting('transaction_isolation') || ', ' || current_setting('jit') || ', ' ||
                          current_setting('standard_conforming_strings')";
         let in_effect: String = sqlx::query_scalar(in_effect).fetch_one(&mut *connection).await.unwrap();
         assert_eq!(in_effect, "read committed, off, on", "{purpose:?}");
     }
-    let settings = PoolSettings { connections_max: 1, statement_timeout: ANSWER_TIMEOUT, purpose: Purpose::Shop };
+    let settings = PoolSettings {
+        connections_max: 1,
+        statement_timeout: ANSWER_TIMEOUT,
+        purpose: Purpose::Shop,
+    };
     let mut migrating = SqlxPool::new(&url, &settings).unwrap().get().await.unwrap();
     database::migrate(&mut migrating).await.unwrap();
     if has_timeout {
-        let timeout: String = sqlx::query_scalar("show transaction_timeout").fetch_one(&mut *migrating).await.unwrap();
+        let timeout: String = sqlx::query_scalar("show transaction_timeout")
+            .fetch_one(&mut *migrating)
+            .await
+            .unwrap();
         assert_eq!(timeout, "0");
     }
     world.close().await;

@@ -11,19 +11,29 @@ use crate::database::{execute, number};
 fn url_of(world: &World, name: &str, parameters: &str) -> String {
     let mut url: url::Url = world.database_url.parse().unwrap();
     url.set_path(name);
-    url.query_pairs_mut().extend_pairs((!parameters.is_empty()).then_some(("search_path", parameters)));
+    url.query_pairs_mut()
+        .extend_pairs((!parameters.is_empty()).then_some(("search_path", parameters)));
     url.to_string()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_database_without_utf_8_is_refused_with_the_statement_that_creates_another() {
     let world = World::bare(&[]).await;
-    let (old, new) = (format!("{}_latin1", world.vhost), format!("{}_latin1_utf8", world.vhost));
+    let (old, new) = (
+        format!("{}_latin1", world.vhost),
+        format!("{}_latin1_utf8", world.vhost),
+    );
     let mut administrator = world.connection().await;
-    execute(&mut administrator, &format!("create database {old} template template0 encoding 'LATIN1' locale 'C'"))
-        .await;
+    execute(
+        &mut administrator,
+        &format!("create database {old} template template0 encoding 'LATIN1' locale 'C'"),
+    )
+    .await;
     let overdue = async |database: &str, arguments: &[&str]| {
-        let output = world.command(arguments).env("OVERDUE_DATABASE_URL", url_of(&world, database, "")).output();
+        let output = world
+            .command(arguments)
+            .env("OVERDUE_DATABASE_URL", url_of(&world, database, ""))
+            .output();
         let output = output.await.unwrap();
         let text = [output.stdout, output.stderr].concat();
         (output.status.code(), String::from_utf8_lossy(&text).into_owned())
@@ -31,8 +41,14 @@ async fn a_database_without_utf_8_is_refused_with_the_statement_that_creates_ano
     let mut advice = String::new();
     for (arguments, code) in [(&["run"][..], 4), (&["doctor"], 1), (&["migrate"], 4)] {
         let (status, text) = overdue(&old, arguments).await;
-        assert!(status == Some(code) && text.contains("LATIN1, but Overdue needs UTF-8"), "{arguments:?}: {text}");
-        text.split('`').find(|part| part.starts_with("create database")).unwrap().clone_into(&mut advice);
+        assert!(
+            status == Some(code) && text.contains("LATIN1, but Overdue needs UTF-8"),
+            "{arguments:?}: {text}"
+        );
+        text.split('`')
+            .find(|part| part.starts_with("create database"))
+            .unwrap()
+            .clone_into(&mut advice);
     }
     let tables = "select count(*) from pg_tables where schemaname = 'public'";
     assert_eq!(number(&url_of(&world, &old, ""), tables).await, 0, "nothing is changed");
@@ -49,15 +65,25 @@ async fn a_database_without_utf_8_is_refused_with_the_statement_that_creates_ano
 #[tokio::test(flavor = "multi_thread")]
 async fn a_table_that_hides_one_of_ours_by_the_search_path_is_named_at_the_start() {
     let world = World::new().await;
-    world.execute("create schema shop; create table shop.payments (like public.payments including all)").await;
+    world
+        .execute("create schema shop; create table shop.payments (like public.payments including all)")
+        .await;
     let run = async |search_path: &str| {
         let url = url_of(&world, &world.vhost, search_path);
-        world.command(&["audit"]).env("OVERDUE_DATABASE_URL", url).output().await.unwrap()
+        world
+            .command(&["audit"])
+            .env("OVERDUE_DATABASE_URL", url)
+            .output()
+            .await
+            .unwrap()
     };
     let refused = run("shop,public").await;
     let text = String::from_utf8_lossy(&refused.stderr);
     assert_eq!(refused.status.code(), Some(4), "{text}");
-    assert!(text.contains("resolves to the table shop.payments") && text.contains("`?search_path=public`"), "{text}");
+    assert!(
+        text.contains("resolves to the table shop.payments") && text.contains("`?search_path=public`"),
+        "{text}"
+    );
     assert_eq!(run("public,shop").await.status.code(), Some(0));
     world.close().await;
 }
@@ -78,8 +104,18 @@ async fn an_audit_has_no_statement_timeout() {
              insert into all_timers (kind, subject, due_at) values ('receipt', '1', now() + interval '1 day')",
         )
         .await;
-    let audit = store::audit(&world.client(1, Purpose::Shop), Duration::ZERO).await.unwrap();
-    assert_eq!(audit.checks.iter().find(|check| check.name == "overdue_timers").unwrap().violations, 0);
+    let audit = store::audit(&world.client(1, Purpose::Shop), Duration::ZERO)
+        .await
+        .unwrap();
+    assert_eq!(
+        audit
+            .checks
+            .iter()
+            .find(|check| check.name == "overdue_timers")
+            .unwrap()
+            .violations,
+        0
+    );
     world.close().await;
 }
 
@@ -97,13 +133,31 @@ async fn the_advice_about_lost_and_hidden_rows_and_refused_orders_ends_them() {
         .await;
     let client = world.client(1, Purpose::Shop);
     let hidden = format!("row security hides rows of public.payments from the user {user}");
-    for problem in ["a crash of the server empties it", hidden.as_str(), "may insert orders, but not"] {
+    for problem in [
+        "a crash of the server empties it",
+        hidden.as_str(),
+        "may insert orders, but not",
+    ] {
         let findings = async || store::setup_findings(&client).await.unwrap();
-        let found = findings().await.into_iter().find(|finding| finding.problem.contains(problem)).expect(problem);
+        let found = findings()
+            .await
+            .into_iter()
+            .find(|finding| finding.problem.contains(problem))
+            .expect(problem);
         world.execute(found.advice.split('`').nth(1).unwrap()).await;
-        assert!(findings().await.iter().all(|finding| !finding.problem.contains(problem)), "{found:?}");
+        assert!(
+            findings()
+                .await
+                .iter()
+                .all(|finding| !finding.problem.contains(problem)),
+            "{found:?}"
+        );
     }
-    world.execute(&format!("drop owned by {user}, {role}; drop role {user}; drop role {role}")).await;
+    world
+        .execute(&format!(
+            "drop owned by {user}, {role}; drop role {user}; drop role {role}"
+        ))
+        .await;
     world.close().await;
 }
 
@@ -114,6 +168,9 @@ async fn roles_that_only_another_database_uses_lack_no_rights() {
     let create = "do $$ begin create role overdue_mirror; exception when duplicate_object then null; end $$";
     world.execute(create).await;
     let findings = store::setup_findings(&world.client(1, Purpose::Shop)).await.unwrap();
-    assert!(!findings.iter().any(|finding| finding.object == "role overdue_mirror"), "{findings:?}");
+    assert!(
+        !findings.iter().any(|finding| finding.object == "role overdue_mirror"),
+        "{findings:?}"
+    );
     world.close().await;
 }

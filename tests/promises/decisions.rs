@@ -25,11 +25,28 @@ async fn paid_otherwise(world: &World, simulator: &Simulator) -> Order {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_of_another_amount_is_accepted_or_given_back_on_the_command_line() {
     let (world, simulator) = scene().await;
-    let (accepted, returned) = (paid_otherwise(&world, &simulator).await, paid_otherwise(&world, &simulator).await);
+    let (accepted, returned) = (
+        paid_otherwise(&world, &simulator).await,
+        paid_otherwise(&world, &simulator).await,
+    );
     let decide = async |action: &str, order: &Order| {
-        world.overdue(&["order", action, order.id.as_str(), "--reason", "a coupon", "--operator", "support:ann"]).await
+        world
+            .overdue(&[
+                "order",
+                action,
+                order.id.as_str(),
+                "--reason",
+                "a coupon",
+                "--operator",
+                "support:ann",
+            ])
+            .await
     };
-    refused(&world.overdue(&["order", "pay", accepted.id.as_str()]).await, 1, "about to be closed");
+    refused(
+        &world.overdue(&["order", "pay", accepted.id.as_str()]).await,
+        1,
+        "about to be closed",
+    );
     let done = decide("accept-payment", &accepted).await;
     assert_eq!(
         (done.status.code(), out(&done)),
@@ -81,16 +98,37 @@ async fn several_payments_are_told_apart_and_too_little_is_said_over_http() {
     };
     let (status, problem) = server.post(&path("return-payment"), of("unplaced-x")).await;
     assert_eq!(status.as_u16(), 409);
-    assert!(problem["detail"].as_str().unwrap().contains("refunds resolve unplaced-x"), "{problem}");
-    let transaction = simulator.ledger().trade(order.id.as_str()).unwrap().transaction_id.unwrap();
+    assert!(
+        problem["detail"]
+            .as_str()
+            .unwrap()
+            .contains("refunds resolve unplaced-x"),
+        "{problem}"
+    );
+    let transaction = simulator
+        .ledger()
+        .trade(order.id.as_str())
+        .unwrap()
+        .transaction_id
+        .unwrap();
     let mut in_part = of(&transaction);
     in_part["amount_minor"] = json!(1);
     let (status, problem) = server.post(&path("return-payment"), in_part.clone()).await;
-    assert!(status.as_u16() == 422 && problem["detail"].as_str().unwrap().contains("as a whole"), "{problem}");
+    assert!(
+        status.as_u16() == 422 && problem["detail"].as_str().unwrap().contains("as a whole"),
+        "{problem}"
+    );
     in_part["amount_minor"] = json!(0);
-    assert_eq!(server.post(&path("accept-payment"), in_part).await.0.as_u16(), 422, "nothing is left");
+    assert_eq!(
+        server.post(&path("accept-payment"), in_part).await.0.as_u16(),
+        422,
+        "nothing is left"
+    );
     let (status, view) = server.post(&path("accept-payment"), of(&transaction)).await;
-    assert_eq!((status.as_u16(), &view["status"], &view["transaction_id"]), (200, &json!("paid"), &json!(transaction)));
+    assert_eq!(
+        (status.as_u16(), &view["status"], &view["transaction_id"]),
+        (200, &json!("paid"), &json!(transaction))
+    );
     assert_eq!(server.post("/orders/nobody/return-payment", why).await.0.as_u16(), 404);
     server.process.kill().await;
     world.close().await;
@@ -102,17 +140,29 @@ async fn money_that_went_back_cannot_be_accepted_or_returned_again() {
     let (world, simulator) = scene().await;
     let order = paid_otherwise(&world, &simulator).await;
     let decide = async |action: &str, id: &str| {
-        world.overdue(&["order", action, id, "--reason", "a coupon", "--operator", "support:ann"]).await
+        world
+            .overdue(&["order", action, id, "--reason", "a coupon", "--operator", "support:ann"])
+            .await
     };
-    world.execute("update orders set payment_deadline = now() + interval '1 hour'").await;
+    world
+        .execute("update orders set payment_deadline = now() + interval '1 hour'")
+        .await;
     assert!(decide("return-payment", order.id.as_str()).await.status.success());
     let gateways = gateways(&simulator, impatient());
     let worker = world.worker_asking(gateways.clone(), PipelineSettings::default());
     trade_becomes(&simulator, order.id.as_str(), State::Refunded).await;
     let (headers, body) = simulator.notification(order.id.as_str());
-    world.notifications(&gateways).take("wechat", &headers, &body).await.unwrap();
+    world
+        .notifications(&gateways)
+        .take("wechat", &headers, &body)
+        .await
+        .unwrap();
     assert_eq!(refunds(&world, &order.id, "needs_person").await, 0);
-    refused(&decide("accept-payment", order.id.as_str()).await, 1, "no payment of order");
+    refused(
+        &decide("accept-payment", order.id.as_str()).await,
+        1,
+        "no payment of order",
+    );
     // Given back by somebody at the gateway.
     let elsewhere = crate::alipay::order(&world, &simulator, &[]).await;
     assert!(simulator.ledger().pay(elsewhere.id.as_str()));
@@ -132,15 +182,23 @@ async fn what_is_left_of_a_payment_is_accepted() {
     let (world, simulator) = scene().await;
     let worker = world.worker_asking(gateways(&simulator, impatient()), PipelineSettings::default());
     // WeChat Pay does not report how much was returned.
-    for (gateway, arguments, rest) in
-        [("wechat", &[][..], 1999), ("wechat", &["--amount-minor", "1499"], 1499), ("http", &[], 1499)]
-    {
+    for (gateway, arguments, rest) in [
+        ("wechat", &[][..], 1999),
+        ("wechat", &["--amount-minor", "1499"], 1499),
+        ("http", &[], 1499),
+    ] {
         let order = world.order_at(gateway, &simulator, &[]).await;
         assert!(simulator.ledger().pay(order.id.as_str()) && simulator.ledger().return_part(order.id.as_str(), 500));
         world.foreign().await.due_now(order.id.as_str().as_bytes()).await;
         refund_becomes(&world, &order.id, "needs_person").await;
         let decide = async |action: &str, more: &[&str]| {
-            let decision = ["order", action, order.id.as_str(), "--reason", "one item was out of stock"];
+            let decision = [
+                "order",
+                action,
+                order.id.as_str(),
+                "--reason",
+                "one item was out of stock",
+            ];
             world.overdue(&[&decision[..], more].concat()).await
         };
         refused(&decide("return-payment", &[]).await, 1, "refund it at the gateway");
@@ -163,13 +221,24 @@ async fn what_is_left_of_a_payment_is_accepted() {
 async fn a_wrong_amount_needs_an_operator_even_if_the_shop_marks_the_order_as_paid_with_it() {
     let (world, simulator) = scene().await;
     let order = paid_otherwise(&world, &simulator).await;
-    let transaction = simulator.ledger().trade(order.id.as_str()).unwrap().transaction_id.unwrap();
-    world.execute("update orders set payment_deadline = now() + interval '1 hour'").await;
-    let paid = world.overdue(&["order", "pay", order.id.as_str(), "--transaction-id", &transaction]).await;
+    let transaction = simulator
+        .ledger()
+        .trade(order.id.as_str())
+        .unwrap()
+        .transaction_id
+        .unwrap();
+    world
+        .execute("update orders set payment_deadline = now() + interval '1 hour'")
+        .await;
+    let paid = world
+        .overdue(&["order", "pay", order.id.as_str(), "--transaction-id", &transaction])
+        .await;
     assert!(paid.status.success(), "{}", err(&paid));
     assert_eq!(refunds(&world, &order.id, "needs_person").await, 1);
 
-    let accepted = world.overdue(&["order", "accept-payment", order.id.as_str(), "--reason", "agreed"]).await;
+    let accepted = world
+        .overdue(&["order", "accept-payment", order.id.as_str(), "--reason", "agreed"])
+        .await;
     assert!(accepted.status.success(), "{}", err(&accepted));
     assert_eq!(refunds(&world, &order.id, "needs_person").await, 0);
     world.close().await;

@@ -4,7 +4,15 @@ use std::time::Duration;
 
 use tests::{World, eventually};
 
-const SWEEP: [&str; 7] = ["run", "--only", "sweep", "--sweep-every", "100ms", "--sweep-grace", "0s"];
+const SWEEP: [&str; 7] = [
+    "run",
+    "--only",
+    "sweep",
+    "--sweep-every",
+    "100ms",
+    "--sweep-grace",
+    "0s",
+];
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_virtual_host_belongs_to_one_database() {
@@ -35,15 +43,32 @@ async fn a_virtual_host_belongs_to_one_database() {
     // A script that declares on each deployment takes nothing over.
     let declared = of_staging(&["topology", "declare"]).output().await.unwrap();
     assert_eq!(declared.status.code(), Some(4), "{declared:?}");
-    assert!(String::from_utf8_lossy(&declared.stderr).contains("belongs to"), "{declared:?}");
+    assert!(
+        String::from_utf8_lossy(&declared.stderr).contains("belongs to"),
+        "{declared:?}"
+    );
     let listed = of_staging(&["parked", "list"]).output().await.unwrap();
-    assert_eq!(listed.status.code(), Some(4), "what is parked there is production's: {listed:?}");
+    assert_eq!(
+        listed.status.code(),
+        Some(4),
+        "what is parked there is production's: {listed:?}"
+    );
     assert_eq!(of_staging(&relay).output().await.unwrap().status.code(), Some(4));
     let doctor = of_staging(&["doctor"]).output().await.unwrap();
-    assert!(String::from_utf8_lossy(&doctor.stdout).contains("virtual host: the virtual host"), "{doctor:?}");
+    assert!(
+        String::from_utf8_lossy(&doctor.stdout).contains("virtual host: the virtual host"),
+        "{doctor:?}"
+    );
 
     // The database has moved.
-    assert!(of_staging(&["topology", "claim"]).output().await.unwrap().status.success());
+    assert!(
+        of_staging(&["topology", "claim"])
+            .output()
+            .await
+            .unwrap()
+            .status
+            .success()
+    );
     let moved = staging.start_command(of_staging(&relay));
     moved.says("running").await;
     moved.stop().await;
@@ -73,7 +98,9 @@ async fn two_tenants_in_one_database_are_both_swept() {
         let sweep = world.start_command(command(&SWEEP));
         sweep.says("sweeping").await;
         let order = "insert into orders (id, amount_minor, currency, payment_deadline) values ('A-1', 1, 'EUR', now())";
-        world.execute(&format!("set search_path = {tenant}; {order}; reset search_path")).await;
+        world
+            .execute(&format!("set search_path = {tenant}; {order}; reset search_path"))
+            .await;
         sweeps.push(sweep);
     }
     for tenant in ["one", "two"] {
@@ -106,7 +133,10 @@ async fn consumers_that_are_none_of_this_database_are_named() {
     let process = world.start(&["run", "--only", "worker"]);
     process.says("the due queues of this virtual host have consumers").await;
     process.says("running").await;
-    eventually("the process is registered", async || world.number("select count(*) from processes").await == 1).await;
+    eventually("the process is registered", async || {
+        world.number("select count(*) from processes").await == 1
+    })
+    .await;
     others.stop().await;
     // What others consume no more is ours.
     assert!(world.overdue(&["topology", "declare"]).await.stderr.is_empty());
@@ -118,7 +148,9 @@ async fn consumers_that_are_none_of_this_database_are_named() {
 async fn old_orders_that_were_imported_wait_for_an_operator() {
     for (choice, shelf) in [("--without-stock", (9, 1)), ("--with-stock", (11, -1))] {
         let world = World::new().await;
-        world.execute("alter table inventory drop constraint inventory_reserved_check").await;
+        world
+            .execute("alter table inventory drop constraint inventory_reserved_check")
+            .await;
         world.stock("tea", 10).await;
         world
             .execute(
@@ -134,24 +166,45 @@ async fn old_orders_that_were_imported_wait_for_an_operator() {
             &[],
         )
         .await;
-        server.process.says("3 were overdue before Overdue first ran here").await;
+        server
+            .process
+            .says("3 were overdue before Overdue first ran here")
+            .await;
         server.process.says("close-old --without-stock").await;
-        assert_eq!(server.get("/orders/old-1").await.1["status"], "pending", "a look does not close it");
+        assert_eq!(
+            server.get("/orders/old-1").await.1["status"],
+            "pending",
+            "a look does not close it"
+        );
         let path = format!("/orders/{}", known.id);
-        eventually("the known order is closed", async || server.get(&path).await.1["status"] == "closed").await;
+        eventually("the known order is closed", async || {
+            server.get(&path).await.1["status"] == "closed"
+        })
+        .await;
         let later = "insert into orders (id, amount_minor, currency, payment_deadline) values ('new', 1, 'EUR', now())";
         world.execute(later).await;
         world.becomes(&order::OrderId::new("new").unwrap(), "closed").await;
-        assert_eq!(world.number("select count(*) from orders where status = 'pending'").await, 3);
+        assert_eq!(
+            world
+                .number("select count(*) from orders where status = 'pending'")
+                .await,
+            3
+        );
         let doctor = world.overdue(&["doctor"]).await;
-        assert!(String::from_utf8_lossy(&doctor.stdout).contains("3 were overdue before"), "{doctor:?}");
+        assert!(
+            String::from_utf8_lossy(&doctor.stdout).contains("3 were overdue before"),
+            "{doctor:?}"
+        );
         // One that is cancelled meanwhile takes nothing of what others have reserved.
         world.order("tea", Duration::from_secs(3600)).await;
         assert_eq!(server.post("/orders/old-3/cancel", serde_json::json!({})).await.0, 200);
         assert_eq!(world.shelf("tea").await, (9, 1), "{choice}");
         assert!(world.overdue(&["order", "close-old", choice]).await.status.success());
         eventually("they close", async || {
-            world.number("select count(*) from orders where status = 'closed'").await == 4
+            world
+                .number("select count(*) from orders where status = 'closed'")
+                .await
+                == 4
         })
         .await;
         assert_eq!(world.shelf("tea").await, shelf, "{choice}");

@@ -12,7 +12,9 @@ async fn assert_rejected(folder: &DevFolder, command: &mut Command, message: &st
     let files = || std::fs::read_dir(folder.path()).unwrap().count();
     let files_before = files();
 
-    let output = timeout(Duration::from_mins(1), command.output()).await.expect("the command exits");
+    let output = timeout(Duration::from_mins(1), command.output())
+        .await
+        .expect("the command exits");
     refused(&output.unwrap(), 2, message);
 
     assert_eq!(files(), files_before, "nothing is created");
@@ -23,7 +25,12 @@ async fn a_missing_server_is_reported_with_its_install_command() {
     let folder = DevFolder::create();
 
     for name in ["dev", "demo"] {
-        assert_rejected(&folder, &mut folder.overdue(&[name, "--rabbitmq-bin", "."]), "Install with").await;
+        assert_rejected(
+            &folder,
+            &mut folder.overdue(&[name, "--rabbitmq-bin", "."]),
+            "Install with",
+        )
+        .await;
     }
 }
 
@@ -32,7 +39,10 @@ async fn unusable_settings_are_rejected() {
     let folder = DevFolder::create();
 
     for (arguments, message) in [
-        (["dev", "--database-url", "postgres://127.0.0.1:9/shop"], "use `overdue run`"),
+        (
+            ["dev", "--database-url", "postgres://127.0.0.1:9/shop"],
+            "use `overdue run`",
+        ),
         (["dev", "--shop-file", "missing.toml"], "missing.toml"),
         (["dev", "--close", "--watch"], "contradicts"),
     ] {
@@ -45,7 +55,12 @@ async fn closing_is_refused_in_the_shell_of_another_deployment() {
     let folder = DevFolder::create();
     let mut command = folder.overdue(&["dev", "--close"]);
 
-    assert_rejected(&folder, command.env("OVERDUE_AMQP_URL_FILE", "url"), "unset OVERDUE_AMQP_URL_FILE").await;
+    assert_rejected(
+        &folder,
+        command.env("OVERDUE_AMQP_URL_FILE", "url"),
+        "unset OVERDUE_AMQP_URL_FILE",
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -53,19 +68,33 @@ async fn a_directory_with_other_files_is_left_alone() {
     let folder = DevFolder::create();
     std::fs::write(folder.path().join(".gitignore"), "target").unwrap();
 
-    assert_rejected(&folder, &mut folder.overdue(&["dev", "--data-dir", "."]), "contains other files").await;
+    assert_rejected(
+        &folder,
+        &mut folder.overdue(&["dev", "--data-dir", "."]),
+        "contains other files",
+    )
+    .await;
 }
 
 #[tokio::test]
 async fn a_command_without_urls_names_the_step_that_connects_it() {
     let folder = DevFolder::create();
 
-    assert_rejected(&folder, &mut folder.overdue(&["stock", "add", "tea", "1"]), "overdue dev env").await;
+    assert_rejected(
+        &folder,
+        &mut folder.overdue(&["stock", "add", "tea", "1"]),
+        "overdue dev env",
+    )
+    .await;
 }
 
 #[tokio::test]
 async fn env_fails_if_nothing_runs() {
     let folder = DevFolder::create();
 
-    refused(&folder.overdue(&["dev", "env"]).output().await.unwrap(), 3, "is not running");
+    refused(
+        &folder.overdue(&["dev", "env"]).output().await.unwrap(),
+        3,
+        "is not running",
+    );
 }

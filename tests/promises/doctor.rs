@@ -33,14 +33,21 @@ pub(crate) async fn report(mut command: Command) -> Vec<[String; 3]> {
         .iter()
         .map(|finding| ["object", "problem", "advice"].map(|field| finding[field].as_str().unwrap().to_owned()))
         .collect();
-    assert_eq!(output.status.code(), Some(i32::from(!findings.is_empty())), "{output:?}");
+    assert_eq!(
+        output.status.code(),
+        Some(i32::from(!findings.is_empty())),
+        "{output:?}"
+    );
     findings
 }
 
 /// Waits until it finds this (RabbitMQ tells of its queues only now and then).
 pub(crate) async fn finds(world: &World, object: &str, problem: &str) {
     eventually(&format!("the doctor says {object}: {problem}"), async || {
-        findings(doctor(world)).await.iter().any(|(o, p)| o == object && p.contains(problem))
+        findings(doctor(world))
+            .await
+            .iter()
+            .any(|(o, p)| o == object && p.contains(problem))
     })
     .await;
 }
@@ -49,7 +56,12 @@ pub(crate) async fn finds(world: &World, object: &str, problem: &str) {
 async fn missing_rights_are_named() {
     let world = World::new().await;
     let user = format!("{}-looker", world.vhost);
-    management(Method::PUT, &["users", &user], Some(json!({ "password": "secret", "tags": "monitoring" }))).await;
+    management(
+        Method::PUT,
+        &["users", &user],
+        Some(json!({ "password": "secret", "tags": "monitoring" })),
+    )
+    .await;
     // It may look at everything, publish events, and read the parked queue.
     let rights =
         json!({ "configure": "^overdue[.].*", "write": "^overdue[.]events$", "read": "^overdue[.]v1[.]parked$" });
@@ -95,7 +107,10 @@ async fn a_gateway_that_does_not_answer_is_named_while_one_order_waits_for_it() 
     simulator.outage(None);
     world.becomes(&order.id, "closed").await;
     eventually("it is not named any more", async || {
-        findings(doctor(&world)).await.iter().all(|(object, _)| object != gateway)
+        findings(doctor(&world))
+            .await
+            .iter()
+            .all(|(object, _)| object != gateway)
     })
     .await;
     process.stop().await;

@@ -24,8 +24,10 @@ pub(crate) async fn look(world: &World, object: &str, problem: &str) -> Option<S
 }
 
 pub(crate) async fn is_gone(world: &World, object: &str, problem: &str) {
-    eventually(&format!("the doctor says no more of {object}"), async || look(world, object, problem).await.is_none())
-        .await;
+    eventually(&format!("the doctor says no more of {object}"), async || {
+        look(world, object, problem).await.is_none()
+    })
+    .await;
 }
 
 pub(crate) async fn text(world: &World, query: &'static str) -> String {

@@ -27,9 +27,19 @@ async fn old_orders_of_a_service_wait_for_a_decision_at_the_first_start() {
     eventually("the new order closes", async || shop.status("new") == "closed").await;
     assert_eq!(shop.status("old"), "pending");
 
-    assert_eq!(world.overdue(&["order", "close-old", "--without-stock"]).await.status.code(), Some(2));
+    assert_eq!(
+        world
+            .overdue(&["order", "close-old", "--without-stock"])
+            .await
+            .status
+            .code(),
+        Some(2)
+    );
     let output = world.overdue(&["order", "close-old"]).await;
-    assert!(String::from_utf8_lossy(&output.stdout).contains("close 1 orders"), "{output:?}");
+    assert!(
+        String::from_utf8_lossy(&output.stdout).contains("close 1 orders"),
+        "{output:?}"
+    );
     eventually("the old order closes", async || shop.status("old") == "closed").await;
     process.stop().await;
     world.close().await;
@@ -39,7 +49,9 @@ async fn old_orders_of_a_service_wait_for_a_decision_at_the_first_start() {
 async fn a_running_service_closes_old_orders_but_none_that_is_due_before_its_creation() {
     let (world, shop) = (World::new().await, ShopService::default());
     let server = shop.listen().await;
-    world.execute("insert into order_book (is_elsewhere) values (true)").await;
+    world
+        .execute("insert into order_book (is_elsewhere) values (true)")
+        .await;
     shop.order("old", -365 * 86_400);
     shop.order("shifted", -7 * 3600);
     shop.change("shifted", |order| order.created_at = Some(OffsetDateTime::now_utc()));
@@ -55,11 +67,17 @@ async fn a_running_service_closes_old_orders_but_none_that_is_due_before_its_cre
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_behind_a_view_is_parked_if_it_is_due_before_its_creation() {
     let world = world_over("bigint").await;
-    world.execute("insert into order_book (is_elsewhere) values (false)").await;
+    world
+        .execute("insert into order_book (is_elsewhere) values (false)")
+        .await;
     let (shifted, due) = (order(&world, "1", -7 * 3600).await, order(&world, "2", -60).await);
 
     let by = Actor::on_timeout("test");
-    let closed = world.store().close_due(&[shifted.clone(), due.clone()], &by, None).await.unwrap();
+    let closed = world
+        .store()
+        .close_due(&[shifted.clone(), due.clone()], &by, None)
+        .await
+        .unwrap();
     assert_eq!(closed.items.into_keys().collect::<Vec<_>>(), [due]);
 
     let process = world.start(&RUN);

@@ -8,8 +8,13 @@ use worker::PipelineSettings;
 use crate::api::Server;
 
 /// Order IDs that are none of WeChat Pay's trade numbers.
-const NOT_FOR_WECHAT: [&str; 5] =
-    ["A-1", "8e03978e-40d5-43e8-bc93-6894a57f9324", "SO.2024.0001", "shop:2024:1", "123456789012345678901234567890123"];
+const NOT_FOR_WECHAT: [&str; 5] = [
+    "A-1",
+    "8e03978e-40d5-43e8-bc93-6894a57f9324",
+    "SO.2024.0001",
+    "shop:2024:1",
+    "123456789012345678901234567890123",
+];
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_id_that_the_gateway_does_not_take_is_refused_at_creation() {
@@ -23,12 +28,29 @@ async fn an_id_that_the_gateway_does_not_take_is_refused_at_creation() {
         let order = |gateway: &str| json!({ "id": id, "items": [{ "sku": "tea", "quantity": 1 }], "amount_minor": 100, "currency": "CNY", "gateway": gateway });
         let (status, body) = server.post("/orders", order("wechat")).await;
         assert_eq!(status.as_u16(), 422, "{id}: {body}");
-        assert!(body["detail"].as_str().unwrap().contains("6 to 32 characters"), "{body}");
+        assert!(
+            body["detail"].as_str().unwrap().contains("6 to 32 characters"),
+            "{body}"
+        );
         let output = world
-            .overdue(&["order", "create", id, "--item", "tea=1", "--amount-minor", "100", "--gateway", "wechat"])
+            .overdue(&[
+                "order",
+                "create",
+                id,
+                "--item",
+                "tea=1",
+                "--amount-minor",
+                "100",
+                "--gateway",
+                "wechat",
+            ])
             .await;
         assert_eq!(output.status.code(), Some(1), "{id}: {output:?}");
-        assert_eq!(server.post("/orders", order("none")).await.0.as_u16(), 201, "{id} is good without a gateway");
+        assert_eq!(
+            server.post("/orders", order("none")).await.0.as_u16(),
+            201,
+            "{id} is good without a gateway"
+        );
     }
     let good = json!({ "id": "SO_2024-0001", "items": [{ "sku": "tea", "quantity": 1 }], "amount_minor": 100, "currency": "CNY", "gateway": "wechat" });
     assert_eq!(server.post("/orders", good).await.0.as_u16(), 201);
@@ -95,12 +117,32 @@ async fn a_setting_that_is_empty_or_malformed_is_named() {
         ("OVERDUE_DATABASE_URL", "", &["audit"][..], "OVERDUE_DATABASE_URL"),
         ("OVERDUE_DATABASE_URL", " ", &["audit"], "database"),
         ("OVERDUE_AMQP_URL", "", &["topology", "verify"], "OVERDUE_AMQP_URL"),
-        ("OVERDUE_STATEMENT_TIMEOUT", " ", &["audit"], "OVERDUE_STATEMENT_TIMEOUT"),
+        (
+            "OVERDUE_STATEMENT_TIMEOUT",
+            " ",
+            &["audit"],
+            "OVERDUE_STATEMENT_TIMEOUT",
+        ),
         ("OVERDUE_LISTEN", "\n", &["run"], "OVERDUE_LISTEN"),
         ("OVERDUE_LISTEN", "8080", &["run"], "OVERDUE_LISTEN"),
-        ("OVERDUE_API_TOKEN", "sixteen bytes and more", &["run", "--listen", "127.0.0.1:0"], "OVERDUE_API_TOKEN"),
-        ("OVERDUE_API_TOKEN", "sixteen-bytes-and-more\n\n", &["run", "--listen", "127.0.0.1:0"], "OVERDUE_API_TOKEN"),
-        ("OVERDUE_PAYMENT_TIMEOUTS", "30x", &["topology", "export"], "OVERDUE_PAYMENT_TIMEOUTS"),
+        (
+            "OVERDUE_API_TOKEN",
+            "sixteen bytes and more",
+            &["run", "--listen", "127.0.0.1:0"],
+            "OVERDUE_API_TOKEN",
+        ),
+        (
+            "OVERDUE_API_TOKEN",
+            "sixteen-bytes-and-more\n\n",
+            &["run", "--listen", "127.0.0.1:0"],
+            "OVERDUE_API_TOKEN",
+        ),
+        (
+            "OVERDUE_PAYMENT_TIMEOUTS",
+            "30x",
+            &["topology", "export"],
+            "OVERDUE_PAYMENT_TIMEOUTS",
+        ),
     ] {
         let mut command = world.command(arguments);
         command.env(name, value);
@@ -110,12 +152,21 @@ async fn a_setting_that_is_empty_or_malformed_is_named() {
         assert!(text.contains(said), "{name}={value:?}: {text}");
     }
     // A secret on the command line is told of, and not shown.
-    let mut command =
-        world.command(&["audit", "--database-url", &world.database_url.replace("127.0.0.1", "localhost")]);
+    let mut command = world.command(&[
+        "audit",
+        "--database-url",
+        &world.database_url.replace("127.0.0.1", "localhost"),
+    ]);
     command.env_remove("OVERDUE_DATABASE_URL");
     let text = String::from_utf8_lossy(&command.output().await.unwrap().stderr).into_owned();
     assert!(text.contains("a secret on the command line"), "{text}");
-    let password = world.database_url.parse::<Url>().unwrap().password().unwrap().to_owned();
+    let password = world
+        .database_url
+        .parse::<Url>()
+        .unwrap()
+        .password()
+        .unwrap()
+        .to_owned();
     assert!(!text.contains(&password), "{text}");
     world.close().await;
 }

@@ -19,7 +19,11 @@ pub(crate) async fn written(world: &World, event: &str) -> Vec<Value> {
                     union all
                     select id, e ->> 'event', e -> 'data' from outbox, json_array_elements(data) e where event = 'batch'
                 ) events where event = $1 order by data ->> 'order_id', id";
-    let texts: Vec<String> = sqlx::query_scalar(find).bind(event).fetch_all(&world.pool).await.unwrap();
+    let texts: Vec<String> = sqlx::query_scalar(find)
+        .bind(event)
+        .fetch_all(&world.pool)
+        .await
+        .unwrap();
     texts.iter().map(|text| serde_json::from_str(text).unwrap()).collect()
 }
 
@@ -33,8 +37,15 @@ async fn closes_and_payments_have_their_items_as_the_document_says() {
     }
     let (items, hour) = ([("tea", 2), (odd, 1)], Duration::from_hours(1));
     let closed = world.create_overdue(&world.new_order(&items, hour)).await;
-    world.store().close_due(&[closed.id], &Actor::on_timeout("test"), None).await.unwrap();
-    world.pay(&world.order_of(&items, hour).await.id, Some("cash")).await.unwrap();
+    world
+        .store()
+        .close_due(&[closed.id], &Actor::on_timeout("test"), None)
+        .await
+        .unwrap();
+    world
+        .pay(&world.order_of(&items, hour).await.id, Some("cash"))
+        .await
+        .unwrap();
     // The shop's own SQL, as the manual has it.
     world
         .execute(
@@ -43,13 +54,18 @@ async fn closes_and_payments_have_their_items_as_the_document_says() {
              insert into order_items select '842317', sku_id, quantity from order_items where order_id = 'o-0'",
         )
         .await;
-    world.execute(&code_blocks(&section("docs/contract.md", "Who publishes `order.paid`"), "sql")[0]).await;
+    world
+        .execute(&code_blocks(&section("docs/contract.md", "Who publishes `order.paid`"), "sql")[0])
+        .await;
     let relay = world.relay();
     for (kind, event) in heard(&foreign, 3).await {
         let items = json!([{ "sku": "tea", "quantity": 2 }, { "sku": odd, "quantity": 1 }]);
         assert_eq!(event["data"]["items"], items, "{event}");
-        let (message, revived) =
-            if kind == "order.paid" { ("OrderPaid", json!(false)) } else { ("OrderClosed", json!(null)) };
+        let (message, revived) = if kind == "order.paid" {
+            ("OrderPaid", json!(false))
+        } else {
+            ("OrderClosed", json!(null))
+        };
         assert_eq!(event["data"]["revived"], revived);
         assert_message(&document(), message, "payload", &event);
     }
@@ -65,9 +81,18 @@ async fn a_user_who_may_not_read_items_writes_events_without_them() {
     let roles = DatabaseRoles::create(&world).await;
     for (role, items) in [("webhooks", "null"), ("console", r#"[{"sku":"tea","quantity":1}]"#)] {
         let mut connection = PgConnection::connect(&roles.url(role)).await.unwrap();
-        sqlx::query("set search_path = ''").execute(&mut connection).await.unwrap();
+        sqlx::query("set search_path = ''")
+            .execute(&mut connection)
+            .await
+            .unwrap();
         let event = "select (data -> 'items')::text from public.overdue_event('order.paid', 'o-0', 'id', now(), null, 1, 'CNY')";
-        assert_eq!(sqlx::query_scalar::<_, String>(event).fetch_one(&mut connection).await.unwrap(), items);
+        assert_eq!(
+            sqlx::query_scalar::<_, String>(event)
+                .fetch_one(&mut connection)
+                .await
+                .unwrap(),
+            items
+        );
     }
     roles.drop().await;
     world.close().await;
@@ -94,13 +119,24 @@ async fn a_list_is_whole_or_null_and_no_row_grows_too_large_for_the_relay() {
         if store.close_due(&ids, &Actor::on_timeout("test"), None).await.is_err() {
             count = (count / 2).max(1);
         }
-        world.number("select count(*) from orders where status = 'pending'").await == 0
+        world
+            .number("select count(*) from orders where status = 'pending'")
+            .await
+            == 0
     })
     .await;
     let events = written(&world, "order.closed").await;
-    let counts: Vec<Option<usize>> = events.iter().map(|data| data["items"].as_array().map(Vec::len)).collect();
+    let counts: Vec<Option<usize>> = events
+        .iter()
+        .map(|data| data["items"].as_array().map(Vec::len))
+        .collect();
     assert_eq!(counts, [vec![Some(600); 99], vec![None]].concat());
-    assert!(world.number("select max(octet_length(data::text))::bigint from outbox").await < 1 << 20);
+    assert!(
+        world
+            .number("select max(octet_length(data::text))::bigint from outbox")
+            .await
+            < 1 << 20
+    );
     world.close().await;
 }
 
@@ -116,13 +152,19 @@ async fn items_behind_views_are_found_by_their_index() {
     let (closed, paid) = (order(&world, "1", -1).await, order(&world, "2", 3600).await);
     let client = world.client(1, database::Purpose::Settle);
     let store = store::PostgresStore::with_time_limit(client.clone(), world.statement_timeout);
-    let close =
-        async { store::OrderStore::close_due(&store, &[closed], &Actor::on_timeout("test"), None).await.unwrap() };
+    let close = async {
+        store::OrderStore::close_due(&store, &[closed], &Actor::on_timeout("test"), None)
+            .await
+            .unwrap()
+    };
     let (rows, entries) = tests::read_by(&client, "items", close).await;
     assert!(rows + entries < 100, "{rows} rows, {entries} entries");
     world.pay(&paid, None).await.unwrap();
     for event in ["order.closed", "order.paid"] {
-        assert_eq!(written(&world, event).await[0]["items"], json!([{ "sku": "tea", "quantity": 1 }]));
+        assert_eq!(
+            written(&world, event).await[0]["items"],
+            json!([{ "sku": "tea", "quantity": 1 }])
+        );
     }
     world.close().await;
 }

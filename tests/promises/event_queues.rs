@@ -44,8 +44,14 @@ async fn a_full_queue_gets_its_events_once_it_has_room_and_the_others_get_few_co
     management(Method::PUT, &["policies", &world.vhost, "small"], Some(limit)).await;
     let refused = async || {
         let (options, properties) = (BasicPublishOptions::default(), BasicProperties::default());
-        let confirm = foreign.channel.basic_publish("".into(), "archive".into(), options, b"{}", properties).await;
-        matches!(confirm.expect("published").await.expect("confirmed"), Confirmation::Nack(_))
+        let confirm = foreign
+            .channel
+            .basic_publish("".into(), "archive".into(), options, b"{}", properties)
+            .await;
+        matches!(
+            confirm.expect("published").await.expect("confirmed"),
+            Confirmation::Nack(_)
+        )
     };
     eventually("the queue is full", refused).await;
     announce(&world, 1, 20).await;
@@ -53,8 +59,16 @@ async fn a_full_queue_gets_its_events_once_it_has_room_and_the_others_get_few_co
     let relay = world.relay();
     let waiting = "select coalesce(sum(events), 0)::bigint from outbox where refused_type = 'order.closed'";
     eventually("the events wait", async || world.number(waiting).await == 21).await;
-    assert_eq!(copies(&foreign, "listener").await.into_values().collect::<Vec<_>>(), [1; 21]);
-    finds(&world, "queue archive", "is full (3 of 3 messages) and refuses events; 21 events wait in the outbox").await;
+    assert_eq!(
+        copies(&foreign, "listener").await.into_values().collect::<Vec<_>>(),
+        [1; 21]
+    );
+    finds(
+        &world,
+        "queue archive",
+        "is full (3 of 3 messages) and refuses events; 21 events wait in the outbox",
+    )
+    .await;
 
     // A part of the row fits, and only the rest is sent again.
     foreign.take("archive", 3).await;
@@ -64,9 +78,15 @@ async fn a_full_queue_gets_its_events_once_it_has_room_and_the_others_get_few_co
     management(Method::DELETE, &["policies", &world.vhost, "small"], None).await;
     eventually("the limit is gone", async || !refused().await).await;
     announce(&world, 23, 23).await;
-    eventually("all have arrived", async || world.number("select count(*) from outbox").await == 0).await;
+    eventually("all have arrived", async || {
+        world.number("select count(*) from outbox").await == 0
+    })
+    .await;
     let others = copies(&foreign, "listener").await;
-    assert!(others.len() == 23 && others.values().all(|copies| *copies <= 5), "{others:?}");
+    assert!(
+        others.len() == 23 && others.values().all(|copies| *copies <= 5),
+        "{others:?}"
+    );
     relay.stop().await;
     world.close().await;
 }

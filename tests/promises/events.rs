@@ -36,7 +36,10 @@ pub(crate) fn assert_message(document: &Value, message: &str, part: &str, value:
     let mut schema = document["components"]["messages"][message][part].clone();
     assert!(schema.is_object(), "the document knows no {part} of {message}");
     schema["components"] = document["components"].clone();
-    let validator = jsonschema::options().should_validate_formats(true).build(&schema).unwrap();
+    let validator = jsonschema::options()
+        .should_validate_formats(true)
+        .build(&schema)
+        .unwrap();
     let errors: Vec<String> = validator.iter_errors(value).map(|error| error.to_string()).collect();
     assert!(errors.is_empty(), "{message} {part}: {errors:?} in {value}");
 }
@@ -59,7 +62,11 @@ fn headers_json(headers: &FieldTable) -> Value {
         }
         other => json!(format!("{other:?}")),
     };
-    headers.inner().iter().map(|(name, header)| (name.to_string(), value(header))).collect()
+    headers
+        .inner()
+        .iter()
+        .map(|(name, header)| (name.to_string(), value(header)))
+        .collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -73,11 +80,23 @@ async fn a_batch_leaves_a_row_for_256_events_and_a_message_for_each() {
     for _ in 0..ORDERS {
         let order = world.overdue_order("tea").await;
         let (id, deadline) = (order.id, order.deadline);
-        closings.push(CloseRequest { id, deadline, revision: None, payments: Vec::new(), recheck: None });
+        closings.push(CloseRequest {
+            id,
+            deadline,
+            revision: None,
+            payments: Vec::new(),
+            recheck: None,
+        });
     }
-    world.store().settle(&closings, &Actor::on_timeout("test"), None).await.unwrap();
-    let rows: Vec<i32> =
-        sqlx::query_scalar("select events from outbox order by events").fetch_all(&world.pool).await.unwrap();
+    world
+        .store()
+        .settle(&closings, &Actor::on_timeout("test"), None)
+        .await
+        .unwrap();
+    let rows: Vec<i32> = sqlx::query_scalar("select events from outbox order by events")
+        .fetch_all(&world.pool)
+        .await
+        .unwrap();
     assert_eq!(rows, [88, 256, 256]);
     let relay = world.relay();
     let mut subjects: Vec<String> = heard(&foreign, ORDERS)
@@ -89,11 +108,16 @@ async fn a_batch_leaves_a_row_for_256_events_and_a_message_for_each() {
         })
         .collect();
     subjects.sort_unstable();
-    let mut expected: Vec<String> =
-        closings.iter().map(|closing| format!("payment-timeout:{}:{}", closing.id, closing.deadline)).collect();
+    let mut expected: Vec<String> = closings
+        .iter()
+        .map(|closing| format!("payment-timeout:{}:{}", closing.id, closing.deadline))
+        .collect();
     expected.sort_unstable();
     assert_eq!(subjects, expected);
-    eventually("the outbox is empty", async || world.number("select count(*) from outbox").await == 0).await;
+    eventually("the outbox is empty", async || {
+        world.number("select count(*) from outbox").await == 0
+    })
+    .await;
     relay.stop().await;
     world.close().await;
 }
@@ -106,14 +130,19 @@ async fn every_fact_is_announced_as_the_document_says() {
     listen(&foreign).await;
     let gateways = gateways(&simulator, impatient());
 
-    let (closed, paid) = (world.overdue_order("tea").await, world.order("tea", Duration::from_secs(3600)).await);
+    let (closed, paid) = (
+        world.overdue_order("tea").await,
+        world.order("tea", Duration::from_secs(3600)).await,
+    );
     let paid_there = world.order_at_gateway(&simulator, &[]).await;
     assert!(simulator.ledger().pay(paid_there.id.as_str()));
     let late = world.order_at_gateway(&simulator, &[]).await;
     world.execute("delete from outbox").await;
     let cancelled = "update orders set status = 'cancelled' where id = ";
     world.execute(&format!("{cancelled} '{}'", late.id)).await;
-    world.execute("update inventory set reserved = reserved - 1, available = available + 1").await;
+    world
+        .execute("update inventory set reserved = reserved - 1, available = available + 1")
+        .await;
     assert!(simulator.ledger().pay(late.id.as_str()));
 
     world.pay(&paid.id, Some("by-hand")).await.unwrap();
@@ -131,7 +160,9 @@ async fn every_fact_is_announced_as_the_document_says() {
         })
         .collect();
     let of = |kind: &str, id: &OrderId| {
-        found.get(&(kind.to_owned(), id.to_string())).unwrap_or_else(|| panic!("{kind} of {id} in {found:?}"))
+        found
+            .get(&(kind.to_owned(), id.to_string()))
+            .unwrap_or_else(|| panic!("{kind} of {id} in {found:?}"))
     };
     for (message, kind, order) in [
         ("OrderClosed", "order.closed", &closed),
@@ -145,10 +176,16 @@ async fn every_fact_is_announced_as_the_document_says() {
         assert_eq!(event["data"]["order_id"], order.id.as_str());
         assert_eq!(event["data"]["amount_minor"], 1999);
     }
-    assert_eq!(of("order.closed", &closed.id)["id"], format!("payment-timeout:{}:{}", closed.id, closed.deadline));
+    assert_eq!(
+        of("order.closed", &closed.id)["id"],
+        format!("payment-timeout:{}:{}", closed.id, closed.deadline)
+    );
     assert_eq!(of("order.paid", &paid.id)["data"]["gateway"], Value::Null);
     assert_eq!(of("order.paid", &paid_there.id)["data"]["gateway"], "wechat");
-    eventually("the outbox is empty", async || world.number("select count(*) from outbox").await == 0).await;
+    eventually("the outbox is empty", async || {
+        world.number("select count(*) from outbox").await == 0
+    })
+    .await;
     worker.stop().await;
     relay.stop().await;
     world.audit().await;
@@ -169,9 +206,17 @@ async fn a_pass_takes_some_hundred_events_however_many_a_row_has() {
     let gate = world.gate("delete on outbox").await;
     let relay = world.relay();
     eventually("the first are sent", async || world.waiting_for_locks().await == 1).await;
-    assert_eq!(world.number("select sum(events)::bigint from outbox where claimed_until is not null").await, 513);
+    assert_eq!(
+        world
+            .number("select sum(events)::bigint from outbox where claimed_until is not null")
+            .await,
+        513
+    );
     gate.open().await;
-    eventually("all are sent", async || world.number("select count(*) from outbox").await == 0).await;
+    eventually("all are sent", async || {
+        world.number("select count(*) from outbox").await == 0
+    })
+    .await;
     relay.stop().await;
     world.close().await;
 }
@@ -184,11 +229,24 @@ async fn an_event_that_is_sent_again_has_the_same_id() {
     listen(&foreign).await;
     let order = world.overdue_order("tea").await;
     let (id, deadline) = (order.id.clone(), order.deadline);
-    let closing = CloseRequest { id, deadline, revision: None, payments: Vec::new(), recheck: None };
-    world.store().settle(&[closing], &Actor::on_timeout("test"), None).await.unwrap();
+    let closing = CloseRequest {
+        id,
+        deadline,
+        revision: None,
+        payments: Vec::new(),
+        recheck: None,
+    };
+    world
+        .store()
+        .settle(&[closing], &Actor::on_timeout("test"), None)
+        .await
+        .unwrap();
     let gate = world.gate("delete on outbox").await;
     let relay = world.start(&["run", "--only", "relay"]);
-    eventually("the relay is about to delete", async || world.waiting_for_locks().await == 1).await;
+    eventually("the relay is about to delete", async || {
+        world.waiting_for_locks().await == 1
+    })
+    .await;
     relay.kill().await;
     world.disconnect_everybody().await;
     gate.open().await;
@@ -196,7 +254,10 @@ async fn an_event_that_is_sent_again_has_the_same_id() {
     let relay = world.start(&["run", "--only", "relay"]);
     let events = heard(&foreign, 2).await;
     assert_eq!(events[0].1, events[1].1, "the same, to the byte");
-    eventually("the outbox is empty", async || world.number("select count(*) from outbox").await == 0).await;
+    eventually("the outbox is empty", async || {
+        world.number("select count(*) from outbox").await == 0
+    })
+    .await;
     relay.kill().await;
     world.close().await;
 }
@@ -210,23 +271,43 @@ async fn messages_of_ours_are_as_the_document_says() {
     world.order("tea", Duration::from_secs(1800)).await;
     foreign.queue_holds("overdue.v1.delay.30m", 1).await;
     let timeout = foreign.take("overdue.v1.delay.30m", 1).await.remove(0);
-    assert_message(&document, "Timeout", "payload", &serde_json::from_slice(&timeout.body).unwrap());
+    assert_message(
+        &document,
+        "Timeout",
+        "payload",
+        &serde_json::from_slice(&timeout.body).unwrap(),
+    );
     relay.stop().await;
 
     // An order that is handed over, one that nobody knows and goes round once more, and one that is parked for it.
     let at_gateway = world.order_at_gateway(&simulator, &[]).await;
-    let unknown = UnknownOrders { attempts_max: 2, ..UnknownOrders::default() };
-    let settings = PipelineSettings { gateway_pipelines: 0, unknown, ..PipelineSettings::default() };
+    let unknown = UnknownOrders {
+        attempts_max: 2,
+        ..UnknownOrders::default()
+    };
+    let settings = PipelineSettings {
+        gateway_pipelines: 0,
+        unknown,
+        ..PipelineSettings::default()
+    };
     let worker = world.worker_asking(gateways(&simulator, impatient()), settings);
     foreign.due_now(at_gateway.id.as_str().as_bytes()).await;
     foreign.queue_holds("overdue.v1.due.gateway", 1).await;
     let check = foreign.take("overdue.v1.due.gateway", 1).await.remove(0);
-    assert_message(&document, "GatewayCheck", "payload", &serde_json::from_slice(&check.body).unwrap());
+    assert_message(
+        &document,
+        "GatewayCheck",
+        "payload",
+        &serde_json::from_slice(&check.body).unwrap(),
+    );
     foreign.due_now(b"nobody-knows-me").await;
     let parked = foreign.parked(1).await.remove(0);
     let headers = headers_json(&parked.headers);
     assert_message(&document, "Parked", "headers", &headers);
-    assert_eq!(headers["x-overdue-attempts-made"], 1, "one attempt came before the last");
+    assert_eq!(
+        headers["x-overdue-attempts-made"], 1,
+        "one attempt came before the last"
+    );
     assert_eq!(headers["x-overdue-history"].as_array().unwrap().len(), 1);
     worker.stop().await;
     world.close().await;
@@ -237,7 +318,11 @@ async fn an_event_that_the_broker_does_not_take_holds_up_no_timeout() {
     let world = World::new().await;
     world.stock("tea", 500).await;
     let foreign = world.foreign().await;
-    foreign.channel.exchange_delete("overdue.events".into(), ExchangeDeleteOptions::default()).await.unwrap();
+    foreign
+        .channel
+        .exchange_delete("overdue.events".into(), ExchangeDeleteOptions::default())
+        .await
+        .unwrap();
     world
         .execute("insert into outbox (order_id, due_at, event, event_id, data) values ('x', now(), 'order.closed', 'e', '{}')")
         .await;
@@ -250,8 +335,13 @@ async fn an_event_that_the_broker_does_not_take_holds_up_no_timeout() {
     eventually("all timeouts are sent", async || world.number(timeouts).await == 0).await;
     eventually("each is counted, once", async || relay.relayed().0 == 50).await;
     assert_eq!(world.number("select count(*) from outbox").await, 1, "the event stays");
-    broker::declare(&broker::Topology::new(&world.lanes), &world.broker()).await.unwrap();
-    eventually("it is sent, too", async || world.number("select count(*) from outbox").await == 0).await;
+    broker::declare(&broker::Topology::new(&world.lanes), &world.broker())
+        .await
+        .unwrap();
+    eventually("it is sent, too", async || {
+        world.number("select count(*) from outbox").await == 0
+    })
+    .await;
     relay.stop().await;
     world.close().await;
 }

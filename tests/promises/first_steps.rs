@@ -16,7 +16,12 @@ async fn the_recipe_for_ci_closes_an_order() {
     let recipe = code_blocks(&read("docs/testing.md"), "sh").remove(0);
     let recipe = recipe.replace("127.0.0.1", &format!("127.{high}.{low}.54"));
     let path = format!("{}:{}", binary().parent().unwrap().display(), tests::env("PATH"));
-    let output = world.other_command("bash", &["-c", &recipe]).env("PATH", path).output().await.unwrap();
+    let output = world
+        .other_command("bash", &["-c", &recipe])
+        .env("PATH", path)
+        .output()
+        .await
+        .unwrap();
     assert!(output.status.success(), "{output:?}");
     assert_eq!(world.status(&OrderId::new("T-1").unwrap()).await, "closed");
     world.close().await;
@@ -26,8 +31,14 @@ async fn the_recipe_for_ci_closes_an_order() {
 async fn orders_without_items_close_in_the_table_and_behind_a_view() {
     let view = "create table tickets (like orders including all);
                 drop table orders cascade; create view orders as select * from tickets";
-    let create = code_blocks(&section("docs/contract.md", "Create a timeout in your transaction"), "sql").remove(0);
-    let lines = create.lines().filter(|line| !line.contains("order_items") && !line.contains("inventory"));
+    let create = code_blocks(
+        &section("docs/contract.md", "Create a timeout in your transaction"),
+        "sql",
+    )
+    .remove(0);
+    let lines = create
+        .lines()
+        .filter(|line| !line.contains("order_items") && !line.contains("inventory"));
     let create = lines.collect::<String>().replace("30 minutes", "1 second");
     for setup in ["", view] {
         let world = World::new().await;
@@ -54,17 +65,28 @@ async fn a_shop_with_its_own_statuses_and_a_past_passes_doctor_and_audit() {
     world.execute("insert into orders overriding system value values (9, 'expired', 1, 'CNY', '2020-01-02', '2020-01-01', null, '2020-01-01')").await;
     world.database_url = world.database_url_in("timeouts");
     assert!(world.overdue(&["migrate"]).await.status.success());
-    let views =
-        example[1].replace("state as", "timeouts.status(state) as").replace("(state,", "(timeouts.status(state),");
-    world.execute(&format!("{function} {} reset search_path", views.replace(" concurrently", ""))).await;
+    let views = example[1]
+        .replace("state as", "timeouts.status(state) as")
+        .replace("(state,", "(timeouts.status(state),");
+    world
+        .execute(&format!(
+            "{function} {} reset search_path",
+            views.replace(" concurrently", "")
+        ))
+        .await;
     let faults = async || String::from_utf8(world.overdue(&["doctor"]).await.stdout).unwrap();
     let before = faults().await;
-    assert!(before.contains("orders.status") && before.contains("cannot be updated"), "{before}");
+    assert!(
+        before.contains("orders.status") && before.contains("cannot be updated"),
+        "{before}"
+    );
 
     world.execute(&format!("-- {trigger}")).await;
     let process = world.start(&["run"]);
     process.says("running").await;
-    world.execute(&format!("{} analyze", example[2].replace("5 seconds", "1 second"))).await;
+    world
+        .execute(&format!("{} analyze", example[2].replace("5 seconds", "1 second")))
+        .await;
     let closed =
         "select count(*) from public.orders, public.stock where id = 1 and state = 'expired' and available = 10";
     eventually("the order is closed", async || world.number(closed).await == 1).await;
@@ -73,7 +95,9 @@ async fn a_shop_with_its_own_statuses_and_a_past_passes_doctor_and_audit() {
     let audit = async || world.overdue(&["audit", "--grace", "1h"]).await;
     assert!(audit().await.status.success(), "{:?}", audit().await);
     // A close without a row in the log is a fault once Overdue runs.
-    world.execute("update public.orders set closed_at = now() where id = 9").await;
+    world
+        .execute("update public.orders set closed_at = now() where id = 9")
+        .await;
     assert_eq!(audit().await.status.code(), Some(1));
     process.stop().await;
     world.close().await;
@@ -104,7 +128,10 @@ async fn the_program_is_found_wherever_cargo_puts_it() {
         std::fs::create_dir_all(package.join(name).parent().unwrap()).unwrap();
         std::fs::write(package.join(name), text).unwrap();
     };
-    write("Cargo.toml", "[package]\nname = 'overdue'\nedition = '2024'\n[workspace]");
+    write(
+        "Cargo.toml",
+        "[package]\nname = 'overdue'\nedition = '2024'\n[workspace]",
+    );
     write("src/main.rs", "fn main() {}");
     for (variable, settings, expected) in [
         (Some("from variable"), "", "from variable"),
@@ -113,10 +140,20 @@ async fn the_program_is_found_wherever_cargo_puts_it() {
     ] {
         write(".cargo/config.toml", &format!("[build]\n{settings}"));
         let mut build = Command::new(repository("scripts/build"));
-        build.current_dir(&package).env_remove("CARGO_TARGET_DIR").env_remove("CARGO_BUILD_TARGET_DIR");
-        let output = build.envs(variable.map(|folder| ("CARGO_TARGET_DIR", folder))).output().await.unwrap();
+        build
+            .current_dir(&package)
+            .env_remove("CARGO_TARGET_DIR")
+            .env_remove("CARGO_BUILD_TARGET_DIR");
+        let output = build
+            .envs(variable.map(|folder| ("CARGO_TARGET_DIR", folder)))
+            .output()
+            .await
+            .unwrap();
         let folder = PathBuf::from(String::from_utf8_lossy(&output.stdout).trim_end());
-        assert!(folder.iter().any(|part| part == expected) && folder.join("overdue").is_file(), "{output:?}");
+        assert!(
+            folder.iter().any(|part| part == expected) && folder.join("overdue").is_file(),
+            "{output:?}"
+        );
     }
     std::fs::remove_dir_all(&package).unwrap();
 }

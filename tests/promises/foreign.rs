@@ -22,12 +22,17 @@ async fn messages_with_a_priority_make_no_order_of_ours_late() {
     let flow = tokio::spawn(async move {
         loop {
             let urgent = BasicProperties::default().with_priority(9).with_app_id("shop-7".into());
-            foreign.publish("overdue.delay", "5s.payment", later.id.as_str().as_bytes(), urgent).await;
+            foreign
+                .publish("overdue.delay", "5s.payment", later.id.as_str().as_bytes(), urgent)
+                .await;
             tokio::time::sleep(Duration::from_millis(1_500)).await;
         }
     });
     eventually("all are closed", async || {
-        world.number("select count(*) from orders where status = 'closed'").await == 40
+        world
+            .number("select count(*) from orders where status = 'closed'")
+            .await
+            == 40
     })
     .await;
     flow.abort();
@@ -47,7 +52,9 @@ async fn a_priority_reaches_no_queue_of_our_own_messages() {
     for (priority, key) in [(0, "1s.payment"), (9, "1s.payment"), (0, "1s.payment.1")] {
         let order = world.overdue_order("tea").await;
         let properties = BasicProperties::default().with_priority(priority);
-        foreign.publish("overdue.delay", key, order.id.as_str().as_bytes(), properties).await;
+        foreign
+            .publish("overdue.delay", key, order.id.as_str().as_bytes(), properties)
+            .await;
         orders.push(order);
     }
     foreign.queue_holds("overdue.v1.due.payment.0", 2).await;

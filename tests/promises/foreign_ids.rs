@@ -27,7 +27,10 @@ pub(crate) const IDS: [&str; 12] = [
 ];
 
 fn called(world: &World, id: &str, payment_timeout: Duration) -> NewOrder {
-    NewOrder { id: OrderId::new(id).unwrap(), ..world.new_order(&[("tea", 1)], payment_timeout) }
+    NewOrder {
+        id: OrderId::new(id).unwrap(),
+        ..world.new_order(&[("tea", 1)], payment_timeout)
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -55,10 +58,16 @@ async fn the_sweep_and_a_timer_know_them_too() {
         world.becomes(&OrderId::new(id).unwrap(), "closed").await;
     }
     let fired = "select count(*) from timers where state = 'fired'";
-    tests::eventually("all timers fire", async || world.number(fired).await == IDS.len() as i64).await;
+    tests::eventually("all timers fire", async || {
+        world.number(fired).await == IDS.len() as i64
+    })
+    .await;
     drop(sweep);
     for bad in ["", " a", "a ", "a\nb", "\u{feff}a", "a\u{2028}b", &"9".repeat(129)] {
-        let arm = query("select overdue_arm('receipt', $1, now())").bind(bad).execute(&world.pool).await;
+        let arm = query("select overdue_arm('receipt', $1, now())")
+            .bind(bad)
+            .execute(&world.pool)
+            .await;
         assert!(arm.unwrap_err().to_string().contains("not a subject"), "{bad:?}");
         let insert = "insert into orders (id, amount_minor, currency, payment_deadline) values ($1, 1, 'CNY', now())";
         assert!(query(insert).bind(bad).execute(&world.pool).await.is_err(), "{bad:?}");
@@ -81,11 +90,23 @@ async fn an_id_is_understood_as_frameworks_send_it() {
         ("f-3", br#"{"orderId":"f-3","total":7}"#.to_vec(), plain()),
         ("842318", br#"{"meta":{"order_no":842318}}"#.to_vec(), plain()),
         ("f-4", br#"["f-4"]"#.to_vec(), plain()),
-        ("f-5", gzip.finish().unwrap(), plain().with_content_encoding("gzip".into())),
+        (
+            "f-5",
+            gzip.finish().unwrap(),
+            plain().with_content_encoding("gzip".into()),
+        ),
         ("f-6", b"\xac\xed\x00\x05t\x00\x03f-6".to_vec(), plain()),
-        ("842317", long.to_vec(), plain().with_content_type("application/x-java-serialized-object".into())),
+        (
+            "842317",
+            long.to_vec(),
+            plain().with_content_type("application/x-java-serialized-object".into()),
+        ),
         ("f-7", b"f-7".to_vec(), plain().with_content_encoding("UTF-8".into())),
-        ("f-8", br#"{"v":1,"orders":[{"id":"f-8","due":{"$date":1795000000000}}]}"#.to_vec(), plain()),
+        (
+            "f-8",
+            br#"{"v":1,"orders":[{"id":"f-8","due":{"$date":1795000000000}}]}"#.to_vec(),
+            plain(),
+        ),
     ];
     for (id, ..) in &forms {
         world.create_overdue(&called(&world, id, Duration::from_secs(60))).await;
@@ -108,9 +129,21 @@ async fn an_order_whose_gateway_takes_no_such_number_is_refused_when_it_is_creat
         .execute("insert into gateways (name, trade_nos, rule, is_default, default_since) values ('wechat', '^[A-Za-z0-9_|*-]{6,32}$', 'six or more', true, now())")
         .await;
     let insert = "insert into orders (id, amount_minor, currency, payment_deadline) values ($1, 1, 'CNY', now() + interval '1 hour')";
-    let refused = query(insert).bind("#1001").execute(&world.pool).await.unwrap_err().to_string();
-    assert!(refused.contains("wechat") && refused.contains("six or more"), "{refused}");
-    query(insert).bind("order-1001").execute(&world.pool).await.expect("a number that it takes");
+    let refused = query(insert)
+        .bind("#1001")
+        .execute(&world.pool)
+        .await
+        .unwrap_err()
+        .to_string();
+    assert!(
+        refused.contains("wechat") && refused.contains("six or more"),
+        "{refused}"
+    );
+    query(insert)
+        .bind("order-1001")
+        .execute(&world.pool)
+        .await
+        .expect("a number that it takes");
     let mut transaction = world.pool.begin().await.unwrap();
     query(insert).bind("#1002").execute(&mut *transaction).await.unwrap();
     query("insert into payments (order_id, gateway, trade_no) values ('#1002', 'wechat', 'trade-1002')")

@@ -37,11 +37,14 @@ async fn every_function_finds_its_tables_from_a_foreign_search_path() {
     // A trap for what would be looked up by the caller's path.
     world.execute("create schema shop; create table shop.orders (id bigint, state text); create table shop.payments (id bigint); create table shop.outbox (id bigint)").await;
     world.stock("tea", 10).await;
-    let orders: Vec<String> =
-        [world.order("tea", HOUR).await, world.order("tea", HOUR).await, world.order("tea", HOUR).await]
-            .into_iter()
-            .map(|order| order.id.to_string())
-            .collect();
+    let orders: Vec<String> = [
+        world.order("tea", HOUR).await,
+        world.order("tea", HOUR).await,
+        world.order("tea", HOUR).await,
+    ]
+    .into_iter()
+    .map(|order| order.id.to_string())
+    .collect();
     let [first, second, third] = [&orders[0], &orders[1], &orders[2]];
     let mut connection = world.pool.acquire().await.unwrap();
     for call in [
@@ -79,13 +82,25 @@ async fn data_alone_is_restored_into_a_schema_that_is_there() {
     let register = "insert into gateways (name, trade_nos, is_default, default_since) values ('wechat', '^[A-Za-z0-9_]{6,32}$', true, now())";
     let [paid, open] = [world.order("tea", HOUR).await, world.order("tea", HOUR).await];
     for id in [&paid.id, &open.id] {
-        world.execute(&format!("select overdue_begin_payment('{id}', 'http')")).await;
+        world
+            .execute(&format!("select overdue_begin_payment('{id}', 'http')"))
+            .await;
     }
     world.pay(&paid.id, None).await.unwrap();
-    world.execute("select overdue_arm('receipt', 'a', now() + interval '1 day')").await;
+    world
+        .execute("select overdue_arm('receipt', 'a', now() + interval '1 day')")
+        .await;
     world.execute(register).await;
-    let tables =
-        ["inventory", "gateways", "orders", "order_items", "payments", "timers", "outbox", "overdue_migrations"];
+    let tables = [
+        "inventory",
+        "gateways",
+        "orders",
+        "order_items",
+        "payments",
+        "timers",
+        "outbox",
+        "overdue_migrations",
+    ];
     let count = async || {
         let mut counts = Vec::new();
         for table in tables {
@@ -96,9 +111,13 @@ async fn data_alone_is_restored_into_a_schema_that_is_there() {
     let before = count().await;
     world.execute("create schema dump").await;
     for table in tables {
-        world.execute(&format!("create table dump.{table} as table {table}")).await;
+        world
+            .execute(&format!("create table dump.{table} as table {table}"))
+            .await;
     }
-    world.execute("truncate inventory, gateways, orders, order_items, payments, timers, outbox").await;
+    world
+        .execute("truncate inventory, gateways, orders, order_items, payments, timers, outbox")
+        .await;
     // As pg_dump begins every dump. The migrations are those of the schema that is there.
     let mut connection = world.pool.acquire().await.unwrap();
     let restores =
@@ -106,13 +125,19 @@ async fn data_alone_is_restored_into_a_schema_that_is_there() {
     sqlx::raw_sql(restores).execute(&mut *connection).await.unwrap();
     for table in tables {
         let copy = format!("insert into public.{table} overriding system value select * from dump.{table}");
-        sqlx::raw_sql(sqlx::AssertSqlSafe(copy)).execute(&mut *connection).await.expect(table);
+        sqlx::raw_sql(sqlx::AssertSqlSafe(copy))
+            .execute(&mut *connection)
+            .await
+            .expect(table);
     }
     connection.detach();
     assert_eq!(count().await, before);
     // Afterwards the rules hold again.
     let late = format!("select overdue_begin_payment('{}', 'http', 'again')", paid.id);
-    let refused = sqlx::query(sqlx::AssertSqlSafe(late)).execute(&world.pool).await.unwrap_err();
+    let refused = sqlx::query(sqlx::AssertSqlSafe(late))
+        .execute(&world.pool)
+        .await
+        .unwrap_err();
     assert!(refused.to_string().contains("no payment may begin"), "{refused}");
     world.close().await;
 }
@@ -138,14 +163,22 @@ async fn an_old_row_that_is_saved_whole_returns_no_stock_twice() {
         world.execute(&save).await;
     }
     eventually("the deadline of the other has passed", async || {
-        world.number("select count(*) from orders where status = 'pending' and payment_deadline < now()").await == 2
+        world
+            .number("select count(*) from orders where status = 'pending' and payment_deadline < now()")
+            .await
+            == 2
     })
     .await;
     for id in [&closed.id, &cancelled.id] {
         world.foreign().await.due_now(id.as_str().as_bytes()).await;
         world.becomes(id, "closed").await;
     }
-    assert_eq!(world.shelf("tea").await, (9, 1), "that of {} alone is reserved", others.id);
+    assert_eq!(
+        world.shelf("tea").await,
+        (9, 1),
+        "that of {} alone is reserved",
+        others.id
+    );
     assert_eq!(world.number(events).await, announced, "nobody is told twice");
     worker.stop().await;
     world.audit().await;
@@ -187,8 +220,10 @@ async fn an_order_that_is_pending_again_moves_its_stock_once() {
         ("paid", SAVED, "cancelled", 9),
     ];
     // The sweep's leader settles what is noted before the order ends again, or after.
-    for (at, ((first, written, then, available), is_settled)) in
-        cases.into_iter().flat_map(|case| [(case, true), (case, false)]).enumerate()
+    for (at, ((first, written, then, available), is_settled)) in cases
+        .into_iter()
+        .flat_map(|case| [(case, true), (case, false)])
+        .enumerate()
     {
         if then == OWN_PAY && !is_settled {
             continue;
@@ -197,8 +232,11 @@ async fn an_order_that_is_pending_again_moves_its_stock_once() {
         world.stock(&sku, 10).await;
         world.order(&sku, HOUR).await;
         let id = world.order(&sku, HOUR).await.id;
-        let run =
-            async |statement: &str| world.execute(&statement.replace("ID", id.as_str()).replace("SKU", &sku)).await;
+        let run = async |statement: &str| {
+            world
+                .execute(&statement.replace("ID", id.as_str()).replace("SKU", &sku))
+                .await
+        };
         let end = async |how: &str| match how {
             "cancelled" => world.cancel(&id).await.unwrap(),
             "paid" => world.pay(&id, None).await.unwrap(),
@@ -214,7 +252,11 @@ async fn an_order_that_is_pending_again_moves_its_stock_once() {
         end(then).await;
         world.becomes(&id, if then == OWN_PAY { "paid" } else { then }).await;
         run(SETTLE).await;
-        assert_eq!(world.shelf(&sku).await, (available, 1), "{first}, {written}, {then}, settled: {is_settled}");
+        assert_eq!(
+            world.shelf(&sku).await,
+            (available, 1),
+            "{first}, {written}, {then}, settled: {is_settled}"
+        );
     }
     assert_eq!(world.number("select count(*) from unreserved_orders").await, 0);
     relay.stop().await;
@@ -260,7 +302,9 @@ async fn an_order_that_is_paid_after_its_close_takes_its_stock_again_or_is_named
     }
     for id in &closed {
         world
-            .execute(&format!("update orders set status = 'paid', paid_at = now(), closed_at = null where id = '{id}'"))
+            .execute(&format!(
+                "update orders set status = 'paid', paid_at = now(), closed_at = null where id = '{id}'"
+            ))
             .await;
     }
     world.execute("select overdue_settle_revived(200)").await;
@@ -271,8 +315,10 @@ async fn an_order_that_is_paid_after_its_close_takes_its_stock_again_or_is_named
     let text = String::from_utf8_lossy(&doctor.stdout).into_owned();
     assert!(!text.contains(&format!("order {}:", closed[0])), "{text}");
     assert!(
-        text.contains(&format!("order {}: was paid after its stock had been released", closed[1]))
-            && text.contains("1 x tea"),
+        text.contains(&format!(
+            "order {}: was paid after its stock had been released",
+            closed[1]
+        )) && text.contains("1 x tea"),
         "{text}"
     );
     worker.stop().await;
@@ -288,7 +334,9 @@ async fn the_stock_of_deleted_orders_comes_back_once_and_nobody_is_called() {
     for _ in 0..5 {
         orders.push(world.order("tea", HOUR).await.id);
     }
-    world.execute(&format!("delete from orders where id = '{}'", orders[0])).await;
+    world
+        .execute(&format!("delete from orders where id = '{}'", orders[0]))
+        .await;
     world
         .execute(&format!(
             "delete from order_items where order_id = '{0}'; delete from orders where id = '{0}'",
@@ -302,7 +350,9 @@ async fn the_stock_of_deleted_orders_comes_back_once_and_nobody_is_called() {
             orders[2]
         ))
         .await;
-    world.execute("select overdue_return_freed_stock(); select overdue_return_freed_stock()").await;
+    world
+        .execute("select overdue_return_freed_stock(); select overdue_return_freed_stock()")
+        .await;
     assert_eq!(world.shelf("tea").await, (8, 2));
     let worker = world.worker();
     let foreign = world.foreign().await;
@@ -329,7 +379,9 @@ async fn stock_comes_back_once_whoever_returns_it_and_carts_keep_theirs() {
     for _ in 0..8 {
         orders.push(world.order_of(&[("tea", 3), ("cup", 1)], HOUR).await.id);
     }
-    world.execute("update inventory set available = available - 10, reserved = reserved + 10").await;
+    world
+        .execute("update inventory set available = available - 10, reserved = reserved + 10")
+        .await;
     let returned = "update inventory set available = available + 3, reserved = reserved - 3 where sku_id = 'tea'";
     // Each transaction, and how many pieces of tea and cups are reserved less after it, whoever returned them.
     let cases = [
@@ -361,9 +413,14 @@ async fn stock_comes_back_once_whoever_returns_it_and_carts_keep_theirs() {
     ];
     let (mut tea, mut cups) = (34, 18);
     for ((transaction, (less_tea, fewer_cups)), order) in cases.iter().zip(&orders) {
-        assert_eq!((world.shelf("tea").await, world.shelf("cup").await), ((100 - tea, tea), (100 - cups, cups)));
+        assert_eq!(
+            (world.shelf("tea").await, world.shelf("cup").await),
+            ((100 - tea, tea), (100 - cups, cups))
+        );
         world.execute(&transaction.replace("ORDER", order.as_str())).await;
-        world.execute("select overdue_return_freed_stock(); select overdue_return_freed_stock()").await;
+        world
+            .execute("select overdue_return_freed_stock(); select overdue_return_freed_stock()")
+            .await;
         (tea, cups) = (tea - less_tea, cups - fewer_cups);
         let shelves = (world.shelf("tea").await, world.shelf("cup").await);
         assert_eq!(shelves, ((100 - tea, tea), (100 - cups, cups)), "{transaction}");

@@ -20,21 +20,34 @@ async fn what_lanes_push_out_waits_in_the_outbox_and_is_closed_in_time() {
         let policy = json!({ "pattern": "[.]delay[.]", "definition": definition, "apply-to": "queues" });
         management(Method::PUT, &[kind, &world.vhost, "tidy"], Some(policy)).await;
         // Each order has a message of its own.
-        let apart = RelaySettings { window: Duration::from_millis(10), ..RelaySettings::default() };
+        let apart = RelaySettings {
+            window: Duration::from_millis(10),
+            ..RelaySettings::default()
+        };
         let (relay, worker) = (world.relay_with(apart), world.worker());
         let mut orders = Vec::new();
         for number in 0..ORDERS {
-            orders.push(world.order("tea", Duration::from_millis(13_000 + u64::from(number) * 50)).await);
+            orders.push(
+                world
+                    .order("tea", Duration::from_millis(13_000 + u64::from(number) * 50))
+                    .await,
+            );
         }
         eventually("those that were pushed out wait", async || worker.counted().early >= 15).await;
         let counted = worker.counted();
-        assert!(counted.messages < 10 * u64::from(ORDERS), "they went round: {counted:?}");
+        assert!(
+            counted.messages < 10 * u64::from(ORDERS),
+            "they went round: {counted:?}"
+        );
         management(Method::DELETE, &[kind, &world.vhost, "tidy"], None).await;
         for order in &orders {
             world.becomes(&order.id, "closed").await;
         }
         let counted = worker.counted();
-        assert!(counted.messages < 30 * u64::from(ORDERS), "they went round: {counted:?}");
+        assert!(
+            counted.messages < 30 * u64::from(ORDERS),
+            "they went round: {counted:?}"
+        );
         assert_eq!(world.number("select count(*) from outbox where event is null").await, 0);
         relay.stop().await;
         worker.stop().await;
@@ -63,7 +76,9 @@ async fn what_a_foreign_message_says_of_its_way_is_not_believed() {
         headers.insert("x-overdue-until".into(), AMQPValue::LongLongInt(time));
         headers.insert("x-overdue-attempt".into(), AMQPValue::LongUInt(1_000));
         let properties = BasicProperties::default().with_headers(headers);
-        foreign.publish("overdue.due", "30m.payment", order.id.as_str().as_bytes(), properties).await;
+        foreign
+            .publish("overdue.due", "30m.payment", order.id.as_str().as_bytes(), properties)
+            .await;
         world.becomes(&order.id, "closed").await;
     }
     worker.stop().await;

@@ -35,9 +35,18 @@ async fn orders_of_odd_deadlines_are_looked_at_once_and_close_when_they_are_due(
     eventually("all are closed", async || worker.counted().closed == ORDERS).await;
     let counted = worker.counted();
     // On a busy machine, a slow close holds the stock for so long that the next one is retried.
-    assert_eq!((counted.orders - counted.looked_at_again, counted.waiting), (ORDERS, 0), "{counted:?}");
+    assert_eq!(
+        (counted.orders - counted.looked_at_again, counted.waiting),
+        (ORDERS, 0),
+        "{counted:?}"
+    );
     assert!(counted.messages <= 2 * ORDERS, "{counted:?}");
-    assert_eq!(world.number("select count(*) from orders where closed_at < payment_deadline").await, 0);
+    assert_eq!(
+        world
+            .number("select count(*) from orders where closed_at < payment_deadline")
+            .await,
+        0
+    );
     relay.stop().await;
     worker.stop().await;
     world.audit().await;
@@ -51,7 +60,11 @@ async fn what_is_held_goes_back_when_the_worker_stops() {
     let (relay, worker) = (world.relay(), world.worker());
     eventually("all are held", async || worker.counted().held_orders == 1_000).await;
     let counted = worker.counted();
-    assert_eq!((counted.orders, counted.messages), (0, 0), "neither looked at nor acked: {counted:?}");
+    assert_eq!(
+        (counted.orders, counted.messages),
+        (0, 0),
+        "neither looked at nor acked: {counted:?}"
+    );
     worker.stop().await;
     let next = world.worker();
     eventually("the next holds them", async || next.counted().held_orders == 1_000).await;
@@ -78,11 +91,17 @@ async fn what_happens_to_an_order_while_it_is_held_counts() {
         (counted.unchanged, counted.waiting) == (1, 1)
     })
     .await;
-    assert_eq!((world.status(&paid.id).await, world.status(&extended.id).await), ("paid".into(), "pending".into()));
+    assert_eq!(
+        (world.status(&paid.id).await, world.status(&extended.id).await),
+        ("paid".into(), "pending".into())
+    );
     assert!(past < forward.deadline && later > extended.deadline);
     let sooner = world.set_deadline(&extended.id, 1.0).await;
     world.becomes(&extended.id, "closed").await;
-    let early = format!("select count(*) from orders where id = '{}' and closed_at < '{sooner}'", extended.id);
+    let early = format!(
+        "select count(*) from orders where id = '{}' and closed_at < '{sooner}'",
+        extended.id
+    );
     assert_eq!(world.number(&early).await, 0);
     relay.stop().await;
     worker.stop().await;

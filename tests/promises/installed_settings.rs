@@ -26,8 +26,16 @@ impl Installation {
 
     async fn run(&self, arguments: &[&str], variables: &[(&str, &str)]) -> Output {
         let mut command = Command::new(binary());
-        command.env_clear().env("OVERDUE_SETTINGS_DIR", self.0.path()).envs(variables.iter().copied());
-        command.args(arguments).current_dir(repository("")).output().await.unwrap()
+        command
+            .env_clear()
+            .env("OVERDUE_SETTINGS_DIR", self.0.path())
+            .envs(variables.iter().copied());
+        command
+            .args(arguments)
+            .current_dir(repository(""))
+            .output()
+            .await
+            .unwrap()
     }
 
     async fn text(&self, arguments: &[&str], variables: &[(&str, &str)]) -> String {
@@ -40,7 +48,9 @@ impl Installation {
         let json = self.text(&[&["settings", "--json"], flags].concat(), variables).await;
         let rows: Vec<BTreeMap<String, String>> =
             serde_json::from_str(&json.replace(self.0.path().to_str().unwrap(), "installed")).unwrap();
-        rows.iter().map(|row| (row["name"].clone(), format!("{} from {}", row["value"], row["source"]))).collect()
+        rows.iter()
+            .map(|row| (row["name"].clone(), format!("{} from {}", row["value"], row["source"])))
+            .collect()
     }
 }
 
@@ -49,7 +59,9 @@ async fn a_command_without_settings_uses_the_installed_ones() {
     let world = World::without_broker().await;
     let installation = Installation::new("OVERDUE_KEEP_ORDERS=90days\nOVERDUE_LOG=\"''\"", &world.database_url);
 
-    let audit = installation.run(&["audit", "--json"], &[("OVERDUE_DATABASE_URL", "")]).await;
+    let audit = installation
+        .run(&["audit", "--json"], &[("OVERDUE_DATABASE_URL", "")])
+        .await;
     assert_eq!(serde_json::from_slice::<Value>(&audit.stdout).unwrap()["clean"], true);
 
     let pruned = installation.run(&["prune", "--dry-run"], &[]).await;
@@ -62,14 +74,21 @@ async fn flags_win_over_variables_and_those_over_installed_settings() {
     let installation = Installation::without_server(
         "OVERDUE_SHARDS=2\nOVERDUE_PIPELINES=2\nOVERDUE_SWEEP_EVERY=2s\nOVERDUE_API_TOKEN_FILE=/etc/hostname",
     );
-    let variables = [("OVERDUE_SHARDS", "3"), ("OVERDUE_PIPELINES", "3"), ("OVERDUE_API_TOKEN", "secret")];
+    let variables = [
+        ("OVERDUE_SHARDS", "3"),
+        ("OVERDUE_PIPELINES", "3"),
+        ("OVERDUE_API_TOKEN", "secret"),
+    ];
     let settings = installation.settings(&["--shards=4", "--all"], &variables).await;
 
     assert_eq!(settings["OVERDUE_SHARDS"], "4 from flag");
     assert_eq!(settings["OVERDUE_PIPELINES"], "3 from variable");
     assert_eq!(settings["OVERDUE_SWEEP_EVERY"], "2s from installed");
     assert_eq!(settings["OVERDUE_SWEEP_GRACE"], "1m from default");
-    assert!(!settings.contains_key("OVERDUE_API_TOKEN_FILE"), "a secret replaces its file");
+    assert!(
+        !settings.contains_key("OVERDUE_API_TOKEN_FILE"),
+        "a secret replaces its file"
+    );
 }
 
 #[tokio::test]
@@ -78,12 +97,21 @@ async fn a_command_that_names_a_server_or_a_shop_gets_no_installed_setting() {
 
     for settings in [
         installation.settings(&["--shop-file=staging.toml"], &[]).await,
-        installation.settings(&[], &[("OVERDUE_SHOP_DATABASE_URL", "mysql://127.0.0.1/staging")]).await,
+        installation
+            .settings(&[], &[("OVERDUE_SHOP_DATABASE_URL", "mysql://127.0.0.1/staging")])
+            .await,
         installation.settings(&["--database-url-file=staging"], &[]).await,
-        installation.settings(&[], &[("OVERDUE_DATABASE_URL", "postgres://127.0.0.1/staging")]).await,
-        installation.settings(&[], &[("OVERDUE_AMQP_URL_FILE", "staging")]).await,
+        installation
+            .settings(&[], &[("OVERDUE_DATABASE_URL", "postgres://127.0.0.1/staging")])
+            .await,
+        installation
+            .settings(&[], &[("OVERDUE_AMQP_URL_FILE", "staging")])
+            .await,
     ] {
-        assert!(!settings.values().any(|setting| setting.ends_with("from installed")), "{settings:?}");
+        assert!(
+            !settings.values().any(|setting| setting.ends_with("from installed")),
+            "{settings:?}"
+        );
     }
 }
 
@@ -91,7 +119,12 @@ async fn a_command_that_names_a_server_or_a_shop_gets_no_installed_setting() {
 async fn a_command_without_servers_is_complete_with_any_setting() {
     let installation = Installation::without_server("OVERDUE_PAYMENT_TIMEOUTS=47m");
 
-    assert!(installation.text(&["topology", "export"], &[("OVERDUE_LOG", "warn")]).await.contains("delay.47m"));
+    assert!(
+        installation
+            .text(&["topology", "export"], &[("OVERDUE_LOG", "warn")])
+            .await
+            .contains("delay.47m")
+    );
     let own = installation.text(&["topology", "export", "--shards=2"], &[]).await;
     assert!(own.contains("delay.30m.1") && !own.contains("delay.47m"));
 }
@@ -106,7 +139,11 @@ async fn only_a_copy_of_the_installed_shop_file_gets_its_settings() {
     for (file, uses_url) in [(copy.to_str().unwrap(), true), ("deny.toml", false)] {
         for arguments in [["shop", "check", file], ["doctor", "--shop-file", file]] {
             let error = installation.text(&arguments, &[]).await;
-            assert_eq!(error.contains("OVERDUE_SHOP_DATABASE_URL: the URL must"), uses_url, "{arguments:?}: {error}");
+            assert_eq!(
+                error.contains("OVERDUE_SHOP_DATABASE_URL: the URL must"),
+                uses_url,
+                "{arguments:?}: {error}"
+            );
         }
     }
 }
@@ -118,7 +155,10 @@ async fn demo_and_dev_ignore_the_installed_deployment() {
 
     for arguments in [&["demo"][..], &["dev", "--data-dir", data.to_str().unwrap()]] {
         let error = installation.text(arguments, &[("OVERDUE_PG_BIN", "/nowhere")]).await;
-        assert!(error.contains("/nowhere") && !error.contains("OVERDUE_STATEMENT_TIMEOUT"), "{error}");
+        assert!(
+            error.contains("/nowhere") && !error.contains("OVERDUE_STATEMENT_TIMEOUT"),
+            "{error}"
+        );
     }
 }
 

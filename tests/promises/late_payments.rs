@@ -24,12 +24,18 @@ async fn accept(world: &World) {
 }
 
 async fn close(world: &World, id: &OrderId) {
-    world.store().close_due(std::slice::from_ref(id), &Actor::on_timeout("worker"), None).await.unwrap();
+    world
+        .store()
+        .close_due(std::slice::from_ref(id), &Actor::on_timeout("worker"), None)
+        .await
+        .unwrap();
     assert_eq!(world.status(id).await, "closed");
 }
 
 async fn closed_order(world: &World, items: &[(&str, i64)]) -> OrderId {
-    let order = world.create_overdue(&world.new_order(items, Duration::from_hours(1))).await;
+    let order = world
+        .create_overdue(&world.new_order(items, Duration::from_hours(1)))
+        .await;
     close(world, &order.id).await;
     order.id
 }
@@ -38,8 +44,16 @@ async fn closed_order(world: &World, items: &[(&str, i64)]) -> OrderId {
 pub(crate) fn payment(id: &OrderId, in_minutes: i64) -> Payment {
     let name = format!("trade-{id}-{in_minutes}");
     let paid_at = Some(OffsetDateTime::now_utc() + time::Duration::minutes(in_minutes));
-    let amount = Money { minor: 1999, currency: "CNY".to_owned() };
-    let receipt = Receipt { transaction_id: name.clone(), paid_at, amount, combined: false };
+    let amount = Money {
+        minor: 1999,
+        currency: "CNY".to_owned(),
+    };
+    let receipt = Receipt {
+        transaction_id: name.clone(),
+        paid_at,
+        amount,
+        combined: false,
+    };
     Payment {
         id: id.clone(),
         gateway: "wechat".to_owned(),
@@ -74,25 +88,50 @@ pub(crate) async fn pay(store: &dyn OrderStore, payments: &[Payment]) -> Vec<Pay
 async fn one_payment_revives_the_order_and_another_goes_back() {
     let world = World::new().await;
     world.stock("tea", 5).await;
-    let (refunded, id) = (closed_order(&world, &[("tea", 1)]).await, closed_order(&world, &[("tea", 2)]).await);
+    let (refunded, id) = (
+        closed_order(&world, &[("tea", 1)]).await,
+        closed_order(&world, &[("tea", 2)]).await,
+    );
     let roles = DatabaseRoles::create(&world).await;
     let store = store::PostgresStore::with_time_limit(roles.client("worker", Purpose::Settle), world.statement_timeout);
     assert_eq!(pay(&store, &[payment(&refunded, 0)]).await, [Late], "by default");
     accept(&world).await;
-    assert_eq!(pay(&store, &[payment(&refunded, 0)]).await, [AlreadyRecorded], "its refund has begun");
+    assert_eq!(
+        pay(&store, &[payment(&refunded, 0)]).await,
+        [AlreadyRecorded],
+        "its refund has begun"
+    );
     for (minutes, outcome) in [(0, Revived), (0, AlreadyRecorded), (1, Duplicate)] {
         assert_eq!(pay(&store, &[payment(&id, minutes)]).await, [outcome]);
     }
-    assert_eq!((world.status(&refunded).await.as_str(), world.status(&id).await.as_str()), ("closed", "paid"));
-    store::settle_reopened_stock(&world.client(1, Purpose::Settle)).await.unwrap();
+    assert_eq!(
+        (world.status(&refunded).await.as_str(), world.status(&id).await.as_str()),
+        ("closed", "paid")
+    );
+    store::settle_reopened_stock(&world.client(1, Purpose::Settle))
+        .await
+        .unwrap();
     assert_eq!(world.shelf("tea").await, (3, 0));
-    let [paid] = &written(&world, "order.paid").await[..] else { panic!("not one event") };
-    assert_eq!((&paid["revived"], &paid["items"]), (&json!(true), &json!([{ "sku": "tea", "quantity": 2 }])));
+    let [paid] = &written(&world, "order.paid").await[..] else {
+        panic!("not one event")
+    };
+    assert_eq!(
+        (&paid["revived"], &paid["items"]),
+        (&json!(true), &json!([{ "sku": "tea", "quantity": 2 }]))
+    );
     assert_eq!(written(&world, "payment.late").await.len(), 2);
     world.audit().await;
-    world.execute("delete from payments where transaction_id = (select max(transaction_id) from orders)").await;
+    world
+        .execute("delete from payments where transaction_id = (select max(transaction_id) from orders)")
+        .await;
     let audit = world.look_at_the_books().await;
-    assert!(audit.checks.iter().any(|check| check.name == "revived_by_payment" && check.violations == 1), "{audit:#?}");
+    assert!(
+        audit
+            .checks
+            .iter()
+            .any(|check| check.name == "revived_by_payment" && check.violations == 1),
+        "{audit:#?}"
+    );
     roles.drop().await;
     world.close().await;
 }
@@ -109,7 +148,10 @@ async fn orders_of_a_batch_get_the_stock_in_turn_and_none_gets_a_part() {
         closed_order(&world, &[("tea", 2)]).await,
         closed_order(&world, &[("tea", 1)]).await,
     ];
-    let pending = world.order_of(&[("tea", 1), ("cup", 1)], Duration::from_hours(1)).await.id;
+    let pending = world
+        .order_of(&[("tea", 1), ("cup", 1)], Duration::from_hours(1))
+        .await
+        .id;
     let payments = [(&with_cup, 0), (&second, 2), (&first, 1), (&small, 3), (&pending, 0)];
     let outcomes = pay(&*world.store(), &payments.map(|(id, minutes)| payment(id, minutes))).await;
     assert_eq!(outcomes, [Late, Late, Revived, Revived, PaymentOutcome::Paid]);
@@ -128,13 +170,19 @@ async fn a_customer_who_takes_the_last_piece_meanwhile_keeps_it() {
     let new = world.new_order(&[("tea", 1)], Duration::from_hours(1));
     shop::create_in(&mut checkout, &new).await.unwrap();
     let commit = async {
-        eventually("the payment waits for the stock", async || world.waiting_for_locks().await > 0).await;
+        eventually("the payment waits for the stock", async || {
+            world.waiting_for_locks().await > 0
+        })
+        .await;
         checkout.commit().await.unwrap();
     };
     let paying = async {
         // A store that has found the stock locked for long does not wait for it again.
         loop {
-            let reply = world.store().pay(&[payment(&id, 0)], &Actor::on_timeout("worker"), None).await;
+            let reply = world
+                .store()
+                .pay(&[payment(&id, 0)], &Actor::on_timeout("worker"), None)
+                .await;
             match reply.map(|mut reply| reply.items.remove(&id)) {
                 Ok(Some(ItemReply::Done(outcome))) => break outcome,
                 Ok(_) | Err(store::StoreError::Slow(_)) => {}
@@ -161,8 +209,13 @@ async fn only_a_timeout_is_undone_and_only_within_the_grace() {
     ];
     world.cancel(&cancelled).await.unwrap();
     // A worker makes the close that the operator has requested.
-    let operator = Operator { kind: "support".to_owned(), name: "alice".to_owned() };
-    shop::make_due(&mut *world.connection().await, &by_operator, "fraud", Some(&operator)).await.unwrap();
+    let operator = Operator {
+        kind: "support".to_owned(),
+        name: "alice".to_owned(),
+    };
+    shop::make_due(&mut *world.connection().await, &by_operator, "fraud", Some(&operator))
+        .await
+        .unwrap();
     close(&world, &by_operator).await;
     world
         .execute(&format!(
@@ -171,7 +224,11 @@ async fn only_a_timeout_is_undone_and_only_within_the_grace() {
              update inventory set available = available + 2, reserved = reserved - 2"
         ))
         .await;
-    world.execute(&format!("update orders set status = 'pending' where id = '{saved_again}'")).await;
+    world
+        .execute(&format!(
+            "update orders set status = 'pending' where id = '{saved_again}'"
+        ))
+        .await;
     close(&world, &saved_again).await;
     world.execute("delete from unreserved_orders").await;
     let [too_late, in_time, opted_out] = [
@@ -179,8 +236,13 @@ async fn only_a_timeout_is_undone_and_only_within_the_grace() {
         closed_order(&world, &[("tea", 1)]).await,
         closed_order(&world, &[("tea", 1)]).await,
     ];
-    let options = OrderOptions { late_payments: Some(LatePayments::Refund), ..OrderOptions::default() };
-    shop::set_options(&mut *world.connection().await, &opted_out, &options).await.unwrap();
+    let options = OrderOptions {
+        late_payments: Some(LatePayments::Refund),
+        ..OrderOptions::default()
+    };
+    shop::set_options(&mut *world.connection().await, &opted_out, &options)
+        .await
+        .unwrap();
     let payments = [
         (&cancelled, 0),
         (&by_operator, 0),
@@ -202,10 +264,18 @@ async fn an_order_that_accepts_is_revived_by_a_payment_that_a_lookup_finds() {
     world.stock("tea", 10).await;
     let api = Server::start(&world, &[]).await;
     let new = |id: &str, late: &str| json!({ "id": id, "items": [{ "sku": "tea", "quantity": 1 }], "amount_minor": 1999, "currency": "CNY", "late_payments": late });
-    assert_eq!(api.post("/orders", new("wrong-1", "keep")).await.0, StatusCode::UNPROCESSABLE_ENTITY);
-    assert_eq!(api.post("/orders", new("accepts-1", "accept")).await.0, StatusCode::CREATED);
+    assert_eq!(
+        api.post("/orders", new("wrong-1", "keep")).await.0,
+        StatusCode::UNPROCESSABLE_ENTITY
+    );
+    assert_eq!(
+        api.post("/orders", new("accepts-1", "accept")).await.0,
+        StatusCode::CREATED
+    );
     api.process.stop().await;
-    world.execute("select overdue_begin_payment('accepts-1', 'wechat')").await;
+    world
+        .execute("select overdue_begin_payment('accepts-1', 'wechat')")
+        .await;
     world.set_deadline(&id("accepts-1"), -1.0).await;
     let process = world.start_command(impatient_command(&world, &simulator, "worker,sweep"));
     world.becomes(&id("accepts-1"), "closed").await;
@@ -213,7 +283,10 @@ async fn an_order_that_accepts_is_revived_by_a_payment_that_a_lookup_finds() {
     assert!(simulator.ledger().pay("accepts-1"));
     world.becomes(&id("accepts-1"), "paid").await;
     process.stop().await;
-    assert_eq!((world.shelf("tea").await, simulator.ledger().refunds().len()), ((9, 0), 0));
+    assert_eq!(
+        (world.shelf("tea").await, simulator.ledger().refunds().len()),
+        ((9, 0), 0)
+    );
     world.audit().await;
     world.close().await;
 }
@@ -222,19 +295,33 @@ async fn an_order_that_accepts_is_revived_by_a_payment_that_a_lookup_finds() {
 async fn orders_behind_views_are_revived() {
     let world = world_over("bigint").await;
     let more_columns = "select sku as sku_id, available, reserved, 1 as batch, 2 as taken from shop.stock";
-    world.execute(&format!("create or replace view inventory as {more_columns}")).await;
+    world
+        .execute(&format!("create or replace view inventory as {more_columns}"))
+        .await;
     accept(&world).await;
     let (id, closed_again) = (order(&world, "1", -1).await, order(&world, "2", -1).await);
     close(&world, &id).await;
     close(&world, &closed_again).await;
     // The shop has reopened this one and closed it itself, which leaves no row in the log.
-    world.execute("update shop.orders set closed_at = closed_at + interval '1 minute' where no = 2").await;
-    assert_eq!(pay(&*world.store(), &[payment(&id, 0), payment(&closed_again, 0)]).await, [Revived, Late]);
+    world
+        .execute("update shop.orders set closed_at = closed_at + interval '1 minute' where no = 2")
+        .await;
     assert_eq!(
-        world.number("select count(*) from shop.orders where no = 1 and state = 'paid' and closed_at is null").await,
+        pay(&*world.store(), &[payment(&id, 0), payment(&closed_again, 0)]).await,
+        [Revived, Late]
+    );
+    assert_eq!(
+        world
+            .number("select count(*) from shop.orders where no = 1 and state = 'paid' and closed_at is null")
+            .await,
         1
     );
-    assert_eq!(world.number("select available * 100::bigint + reserved from shop.stock").await, 8900);
+    assert_eq!(
+        world
+            .number("select available * 100::bigint + reserved from shop.stock")
+            .await,
+        8900
+    );
     world.audit().await;
     world.close().await;
 }
@@ -243,19 +330,29 @@ async fn orders_behind_views_are_revived() {
 async fn a_shops_service_revives_its_order_if_the_rule_allows_it() {
     let (world, shop) = (World::new().await, ShopService::default());
     let store = crate::remote_orders::store(&world, &shop);
-    store::register_order_location(&world.client(1, Purpose::Shop), store::OrderLocation::ShopService).await.unwrap();
+    store::register_order_location(&world.client(1, Purpose::Shop), store::OrderLocation::ShopService)
+        .await
+        .unwrap();
     for name in ["default", "revived", "too-late"] {
         shop.order(name, -1);
-        store.settle(&load(&*store, &[name]).await, &Actor::on_timeout("worker"), None).await.unwrap();
+        store
+            .settle(&load(&*store, &[name]).await, &Actor::on_timeout("worker"), None)
+            .await
+            .unwrap();
     }
     assert_eq!(pay(&*store, &[payment(&id("default"), 0)]).await, [Late]);
     accept(&world).await;
     let outcomes = pay(&*store, &[payment(&id("revived"), 0), payment(&id("too-late"), 61)]).await;
     assert_eq!(outcomes, [Revived, Late]);
     assert_eq!(pay(&*store, &[payment(&id("revived"), 1)]).await, [Duplicate]);
-    assert_eq!(["default", "revived", "too-late"].map(|name| shop.status(name)), ["closed", "paid", "closed"]);
+    assert_eq!(
+        ["default", "revived", "too-late"].map(|name| shop.status(name)),
+        ["closed", "paid", "closed"]
+    );
     assert_eq!(shop.stock(), (2, 0));
-    let [paid] = &written(&world, "order.paid").await[..] else { panic!("not one event") };
+    let [paid] = &written(&world, "order.paid").await[..] else {
+        panic!("not one event")
+    };
     assert_eq!((&paid["revived"], &paid["items"]), (&json!(true), &json!(null)));
     world.audit().await;
     world.close().await;
@@ -266,10 +363,15 @@ async fn a_shops_service_revives_its_order_if_the_rule_allows_it() {
 async fn a_close_that_is_recorded_late_does_not_refund_the_payment_that_the_shop_keeps() {
     let (world, shop) = (World::new().await, ShopService::default());
     let (store, payments) = (crate::remote_orders::store(&world, &shop), [payment(&id("raced"), 0)]);
-    store::register_order_location(&world.client(1, Purpose::Shop), store::OrderLocation::ShopService).await.unwrap();
+    store::register_order_location(&world.client(1, Purpose::Shop), store::OrderLocation::ShopService)
+        .await
+        .unwrap();
     accept(&world).await;
     shop.order("raced", -1);
-    store.settle(&load(&*store, &["raced"]).await, &Actor::on_timeout("worker"), None).await.unwrap();
+    store
+        .settle(&load(&*store, &["raced"]).await, &Actor::on_timeout("worker"), None)
+        .await
+        .unwrap();
     // At the commit of any transaction that leaves the row pending, the close comes in between.
     world
         .execute(
@@ -282,7 +384,13 @@ async fn a_close_that_is_recorded_late_does_not_refund_the_payment_that_the_shop
         )
         .await;
     assert_eq!(pay(&*store, &payments).await, [Revived]);
-    assert_eq!((shop.status("raced").as_str(), world.number("select count(*) from refunds").await), ("paid", 0));
+    assert_eq!(
+        (
+            shop.status("raced").as_str(),
+            world.number("select count(*) from refunds").await
+        ),
+        ("paid", 0)
+    );
     world.close().await;
 }
 
@@ -292,22 +400,42 @@ async fn all_processes_agree_on_the_rule() {
     let start = |settings: &[&str]| world.start(&[&["run", "--only", "sweep"], settings].concat());
     let rule = async || String::from_utf8(world.overdue(&["late-payments"]).await.stdout).unwrap();
     let first = start(&["--late-payments", "Accept"]);
-    eventually("the process has a heartbeat", async || world.number("select count(*) from processes").await == 1).await;
-    for mut other in [start(&[]), start(&["--late-payments", "accept", "--late-payments-within", "2h"])] {
+    eventually("the process has a heartbeat", async || {
+        world.number("select count(*) from processes").await == 1
+    })
+    .await;
+    for mut other in [
+        start(&[]),
+        start(&["--late-payments", "accept", "--late-payments-within", "2h"]),
+    ] {
         assert_eq!(other.ended().await.code(), Some(2));
-        other.says("runs with OVERDUE_LATE_PAYMENTS=accept OVERDUE_LATE_PAYMENTS_WITHIN=1h").await;
+        other
+            .says("runs with OVERDUE_LATE_PAYMENTS=accept OVERDUE_LATE_PAYMENTS_WITHIN=1h")
+            .await;
     }
     // An operator changes the rule while the process runs.
-    assert!(world.overdue(&["late-payments", "--within", "2h"]).await.status.success());
+    assert!(
+        world
+            .overdue(&["late-payments", "--within", "2h"])
+            .await
+            .status
+            .success()
+    );
     first.says("an operator has changed the rule").await;
     let second = start(&["--late-payments", "accept", "--late-payments-within", "120m"]);
     second.says("running").await;
     first.stop().await;
     second.stop().await;
-    assert_eq!(rule().await, "OVERDUE_LATE_PAYMENTS=accept OVERDUE_LATE_PAYMENTS_WITHIN=2h\n");
+    assert_eq!(
+        rule().await,
+        "OVERDUE_LATE_PAYMENTS=accept OVERDUE_LATE_PAYMENTS_WITHIN=2h\n"
+    );
     let mut alone = start(&[]);
     alone.says("running").await;
-    assert_eq!(rule().await, "OVERDUE_LATE_PAYMENTS=refund OVERDUE_LATE_PAYMENTS_WITHIN=1h\n");
+    assert_eq!(
+        rule().await,
+        "OVERDUE_LATE_PAYMENTS=refund OVERDUE_LATE_PAYMENTS_WITHIN=1h\n"
+    );
     // A process that started at the same moment has registered its own.
     world.execute("update order_policy set late_payments = 'accept'").await;
     assert_eq!(alone.ended().await.code(), Some(2));

@@ -11,7 +11,10 @@ struct Notifier {
 
 impl Notifier {
     async fn new() -> Self {
-        Self { world: World::new().await, folder: tempfile::tempdir().unwrap() }
+        Self {
+            world: World::new().await,
+            folder: tempfile::tempdir().unwrap(),
+        }
     }
 
     fn command(&self, arguments: &[&str]) -> Command {
@@ -26,7 +29,12 @@ impl Notifier {
         let _ = std::fs::remove_file(&file);
 
         let mut command = self.command(flags);
-        let output = command.args(["sh", "-c", "cat >message"]).envs(variables.iter().copied()).output().await.unwrap();
+        let output = command
+            .args(["sh", "-c", "cat >message"])
+            .envs(variables.iter().copied())
+            .output()
+            .await
+            .unwrap();
         assert!(output.status.success(), "{output:?}");
         std::fs::read_to_string(file).ok()
     }
@@ -46,7 +54,10 @@ async fn each_refund_that_needs_an_operator_is_reported_once() {
     notifier.add_refund("first").await;
 
     let message = notifier.message(&[], &[]).await.unwrap();
-    assert!(message.contains("refunds: 1 need an operator") && message.contains("audit: the rule"), "{message}");
+    assert!(
+        message.contains("refunds: 1 need an operator") && message.contains("audit: the rule"),
+        "{message}"
+    );
     assert_eq!(notifier.message(&[], &[]).await, None);
 
     // The number of refunds stays the same.
@@ -69,7 +80,13 @@ async fn a_check_that_cannot_run_is_reported_until_the_command_succeeds() {
         assert_eq!(failed.status.code(), Some(10), "{failed:?}");
     }
 
-    assert!(notifier.message(&[], &invalid).await.unwrap().contains("OVERDUE_STATEMENT_TIMEOUT"));
+    assert!(
+        notifier
+            .message(&[], &invalid)
+            .await
+            .unwrap()
+            .contains("OVERDUE_STATEMENT_TIMEOUT")
+    );
     assert_eq!(notifier.message(&[], &invalid).await, None);
     assert!(notifier.message(&["--always"], &invalid).await.is_some());
     notifier.world.close().await;

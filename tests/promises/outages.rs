@@ -41,9 +41,16 @@ async fn a_due_queue_that_is_deleted_and_declared_again_is_consumed_again() {
     foreign.due_now(first.id.as_str().as_bytes()).await;
     world.becomes(&first.id, "closed").await;
     // The server cancels the consumer; that ends its stream without an error.
-    management(Method::DELETE, &["queues", &world.vhost, "overdue.v1.due.payment"], None).await;
+    management(
+        Method::DELETE,
+        &["queues", &world.vhost, "overdue.v1.due.payment"],
+        None,
+    )
+    .await;
     eventually("the worker has noticed", async || worker.counted().held >= 1).await;
-    broker::declare(&broker::Topology::new(&world.lanes), &world.broker()).await.unwrap();
+    broker::declare(&broker::Topology::new(&world.lanes), &world.broker())
+        .await
+        .unwrap();
     let second = world.overdue_order("tea").await;
     foreign.due_now(second.id.as_str().as_bytes()).await;
     world.becomes(&second.id, "closed").await;
@@ -81,7 +88,11 @@ async fn a_subscription_that_ends_while_a_batch_is_in_hand_is_renewed() {
     let world = World::new().await;
     world.stock("tea", 50).await;
     let renew_idle_after = Duration::from_millis(500);
-    let worker = world.worker_with(PipelineSettings { pipelines: 1, renew_idle_after, ..PipelineSettings::default() });
+    let worker = world.worker_with(PipelineSettings {
+        pipelines: 1,
+        renew_idle_after,
+        ..PipelineSettings::default()
+    });
     let foreign = world.foreign().await;
     for _ in 0..10 {
         let warm = world.overdue_order("tea").await;
@@ -95,8 +106,15 @@ async fn a_subscription_that_ends_while_a_batch_is_in_hand_is_renewed() {
     foreign.due_now(buffered.id.as_str().as_bytes()).await;
     foreign.queue_holds("overdue.v1.due.payment", 0).await;
     // RabbitMQ 3.10 does not even tell the consumer, when the queue is there again so soon.
-    management(Method::DELETE, &["queues", &world.vhost, "overdue.v1.due.payment"], None).await;
-    broker::declare(&broker::Topology::new(&world.lanes), &world.broker()).await.unwrap();
+    management(
+        Method::DELETE,
+        &["queues", &world.vhost, "overdue.v1.due.payment"],
+        None,
+    )
+    .await;
+    broker::declare(&broker::Topology::new(&world.lanes), &world.broker())
+        .await
+        .unwrap();
     gate.open().await;
     // An order that is locked for long goes round by a lane. If it came back while there was no queue, it was parked.
     foreign.due_now(in_hand.id.as_str().as_bytes()).await;

@@ -16,12 +16,19 @@ pub(crate) fn trigger(code: &str) -> String {
 
 pub(crate) async fn make_bad(world: &World, order: &shop::Order) {
     let sql = "update orders set amount_minor = 666 where id = $1";
-    sqlx::query(sql).bind(order.id.as_str()).execute(&world.pool).await.unwrap();
+    sqlx::query(sql)
+        .bind(order.id.as_str())
+        .execute(&world.pool)
+        .await
+        .unwrap();
 }
 
 pub(crate) async fn session(world: &World, locks: &str) -> PgConnection {
     let mut session = PgConnection::connect(&world.database_url).await.unwrap();
-    sqlx::raw_sql(AssertSqlSafe(format!("begin; {locks}"))).execute(&mut session).await.unwrap();
+    sqlx::raw_sql(AssertSqlSafe(format!("begin; {locks}")))
+        .execute(&mut session)
+        .await
+        .unwrap();
     session
 }
 
@@ -51,11 +58,21 @@ async fn one_call_closes_what_is_free_and_names_what_is_locked() {
         recheck: None,
     };
     let closings: Vec<CloseRequest> = orders.iter().map(closing).collect();
-    let reply = world.store().settle(&closings, &Actor::on_timeout("test"), None).await.unwrap();
-    let done: Vec<bool> = orders.iter().map(|order| matches!(reply.items[&order.id], ItemReply::Done(_))).collect();
+    let reply = world
+        .store()
+        .settle(&closings, &Actor::on_timeout("test"), None)
+        .await
+        .unwrap();
+    let done: Vec<bool> = orders
+        .iter()
+        .map(|order| matches!(reply.items[&order.id], ItemReply::Done(_)))
+        .collect();
     assert_eq!(done, [true, false, true, false, false], "{:?}", reply.items);
     assert!(
-        orders.iter().zip(done).all(|(order, done)| done || matches!(reply.items[&order.id], ItemReply::Locked(_)))
+        orders
+            .iter()
+            .zip(done)
+            .all(|(order, done)| done || matches!(reply.items[&order.id], ItemReply::Locked(_)))
     );
     drop(session);
     world.close().await;
@@ -137,7 +154,10 @@ async fn columns_of_other_types_work_or_are_named_at_the_start() {
             "alter table inventory alter column available type bigint",
             "order_items.quantity is numeric and inventory.available is not",
         ),
-        ("alter table orders rename column currency to cur", "orders.currency is missing"),
+        (
+            "alter table orders rename column currency to cur",
+            "orders.currency is missing",
+        ),
     ] {
         world.execute(change).await;
         for arguments in [&["run", "--only", "worker"][..], &["audit"]] {
@@ -155,13 +175,20 @@ async fn columns_of_other_types_work_or_are_named_at_the_start() {
 async fn orders_with_deadlines_at_the_edge_of_time_close() {
     let world = World::new().await;
     world.stock("tea", 100).await;
-    world.execute("alter table orders drop constraint orders_payment_deadline_check").await;
+    world
+        .execute("alter table orders drop constraint orders_payment_deadline_check")
+        .await;
     let foreign = world.foreign().await;
     let worker = world.worker();
     for deadline in ["-infinity", "0001-01-01", "4712-01-01 BC", "1900-01-01", "1999-12-31"] {
         let order = world.overdue_order("tea").await;
         let sql = "update orders set payment_deadline = $2::text::timestamptz where id = $1";
-        sqlx::query(sql).bind(order.id.as_str()).bind(deadline).execute(&world.pool).await.unwrap();
+        sqlx::query(sql)
+            .bind(order.id.as_str())
+            .bind(deadline)
+            .execute(&world.pool)
+            .await
+            .unwrap();
         foreign.due_now(order.id.as_str().as_bytes()).await;
         world.becomes(&order.id, "closed").await;
     }

@@ -61,9 +61,11 @@ async fn they_are_searched_by_their_index() {
         let read = tests::scanned_by(&mut transaction, "shop.orders", begin_payment).await;
         assert_eq!(read, 0, "{number}: a payment that begins looks its order up");
         transaction.commit().await.unwrap();
-        for (name, arguments) in
-            [("load", "array['842317'], null"), ("lock", "array['842317']"), ("open_payments", "10")]
-        {
+        for (name, arguments) in [
+            ("load", "array['842317'], null"),
+            ("lock", "array['842317']"),
+            ("open_payments", "10"),
+        ] {
             let plan = plan(&world, name, arguments).await;
             assert!(!plan.contains("Seq Scan on orders"), "{name} with {number}: {plan}");
         }
@@ -98,10 +100,16 @@ async fn an_old_row_that_is_saved_again_returns_no_stock_twice() {
     let id = order(&world, "842317", -60).await;
     let (worker, foreign) = (world.worker(), world.foreign().await);
     for _ in 0..2 {
-        world.execute("update shop.orders set state = 'pending', closed_at = null where no = 842317").await;
+        world
+            .execute("update shop.orders set state = 'pending', closed_at = null where no = 842317")
+            .await;
         foreign.due_now(id.as_str().as_bytes()).await;
         world.becomes(&id, "closed").await;
-        assert_eq!(world.number("select sum(reserved) from inventory").await, 1, "that of the other order");
+        assert_eq!(
+            world.number("select sum(reserved) from inventory").await,
+            1,
+            "that of the other order"
+        );
     }
     worker.stop().await;
     world.close().await;
@@ -135,7 +143,11 @@ async fn what_a_view_shows_twice_is_left_alone_and_named() {
     let foreign = world.foreign().await;
     foreign.due_now(b"842317").await;
     let parked = foreign.parked(1).await.remove(0);
-    assert!(parked.header("x-overdue-detail").unwrap().contains("more than one row"), "{:?}", parked.reason());
+    assert!(
+        parked.header("x-overdue-detail").unwrap().contains("more than one row"),
+        "{:?}",
+        parked.reason()
+    );
     foreign.due_now(b"842318").await;
     world.becomes(&once, "closed").await;
     assert_eq!(world.status(&twice).await, "pending");
@@ -144,18 +156,29 @@ async fn what_a_view_shows_twice_is_left_alone_and_named() {
     let settle = "select overdue_refuse_copy('inventory', 'tea')";
     let refusal = sqlx::query(settle).execute(&world.pool).await.unwrap_err();
     let refusal: &PgDatabaseError = refusal.as_database_error().unwrap().downcast_ref();
-    assert!(refusal.message().contains("inventory has more than one row for tea"), "{refusal}");
+    assert!(
+        refusal.message().contains("inventory has more than one row for tea"),
+        "{refusal}"
+    );
     assert!(refusal.hint().unwrap().contains("docs/own-tables.md"), "{refusal:?}");
     world.execute("insert into shop.stock values ('tea', 5, 0, 2)").await;
     let other = order(&world, "842319", -60).await;
     foreign.due_now(b"842319").await;
     let parked = foreign.parked(1).await.remove(0);
-    assert!(parked.header("x-overdue-detail").unwrap().contains("inventory has more than one row for tea"));
+    assert!(
+        parked
+            .header("x-overdue-detail")
+            .unwrap()
+            .contains("inventory has more than one row for tea")
+    );
     assert_eq!(world.status(&other).await, "pending");
     worker.stop().await;
     let doctor = world.overdue(&["doctor"]).await;
     let text = String::from_utf8_lossy(&doctor.stdout).into_owned();
-    assert!(text.contains("orders.id: is not unique") && text.contains("inventory.sku_id: is not unique"), "{text}");
+    assert!(
+        text.contains("orders.id: is not unique") && text.contains("inventory.sku_id: is not unique"),
+        "{text}"
+    );
     world.close().await;
 }
 
@@ -171,7 +194,11 @@ async fn other_statuses_and_orders_without_a_deadline_are_left_alone() {
     world.execute(orders).await;
     let server = crate::api::Server::start(&world, &[]).await;
     let (status, undated) = server.get("/orders/2").await;
-    assert_eq!((status.as_u16(), &undated["payment_deadline"]), (200, &serde_json::Value::Null), "{undated}");
+    assert_eq!(
+        (status.as_u16(), &undated["payment_deadline"]),
+        (200, &serde_json::Value::Null),
+        "{undated}"
+    );
     assert_eq!(server.get("/orders/1").await.1["status"], "shipped");
     let (status, problem) = server.post("/orders/1/cancel", serde_json::json!({})).await;
     assert_eq!(status.as_u16(), 409, "{problem}");
@@ -213,12 +240,23 @@ async fn a_uuid_is_one_order_in_every_spelling() {
         "9f1c2b6e-9a53-4f0e-8d57-3f0a8f6f2c13",
     ];
     for id in ids {
-        world.execute(&format!("insert into shop.orders values ('{id}', 'pending', now() + interval '1 hour')")).await;
+        world
+            .execute(&format!(
+                "insert into shop.orders values ('{id}', 'pending', now() + interval '1 hour')"
+            ))
+            .await;
     }
     let capitals = ids.map(str::to_uppercase);
     // Tables.
-    world.execute(&format!("select overdue_begin_payment('{}', 'http')", capitals[0])).await;
-    world.execute(&format!("insert into payments (order_id, gateway) values ('{}', 'http')", capitals[1])).await;
+    world
+        .execute(&format!("select overdue_begin_payment('{}', 'http')", capitals[0]))
+        .await;
+    world
+        .execute(&format!(
+            "insert into payments (order_id, gateway) values ('{}', 'http')",
+            capitals[1]
+        ))
+        .await;
     let payments = "select count(*) from payments p join orders o on o.id = p.order_id where p.trade_no = upper(o.id)";
     assert_eq!(world.number(payments).await, 2);
     // Paths.
@@ -241,11 +279,16 @@ async fn a_uuid_is_one_order_in_every_spelling() {
 async fn the_example_of_the_manual_closes_an_order_of_the_shop() {
     let world = World::new().await;
     let revoke = "alter default privileges revoke execute on functions from public";
-    world.execute(&format!("drop schema public cascade; create schema public; {revoke}")).await;
+    world
+        .execute(&format!("drop schema public cascade; create schema public; {revoke}"))
+        .await;
     let blocks = code_blocks(&section("docs/own-tables.md", "Example"), "sql");
     let [tables, views, order, rights] = <[String; 4]>::try_from(blocks).expect("three steps and the rights");
     let mut connection = world.pool.acquire().await.unwrap();
-    sqlx::raw_sql(AssertSqlSafe(tables)).execute(&mut *connection).await.unwrap();
+    sqlx::raw_sql(AssertSqlSafe(tables))
+        .execute(&mut *connection)
+        .await
+        .unwrap();
     let url = world.database_url_in("timeouts");
     let command = |arguments: &[&str]| {
         let mut command = world.command(arguments);
@@ -255,15 +298,28 @@ async fn the_example_of_the_manual_closes_an_order_of_the_shop() {
     let migrated = command(&["migrate"]).output().await.unwrap();
     assert!(migrated.status.success(), "{migrated:?}");
     for statement in statements(&views).into_iter().chain(statements(&order)) {
-        let result = sqlx::raw_sql(AssertSqlSafe(statement.clone())).execute(&mut *connection).await;
+        let result = sqlx::raw_sql(AssertSqlSafe(statement.clone()))
+            .execute(&mut *connection)
+            .await;
         result.unwrap_or_else(|error| panic!("{statement}: {error}"));
     }
     let later = "insert into orders (amount, pay_until) values (1, now() at time zone 'UTC' + interval '1 hour')";
     sqlx::raw_sql(later).execute(&mut *connection).await.unwrap();
-    as_shop(&world, &rights, "set search_path = public; select timeouts.overdue_begin_payment('2', 'http')").await;
+    as_shop(
+        &world,
+        &rights,
+        "set search_path = public; select timeouts.overdue_begin_payment('2', 'http')",
+    )
+    .await;
     drop(connection);
-    let refused = command(&["order", "create", "A-1", "--item", "tea=1"]).output().await.unwrap();
-    assert!(String::from_utf8_lossy(&refused.stderr).contains("docs/own-tables.md"), "{refused:?}");
+    let refused = command(&["order", "create", "A-1", "--item", "tea=1"])
+        .output()
+        .await
+        .unwrap();
+    assert!(
+        String::from_utf8_lossy(&refused.stderr).contains("docs/own-tables.md"),
+        "{refused:?}"
+    );
     let process = world.start_command(command(&["run"]));
     let is_closed = "select count(*) from public.orders o cross join public.stock s
                      where o.state = 'closed' and o.closed_at is not null and s.available = 10 and s.reserved = 0";
@@ -280,23 +336,40 @@ async fn as_shop(world: &World, rights: &str, statements: &str) {
     let user = format!("{}_shop", world.vhost);
     let rights = rights.replace(" to shop;", &format!(" to {user};"));
     let all = format!("create role {user}; {rights} set role {user}; {statements}; reset role; reset search_path");
-    world.execute(&format!("{all}; drop owned by {user}; drop role {user}")).await;
+    world
+        .execute(&format!("{all}; drop owned by {user}; drop role {user}"))
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_shop_creates_and_pays_orders_by_the_sql_and_with_the_rights_of_the_manual() {
     let world = World::new().await;
     world.stock("tea", 10).await;
-    let blocks = code_blocks(&section("docs/contract.md", "Create a timeout in your transaction"), "sql");
+    let blocks = code_blocks(
+        &section("docs/contract.md", "Create a timeout in your transaction"),
+        "sql",
+    );
     let [create, pay, rights] = <[String; 3]>::try_from(blocks).expect("an order, its payment and the rights");
     world.execute(NOTHING_FOR_PUBLIC).await;
     as_shop(&world, &rights, &create.replace("begin;", "").replace("commit;", "")).await;
     let id = OrderId::new("842317").unwrap();
-    assert_eq!((world.status(&id).await.as_str(), world.shelf("tea").await), ("pending", (8, 2)));
+    assert_eq!(
+        (world.status(&id).await.as_str(), world.shelf("tea").await),
+        ("pending", (8, 2))
+    );
     assert_eq!(world.number("select count(*) from outbox").await, 1);
     as_shop(&world, &rights, &pay).await;
-    assert_eq!((world.status(&id).await.as_str(), world.shelf("tea").await), ("paid", (8, 0)));
-    assert_eq!(world.number("select count(*) from outbox where event is not null").await, 0, "the shop announces it");
+    assert_eq!(
+        (world.status(&id).await.as_str(), world.shelf("tea").await),
+        ("paid", (8, 0))
+    );
+    assert_eq!(
+        world
+            .number("select count(*) from outbox where event is not null")
+            .await,
+        0,
+        "the shop announces it"
+    );
     world.audit().await;
     world.close().await;
 }
@@ -306,7 +379,10 @@ async fn a_shop_creates_and_pays_orders_by_the_sql_and_with_the_rights_of_the_ma
 async fn the_sql_of_the_manual_pays_no_order_that_has_just_closed_and_takes_no_stock_of_others() {
     let world = World::new().await;
     world.stock("tea", 10).await;
-    let blocks = code_blocks(&section("docs/contract.md", "Create a timeout in your transaction"), "sql");
+    let blocks = code_blocks(
+        &section("docs/contract.md", "Create a timeout in your transaction"),
+        "sql",
+    );
     let [create, pay, _] = <[String; 3]>::try_from(blocks).expect("an order, its payment and the rights");
     let announce = code_blocks(&section("docs/contract.md", "Who publishes"), "sql").remove(0);
     let late = OrderId::new("842317").unwrap();
@@ -316,17 +392,38 @@ async fn the_sql_of_the_manual_pays_no_order_that_has_just_closed_and_takes_no_s
                   update inventory set available = available + 2, reserved = reserved - 2; delete from outbox";
     world.execute(closed).await;
     world.execute(&format!("begin; {pay} {announce} commit")).await;
-    assert_eq!((world.status(&late).await.as_str(), world.shelf("tea").await), ("closed", (8, 2)));
-    assert_eq!(world.number("select count(*) from outbox where event is not null").await, 0);
+    assert_eq!(
+        (world.status(&late).await.as_str(), world.shelf("tea").await),
+        ("closed", (8, 2))
+    );
+    assert_eq!(
+        world
+            .number("select count(*) from outbox where event is not null")
+            .await,
+        0
+    );
     // The other order is paid once, however often the statements run, and is announced as paid.
     for _ in 0..2 {
-        world.execute(&format!("begin; {pay} {announce} commit").replace("842317", "842318")).await;
+        world
+            .execute(&format!("begin; {pay} {announce} commit").replace("842317", "842318"))
+            .await;
         assert_eq!(world.shelf("tea").await, (8, 0));
     }
-    assert_eq!(world.number("select count(distinct event_id) from outbox where event = 'order.paid'").await, 1);
+    assert_eq!(
+        world
+            .number("select count(distinct event_id) from outbox where event = 'order.paid'")
+            .await,
+        1
+    );
     // Without lines, the status changes all the same.
     world.execute("insert into orders (id, amount_minor, currency, payment_deadline) values ('1', 5, 'CNY', now() + interval '1 hour')").await;
     world.execute(&pay.replace("842317", "1")).await;
-    assert_eq!((world.status(&OrderId::new("1").unwrap()).await.as_str(), world.shelf("tea").await), ("paid", (8, 0)));
+    assert_eq!(
+        (
+            world.status(&OrderId::new("1").unwrap()).await.as_str(),
+            world.shelf("tea").await
+        ),
+        ("paid", (8, 0))
+    );
     world.close().await;
 }

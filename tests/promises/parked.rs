@@ -13,25 +13,38 @@ use worker::{PipelineSettings, UnknownOrders};
 /// Parks an order that nobody knows, one that is none, and one whose lane there is not.
 pub(crate) async fn park_three(world: &World) -> Foreign {
     let foreign = world.foreign().await;
-    let unknown = UnknownOrders { attempts_max: 1, ..UnknownOrders::default() };
-    let worker = world.worker_with(PipelineSettings { unknown, ..PipelineSettings::default() });
+    let unknown = UnknownOrders {
+        attempts_max: 1,
+        ..UnknownOrders::default()
+    };
+    let worker = world.worker_with(PipelineSettings {
+        unknown,
+        ..PipelineSettings::default()
+    });
     foreign.due_now(b"o-0").await;
     foreign.due_now(b"not an\tID").await;
-    foreign.publish("overdue.delay", "17m.payment", b"o-0", BasicProperties::default()).await;
+    foreign
+        .publish("overdue.delay", "17m.payment", b"o-0", BasicProperties::default())
+        .await;
     foreign.queue_holds("overdue.v1.parked", 3).await;
     worker.stop().await;
     foreign
 }
 
 pub(crate) async fn list(world: &World, arguments: &[&str]) -> Vec<Value> {
-    let output = world.overdue(&[&["parked", "list", "--json"], arguments].concat()).await;
+    let output = world
+        .overdue(&[&["parked", "list", "--json"], arguments].concat())
+        .await;
     assert_eq!(output.status.code(), Some(0), "{output:?}");
     serde_json::from_slice(&output.stdout).unwrap()
 }
 
 /// Sorted: what is given back may change its place.
 pub(crate) fn reasons(messages: &[Value]) -> Vec<&str> {
-    let mut reasons: Vec<&str> = messages.iter().map(|message| message["reason"].as_str().unwrap()).collect();
+    let mut reasons: Vec<&str> = messages
+        .iter()
+        .map(|message| message["reason"].as_str().unwrap())
+        .collect();
     reasons.sort_unstable();
     reasons
 }
@@ -41,18 +54,36 @@ async fn what_is_sent_in_again_is_settled_and_what_is_not_stays() {
     let world = World::new().await;
     world.stock("tea", 5).await;
     let foreign = park_three(&world).await;
-    assert_eq!(world.overdue(&["parked", "requeue"]).await.status.code(), Some(2), "say which");
-    assert_eq!(world.overdue(&["parked", "requeue", "--reason", "nonsense"]).await.status.code(), Some(1));
+    assert_eq!(
+        world.overdue(&["parked", "requeue"]).await.status.code(),
+        Some(2),
+        "say which"
+    );
+    assert_eq!(
+        world
+            .overdue(&["parked", "requeue", "--reason", "nonsense"])
+            .await
+            .status
+            .code(),
+        Some(1)
+    );
     let order = world.overdue_order("tea").await;
     assert_eq!(order.id.as_str(), "o-0", "now it is known");
     let worker = world.worker();
     let output = world.overdue(&["parked", "requeue", "--order", "o-0"]).await;
-    assert_eq!(String::from_utf8_lossy(&output.stdout), "2 messages requeued\n", "{output:?}");
+    assert_eq!(
+        String::from_utf8_lossy(&output.stdout),
+        "2 messages requeued\n",
+        "{output:?}"
+    );
     world.becomes(&order.id, "closed").await;
     eventually("both are handled", async || worker.counted().messages == 2).await;
     assert_eq!(reasons(&list(&world, &[]).await), ["illegal_order_id"]);
     // What nobody can understand comes back to where it was.
-    assert_eq!(world.overdue(&["parked", "requeue", "--all"]).await.status.code(), Some(0));
+    assert_eq!(
+        world.overdue(&["parked", "requeue", "--all"]).await.status.code(),
+        Some(0)
+    );
     eventually("it is parked again", async || worker.counted().parked == 1).await;
     foreign.queue_holds("overdue.v1.parked", 1).await;
     let again = list(&world, &[]).await;
@@ -67,7 +98,11 @@ async fn a_message_that_cannot_be_sent_in_again_stays_parked() {
     let foreign = park_three(&world).await;
     let nothing = lapin::types::FieldTable::default;
     let lane = "overdue.v1.delay.1s";
-    foreign.channel.queue_unbind(lane.into(), "overdue.lanes".into(), "1s.payment".into(), nothing()).await.unwrap();
+    foreign
+        .channel
+        .queue_unbind(lane.into(), "overdue.lanes".into(), "1s.payment".into(), nothing())
+        .await
+        .unwrap();
     let output = world.overdue(&["parked", "requeue", "--all"]).await;
     assert_eq!(output.status.code(), Some(4), "{output:?}");
     assert_eq!(list(&world, &[]).await.len(), 3);
@@ -80,14 +115,29 @@ async fn a_kind_that_this_version_does_not_know_is_not_sent_in_as_another() {
     world.stock("tea", 5).await;
     let order = world.overdue_order("tea").await;
     let foreign = world.foreign().await;
-    foreign.publish("overdue.delay", "1s.receipt", order.id.as_str().as_bytes(), BasicProperties::default()).await;
-    foreign.publish("overdue.delay", "17m.payment", b"o-0", BasicProperties::default()).await;
+    foreign
+        .publish(
+            "overdue.delay",
+            "1s.receipt",
+            order.id.as_str().as_bytes(),
+            BasicProperties::default(),
+        )
+        .await;
+    foreign
+        .publish("overdue.delay", "17m.payment", b"o-0", BasicProperties::default())
+        .await;
     foreign.queue_holds("overdue.v1.parked", 2).await;
     let output = world.overdue(&["parked", "requeue", "--all"]).await;
-    let (out, error) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    let (out, error) = (
+        String::from_utf8_lossy(&output.stdout),
+        String::from_utf8_lossy(&output.stderr),
+    );
     assert_eq!(output.status.code(), Some(1), "{output:?}");
     assert_eq!(out, "1 message requeued\n", "the other is not held up");
-    assert!(error.contains("receipt") && error.contains("Deploy a version"), "{error}");
+    assert!(
+        error.contains("receipt") && error.contains("Deploy a version"),
+        "{error}"
+    );
     assert_eq!(reasons(&list(&world, &[]).await), ["unknown_kind"]);
     foreign.queue_holds("overdue.v1.due.payment", 1).await;
     world.close().await;
@@ -98,17 +148,39 @@ async fn dropping_needs_a_yes() {
     let world = World::new().await;
     let foreign = park_three(&world).await;
     // Nobody is there to be asked.
-    let output = world.command(&["parked", "drop", "--all"]).stdin(std::process::Stdio::null()).output().await.unwrap();
+    let output = world
+        .command(&["parked", "drop", "--all"])
+        .stdin(std::process::Stdio::null())
+        .output()
+        .await
+        .unwrap();
     assert_eq!(output.status.code(), Some(2));
     assert!(String::from_utf8_lossy(&output.stderr).contains("confirm with --yes"));
     assert_eq!(list(&world, &[]).await.len(), 3);
     tokio::time::sleep(Duration::from_millis(1100)).await;
-    let dropped = world.overdue(&["parked", "drop", "--reason", "unknown_order", "--older-than", "1s", "--yes"]).await;
+    let dropped = world
+        .overdue(&[
+            "parked",
+            "drop",
+            "--reason",
+            "unknown_order",
+            "--older-than",
+            "1s",
+            "--yes",
+        ])
+        .await;
     assert_eq!(String::from_utf8_lossy(&dropped.stdout), "1 message dropped\n");
     assert_eq!(reasons(&list(&world, &[]).await), ["illegal_order_id", "unroutable"]);
     // For a day it can be had back.
     assert_eq!(reasons(&list(&world, &["--dropped"]).await), ["unknown_order"]);
-    assert_eq!(world.overdue(&["parked", "restore", "--reason", "unknown_order"]).await.status.code(), Some(0));
+    assert_eq!(
+        world
+            .overdue(&["parked", "restore", "--reason", "unknown_order"])
+            .await
+            .status
+            .code(),
+        Some(0)
+    );
     assert_eq!(list(&world, &[]).await.len(), 3);
     foreign.queue_holds("overdue.v1.parked", 0).await;
     world.close().await;
@@ -130,10 +202,16 @@ async fn sending_in_again_does_not_chase_what_comes_back() {
     let mut amqp_url: Url = world.amqp_url.parse().unwrap();
     amqp_url.set_port(Some(slow.port())).unwrap();
     let mut command = world.command(&["parked", "requeue", "--all"]);
-    let ended =
-        tokio::time::timeout(Duration::from_mins(2), command.env("OVERDUE_AMQP_URL", amqp_url.as_str()).output());
+    let ended = tokio::time::timeout(
+        Duration::from_mins(2),
+        command.env("OVERDUE_AMQP_URL", amqp_url.as_str()).output(),
+    );
     let output = ended.await.expect("it comes to an end").unwrap();
-    assert_eq!(String::from_utf8_lossy(&output.stdout), format!("{MESSAGES} messages requeued\n"), "{output:?}");
+    assert_eq!(
+        String::from_utf8_lossy(&output.stdout),
+        format!("{MESSAGES} messages requeued\n"),
+        "{output:?}"
+    );
     foreign.queue_holds("overdue.v1.parked", MESSAGES).await;
     worker.stop().await;
     world.close().await;
@@ -163,32 +241,60 @@ async fn all_of_a_message_is_kept_shown_escaped_and_not_believed() {
             .with_app_id("shop".into())
     };
     let process = world.start(&["run", "--only", "worker"]);
-    foreign.publish("overdue.delay", "17m.payment", b"\x1b]0;x\x07", properties()).await;
-    foreign.publish("overdue.due", "30m.payment", b"\x1b]0;x\x07", properties()).await;
-    foreign.publish("overdue.due", "30m.payment", b"\x1b]0;x\x07", properties()).await;
+    foreign
+        .publish("overdue.delay", "17m.payment", b"\x1b]0;x\x07", properties())
+        .await;
+    foreign
+        .publish("overdue.due", "30m.payment", b"\x1b]0;x\x07", properties())
+        .await;
+    foreign
+        .publish("overdue.due", "30m.payment", b"\x1b]0;x\x07", properties())
+        .await;
     eventually("all are in the table", async || {
         world.number("select coalesce(sum(times), 0)::bigint from parked").await == 3
     })
     .await;
     let all = list(&world, &[]).await;
-    assert_eq!(reasons(&all), ["illegal_order_id", "unroutable"], "the same message again only counts");
+    assert_eq!(
+        reasons(&all),
+        ["illegal_order_id", "unroutable"],
+        "the same message again only counts"
+    );
     let unroutable = all.iter().find(|message| message["reason"] == "unroutable").unwrap();
     assert_eq!(unroutable["properties"]["type"], "order");
     assert_eq!(unroutable["properties"]["app-id"], "shop");
-    let illegal = all.iter().find(|message| message["reason"] == "illegal_order_id").unwrap();
+    let illegal = all
+        .iter()
+        .find(|message| message["reason"] == "illegal_order_id")
+        .unwrap();
     assert_eq!(illegal["times"], 2);
     assert_eq!(illegal["properties"]["content-encoding"], "x-shop");
     for (name, value) in [("reply-to", "answers"), ("app-id", "shop"), ("message-id", "m-1")] {
-        assert_eq!(illegal["headers"][format!("x-overdue-original-{name}")], value, "{illegal}");
+        assert_eq!(
+            illegal["headers"][format!("x-overdue-original-{name}")],
+            value,
+            "{illegal}"
+        );
     }
     for message in &all {
-        let shown = world.overdue(&["parked", "show", message["id"].as_str().unwrap()]).await;
+        let shown = world
+            .overdue(&["parked", "show", message["id"].as_str().unwrap()])
+            .await;
         let shown = String::from_utf8(shown.stdout).unwrap();
-        assert!(!shown.contains(|c: char| c.is_control() && c != '\n') && !shown.contains('\u{202e}'), "{shown:?}");
-        assert!(shown.contains("shop-7") && !shown.contains("detail       all is well"), "{shown}");
+        assert!(
+            !shown.contains(|c: char| c.is_control() && c != '\n') && !shown.contains('\u{202e}'),
+            "{shown:?}"
+        );
+        assert!(
+            shown.contains("shop-7") && !shown.contains("detail       all is well"),
+            "{shown}"
+        );
     }
     let groups = String::from_utf8(world.overdue(&["parked", "groups"]).await.stdout).unwrap();
-    assert!(groups.contains("unroutable") && groups.contains("topology declare"), "{groups}");
+    assert!(
+        groups.contains("unroutable") && groups.contains("topology declare"),
+        "{groups}"
+    );
     process.terminate().await;
     world.close().await;
 }
@@ -207,11 +313,17 @@ async fn while_the_table_takes_nothing_messages_stay_in_their_queue() {
     let process = world.start(&["run", "--only", "worker"]);
     process.says("parked messages cannot be stored").await;
     let listed = world.overdue(&["parked", "list"]).await;
-    assert!(String::from_utf8_lossy(&listed.stderr).contains("are missing"), "{listed:?}");
+    assert!(
+        String::from_utf8_lossy(&listed.stderr).contains("are missing"),
+        "{listed:?}"
+    );
     foreign.queue_holds("overdue.v1.parked", 3).await;
     foreign.queue_holds("overdue.v1.unreadable", 0).await;
     world.execute("drop trigger full_up on parked").await;
-    eventually("all are taken in", async || world.number("select count(*) from parked").await == 3).await;
+    eventually("all are taken in", async || {
+        world.number("select count(*) from parked").await == 3
+    })
+    .await;
     foreign.queue_holds("overdue.v1.unreadable", 0).await;
     process.terminate().await;
     world.close().await;
@@ -235,7 +347,10 @@ async fn rows_of_the_outbox_that_cannot_be_sent_are_parked_and_the_others_go_out
     let order = world.order("tea", Duration::from_secs(1)).await;
     let worker = world.worker();
     world.becomes(&order.id, "closed").await;
-    eventually("nothing is left", async || world.number("select count(*) from outbox").await == 0).await;
+    eventually("nothing is left", async || {
+        world.number("select count(*) from outbox").await == 0
+    })
+    .await;
     let parked = |reason: &str| format!("select count(*) from parked where reason = '{reason}'");
     assert_eq!(world.number(&parked("illegal_order_id")).await, 4);
     assert_eq!(world.number(&parked("unknown_kind")).await, 1);
@@ -251,10 +366,18 @@ async fn equal_rows_of_the_outbox_that_cannot_be_sent_are_parked_as_one() {
     let twice = "insert into outbox (order_id, due_at) values ('', '2026-11-22Z'), ('', '2026-11-22Z'), (E'a\tb', '2026-11-22Z'), ('fine', now())";
     world.execute(twice).await;
     let relay = world.relay();
-    eventually("nothing is left", async || world.number("select count(*) from outbox").await == 0).await;
+    eventually("nothing is left", async || {
+        world.number("select count(*) from outbox").await == 0
+    })
+    .await;
     assert_eq!(world.number("select times from parked where body = ''").await, 2);
-    world.execute("insert into outbox (order_id, due_at) values ('', '2026-11-22Z')").await;
-    eventually("it came again", async || world.number("select times from parked where body = ''").await == 3).await;
+    world
+        .execute("insert into outbox (order_id, due_at) values ('', '2026-11-22Z')")
+        .await;
+    eventually("it came again", async || {
+        world.number("select times from parked where body = ''").await == 3
+    })
+    .await;
     assert_eq!(world.number("select count(*) from parked").await, 2);
     relay.stop().await;
     world.close().await;
@@ -268,10 +391,15 @@ async fn rows_that_can_be_neither_sent_nor_parked_hold_up_no_others() {
     let mut locked = world.pool.begin().await.unwrap();
     sqlx::query("lock table parked").execute(&mut *locked).await.unwrap();
     let relay = world.relay();
-    world.execute("insert into outbox (order_id, due_at) values (E'a\tb', now()), ('first', now())").await;
+    world
+        .execute("insert into outbox (order_id, due_at) values (E'a\tb', now()), ('first', now())")
+        .await;
     eventually("the good row is sent", async || relay.relayed() == (1, 0)).await;
     locked.rollback().await.unwrap();
-    eventually("the other is parked", async || world.number("select count(*) from parked").await == 1).await;
+    eventually("the other is parked", async || {
+        world.number("select count(*) from parked").await == 1
+    })
+    .await;
     world
         .execute(
             "create function refuse() returns trigger language plpgsql as $$
@@ -286,14 +414,23 @@ async fn rows_that_can_be_neither_sent_nor_parked_hold_up_no_others() {
         )
         .await;
     eventually("the good row is sent", async || relay.relayed() == (2, 0)).await;
-    eventually("all but one are parked", async || world.number("select count(*) from parked").await == 9).await;
+    eventually("all but one are parked", async || {
+        world.number("select count(*) from parked").await == 9
+    })
+    .await;
     eventually("it waits", async || {
-        world.number("select count(*) from outbox where claimed_until > created_at + interval '4 s'").await == 1
+        world
+            .number("select count(*) from outbox where claimed_until > created_at + interval '4 s'")
+            .await
+            == 1
     })
     .await;
     world.execute("drop trigger refuse on parked").await;
     world.end_leases().await;
-    eventually("it is parked as well", async || world.number("select count(*) from outbox").await == 0).await;
+    eventually("it is parked as well", async || {
+        world.number("select count(*) from outbox").await == 0
+    })
+    .await;
     relay.stop().await;
     world.close().await;
 }
@@ -303,10 +440,20 @@ async fn rows_that_can_be_neither_sent_nor_parked_hold_up_no_others() {
 async fn a_message_of_unknown_orders_is_parked_as_one() {
     let world = World::new().await;
     let foreign = world.foreign().await;
-    let unknown = UnknownOrders { attempts_max: 1, ..UnknownOrders::default() };
-    let worker = world.worker_with(PipelineSettings { unknown, ..PipelineSettings::default() });
-    let entries: Vec<String> = (0..256).map(|number| format!(r#"{{"id":"nobody-{number}"}}"#)).collect();
-    foreign.due_now(format!(r#"{{"v":1,"orders":[{}]}}"#, entries.join(",")).as_bytes()).await;
+    let unknown = UnknownOrders {
+        attempts_max: 1,
+        ..UnknownOrders::default()
+    };
+    let worker = world.worker_with(PipelineSettings {
+        unknown,
+        ..PipelineSettings::default()
+    });
+    let entries: Vec<String> = (0..256)
+        .map(|number| format!(r#"{{"id":"nobody-{number}"}}"#))
+        .collect();
+    foreign
+        .due_now(format!(r#"{{"v":1,"orders":[{}]}}"#, entries.join(",")).as_bytes())
+        .await;
     foreign.queue_holds("overdue.v1.parked", 1).await;
     let parked = list(&world, &["--order", "nobody-200"]).await;
     assert_eq!(parked[0]["orders"].as_array().unwrap().len(), 256);
@@ -345,12 +492,16 @@ async fn what_one_operator_sends_in_again_no_other_sends_or_drops_meanwhile() {
     let sent = table.requeue(&all, range, 2, "alice", async |rows| {
         let ids: Vec<i64> = rows.iter().map(|row| row.id).collect();
         // The other one gets what is left, and nothing twice.
-        let other = table.requeue(&all, range, 100, "bob", async |rows| rows.iter().map(|row| row.id).collect());
+        let other = table.requeue(&all, range, 100, "bob", async |rows| {
+            rows.iter().map(|row| row.id).collect()
+        });
         assert_eq!(other.await.unwrap().unwrap().seen, 1);
         // To drop them, and to park one of them once more, has to wait.
         let (others, these) = (ParkedTable::new(world.client(1, Purpose::Shop)), ids.clone());
         let states = (ParkedState::Held, ParkedState::Dropped);
-        dropping = Some(tokio::spawn(async move { others.change(&these, states, "carol").await }));
+        dropping = Some(tokio::spawn(
+            async move { others.change(&these, states, "carol").await },
+        ));
         let attendant = table.clone();
         parking_again = Some(tokio::spawn(async move { attendant.add(&[parking("a")]).await }));
         eventually("both wait", async || world.waiting_for_locks().await == 2).await;
@@ -358,14 +509,31 @@ async fn what_one_operator_sends_in_again_no_other_sends_or_drops_meanwhile() {
         vec![ids[0]]
     });
     assert_eq!(sent.await.unwrap().unwrap().seen, 2);
-    assert_eq!(dropping.unwrap().await.unwrap().unwrap(), 1, "the one that was not sent");
+    assert_eq!(
+        dropping.unwrap().await.unwrap().unwrap(),
+        1,
+        "the one that was not sent"
+    );
     parking_again.unwrap().await.unwrap().unwrap();
     let of = async |what: &str| world.number(&format!("select count(*) from parked where {what}")).await;
-    assert_eq!(of("state = 'requeued' and changed_by = 'alice' and body = 'a'").await, 1);
+    assert_eq!(
+        of("state = 'requeued' and changed_by = 'alice' and body = 'a'").await,
+        1
+    );
     assert_eq!(of("state = 'requeued' and changed_by = 'bob' and body = 'c'").await, 1);
     assert_eq!(of("state = 'dropped' and changed_by = 'carol' and body = 'b'").await, 1);
-    assert_eq!(of("state = 'held' and body = 'a' and times = 1").await, 1, "it came again");
-    assert_eq!(table.requeue(&all, (i64::MAX - 1, i64::MAX), 1, "x", async |_| Vec::new()).await.unwrap(), None);
+    assert_eq!(
+        of("state = 'held' and body = 'a' and times = 1").await,
+        1,
+        "it came again"
+    );
+    assert_eq!(
+        table
+            .requeue(&all, (i64::MAX - 1, i64::MAX), 1, "x", async |_| Vec::new())
+            .await
+            .unwrap(),
+        None
+    );
     world.close().await;
 }
 
@@ -373,7 +541,10 @@ async fn what_one_operator_sends_in_again_no_other_sends_or_drops_meanwhile() {
 async fn much_is_sent_in_again_in_portions() {
     let world = World::without_broker().await;
     let table = ParkedTable::new(world.client(2, Purpose::Settle));
-    let large = |n: u8| ParkRecord { body: vec![n; 5 * 1024 * 1024], ..parking("large") };
+    let large = |n: u8| ParkRecord {
+        body: vec![n; 5 * 1024 * 1024],
+        ..parking("large")
+    };
     table.add(&[large(1), large(2), large(3)]).await.unwrap();
     let (mut after, mut portions) = (0, Vec::new());
     let all = ParkedFilter::default();
@@ -388,7 +559,12 @@ async fn much_is_sent_in_again_in_portions() {
         after = sent.last;
     }
     assert_eq!(portions, [1, 1, 1], "never two of them, which are more than 8 MiB");
-    assert_eq!(world.number("select count(*) from parked where state = 'requeued'").await, 3);
+    assert_eq!(
+        world
+            .number("select count(*) from parked where state = 'requeued'")
+            .await,
+        3
+    );
     world.close().await;
 }
 
@@ -402,13 +578,22 @@ async fn whoever_has_seen_a_message_has_seen_all_with_lower_numbers() {
     sqlx::raw_sql(insert).execute(&mut *first).await.unwrap();
     let other = table.clone();
     let second = tokio::spawn(async move { other.add(&[parking("second")]).await });
-    eventually("the second waits for its turn", async || world.waiting_for_locks().await == 1).await;
-    assert!(table.groups_up_to(10).await.unwrap().is_empty(), "nobody sees one of them before the other");
+    eventually("the second waits for its turn", async || {
+        world.waiting_for_locks().await == 1
+    })
+    .await;
+    assert!(
+        table.groups_up_to(10).await.unwrap().is_empty(),
+        "nobody sees one of them before the other"
+    );
     sqlx::raw_sql("commit").execute(&mut *first).await.unwrap();
     drop(first);
     second.await.unwrap().unwrap();
     let group = table.groups_up_to(10).await.unwrap().remove(0);
-    assert_eq!(world.number("select max(id) from parked where body = 'second'").await, group.last_id);
+    assert_eq!(
+        world.number("select max(id) from parked where body = 'second'").await,
+        group.last_id
+    );
     world.close().await;
 }
 
@@ -427,23 +612,50 @@ async fn an_order_is_parked_once_whichever_messages_name_it() {
         let rows = format!("select count(*) from parked where state = 'held' and '{order}' = any (orders)");
         world.number(&rows).await
     };
-    table.add(&[of("payment_unknown", &["a"], "a"), of("payment_mismatch", &["a"], "{}")]).await.unwrap();
+    table
+        .add(&[of("payment_unknown", &["a"], "a"), of("payment_mismatch", &["a"], "{}")])
+        .await
+        .unwrap();
     assert_eq!(held("a").await, 1);
-    assert_eq!(world.number("select times from parked where reason = 'payment_mismatch'").await, 2, "the last reason");
+    assert_eq!(
+        world
+            .number("select times from parked where reason = 'payment_mismatch'")
+            .await,
+        2,
+        "the last reason"
+    );
     // A message with further orders takes the place of the first, and stands for each of them.
-    table.add(&[of("payment_unknown", &["a", "b"], "a, b"), of("payment_unknown", &["b"], "b")]).await.unwrap();
+    table
+        .add(&[
+            of("payment_unknown", &["a", "b"], "a, b"),
+            of("payment_unknown", &["b"], "b"),
+        ])
+        .await
+        .unwrap();
     assert_eq!((held("a").await, held("b").await), (1, 1));
-    table.add(&[of("payment_unknown", &["b", "d"], "b, d"), of("payment_unknown", &["a", "b"], "a, b")]).await.unwrap();
+    table
+        .add(&[
+            of("payment_unknown", &["b", "d"], "b, d"),
+            of("payment_unknown", &["a", "b"], "a, b"),
+        ])
+        .await
+        .unwrap();
     assert_eq!((held("a").await, held("b").await, held("d").await), (1, 1, 1));
     // Two processes at the same moment.
     let adding = ["c", "also c"].map(|body| {
         let (table, record) = (table.clone(), of("payment_unknown", &["c"], body));
         async move { table.add(&[record]).await }
     });
-    futures_util::future::join_all(adding).await.into_iter().for_each(|added| added.unwrap());
+    futures_util::future::join_all(adding)
+        .await
+        .into_iter()
+        .for_each(|added| added.unwrap());
     assert_eq!(held("c").await, 1);
     // What is wrong with the messages themselves is no matter of their orders.
-    table.add(&[of("not_json", &["a"], "1"), of("not_json", &["a"], "2")]).await.unwrap();
+    table
+        .add(&[of("not_json", &["a"], "1"), of("not_json", &["a"], "2")])
+        .await
+        .unwrap();
     assert_eq!(held("a").await, 3);
     world.close().await;
 }

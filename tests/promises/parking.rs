@@ -20,8 +20,14 @@ pub(crate) fn text(value: &str) -> AMQPValue {
 
 /// Orders that the database does not know are parked at the first attempt.
 fn at_once() -> PipelineSettings {
-    let unknown = UnknownOrders { attempts_max: 1, ..UnknownOrders::default() };
-    PipelineSettings { unknown, ..PipelineSettings::default() }
+    let unknown = UnknownOrders {
+        attempts_max: 1,
+        ..UnknownOrders::default()
+    };
+    PipelineSettings {
+        unknown,
+        ..PipelineSettings::default()
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -36,14 +42,20 @@ async fn each_kind_of_bad_message_is_parked_whole() {
         ("unknown_version", br#"{"orders":[{"id":"1"}]}"#.to_vec()),
         ("unknown_version", br#"{"orderId":842317}"#.to_vec()),
         // A `HashMap`, as Spring serialises it by default.
-        ("java_serialized", b"\xac\xed\x00\x05sr\x00\x11java.util.HashMap\x05\x07\xda\xc1\xc3".to_vec()),
+        (
+            "java_serialized",
+            b"\xac\xed\x00\x05sr\x00\x11java.util.HashMap\x05\x07\xda\xc1\xc3".to_vec(),
+        ),
         ("no_orders", br#"{"v":1,"orders":[]}"#.to_vec()),
         ("illegal_order_id", b"842\t317; drop table orders".to_vec()),
         ("illegal_order_id", b"".to_vec()),
         ("illegal_order_id", "9".repeat(129).into_bytes()),
         ("illegal_order_id", br#"{"v":1,"orders":[{"id":"a\tb"}]}"#.to_vec()),
         ("malformed_entry", br#"{"v":1,"orders":[{"id":842317.0}]}"#.to_vec()),
-        ("too_many_orders", format!(r#"{{"v":1,"orders":[{entries}]}}"#).into_bytes()),
+        (
+            "too_many_orders",
+            format!(r#"{{"v":1,"orders":[{entries}]}}"#).into_bytes(),
+        ),
         ("too_large", vec![b'9'; wire::BODY_BYTES_MAX + 1]),
         ("unknown_order", b"nobody-knows-me".to_vec()),
     ];
@@ -56,10 +68,17 @@ async fn each_kind_of_bad_message_is_parked_whole() {
         assert_eq!(parked.body, *body, "case {number}: the bytes are the original ones");
         assert_eq!(parked.header("case"), Some(number.to_string()), "the headers are kept");
         assert_eq!(parked.header("x-overdue-original-message-id").as_deref(), Some("m-1"));
-        assert!(parked.header("x-overdue-detail").is_some_and(|detail| !detail.is_empty()));
+        assert!(
+            parked
+                .header("x-overdue-detail")
+                .is_some_and(|detail| !detail.is_empty())
+        );
         assert_eq!(parked.routing_key, "30m.payment");
     }
-    eventually("all are acked", async || worker.counted().messages == cases.len() as u64).await;
+    eventually("all are acked", async || {
+        worker.counted().messages == cases.len() as u64
+    })
+    .await;
     assert_eq!(worker.counted().parked, cases.len() as u64);
     foreign.queue_holds("overdue.v1.due.payment", 0).await;
     worker.stop().await;
@@ -76,7 +95,14 @@ async fn bad_entries_park_alone_while_the_rest_settles() {
         r#"{{"v":1,"orders":[{{"id":"{}"}},{{"id":"b\tb", "note": "kept"}},7.5,{{"id":"unknown-1"}},{{"id":"{}"}}]}}"#,
         first.id, last.id
     );
-    foreign.publish("overdue.due", "30m.payment", body.as_bytes(), BasicProperties::default()).await;
+    foreign
+        .publish(
+            "overdue.due",
+            "30m.payment",
+            body.as_bytes(),
+            BasicProperties::default(),
+        )
+        .await;
     let worker = world.worker_with(at_once());
     world.becomes(&first.id, "closed").await;
     world.becomes(&last.id, "closed").await;
@@ -88,11 +114,17 @@ async fn bad_entries_park_alone_while_the_rest_settles() {
         .collect();
     parked.sort();
     let expected = [
-        ("illegal_order_id", r#"{"v":1,"orders":[{"id":"b\tb", "note": "kept"}]}"#),
+        (
+            "illegal_order_id",
+            r#"{"v":1,"orders":[{"id":"b\tb", "note": "kept"}]}"#,
+        ),
         ("malformed_entry", r#"{"v":1,"orders":[7.5]}"#),
         ("unknown_order", r#"{"v":1,"orders":[{"id":"unknown-1"}]}"#),
     ];
-    assert_eq!(parked, expected.map(|(reason, body)| (reason.to_owned(), body.to_owned())));
+    assert_eq!(
+        parked,
+        expected.map(|(reason, body)| (reason.to_owned(), body.to_owned()))
+    );
     worker.stop().await;
     world.close().await;
 }
@@ -106,10 +138,15 @@ async fn parked_messages_go_nowhere_else() {
     let mut elsewhere = FieldArray::default();
     elsewhere.push(AMQPValue::LongString(LongString::from("elsewhere")));
     let properties = headers(&[("CC", AMQPValue::FieldArray(elsewhere)), ("tenant", text("shop-7"))]);
-    foreign.publish("overdue.due", "30m.payment", b"not an\tid", properties).await;
+    foreign
+        .publish("overdue.due", "30m.payment", b"not an\tid", properties)
+        .await;
     let worker = world.worker();
     let parked = foreign.parked(1).await.remove(0);
-    assert_eq!((parked.reason().as_str(), parked.header("tenant").as_deref()), ("illegal_order_id", Some("shop-7")));
+    assert_eq!(
+        (parked.reason().as_str(), parked.header("tenant").as_deref()),
+        ("illegal_order_id", Some("shop-7"))
+    );
     assert!(!parked.headers.contains_key("CC") && parked.headers.contains_key("x-overdue-original-cc"));
     eventually("it is acked", async || worker.counted().messages == 1).await;
     assert_eq!(worker.counted().held, 0);
@@ -121,9 +158,14 @@ async fn parked_messages_go_nowhere_else() {
 async fn a_key_that_no_lane_wants_is_rescued() {
     let world = World::new().await;
     let foreign = world.foreign().await;
-    foreign.publish("overdue.delay", "31m.payment", b"842317", BasicProperties::default()).await;
+    foreign
+        .publish("overdue.delay", "31m.payment", b"842317", BasicProperties::default())
+        .await;
     let parked = foreign.parked(1).await.remove(0);
-    assert_eq!((parked.body.as_slice(), parked.routing_key.as_str()), (&b"842317"[..], "31m.payment"));
+    assert_eq!(
+        (parked.body.as_slice(), parked.routing_key.as_str()),
+        (&b"842317"[..], "31m.payment")
+    );
     world.close().await;
 }
 
@@ -133,29 +175,56 @@ async fn a_kind_that_is_not_known_is_parked_where_it_enters() {
     let world = World::new().await;
     let foreign = world.foreign().await;
     for key in ["30m.receipt", "30m.PAYMENT", "30m", "30m.payments.1"] {
-        foreign.publish("overdue.delay", key, b"842317", BasicProperties::default()).await;
+        foreign
+            .publish("overdue.delay", key, b"842317", BasicProperties::default())
+            .await;
         foreign.queue_holds("overdue.v1.parked", 1).await;
         foreign.queue_holds("overdue.v2.foreign.30m", 0).await;
         let listed = world.overdue(&["parked", "list", "--json"]).await;
         let listed: serde_json::Value = serde_json::from_slice(&listed.stdout).unwrap();
         assert_eq!(listed.as_array().unwrap().len(), 1, "{listed}");
         assert_eq!(listed[0]["reason"], "unknown_kind", "{key}");
-        assert_eq!((&listed[0]["body"], &listed[0]["routing_key"]), (&"842317".into(), &key.into()));
-        assert!(world.overdue(&["parked", "drop", "--all", "--yes"]).await.status.success());
+        assert_eq!(
+            (&listed[0]["body"], &listed[0]["routing_key"]),
+            (&"842317".into(), &key.into())
+        );
+        assert!(
+            world
+                .overdue(&["parked", "drop", "--all", "--yes"])
+                .await
+                .status
+                .success()
+        );
     }
     // One that came past the lanes, into a queue of another kind, is not taken for that kind.
     world.stock("tea", 5).await;
     let order = world.overdue_order("tea").await;
     let (queue, exchange) = ("overdue.v1.due.payment", "overdue.due");
     let (options, nothing) = (lapin::options::QueueBindOptions::default(), FieldTable::default());
-    foreign.channel.queue_bind(queue.into(), exchange.into(), "*.receipt".into(), options, nothing).await.unwrap();
+    foreign
+        .channel
+        .queue_bind(queue.into(), exchange.into(), "*.receipt".into(), options, nothing)
+        .await
+        .unwrap();
     let worker = world.worker();
-    foreign.publish(exchange, "30m.receipt", order.id.as_str().as_bytes(), BasicProperties::default()).await;
+    foreign
+        .publish(
+            exchange,
+            "30m.receipt",
+            order.id.as_str().as_bytes(),
+            BasicProperties::default(),
+        )
+        .await;
     let parked = foreign.parked(1).await.remove(0);
-    assert_eq!((parked.reason().as_str(), parked.routing_key.as_str()), ("unknown_kind", "30m.receipt"));
+    assert_eq!(
+        (parked.reason().as_str(), parked.routing_key.as_str()),
+        ("unknown_kind", "30m.receipt")
+    );
     assert_eq!(world.status(&order.id).await, "pending");
     // One that was sent straight to the queue is of the queue's kind.
-    foreign.publish("", queue, order.id.as_str().as_bytes(), BasicProperties::default()).await;
+    foreign
+        .publish("", queue, order.id.as_str().as_bytes(), BasicProperties::default())
+        .await;
     world.becomes(&order.id, "closed").await;
     worker.stop().await;
     world.close().await;
@@ -176,7 +245,10 @@ async fn an_order_that_nothing_closes_is_parked_and_does_not_spin() {
     foreign.due_now(order.id.as_str().as_bytes()).await;
     let worker = world.worker();
     assert_eq!(foreign.parked(1).await[0].reason(), "not_closed");
-    assert_eq!((world.status(&order.id).await.as_str(), world.shelf("tea").await), ("pending", (49, 1)));
+    assert_eq!(
+        (world.status(&order.id).await.as_str(), world.shelf("tea").await),
+        ("pending", (49, 1))
+    );
     worker.stop().await;
     world.close().await;
 }
@@ -191,16 +263,35 @@ async fn a_message_with_large_headers_harms_itself_alone() {
     let mut orders = Vec::new();
     for bytes in [40_000, 90_000, 130_900] {
         let order = world.overdue_order("tea").await;
-        foreign.publish("overdue.delay", "1s.payment", order.id.as_str().as_bytes(), large(bytes)).await;
+        foreign
+            .publish(
+                "overdue.delay",
+                "1s.payment",
+                order.id.as_str().as_bytes(),
+                large(bytes),
+            )
+            .await;
         foreign.publish("overdue.parked", "whatever", b"", large(bytes)).await;
         orders.push(order);
     }
     let behind = world.overdue_order("tea").await;
-    foreign.publish("overdue.delay", "1s.payment", behind.id.as_str().as_bytes(), BasicProperties::default()).await;
-    foreign.publish("overdue.parked", "whatever", b"", BasicProperties::default()).await;
+    foreign
+        .publish(
+            "overdue.delay",
+            "1s.payment",
+            behind.id.as_str().as_bytes(),
+            BasicProperties::default(),
+        )
+        .await;
+    foreign
+        .publish("overdue.parked", "whatever", b"", BasicProperties::default())
+        .await;
     let listed = world.overdue(&["parked", "list"]).await;
     let said = String::from_utf8_lossy(&listed.stdout).into_owned();
-    assert!(listed.status.success() && said.matches("unknown_kind").count() == 4, "{said}");
+    assert!(
+        listed.status.success() && said.matches("unknown_kind").count() == 4,
+        "{said}"
+    );
     let kept = "select count(*) from parked where length(headers ->> 'note') in (40000, 90000) and headers ->> 'tenant' = 'shop-7'";
     assert_eq!(world.number(kept).await, 2, "what fits into a frame is kept");
     let worker = world.worker();

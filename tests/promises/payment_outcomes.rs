@@ -8,15 +8,22 @@ use worker::PipelineSettings;
 use crate::refunds::{late_payment, notify, refund_becomes, refund_no, refund_state, scene};
 
 async fn wait_for(world: &World, count: i64, rows: &str) {
-    eventually(rows, async || world.number(&format!("select count(*) from {rows}")).await == count).await;
+    eventually(rows, async || {
+        world.number(&format!("select count(*) from {rows}")).await == count
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_whose_order_cannot_be_changed_is_stored_and_goes_to_an_operator() {
     let (world, simulator, gateways) = scene().await;
-    let (notified, queried) =
-        (world.order_at_gateway(&simulator, &[]).await, world.order_at_gateway(&simulator, &[]).await);
-    world.execute("alter table orders add constraint broken check (status <> 'paid')").await;
+    let (notified, queried) = (
+        world.order_at_gateway(&simulator, &[]).await,
+        world.order_at_gateway(&simulator, &[]).await,
+    );
+    world
+        .execute("alter table orders add constraint broken check (status <> 'paid')")
+        .await;
     simulator.ledger().open("no-order", 1999, "CNY");
     for trade_no in [notified.id.as_str(), queried.id.as_str(), "no-order"] {
         assert!(simulator.ledger().pay(trade_no));
@@ -24,15 +31,28 @@ async fn a_payment_whose_order_cannot_be_changed_is_stored_and_goes_to_an_operat
 
     for trade_no in [notified.id.as_str(), "no-order"] {
         let (headers, body) = simulator.notification(trade_no);
-        assert!(world.notifications(&gateways).take("wechat", &headers, &body).await.is_err());
+        assert!(
+            world
+                .notifications(&gateways)
+                .take("wechat", &headers, &body)
+                .await
+                .is_err()
+        );
     }
-    world.execute("update received_payments set decide_by = now() - interval '1 day'").await;
+    world
+        .execute("update received_payments set decide_by = now() - interval '1 day'")
+        .await;
     assert_eq!(world.look_at_the_books().await.balances[0].remainder_minor, 2 * 1999);
 
     let worker = world.worker_asking(gateways.clone(), PipelineSettings::default());
     world.foreign().await.due_now(queried.id.as_str().as_bytes()).await;
     wait_for(&world, 3, "received_payments").await;
-    wait_for(&world, 1, "refunds where cause = 'unknown_order' and state = 'needs_person'").await;
+    wait_for(
+        &world,
+        1,
+        "refunds where cause = 'unknown_order' and state = 'needs_person'",
+    )
+    .await;
     let entry = format!("refunds where cause = 'undecided' and order_id = '{}'", notified.id);
     wait_for(&world, 1, &entry).await;
     worker.stop().await;
@@ -50,7 +70,9 @@ async fn one_notification_pays_all_orders_of_its_trade() {
     let (world, simulator, gateways) = scene().await;
     for _ in 0..3 {
         let order = world.order("tea", Duration::from_hours(1)).await;
-        shop::begin_prepay(&mut *world.connection().await, &order.id, "wechat", Some("joint-1")).await.unwrap();
+        shop::begin_prepay(&mut *world.connection().await, &order.id, "wechat", Some("joint-1"))
+            .await
+            .unwrap();
     }
     simulator.ledger().open("joint-1", 3 * 1999, "CNY");
     assert!(simulator.ledger().pay("joint-1"));
@@ -84,7 +106,11 @@ async fn a_refund_that_fails_after_its_success_needs_an_operator_whatever_is_rep
         simulator.ledger().set_refund_status(&number, at_gateway);
 
         notify(&world, &gateways, notification).await;
-        assert_eq!(refund_state(&world, &order.id).await, expected, "{notified} while it is {at_gateway}");
+        assert_eq!(
+            refund_state(&world, &order.id).await,
+            expected,
+            "{notified} while it is {at_gateway}"
+        );
     }
     world.close().await;
 }

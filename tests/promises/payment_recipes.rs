@@ -7,13 +7,19 @@ use tests::manual::{code_blocks, section};
 use crate::remote_orders::id;
 
 async fn follow(world: &World, heading: &str) {
-    world.execute(&code_blocks(&section("docs/payments.md", heading), "sql")[0]).await;
+    world
+        .execute(&code_blocks(&section("docs/payments.md", heading), "sql")[0])
+        .await;
 }
 
 /// Lets the deadline of an order pass, and closes it.
 async fn time_out(world: &World, order: &str) {
     world.set_deadline(&id(order), -1.0).await;
-    world.store().close_due(&[id(order)], &Actor::on_timeout("worker"), None).await.unwrap();
+    world
+        .store()
+        .close_due(&[id(order)], &Actor::on_timeout("worker"), None)
+        .await
+        .unwrap();
     assert_eq!(world.status(&id(order)).await, "closed");
 }
 
@@ -26,15 +32,34 @@ async fn run(world: &World, arguments: &[&str]) {
 async fn a_transfer_has_days_needs_no_gateway_and_may_come_late() {
     let world = World::new().await;
     world.stock("tea", 10).await;
-    world.execute("insert into gateways (name, is_default, default_since) values ('wechat', true, now())").await;
-    run(&world, &["order", "create", "842317", "--item", "tea=2", "--amount-minor", "1999"]).await;
+    world
+        .execute("insert into gateways (name, is_default, default_since) values ('wechat', true, now())")
+        .await;
+    run(
+        &world,
+        &["order", "create", "842317", "--item", "tea=2", "--amount-minor", "1999"],
+    )
+    .await;
     for _ in 0..2 {
         follow(&world, "Bank transfers and cash").await;
     }
-    assert_eq!(world.number("select count(*) from orders where payment_deadline > now() + '6 days'").await, 1);
+    assert_eq!(
+        world
+            .number("select count(*) from orders where payment_deadline > now() + '6 days'")
+            .await,
+        1
+    );
     time_out(&world, "842317").await;
-    run(&world, &["order", "reopen", "842317", "--reason", "the transfer has arrived"]).await;
-    run(&world, &["order", "pay", "842317", "--transaction-id", "bank:2026-1187"]).await;
+    run(
+        &world,
+        &["order", "reopen", "842317", "--reason", "the transfer has arrived"],
+    )
+    .await;
+    run(
+        &world,
+        &["order", "pay", "842317", "--transaction-id", "bank:2026-1187"],
+    )
+    .await;
     assert_eq!(world.shelf("tea").await, (8, 0));
     world.audit().await;
     world.close().await;

@@ -32,7 +32,12 @@ impl Scene {
         world.stock("tea", 100_000).await;
         let foreign = world.foreign().await;
         let worker = world.worker_asking(gateways(&simulator, settings), PipelineSettings::default());
-        Self { world, simulator, foreign, worker }
+        Self {
+            world,
+            simulator,
+            foreign,
+            worker,
+        }
     }
 
     pub(crate) async fn order(&self, plan: &[(Call, Mishap)]) -> Order {
@@ -59,7 +64,11 @@ impl Scene {
                 State::Closed | State::Refunded => status == "closed" || status == "cancelled",
                 State::NotPaid => status == "pending",
             };
-            assert!(agree, "{trade_no} is {status} here and {:?} at the gateway", trade.state);
+            assert!(
+                agree,
+                "{trade_no} is {status} here and {:?} at the gateway",
+                trade.state
+            );
         }
         self.world.audit().await;
         self.world.close().await;
@@ -78,10 +87,26 @@ async fn a_payment_at_any_boundary_is_found_or_refused_by_the_gateway() {
             vec![(Close(1), Mishap::PretendToClose), (Query(2), Mishap::PayBefore)],
             "paid",
         ),
-        ("between close and confirm: too late", vec![(Close(1), Mishap::PayAfter)], "closed"),
-        ("after the confirm: too late", vec![(Query(2), Mishap::PayAfter)], "closed"),
-        ("never, and the gateway only pretended to close", vec![(Close(1), Mishap::PretendToClose)], "closed"),
-        ("never, and the confirm is a stale read", vec![(Query(2), Mishap::StaleRead)], "closed"),
+        (
+            "between close and confirm: too late",
+            vec![(Close(1), Mishap::PayAfter)],
+            "closed",
+        ),
+        (
+            "after the confirm: too late",
+            vec![(Query(2), Mishap::PayAfter)],
+            "closed",
+        ),
+        (
+            "never, and the gateway only pretended to close",
+            vec![(Close(1), Mishap::PretendToClose)],
+            "closed",
+        ),
+        (
+            "never, and the confirm is a stale read",
+            vec![(Query(2), Mishap::StaleRead)],
+            "closed",
+        ),
         (
             "before the query, which is a stale read",
             vec![(Query(1), Mishap::PayBefore), (Query(1), Mishap::StaleRead)],
@@ -96,10 +121,17 @@ async fn a_payment_at_any_boundary_is_found_or_refused_by_the_gateway() {
         scene.due(order).await;
     }
     for ((when, _, status), order) in cases.iter().zip(&orders) {
-        eventually(&format!("paid {when}: {status}"), async || scene.world.status(&order.id).await == *status).await;
+        eventually(&format!("paid {when}: {status}"), async || {
+            scene.world.status(&order.id).await == *status
+        })
+        .await;
     }
     let paid = cases.iter().filter(|(.., status)| *status == "paid").count();
-    assert_eq!(scene.world.shelf("tea").await, (100_000 - i64::try_from(paid).unwrap(), 0), "sold what was paid");
+    assert_eq!(
+        scene.world.shelf("tea").await,
+        (100_000 - i64::try_from(paid).unwrap(), 0),
+        "sold what was paid"
+    );
     let with_payment =
         "select count(*) from orders where status = 'paid' and transaction_id is not null and paid_at is not null";
     assert_eq!(scene.world.number(with_payment).await, i64::try_from(paid).unwrap());
@@ -118,10 +150,16 @@ async fn an_order_closes_only_after_a_query_a_close_and_a_confirm() {
     assert_eq!(scene.ledger(&order.id), (State::Closed, [2, 1, 0, 0]));
     // The gateway's word is written down after the close.
     let known = "select count(*) from payments where state = 'closed'";
-    eventually("the trade is known to be closed", async || scene.world.number(known).await == 1).await;
+    eventually("the trade is known to be closed", async || {
+        scene.world.number(known).await == 1
+    })
+    .await;
     // A duplicate finds it closed and asks nobody.
     scene.due(&order).await;
-    eventually("the duplicate is handled", async || scene.worker.counted().unchanged == 1).await;
+    eventually("the duplicate is handled", async || {
+        scene.worker.counted().unchanged == 1
+    })
+    .await;
     assert_eq!(scene.ledger(&order.id), (State::Closed, [2, 1, 0, 0]));
     scene.close().await;
 }
@@ -130,12 +168,21 @@ async fn an_order_closes_only_after_a_query_a_close_and_a_confirm() {
 async fn answers_that_cannot_be_trusted_never_close_an_order() {
     let scene = Scene::open().await;
     let order = scene.order(&[]).await;
-    for lie in [Mishap::Unsigned, Mishap::BadSignature, Mishap::Probe, Mishap::Stale, Mishap::UnknownKey] {
+    for lie in [
+        Mishap::Unsigned,
+        Mishap::BadSignature,
+        Mishap::Probe,
+        Mishap::Stale,
+        Mishap::UnknownKey,
+    ] {
         // The gateway has closed the trade, as far as anybody can say, and nobody can prove it.
         scene.simulator.outage(Some(lie.clone()));
         let asked = scene.worker.counted().gateway_faults;
         scene.due(&order).await;
-        eventually("it was asked and believed nothing", async || scene.worker.counted().gateway_faults > asked).await;
+        eventually("it was asked and believed nothing", async || {
+            scene.worker.counted().gateway_faults > asked
+        })
+        .await;
         assert_eq!(scene.world.status(&order.id).await, "pending", "{lie:?}");
     }
     scene.simulator.outage(None);
@@ -150,12 +197,19 @@ async fn an_answer_counts_once() {
     let first = scene.order(&[]).await;
     scene.due(&first).await;
     scene.world.becomes(&first.id, "closed").await;
-    let order = scene.order(&[(Query(1), Mishap::Replay), (Query(2), Mishap::PayBefore)]).await;
+    let order = scene
+        .order(&[(Query(1), Mishap::Replay), (Query(2), Mishap::PayBefore)])
+        .await;
     scene.due(&order).await;
     scene.world.becomes(&order.id, "paid").await;
     // An answer about the very trade, from before the payment, replayed.
-    let order = scene.order(&[(Query(2), Mishap::Replay), (Query(3), Mishap::PayBefore)]).await;
-    scene.simulator.ledger().plan(order.id.as_str(), Close(1), Mishap::PretendToClose);
+    let order = scene
+        .order(&[(Query(2), Mishap::Replay), (Query(3), Mishap::PayBefore)])
+        .await;
+    scene
+        .simulator
+        .ledger()
+        .plan(order.id.as_str(), Close(1), Mishap::PretendToClose);
     scene.due(&order).await;
     scene.world.becomes(&order.id, "paid").await;
     assert!(scene.worker.counted().gateway_faults >= 2);
@@ -170,17 +224,36 @@ async fn no_such_trade_is_believed_by_what_the_shop_knows() {
     let never = world.order_without_trade("wechat").await;
     // It was called, and nobody knows the outcome: two answers, apart.
     let attempted = world.order_without_trade("wechat").await;
-    world.execute(&format!("update payments set prepay = 'attempted' where order_id = '{}'", attempted.id)).await;
+    world
+        .execute(&format!(
+            "update payments set prepay = 'attempted' where order_id = '{}'",
+            attempted.id
+        ))
+        .await;
     // It was called, and the trade shows only at the second look.
     let shy = scene.order(&[(Query(1), Mishap::NotExist)]).await;
-    world.execute(&format!("update payments set prepay = 'attempted' where order_id = '{}'", shy.id)).await;
+    world
+        .execute(&format!(
+            "update payments set prepay = 'attempted' where order_id = '{}'",
+            shy.id
+        ))
+        .await;
     // The same, and it was paid meanwhile.
-    let paid = scene.order(&[(Query(1), Mishap::NotExist), (Query(2), Mishap::PayBefore)]).await;
-    world.execute(&format!("update payments set prepay = 'attempted' where order_id = '{}'", paid.id)).await;
+    let paid = scene
+        .order(&[(Query(1), Mishap::NotExist), (Query(2), Mishap::PayBefore)])
+        .await;
+    world
+        .execute(&format!(
+            "update payments set prepay = 'attempted' where order_id = '{}'",
+            paid.id
+        ))
+        .await;
     // The gateway had confirmed it, and now denies it.
     let denied = world.order_without_trade("wechat").await;
     let mut connection = world.connection().await;
-    shop::prepay_created(&mut connection, &denied.id, "wechat", None).await.unwrap();
+    shop::prepay_created(&mut connection, &denied.id, "wechat", None)
+        .await
+        .unwrap();
     drop(connection);
 
     for order in [&never, &attempted, &shy, &paid, &denied] {
@@ -226,10 +299,17 @@ async fn a_payment_that_begins_between_load_and_close_is_asked_for() {
     let order = scene.world.overdue_order("tea").await;
     let mut beginning = scene.world.lock(&order.id).await;
     scene.due(&order).await;
-    eventually("closing waits for the shop", async || scene.world.waiting_for_locks().await == 1).await;
+    eventually("closing waits for the shop", async || {
+        scene.world.waiting_for_locks().await == 1
+    })
+    .await;
     // WeChat Pay would not know so short a number.
     let payment = "insert into payments (order_id, gateway, trade_no) values ($1, 'wechat', 'trade-of-late')";
-    sqlx::query(payment).bind(order.id.as_str()).execute(&mut *beginning).await.unwrap();
+    sqlx::query(payment)
+        .bind(order.id.as_str())
+        .execute(&mut *beginning)
+        .await
+        .unwrap();
     scene.simulator.ledger().open("trade-of-late", 1999, "CNY");
     assert!(scene.simulator.ledger().pay("trade-of-late"));
     beginning.commit().await.unwrap();
@@ -242,22 +322,39 @@ async fn a_payment_that_begins_between_load_and_close_is_asked_for() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_customer_who_is_just_paying_is_left_alone() {
     let scene = Scene::open().await;
-    let order = scene.order(&[(Query(1), Mishap::UserPaying), (Query(2), Mishap::UserPaying)]).await;
-    let paying = scene.order(&[(Query(1), Mishap::UserPaying), (Query(2), Mishap::PayBefore)]).await;
+    let order = scene
+        .order(&[(Query(1), Mishap::UserPaying), (Query(2), Mishap::UserPaying)])
+        .await;
+    let paying = scene
+        .order(&[(Query(1), Mishap::UserPaying), (Query(2), Mishap::PayBefore)])
+        .await;
     scene.due(&order).await;
     scene.due(&paying).await;
     scene.world.becomes(&order.id, "closed").await;
     scene.world.becomes(&paying.id, "paid").await;
-    assert_eq!(scene.ledger(&order.id).1[..2], [4, 1], "asked twice in vain, then query, close, confirm");
+    assert_eq!(
+        scene.ledger(&order.id).1[..2],
+        [4, 1],
+        "asked twice in vain, then query, close, confirm"
+    );
     assert_eq!(scene.ledger(&paying.id).1[..2], [2, 0], "nobody tried to close it");
     scene.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_trade_that_is_too_young_is_closed_later() {
-    let rules = CloseRules { min_close_age: Duration::from_secs(2), ..impatient().rules };
+    let rules = CloseRules {
+        min_close_age: Duration::from_secs(2),
+        ..impatient().rules
+    };
     let later_max = Duration::from_secs(3600);
-    let scene = Scene::asking(GatewaySettings { rules, attempts_max: 1, later_max, ..impatient() }).await;
+    let scene = Scene::asking(GatewaySettings {
+        rules,
+        attempts_max: 1,
+        later_max,
+        ..impatient()
+    })
+    .await;
     let order = scene.order(&[]).await;
     scene.due(&order).await;
     // It costs no attempt, of which there is only one.
@@ -271,19 +368,31 @@ async fn a_trade_that_is_too_young_is_closed_later() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_that_was_cancelled_is_closed_at_the_gateway_too() {
     let scene = Scene::open().await;
-    let (unpaid, paid) = (scene.order(&[]).await, scene.order(&[(Query(1), Mishap::PayBefore)]).await);
+    let (unpaid, paid) = (
+        scene.order(&[]).await,
+        scene.order(&[(Query(1), Mishap::PayBefore)]).await,
+    );
     for order in [&unpaid, &paid] {
         scene.world.cancel(&order.id).await.unwrap();
         scene.due(order).await;
     }
-    eventually("the trade is closed", async || scene.ledger(&unpaid.id).0 == State::Closed).await;
-    eventually("the payment is back", async || scene.ledger(&paid.id).0 == State::Refunded).await;
+    eventually("the trade is closed", async || {
+        scene.ledger(&unpaid.id).0 == State::Closed
+    })
+    .await;
+    eventually("the payment is back", async || {
+        scene.ledger(&paid.id).0 == State::Refunded
+    })
+    .await;
     let noted = "select count(*) from payments where state = 'closed'";
     eventually("that is on record", async || scene.world.number(noted).await == 1).await;
     // And once only.
     let calls = scene.simulator.statistics().calls;
     scene.due(&unpaid).await;
-    eventually("the duplicate is handled", async || scene.worker.counted().unchanged >= 2).await;
+    eventually("the duplicate is handled", async || {
+        scene.worker.counted().unchanged >= 2
+    })
+    .await;
     assert_eq!(scene.ledger(&unpaid.id).1, [2, 1, 0, 0]);
     assert!(scene.simulator.statistics().calls >= calls);
     scene.close().await;
@@ -308,7 +417,10 @@ async fn what_was_heard_of_one_trade_says_nothing_of_the_next() {
     let scene = Scene::open().await;
     let order = scene.order(&[(Query(2), Mishap::Slow(1_500))]).await;
     scene.due(&order).await;
-    eventually("the first trade is being confirmed", async || scene.ledger(&order.id).1[0] == 2).await;
+    eventually("the first trade is being confirmed", async || {
+        scene.ledger(&order.id).1[0] == 2
+    })
+    .await;
     scene.simulator.ledger().open("trade-two", 1999, "CNY");
     assert!(scene.simulator.ledger().pay("trade-two"));
     scene.world.execute("update payments set trade_no = 'trade-two'").await;
@@ -328,10 +440,21 @@ async fn a_payment_between_confirm_and_settle_wins() {
     let order = scene.order(&[]).await;
     let mut payment = scene.world.lock(&order.id).await;
     scene.due(&order).await;
-    eventually("closing waits for the shop", async || scene.world.waiting_for_locks().await == 1).await;
-    assert_eq!(scene.ledger(&order.id), (State::Closed, [2, 1, 0, 0]), "the gateway has confirmed");
+    eventually("closing waits for the shop", async || {
+        scene.world.waiting_for_locks().await == 1
+    })
+    .await;
+    assert_eq!(
+        scene.ledger(&order.id),
+        (State::Closed, [2, 1, 0, 0]),
+        "the gateway has confirmed"
+    );
     let pay = "update orders set status = 'paid', paid_at = clock_timestamp(), transaction_id = 'cash' where id = $1";
-    sqlx::query(pay).bind(order.id.as_str()).execute(&mut *payment).await.unwrap();
+    sqlx::query(pay)
+        .bind(order.id.as_str())
+        .execute(&mut *payment)
+        .await
+        .unwrap();
     let sold = "update inventory set reserved = reserved - 1 where sku_id = 'tea'";
     sqlx::query(sold).execute(&mut *payment).await.unwrap();
     payment.commit().await.unwrap();
@@ -345,16 +468,34 @@ async fn a_payment_between_confirm_and_settle_wins() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_gateway_that_is_down_for_a_while_costs_no_attempts() {
     // With three attempts an order would be parked long before the gateway is back.
-    let scene = Scene::asking(GatewaySettings { attempts_max: 3, tries: 1, ..impatient() }).await;
+    let scene = Scene::asking(GatewaySettings {
+        attempts_max: 3,
+        tries: 1,
+        ..impatient()
+    })
+    .await;
     scene.simulator.outage(Some(Mishap::LoseRequest));
     let orders = join_all((0..60).map(async |_| scene.order(&[]).await)).await;
     // One message, because an order that arrives alone can use its attempts before enough failures show the outage.
-    let entries: Vec<_> = orders.iter().map(|order| serde_json::json!({ "id": order.id.as_str() })).collect();
-    scene.foreign.due_now(serde_json::json!({ "v": 1, "orders": entries }).to_string().as_bytes()).await;
-    eventually("every order was held several times", async || scene.worker.counted().gateway_held >= 400).await;
+    let entries: Vec<_> = orders
+        .iter()
+        .map(|order| serde_json::json!({ "id": order.id.as_str() }))
+        .collect();
+    scene
+        .foreign
+        .due_now(serde_json::json!({ "v": 1, "orders": entries }).to_string().as_bytes())
+        .await;
+    eventually("every order was held several times", async || {
+        scene.worker.counted().gateway_held >= 400
+    })
+    .await;
     let held = scene.worker.counted();
     assert_eq!((held.parked, held.closed, held.paid), (0, 0, 0));
-    assert!(held.gateway_calls < 200, "{} calls although it is down", held.gateway_calls);
+    assert!(
+        held.gateway_calls < 200,
+        "{} calls although it is down",
+        held.gateway_calls
+    );
     scene.simulator.outage(None);
     for order in &orders {
         scene.world.becomes(&order.id, "closed").await;
@@ -368,11 +509,23 @@ async fn orders_of_a_gateway_that_nobody_has_set_up_are_held() {
     world.stock("tea", 10).await;
     let order = world.order_at_gateway(&simulator, &[]).await;
     let foreign = world.foreign().await;
-    let asking = Gateways::new([].into(), GatewaySettings { attempts_max: 1, ..impatient() });
+    let asking = Gateways::new(
+        [].into(),
+        GatewaySettings {
+            attempts_max: 1,
+            ..impatient()
+        },
+    );
     let without = world.worker_asking(asking, PipelineSettings::default());
     foreign.due_now(order.id.as_str().as_bytes()).await;
-    eventually("it is held again and again", async || without.counted().gateway_held >= 2).await;
-    assert_eq!((world.status(&order.id).await.as_str(), without.counted().parked), ("pending", 0));
+    eventually("it is held again and again", async || {
+        without.counted().gateway_held >= 2
+    })
+    .await;
+    assert_eq!(
+        (world.status(&order.id).await.as_str(), without.counted().parked),
+        ("pending", 0)
+    );
     without.stop().await;
     let with = world.worker_asking(gateways(&simulator, impatient()), PipelineSettings::default());
     world.becomes(&order.id, "closed").await;
@@ -385,16 +538,26 @@ async fn a_payment_service_behind_the_signed_contract_is_asked_in_the_same_way()
     let scene = Scene::open().await;
     let world = &scene.world;
     let unpaid = world.order_at("http", &scene.simulator, &[]).await;
-    let paid = world.order_at("http", &scene.simulator, &[(Query(1), Mishap::PayBefore)]).await;
-    let caught = world.order_at("http", &scene.simulator, &[(Close(1), Mishap::PayBefore)]).await;
-    let broken = world.order_at("http", &scene.simulator, &[(Query(1), Mishap::LoseRequest)]).await;
+    let paid = world
+        .order_at("http", &scene.simulator, &[(Query(1), Mishap::PayBefore)])
+        .await;
+    let caught = world
+        .order_at("http", &scene.simulator, &[(Close(1), Mishap::PayBefore)])
+        .await;
+    let broken = world
+        .order_at("http", &scene.simulator, &[(Query(1), Mishap::LoseRequest)])
+        .await;
     let never = world.order_without_trade("http").await;
     for order in [&unpaid, &paid, &caught, &broken, &never] {
         scene.due(order).await;
     }
-    for (order, status) in
-        [(&unpaid, "closed"), (&paid, "paid"), (&caught, "paid"), (&broken, "closed"), (&never, "closed")]
-    {
+    for (order, status) in [
+        (&unpaid, "closed"),
+        (&paid, "paid"),
+        (&caught, "paid"),
+        (&broken, "closed"),
+        (&never, "closed"),
+    ] {
         world.becomes(&order.id, status).await;
     }
     scene.close().await;

@@ -50,7 +50,10 @@ async fn prune(world: &World, url: &str, more: &[&str]) -> Value {
 async fn ids_in(world: &World, table: &str) -> Vec<String> {
     let column = if table == "orders" { "id" } else { "order_id" };
     let find = format!("select distinct {column} from {table} order by 1");
-    sqlx::query_scalar(sqlx::AssertSqlSafe(find)).fetch_all(&world.pool).await.unwrap()
+    sqlx::query_scalar(sqlx::AssertSqlSafe(find))
+        .fetch_all(&world.pool)
+        .await
+        .unwrap()
 }
 
 const RECORDS: [&str; 5] = ["order_log", "payments", "refunds", "idempotency_keys", "order_options"];
@@ -70,7 +73,11 @@ async fn an_order_stays_while_anything_is_left_to_do() {
         "young",
     ];
     let go = ["cancelled", "closed", "deleted", "dropped", "paid", "paid-in-cash"];
-    add_old_orders(&world, &format!("select unnest('{{{},{}}}'::text[])", stay.join(","), go.join(","))).await;
+    add_old_orders(
+        &world,
+        &format!("select unnest('{{{},{}}}'::text[])", stay.join(","), go.join(",")),
+    )
+    .await;
     world
         .execute(
             "set session_replication_role = replica;
@@ -122,16 +129,31 @@ async fn the_sweep_empties_every_partition_around_orders_that_others_hold_or_ref
     let held = world.lock(&"order_3".parse().unwrap()).await;
     let process = roles.start("worker", &["run", "--only", "sweep", "--keep-orders", "90days"]);
     // The run rests nine times as long as each page took, which multiplies every delay of a busy machine.
-    let has_ended = async || process.log_text().contains("old orders stay, because the database refuses");
+    let has_ended = async || {
+        process
+            .log_text()
+            .contains("old orders stay, because the database refuses")
+    };
     tests::eventually_within(Duration::from_mins(5), "the run has ended", has_ended).await;
     assert_eq!(world.number("select count(*) from orders").await, 3);
     process.stop().await;
     held.rollback().await.unwrap();
     for table in ["orders", "order_items", "order_log", "payments", "refunds"] {
-        assert_eq!(ids_in(&world, table).await, ["order_3", "order_7", "order_9"], "{table}");
+        assert_eq!(
+            ids_in(&world, table).await,
+            ["order_3", "order_7", "order_9"],
+            "{table}"
+        );
     }
     let young = "select overdue_prune('orders', '', now() - interval '1 hour', false, 9)";
-    assert!(sqlx::query(young).execute(&world.pool).await.unwrap_err().to_string().contains("older than a day"));
+    assert!(
+        sqlx::query(young)
+            .execute(&world.pool)
+            .await
+            .unwrap_err()
+            .to_string()
+            .contains("older than a day")
+    );
     roles.drop().await;
     world.close().await;
 }
@@ -153,7 +175,10 @@ async fn behind_views_only_overdues_records_go_and_no_old_payment_is_refunded_fo
     world.audit().await;
     let shop = "select (select count(*) from shop.orders) + (select count(*) from shop.items)";
     let before = world.number(shop).await;
-    assert_eq!(prune(&world, &world.database_url, &[]).await["rows"]["orders"], json!(null));
+    assert_eq!(
+        prune(&world, &world.database_url, &[]).await["rows"]["orders"],
+        json!(null)
+    );
     for table in RECORDS {
         assert_eq!(ids_in(&world, table).await, ["2"], "{table}");
     }
@@ -172,8 +197,15 @@ async fn closes_go_first_but_orders_that_wait_for_a_gateway_do_not() {
     let sale = "insert into orders (id, amount_minor, currency, payment_deadline) select 'sale_' || n, 1, 'CNY', now() from generate_series(1, 500) n";
     world.execute(sale).await;
     let client = world.client(1, database::Purpose::Settle);
-    let mut pruning = ::store::Pruning::begin(&client, Duration::from_hours(24), false).await.unwrap();
-    assert!(tokio::time::timeout(Duration::from_secs(2), pruning.next_page()).await.is_err(), "it has not waited");
+    let mut pruning = ::store::Pruning::begin(&client, Duration::from_hours(24), false)
+        .await
+        .unwrap();
+    assert!(
+        tokio::time::timeout(Duration::from_secs(2), pruning.next_page())
+            .await
+            .is_err(),
+        "it has not waited"
+    );
     world.execute("insert into payments (order_id, gateway) values ('sale_1', 'wechat'); update orders set payment_deadline = now() where status = 'pending'").await;
     let page = tokio::time::timeout(Duration::from_secs(50), pruning.next_page()).await;
     assert_eq!(page.expect("it waits still").unwrap(), Some(5));
@@ -192,9 +224,14 @@ async fn deleting_does_not_read_the_pending_orders_for_each_old_one() {
         )
         .await;
     let client = world.client(1, database::Purpose::Settle);
-    let mut pruning = ::store::Pruning::begin(&client, Duration::from_hours(24), false).await.unwrap();
+    let mut pruning = ::store::Pruning::begin(&client, Duration::from_hours(24), false)
+        .await
+        .unwrap();
     let (rows, entries) = tests::read_by(&client, "orders", pruning.next_page()).await;
-    assert!(pruning.report().rows["orders"] > 0 && rows + entries < 1000, "{rows} rows and {entries} entries");
+    assert!(
+        pruning.report().rows["orders"] > 0 && rows + entries < 1000,
+        "{rows} rows and {entries} entries"
+    );
     world.close().await;
 }
 
@@ -206,7 +243,9 @@ async fn an_order_of_a_shop_whose_records_are_deleted_is_not_announced_as_paid_a
     shop.order("old", -100 * 86_400);
     shop.change("old", |order| order.status = "paid".to_owned());
     shop.has_recorded("old", &old.receipt.transaction_id);
-    world.execute("insert into order_policy (pruned_before) values (now() - interval '90 days')").await;
+    world
+        .execute("insert into order_policy (pruned_before) values (now() - interval '90 days')")
+        .await;
     store.load(&[id("old")], None).await.unwrap();
     assert_eq!(pay(&*store, &[old]).await, [PaymentOutcome::AlreadyRecorded]);
     assert_eq!(written(&world, "order.paid").await.len(), 0);
@@ -217,7 +256,11 @@ async fn an_order_of_a_shop_whose_records_are_deleted_is_not_announced_as_paid_a
 async fn a_retention_that_is_missing_or_mistyped_deletes_nothing() {
     let world = World::bare(&[]).await;
     add_old_orders(&world, "select 'order_1'").await;
-    for arguments in [&["prune"][..], &["prune", "--keep-orders", "3m"], &["run", "--keep-orders", "90"]] {
+    for arguments in [
+        &["prune"][..],
+        &["prune", "--keep-orders", "3m"],
+        &["run", "--keep-orders", "90"],
+    ] {
         let output = world.overdue(arguments).await;
         assert_eq!(output.status.code(), Some(2));
         assert!(String::from_utf8_lossy(&output.stderr).contains("90days"), "{output:?}");
@@ -225,7 +268,9 @@ async fn a_retention_that_is_missing_or_mistyped_deletes_nothing() {
     let client = world.client(1, database::Purpose::Shop);
     let keeps = async |count| ::store::keeps_settled_orders(&client, count).await.unwrap();
     assert_eq!((keeps(1).await, keeps(2).await), (true, false));
-    world.execute("insert into order_policy (pruned_at) values (now())").await;
+    world
+        .execute("insert into order_policy (pruned_at) values (now())")
+        .await;
     assert!(!keeps(1).await, "a sweep deletes them");
     world.close().await;
 }

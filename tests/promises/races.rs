@@ -14,21 +14,36 @@ async fn a_payment_between_load_and_close_wins() {
     let mut payment = shop.begin().await.unwrap();
     // The payment has begun, and holds the row; loading sees the order as pending, closing waits for the row.
     let pay = "update orders set status = 'paid', paid_at = clock_timestamp() where id = $1 and status = 'pending'";
-    sqlx::query(pay).bind(order.id.as_str()).execute(&mut *payment).await.unwrap();
+    sqlx::query(pay)
+        .bind(order.id.as_str())
+        .execute(&mut *payment)
+        .await
+        .unwrap();
     let worker = world.worker();
     world.foreign().await.due_now(order.id.as_str().as_bytes()).await;
-    eventually("closing waits for the payment", async || world.waiting_for_locks().await == 1).await;
+    eventually("closing waits for the payment", async || {
+        world.waiting_for_locks().await == 1
+    })
+    .await;
     sqlx::query("update inventory set reserved = reserved - 1 where sku_id = 'tea'")
         .execute(&mut *payment)
         .await
         .unwrap();
     payment.commit().await.unwrap();
 
-    eventually("the worker has seen the payment", async || worker.counted().messages == 1).await;
+    eventually("the worker has seen the payment", async || {
+        worker.counted().messages == 1
+    })
+    .await;
     assert_eq!(world.status(&order.id).await, "paid");
     assert_eq!((worker.counted().unchanged, worker.counted().closed), (1, 0));
     assert_eq!(world.shelf("tea").await, (4, 0), "sold, not released");
-    assert_eq!(world.number("select count(*) from order_log where to_status = 'closed'").await, 0);
+    assert_eq!(
+        world
+            .number("select count(*) from order_log where to_status = 'closed'")
+            .await,
+        0
+    );
     worker.stop().await;
     world.close().await;
 }
@@ -41,11 +56,18 @@ async fn an_extension_between_load_and_close_wins() {
     let mut shop = sqlx::PgConnection::connect(&world.database_url).await.unwrap();
     let mut extension = shop.begin().await.unwrap();
     let extend = "update orders set payment_deadline = clock_timestamp() + interval '61 minutes' where id = $1";
-    sqlx::query(extend).bind(order.id.as_str()).execute(&mut *extension).await.unwrap();
+    sqlx::query(extend)
+        .bind(order.id.as_str())
+        .execute(&mut *extension)
+        .await
+        .unwrap();
     let worker = world.worker();
     let foreign = world.foreign().await;
     foreign.due_now(order.id.as_str().as_bytes()).await;
-    eventually("closing waits for the extension", async || world.waiting_for_locks().await == 1).await;
+    eventually("closing waits for the extension", async || {
+        world.waiting_for_locks().await == 1
+    })
+    .await;
     extension.commit().await.unwrap();
 
     eventually("the worker has sent it on", async || worker.counted().waiting == 1).await;
@@ -64,21 +86,36 @@ async fn two_workers_at_one_order_close_it_once() {
     let holder = world.lock(&order.id).await;
 
     // One message for each: neither takes more than one at a time.
-    let settings = PipelineSettings { pipelines: 1, prefetch_messages: 1, ..PipelineSettings::default() };
+    let settings = PipelineSettings {
+        pipelines: 1,
+        prefetch_messages: 1,
+        ..PipelineSettings::default()
+    };
     let workers = [world.worker_with(settings.clone()), world.worker_with(settings)];
     let foreign = world.foreign().await;
     foreign.due_now(order.id.as_str().as_bytes()).await;
     foreign.due_now(order.id.as_str().as_bytes()).await;
-    eventually("both have loaded it and want to close it", async || world.waiting_for_locks().await == 2).await;
+    eventually("both have loaded it and want to close it", async || {
+        world.waiting_for_locks().await == 2
+    })
+    .await;
     holder.commit().await.unwrap();
 
     // On a busy machine the lock lasts longer than one of them waits, and its message goes round once more.
     let all = |counted: fn(&Counted) -> u64| workers.iter().map(|worker| counted(&worker.counted())).sum::<u64>();
-    eventually("both are through", async || all(|counted| counted.closed + counted.unchanged) == 2).await;
+    eventually("both are through", async || {
+        all(|counted| counted.closed + counted.unchanged) == 2
+    })
+    .await;
     let closed = all(|counted| counted.closed);
     assert_eq!(closed, 1, "one wins, the other finds it closed");
     assert_eq!(world.shelf("tea").await, (5, 0));
-    assert_eq!(world.number("select count(*) from order_log where to_status = 'closed'").await, 1);
+    assert_eq!(
+        world
+            .number("select count(*) from order_log where to_status = 'closed'")
+            .await,
+        1
+    );
     world.audit().await;
     for worker in workers {
         worker.stop().await;
@@ -94,7 +131,10 @@ async fn items_that_change_between_load_and_close_are_released_as_they_are() {
     let mut change = world.lock(&order.id).await;
     let worker = world.worker();
     world.foreign().await.due_now(order.id.as_str().as_bytes()).await;
-    eventually("closing waits for the change", async || world.waiting_for_locks().await == 1).await;
+    eventually("closing waits for the change", async || {
+        world.waiting_for_locks().await == 1
+    })
+    .await;
     for statement in [
         "update order_items set quantity = 3",
         "update inventory set available = available - 2, reserved = reserved + 2",
@@ -126,7 +166,11 @@ async fn rows_are_locked_in_the_order_of_their_keys() {
         let lock = format!("select 1 from {held_up} for update nowait");
         let mut holder = sqlx::PgConnection::connect(&world.database_url).await.unwrap();
         let mut transaction = holder.begin().await.unwrap();
-        sqlx::query(AssertSqlSafe(lock.as_str())).bind(&first).execute(&mut *transaction).await.unwrap();
+        sqlx::query(AssertSqlSafe(lock.as_str()))
+            .bind(&first)
+            .execute(&mut *transaction)
+            .await
+            .unwrap();
         // The later first.
         let closings: Vec<_> = orders
             .iter()
@@ -142,11 +186,21 @@ async fn rows_are_locked_in_the_order_of_their_keys() {
         let store = world.store();
         let by = Actor::on_timeout("test");
         let settling = tokio::spawn(async move { store.settle(&closings, &by, None).await.unwrap().items });
-        eventually("settling waits for the first", async || world.waiting_for_locks().await == 1).await;
-        sqlx::query(AssertSqlSafe(lock.as_str())).bind(&last).execute(&world.pool).await.expect("the last is free");
+        eventually("settling waits for the first", async || {
+            world.waiting_for_locks().await == 1
+        })
+        .await;
+        sqlx::query(AssertSqlSafe(lock.as_str()))
+            .bind(&last)
+            .execute(&world.pool)
+            .await
+            .expect("the last is free");
         transaction.commit().await.unwrap();
         let settled = settling.await.unwrap();
-        assert!(settled.len() == 2 && settled.values().all(|item| matches!(item, ItemReply::Done(_))), "{settled:?}");
+        assert!(
+            settled.len() == 2 && settled.values().all(|item| matches!(item, ItemReply::Done(_))),
+            "{settled:?}"
+        );
     }
     world.audit().await;
     world.close().await;

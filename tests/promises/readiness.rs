@@ -17,12 +17,24 @@ async fn a_process_that_starts_before_its_servers_waits_for_them() {
     world.stock("tea", 1).await;
     let order = world.order("tea", Duration::from_secs(2)).await;
     let [mut database_url, mut amqp_url] = [&world.database_url, &world.amqp_url].map(Clone::clone);
-    let (database, broker) = (Proxy::before(&mut database_url).await, Proxy::before(&mut amqp_url).await);
+    let (database, broker) = (
+        Proxy::before(&mut database_url).await,
+        Proxy::before(&mut amqp_url).await,
+    );
     database.cut();
     broker.cut();
-    let mut command =
-        world.command(&["run", "--listen", "127.0.0.1:0", "--sweep-every", "200ms", "--sweep-grace", "0s"]);
-    command.env("OVERDUE_DATABASE_URL", &database_url).env("OVERDUE_AMQP_URL", &amqp_url);
+    let mut command = world.command(&[
+        "run",
+        "--listen",
+        "127.0.0.1:0",
+        "--sweep-every",
+        "200ms",
+        "--sweep-grace",
+        "0s",
+    ]);
+    command
+        .env("OVERDUE_DATABASE_URL", &database_url)
+        .env("OVERDUE_AMQP_URL", &amqp_url);
     let process = world.start_command(command);
     let base = process.http_base_before_roles().await;
     let is_not_ready = async |server: &str| {
@@ -37,7 +49,10 @@ async fn a_process_that_starts_before_its_servers_waits_for_them() {
     assert_eq!(get(&base, "/healthz").await.0, StatusCode::OK);
     // Other paths may be public, so they give no addresses.
     let (status, text) = get(&base, "/orders/7").await;
-    assert!(status == StatusCode::SERVICE_UNAVAILABLE && !text.contains("127.0.0.1"), "{text}");
+    assert!(
+        status == StatusCode::SERVICE_UNAVAILABLE && !text.contains("127.0.0.1"),
+        "{text}"
+    );
     database.pass();
     // The sweep needs no broker.
     world.becomes(&order.id, "closed").await;

@@ -31,7 +31,10 @@ pub(crate) async fn late_payment(world: &World, simulator: &Simulator, plan: &[(
 
 /// No fault of the orders: on a busy machine a statement may take too long. The same call again will do.
 pub(crate) fn is_passing(error: &StoreError) -> bool {
-    matches!(error, StoreError::Unavailable(_) | StoreError::Busy(_) | StoreError::Slow(_))
+    matches!(
+        error,
+        StoreError::Unavailable(_) | StoreError::Busy(_) | StoreError::Slow(_)
+    )
 }
 
 /// The payment as the gateway was asked for it.
@@ -39,7 +42,10 @@ fn asked(order: &Order) -> PaymentFacts {
     PaymentFacts {
         gateway: "wechat".to_owned(),
         trade_no: order.id.to_string(),
-        amount: Money { minor: 1999, currency: "CNY".to_owned() },
+        amount: Money {
+            minor: 1999,
+            currency: "CNY".to_owned(),
+        },
         prepay: Prepay::Created,
         created_at: order.deadline.instant(),
         not_found_at: None,
@@ -50,7 +56,13 @@ fn asked(order: &Order) -> PaymentFacts {
 
 pub(crate) fn closing(order: &Order) -> CloseRequest {
     let (id, deadline) = (order.id.clone(), order.deadline);
-    CloseRequest { id, deadline, revision: None, payments: vec![asked(order)], recheck: None }
+    CloseRequest {
+        id,
+        deadline,
+        revision: None,
+        payments: vec![asked(order)],
+        recheck: None,
+    }
 }
 
 pub(crate) async fn scene() -> (World, Simulator, Gateways) {
@@ -89,7 +101,10 @@ pub(crate) async fn refund_no(world: &World, id: &OrderId) -> String {
 }
 
 pub(crate) async fn refund_becomes(world: &World, id: &OrderId, state: &str) {
-    eventually(&format!("the refund of {id} is {state}"), async || refund_state(world, id).await == state).await;
+    eventually(&format!("the refund of {id} is {state}"), async || {
+        refund_state(world, id).await == state
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -110,20 +125,37 @@ async fn forged_stale_and_foreign_notifications_change_nothing() {
     let stale = (time::OffsetDateTime::now_utc().unix_timestamp() - 301).to_string();
     for (what, headers, body) in [
         ("unsigned", HeaderMap::new(), body.clone()),
-        ("a probe", with("wechatpay-signature", &format!("WECHATPAY/SIGNTEST/{signature}")), body.clone()),
+        (
+            "a probe",
+            with("wechatpay-signature", &format!("WECHATPAY/SIGNTEST/{signature}")),
+            body.clone(),
+        ),
         ("another nonce", with("wechatpay-nonce", "0"), body.clone()),
         ("stale", with("wechatpay-timestamp", &stale), body.clone()),
         ("an unknown key", with("wechatpay-serial", "FFFF"), body.clone()),
         ("tampered with", headers.clone(), tampered),
     ] {
         let refused = world.notifications(&gateways).take("wechat", &headers, &body).await;
-        assert!(matches!(refused, Err(NotificationError::Refused(_))), "{what}: {refused:?}");
+        assert!(
+            matches!(refused, Err(NotificationError::Refused(_))),
+            "{what}: {refused:?}"
+        );
         assert_eq!(world.status(&order.id).await, "pending", "{what}");
     }
-    assert!(world.notifications(&gateways).take("alipay", &headers, &body).await.is_err());
+    assert!(
+        world
+            .notifications(&gateways)
+            .take("alipay", &headers, &body)
+            .await
+            .is_err()
+    );
     // The genuine one, and one about an order that nobody has.
     assert_eq!(
-        world.notifications(&gateways).take("wechat", &headers, &body).await.unwrap(),
+        world
+            .notifications(&gateways)
+            .take("wechat", &headers, &body)
+            .await
+            .unwrap(),
         NotificationOutcome::Credited(order.id.clone(), PaymentOutcome::Paid)
     );
     simulator.ledger().open("of-another-shop", 5, "CNY");
@@ -154,9 +186,22 @@ async fn a_service_that_speaks_the_signed_contract_notifies_too() {
     let order = world.order_at("http", &simulator, &[]).await;
     simulator.ledger().pay(order.id.as_str());
     let (headers, body) = simulator.service_notification(order.id.as_str());
-    let forged = String::from_utf8(body.clone()).unwrap().replace("1999", "1998").into_bytes();
-    assert!(world.notifications(&gateways).take("http", &headers, &forged).await.is_err());
-    let told = world.notifications(&gateways).take("http", &headers, &body).await.unwrap();
+    let forged = String::from_utf8(body.clone())
+        .unwrap()
+        .replace("1999", "1998")
+        .into_bytes();
+    assert!(
+        world
+            .notifications(&gateways)
+            .take("http", &headers, &forged)
+            .await
+            .is_err()
+    );
+    let told = world
+        .notifications(&gateways)
+        .take("http", &headers, &body)
+        .await
+        .unwrap();
     assert_eq!(told, NotificationOutcome::Credited(order.id, PaymentOutcome::Paid));
     world.close().await;
 }
@@ -168,13 +213,23 @@ async fn a_crash_at_any_step_refunds_once() {
     let (world, simulator, gateways) = scene().await;
     let order = late_payment(&world, &simulator, &[(Refund(1), Mishap::LoseAnswer)]).await;
     notify(&world, &gateways, simulator.notification(order.id.as_str())).await;
-    assert_eq!(refund_state(&world, &order.id).await, "requested", "on record before anybody is asked");
+    assert_eq!(
+        refund_state(&world, &order.id).await,
+        "requested",
+        "on record before anybody is asked"
+    );
 
     // The gateway has done it, and its answer is lost; then the worker dies as it writes the trouble down.
     let gate = world.gate("update of attempts on refunds").await;
     let first = world.worker_asking(gateways.clone(), PipelineSettings::default());
-    eventually("the gateway was asked", async || simulator.ledger().refunds().len() == 1).await;
-    eventually("the worker writes that down", async || world.waiting_for_locks().await == 1).await;
+    eventually("the gateway was asked", async || {
+        simulator.ledger().refunds().len() == 1
+    })
+    .await;
+    eventually("the worker writes that down", async || {
+        world.waiting_for_locks().await == 1
+    })
+    .await;
     first.crash().await;
     gate.open().await;
 
@@ -184,7 +239,10 @@ async fn a_crash_at_any_step_refunds_once() {
         .await;
     let gate = world.gate("update of attempts on refunds").await;
     let second = world.worker_asking(gateways.clone(), PipelineSettings::default());
-    eventually("the worker writes that down", async || world.waiting_for_locks().await == 1).await;
+    eventually("the worker writes that down", async || {
+        world.waiting_for_locks().await == 1
+    })
+    .await;
     second.crash().await;
     gate.open().await;
     world.execute("update refunds set next_attempt_at = now()").await;
@@ -193,7 +251,10 @@ async fn a_crash_at_any_step_refunds_once() {
     refund_becomes(&world, &order.id, "succeeded").await;
     let refunds = simulator.ledger().refunds();
     assert_eq!(refunds.len(), 1, "{refunds:?}");
-    assert!(refunds.values().all(|refund| refund.requests == 1), "the others found it: {refunds:?}");
+    assert!(
+        refunds.values().all(|refund| refund.requests == 1),
+        "the others found it: {refunds:?}"
+    );
     third.stop().await;
     world.audit().await;
     world.close().await;
@@ -229,12 +290,17 @@ async fn a_refund_that_has_arrived_is_counted_once_whoever_reports_it() {
     eventually("the worker counts it", async || arrived() == 1).await;
     worker.stop().await;
     // As if nobody had asked yet.
-    world.execute("update refunds set state = 'processing', succeeded_at = null").await;
+    world
+        .execute("update refunds set state = 'processing', succeeded_at = null")
+        .await;
     for _ in 0..2 {
         let refund_no = refund_no(&world, &order.id).await;
         let outcome = notify(&world, &gateways, simulator.refund_notification(&refund_no)).await;
         assert_eq!(outcome, NotificationOutcome::Refund);
-        assert_eq!((refund_state(&world, &order.id).await.as_str(), arrived()), ("succeeded", 2));
+        assert_eq!(
+            (refund_state(&world, &order.id).await.as_str(), arrived()),
+            ("succeeded", 2)
+        );
     }
     world.close().await;
 }
@@ -242,13 +308,20 @@ async fn a_refund_that_has_arrived_is_counted_once_whoever_reports_it() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_of_an_order_that_was_paid_in_cash_is_for_a_person() {
     let (world, simulator, gateways) = scene().await;
-    let order =
-        world.order_at_gateway(&simulator, &[(Query(1), Mishap::PayBefore), (Query(1), Mishap::Slow(1_000))]).await;
+    let order = world
+        .order_at_gateway(
+            &simulator,
+            &[(Query(1), Mishap::PayBefore), (Query(1), Mishap::Slow(1_000))],
+        )
+        .await;
     let foreign = world.foreign().await;
     let worker = world.worker_asking(gateways, PipelineSettings::default());
     foreign.due_now(order.id.as_str().as_bytes()).await;
     eventually("the gateway is being asked", async || {
-        simulator.ledger().trade(order.id.as_str()).is_some_and(|trade| trade.calls[0] == 1)
+        simulator
+            .ledger()
+            .trade(order.id.as_str())
+            .is_some_and(|trade| trade.calls[0] == 1)
     })
     .await;
     // Meanwhile the customer pays in cash.
@@ -259,10 +332,19 @@ async fn a_payment_of_an_order_that_was_paid_in_cash_is_for_a_person() {
         )
         .await;
     let for_a_person = "select count(*) from refunds where state = 'needs_person' and problem like '%cash%'";
-    eventually("it is among the refunds", async || world.number(for_a_person).await == 1).await;
-    assert_eq!(simulator.ledger().refunds().len(), 0, "which one goes back is for a person to say");
+    eventually("it is among the refunds", async || {
+        world.number(for_a_person).await == 1
+    })
+    .await;
+    assert_eq!(
+        simulator.ledger().refunds().len(),
+        0,
+        "which one goes back is for a person to say"
+    );
     foreign.queue_holds("overdue.v1.parked", 0).await;
-    tokio::time::timeout(Duration::from_secs(60), worker.stop()).await.unwrap();
+    tokio::time::timeout(Duration::from_secs(60), worker.stop())
+        .await
+        .unwrap();
     world.close().await;
 }
 
@@ -281,9 +363,21 @@ async fn a_refund_that_needs_a_person_is_not_taken_back_by_a_late_step() {
         let is_recorded = refunds.record("overdue-1", progress).await.unwrap();
         (is_recorded, refunds.get("overdue-1").await.unwrap().unwrap().state)
     };
-    let late = RefundProgress::Again { step: RefundStep::Request, attempts: 1, problem: None, wait: Duration::ZERO };
-    assert_eq!(record(&RefundProgress::NeedsPerson("gone".to_owned())).await, (true, "needs_person".to_owned()));
+    let late = RefundProgress::Again {
+        step: RefundStep::Request,
+        attempts: 1,
+        problem: None,
+        wait: Duration::ZERO,
+    };
+    assert_eq!(
+        record(&RefundProgress::NeedsPerson("gone".to_owned())).await,
+        (true, "needs_person".to_owned())
+    );
     assert_eq!(record(&late).await, (false, "needs_person".to_owned()));
-    assert_eq!(record(&RefundProgress::Succeeded(None)).await, (true, "succeeded".to_owned()), "it has arrived");
+    assert_eq!(
+        record(&RefundProgress::Succeeded(None)).await,
+        (true, "succeeded".to_owned()),
+        "it has arrived"
+    );
     world.close().await;
 }

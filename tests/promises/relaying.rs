@@ -18,7 +18,12 @@ async fn a_returned_message_does_not_count_as_published() {
     let (lane, parked) = ("overdue.v1.delay.30m", "overdue.v1.parked");
     foreign
         .channel
-        .queue_unbind(lane.into(), "overdue.lanes".into(), "30m.payment".into(), FieldTable::default())
+        .queue_unbind(
+            lane.into(),
+            "overdue.lanes".into(),
+            "30m.payment".into(),
+            FieldTable::default(),
+        )
         .await
         .unwrap();
     let relay = world.relay();
@@ -27,14 +32,22 @@ async fn a_returned_message_does_not_count_as_published() {
     let fine = world.order("tea", Duration::from_secs(7200)).await;
     eventually("the relay has noticed", async || relay.relayed().1 >= 1).await;
     eventually("the other is sent", async || {
-        let left: Vec<String> = sqlx::query_scalar("select order_id from outbox").fetch_all(&world.pool).await.unwrap();
+        let left: Vec<String> = sqlx::query_scalar("select order_id from outbox")
+            .fetch_all(&world.pool)
+            .await
+            .unwrap();
         left == [lost.id.to_string()]
     })
     .await;
     assert_ne!(lost.id, fine.id);
 
-    broker::declare(&broker::Topology::new(&world.lanes), &world.broker()).await.unwrap();
-    eventually("it is sent after all", async || world.number("select count(*) from outbox").await == 0).await;
+    broker::declare(&broker::Topology::new(&world.lanes), &world.broker())
+        .await
+        .unwrap();
+    eventually("it is sent after all", async || {
+        world.number("select count(*) from outbox").await == 0
+    })
+    .await;
     eventually("both are counted", async || relay.relayed().0 == 2).await;
     foreign.queue_holds(parked, 0).await;
     relay.stop().await;
@@ -48,11 +61,19 @@ async fn an_abandoned_claim_is_taken_over() {
     world.order("tea", LATER).await;
     world.order("tea", LATER).await;
     // One was claimed by a relay that is gone, the other by one that is at it.
-    world.execute("update outbox set claimed_until = clock_timestamp() - interval '1 second' where id = 1").await;
-    world.execute("update outbox set claimed_until = clock_timestamp() + interval '1 hour' where id = 2").await;
+    world
+        .execute("update outbox set claimed_until = clock_timestamp() - interval '1 second' where id = 1")
+        .await;
+    world
+        .execute("update outbox set claimed_until = clock_timestamp() + interval '1 hour' where id = 2")
+        .await;
     let relay = world.relay();
     eventually("the first is sent", async || relay.relayed() == (1, 0)).await;
-    assert_eq!(world.number("select id from outbox").await, 2, "the other is left alone");
+    assert_eq!(
+        world.number("select id from outbox").await,
+        2,
+        "the other is left alone"
+    );
     relay.stop().await;
     world.close().await;
 }
@@ -62,13 +83,24 @@ async fn arming_is_part_of_the_callers_transaction() {
     let world = World::new().await;
     let deadline = "2030-01-01T00:00:00Z".parse().unwrap();
     let mut given_up = world.pool.begin().await.unwrap();
-    outbox::arm(&mut given_up, &OrderId::new("given-up").unwrap(), deadline).await.unwrap();
+    outbox::arm(&mut given_up, &OrderId::new("given-up").unwrap(), deadline)
+        .await
+        .unwrap();
     given_up.rollback().await.unwrap();
     let mut kept = world.pool.begin().await.unwrap();
-    outbox::arm(&mut kept, &OrderId::new("kept").unwrap(), deadline).await.unwrap();
-    assert_eq!(world.number("select count(*) from outbox").await, 0, "nothing is visible before the commit");
+    outbox::arm(&mut kept, &OrderId::new("kept").unwrap(), deadline)
+        .await
+        .unwrap();
+    assert_eq!(
+        world.number("select count(*) from outbox").await,
+        0,
+        "nothing is visible before the commit"
+    );
     kept.commit().await.unwrap();
-    let armed: Vec<String> = sqlx::query_scalar("select order_id from outbox").fetch_all(&world.pool).await.unwrap();
+    let armed: Vec<String> = sqlx::query_scalar("select order_id from outbox")
+        .fetch_all(&world.pool)
+        .await
+        .unwrap();
     assert_eq!(armed, ["kept"]);
     world.close().await;
 }
@@ -112,7 +144,10 @@ async fn a_full_lane_refuses_and_the_order_stays_in_the_outbox() {
     world.order("tea", Duration::from_secs(7200)).await;
     eventually("the other is sent", async || relay.relayed().0 == 1).await;
     tests::management(reqwest::Method::DELETE, &["policies", &world.vhost, "full"], None).await;
-    eventually("all are sent after all", async || world.number("select count(*) from outbox").await == 0).await;
+    eventually("all are sent after all", async || {
+        world.number("select count(*) from outbox").await == 0
+    })
+    .await;
     eventually("both are counted", async || relay.relayed().0 == 2).await;
     relay.stop().await;
     world.close().await;
@@ -129,16 +164,30 @@ async fn a_message_is_persistent_and_leaves_its_lane_before_its_moment() {
     let foreign = world.foreign().await;
     foreign.queue_holds("overdue.v1.due.payment", 1).await;
     let due = "overdue.v1.due.payment".into();
-    let message =
-        foreign.channel.basic_get(due, BasicGetOptions::default()).await.unwrap().expect("it is due").delivery;
+    let message = foreign
+        .channel
+        .basic_get(due, BasicGetOptions::default())
+        .await
+        .unwrap()
+        .expect("it is due")
+        .delivery;
     assert_eq!(*message.properties.delivery_mode(), Some(2));
-    let body = format!(r#"{{"v":1,"orders":[{{"id":"{}","due":"{}"}}]}}"#, order.id, order.deadline);
+    let body = format!(
+        r#"{{"v":1,"orders":[{{"id":"{}","due":"{}"}}]}}"#,
+        order.id, order.deadline
+    );
     assert_eq!(String::from_utf8(message.data).unwrap(), body);
     // The broker takes the expiration off when it dead-letters, and notes it.
     let headers = message.properties.headers().clone().expect("headers");
-    let Some(AMQPValue::FieldArray(deaths)) = headers.inner().get("x-death") else { panic!("{headers:?}") };
-    let AMQPValue::FieldTable(death) = &deaths.as_slice()[0] else { panic!("{deaths:?}") };
-    let Some(AMQPValue::LongString(expiration)) = death.inner().get("original-expiration") else { panic!("{death:?}") };
+    let Some(AMQPValue::FieldArray(deaths)) = headers.inner().get("x-death") else {
+        panic!("{headers:?}")
+    };
+    let AMQPValue::FieldTable(death) = &deaths.as_slice()[0] else {
+        panic!("{deaths:?}")
+    };
+    let Some(AMQPValue::LongString(expiration)) = death.inner().get("original-expiration") else {
+        panic!("{death:?}")
+    };
     // A tenth less than the TTL, so that one that is sent a little later still fits in behind it.
     assert_eq!(expiration.to_string(), "1800");
     relay.stop().await;
@@ -165,8 +214,14 @@ async fn what_is_due_soon_goes_before_a_bulk_of_others() {
              create trigger note_left after delete on outbox for each statement execute function note_left()",
         )
         .await;
-    let relay = world.relay_with(relay::RelaySettings { claim_orders_max: 50, ..relay::RelaySettings::default() });
-    eventually("all are sent", async || world.number("select count(*) from outbox").await == 0).await;
+    let relay = world.relay_with(relay::RelaySettings {
+        claim_orders_max: 50,
+        ..relay::RelaySettings::default()
+    });
+    eventually("all are sent", async || {
+        world.number("select count(*) from outbox").await == 0
+    })
+    .await;
     assert_eq!(
         world.number("select max(bulk) from left_over where soon = 0").await,
         300,

@@ -13,9 +13,19 @@ use crate::remote_orders::id;
 const HOUR: Duration = Duration::from_hours(1);
 
 fn new_order(name: &str) -> NewOrder {
-    let items = vec![Item { sku: "tea".to_owned(), quantity: 1 }];
+    let items = vec![Item {
+        sku: "tea".to_owned(),
+        quantity: 1,
+    }];
     let (currency, gateway) = ("CNY".to_owned(), None);
-    NewOrder { id: id(name), amount_minor: 1999, currency, items, gateway, payment_timeout: HOUR }
+    NewOrder {
+        id: id(name),
+        amount_minor: 1999,
+        currency,
+        items,
+        gateway,
+        payment_timeout: HOUR,
+    }
 }
 
 #[tokio::test]
@@ -26,24 +36,50 @@ async fn orders_are_created_and_changed_by_the_released_functions() {
     assert_eq!(shop::add_stock(&mut connection, "tea", 3).await.unwrap().available, 3);
     let Order { deadline, .. } = shop::create(&mut connection, &new_order("a")).await.unwrap();
     let later = |hours| Deadline::at(deadline.instant() + hours * HOUR);
-    assert_eq!(shop::extend(&mut connection, &a, later(1), "asked", None).await.unwrap(), later(1));
+    assert_eq!(
+        shop::extend(&mut connection, &a, later(1), "asked", None)
+            .await
+            .unwrap(),
+        later(1)
+    );
     shop::make_due(&mut connection, &a, "fraud", None).await.unwrap();
     shop::cancel(&mut connection, &a).await.unwrap();
     let reopened: Result<Order, _> = shop::reopen(&mut connection, &a, HOUR, "mistake", None).await;
-    assert!(matches!(reopened, Err(OrderError::NotClosed { status: OrderStatus::Cancelled, .. })), "{reopened:?}");
-    assert!(matches!(shop::pay(&mut connection, &a, Some("t-a")).await, Err(OrderError::NotPending { .. })));
+    assert!(
+        matches!(
+            reopened,
+            Err(OrderError::NotClosed {
+                status: OrderStatus::Cancelled,
+                ..
+            })
+        ),
+        "{reopened:?}"
+    );
+    assert!(matches!(
+        shop::pay(&mut connection, &a, Some("t-a")).await,
+        Err(OrderError::NotPending { .. })
+    ));
 
     let mut transaction = world.pool.begin().await.unwrap();
     for name in ["b", "c"] {
         shop::create_in(&mut transaction, &new_order(name)).await.unwrap();
     }
-    assert_eq!(shop::extend_in(&mut transaction, &b, later(2), "asked", None).await.unwrap(), later(2));
+    assert_eq!(
+        shop::extend_in(&mut transaction, &b, later(2), "asked", None)
+            .await
+            .unwrap(),
+        later(2)
+    );
     shop::pay_in(&mut transaction, &b, None).await.unwrap();
     shop::make_due_in(&mut transaction, &c, "fraud", None).await.unwrap();
     transaction.commit().await.unwrap();
     assert_eq!(shop::overdue_orders(&mut connection, 10).await.unwrap()[0].id, "c");
 
-    let decision = PaymentDecision { payment: None, reason: "checked".to_owned(), operator: None };
+    let decision = PaymentDecision {
+        payment: None,
+        reason: "checked".to_owned(),
+        operator: None,
+    };
     for result in [
         shop::accept_payment(&mut connection, &c, &decision).await,
         shop::accept_payment_in(&mut connection, &c, &decision).await,
@@ -57,7 +93,13 @@ async fn orders_are_created_and_changed_by_the_released_functions() {
     assert_eq!((counts.paid, counts.cancelled), (1, 2));
     assert_eq!(shop::summary(&mut connection, "").await.unwrap().counts, counts);
     assert_eq!(shop::timer_summary(&mut connection, "").await.unwrap().armed, 0);
-    assert_eq!(shop::stock(&mut connection, "tea").await.unwrap(), shop::Stock { available: 2, reserved: 0 });
+    assert_eq!(
+        shop::stock(&mut connection, "tea").await.unwrap(),
+        shop::Stock {
+            available: 2,
+            reserved: 0
+        }
+    );
     drop(connection);
     world.close().await;
 }
@@ -70,28 +112,70 @@ async fn an_order_is_read_by_the_released_fields() {
     shop::add_stock(&mut connection, "tea", 1).await.unwrap();
     let created = shop::create(&mut connection, &new_order("a")).await.unwrap();
     shop::expect_payment(&mut connection, &order, "wechat").await.unwrap();
-    shop::begin_prepay(&mut connection, &order, "wechat", None).await.unwrap();
-    shop::prepay_created(&mut connection, &order, "wechat", None).await.unwrap();
+    shop::begin_prepay(&mut connection, &order, "wechat", None)
+        .await
+        .unwrap();
+    shop::prepay_created(&mut connection, &order, "wechat", None)
+        .await
+        .unwrap();
 
-    let OrderView { id, payment_deadline, has_deadline, payments, log, .. } =
-        shop::show(&mut connection, &order).await.unwrap();
+    let OrderView {
+        id,
+        payment_deadline,
+        has_deadline,
+        payments,
+        log,
+        ..
+    } = shop::show(&mut connection, &order).await.unwrap();
     let read: (OrderId, OffsetDateTime, bool) = (id, payment_deadline, has_deadline);
-    assert_eq!(read, (shop::stored_id(&mut connection, &order).await.unwrap(), created.deadline.instant(), true));
-    let PaymentView { prepay, begun_at, paid_at, ask_at, .. } = &payments[0];
-    assert!(prepay == "created" && paid_at.is_none() && ask_at > begun_at, "{payments:?}");
-    let LogRow { at, from_status, to_status, .. } = &log[0];
+    assert_eq!(
+        read,
+        (
+            shop::stored_id(&mut connection, &order).await.unwrap(),
+            created.deadline.instant(),
+            true
+        )
+    );
+    let PaymentView {
+        prepay,
+        begun_at,
+        paid_at,
+        ask_at,
+        ..
+    } = &payments[0];
+    assert!(
+        prepay == "created" && paid_at.is_none() && ask_at > begun_at,
+        "{payments:?}"
+    );
+    let LogRow {
+        at,
+        from_status,
+        to_status,
+        ..
+    } = &log[0];
     assert_eq!((from_status.as_deref(), to_status.as_str()), (None, "pending"));
     let timeline: Vec<TimelineEntry> = shop::timeline(&mut connection, &order).await.unwrap();
     assert_eq!((timeline[0].at, timeline[0].what.as_str()), (*at, "created"));
-    assert_eq!(shop::orders_like(&mut connection, "a", 10).await.unwrap()[0].payment_deadline, payment_deadline);
+    assert_eq!(
+        shop::orders_like(&mut connection, "a", 10).await.unwrap()[0].payment_deadline,
+        payment_deadline
+    );
     drop(connection);
     world.close().await;
 }
 
 #[test]
 fn renamed_types_are_accepted_under_their_released_names() {
-    let money = MoneyTold { transaction_id: None, amount: None, paid_at: None, said: Vec::new() };
+    let money = MoneyTold {
+        transaction_id: None,
+        amount: None,
+        paid_at: None,
+        said: Vec::new(),
+    };
     let _: order::ReportedPayment = money;
     let reports: [Heard<'_>; 0] = [];
-    assert_eq!(order::decide(None, &reports, OffsetDateTime::now_utc()), order::Decision::Unknown);
+    assert_eq!(
+        order::decide(None, &reports, OffsetDateTime::now_utc()),
+        order::Decision::Unknown
+    );
 }

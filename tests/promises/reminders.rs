@@ -37,7 +37,10 @@ async fn reminded(world: &World) -> Vec<String> {
 /// Waits until the table has so many reminders, and all are done.
 async fn has_done(world: &World, count: i64) {
     let done = format!("select (count(*) = {count} and count(next_attempt_at) = 0)::int::bigint from reminders");
-    eventually(&format!("{count} reminders are done"), async || world.number(&done).await == 1).await;
+    eventually(&format!("{count} reminders are done"), async || {
+        world.number(&done).await == 1
+    })
+    .await;
 }
 
 /// Makes the steps of a process for the times 10 and 60 minutes, for orders without trades.
@@ -48,14 +51,23 @@ async fn step(reminders: &Reminders) {
     }
     while reminders.find_by_order().await.unwrap() {}
     let due = reminders.claim(10_000, Duration::from_mins(1)).await.unwrap();
-    reminders.record(&due.iter().map(|due| (due, ReminderAction::Send)).collect::<Vec<_>>()).await.unwrap();
+    reminders
+        .record(&due.iter().map(|due| (due, ReminderAction::Send)).collect::<Vec<_>>())
+        .await
+        .unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reminder_arrives_once_by_amqp_and_webhook_and_not_before_its_time() {
     let (world, receiver) = (World::new().await, Receiver::start().await);
     let endpoints = EndpointFile::with(&world, &[endpoint("shop", &receiver.url(), "")]);
-    assert!(world.overdue(&["topology", "declare", "--webhooks", endpoints.path()]).await.status.success());
+    assert!(
+        world
+            .overdue(&["topology", "declare", "--webhooks", endpoints.path()])
+            .await
+            .status
+            .success()
+    );
     let foreign = world.foreign().await;
     listen(&foreign).await;
     let start = || world.start(&["run", "--remind-before", "1h, 10m", "--webhooks", endpoints.path()]);
@@ -65,11 +77,17 @@ async fn a_reminder_arrives_once_by_amqp_and_webhook_and_not_before_its_time() {
     let (_, event) = heard(&foreign, 1).await.remove(0);
     assert_message(&document(), "OrderExpiring", "payload", &event);
     let data = &event["data"];
-    assert_eq!((&data["remind_before_s"], &data["amount_minor"]), (&json!(600), &json!(1999)));
+    assert_eq!(
+        (&data["remind_before_s"], &data["amount_minor"]),
+        (&json!(600), &json!(1999))
+    );
     assert_eq!(data["items"], json!([{ "sku": "tea", "quantity": 1 }]));
     let time = |value: &Value| value.as_str().unwrap().parse::<order::Deadline>().unwrap();
     let deadline = time(&data["payment_deadline"]);
-    assert!(time(&event["time"]).instant() >= deadline.instant() - Duration::from_mins(10), "{event}");
+    assert!(
+        time(&event["time"]).instant() >= deadline.instant() - Duration::from_mins(10),
+        "{event}"
+    );
     assert_eq!(event["id"], format!("payment-reminder:soon:{deadline}:600"));
     eventually("the webhook has arrived", async || !receiver.received().is_empty()).await;
     assert_eq!(receiver.received()[0].event(), event);
@@ -79,7 +97,10 @@ async fn a_reminder_arrives_once_by_amqp_and_webhook_and_not_before_its_time() {
     for process in processes {
         process.stop().await;
     }
-    assert_eq!((reminded(&world).await.len(), foreign.messages("listener").await), (0, 0));
+    assert_eq!(
+        (reminded(&world).await.len(), foreign.messages("listener").await),
+        (0, 0)
+    );
     world.close().await;
 }
 
@@ -100,23 +121,38 @@ async fn only_pending_orders_get_one_that_had_their_deadline_at_its_time() {
     ] {
         insert(&world, id, age, due_in).await;
     }
-    world.execute("insert into order_book (is_elsewhere) values (false)").await;
-    world.execute("update orders set status = 'paid', paid_at = now() where id = 'paid'").await;
+    world
+        .execute("insert into order_book (is_elsewhere) values (false)")
+        .await;
+    world
+        .execute("update orders set status = 'paid', paid_at = now() where id = 'paid'")
+        .await;
     world.execute("update orders set payment_deadline = now() + '9 min', created_at = now() - interval '21 min' where id = 'pulled'").await;
     for _ in 0..2 {
         step(&reminders).await;
         assert_eq!(reminded(&world).await, ["due 600", "first 3600", "missed-both 600"]);
     }
     // An extension moves the reminder.
-    world.execute("update orders set payment_deadline = clock_timestamp() + '602 s' where id = 'due'").await;
+    world
+        .execute("update orders set payment_deadline = clock_timestamp() + '602 s' where id = 'due'")
+        .await;
     // The log row of the extension must be older than the reminder's time, however long the update has taken.
-    world.execute("update order_log set at = at - interval '1 min' where order_id = 'due'").await;
+    world
+        .execute("update order_log set at = at - interval '1 min' where order_id = 'due'")
+        .await;
     eventually("the extended order is reminded again", async || {
         step(&reminders).await;
-        reminded(&world).await.iter().filter(|reminder| *reminder == "due 600").count() == 2
+        reminded(&world)
+            .await
+            .iter()
+            .filter(|reminder| *reminder == "due 600")
+            .count()
+            == 2
     })
     .await;
-    world.execute("insert into reminders values (now() - interval '11 min', 'old', 600, null)").await;
+    world
+        .execute("insert into reminders values (now() - interval '11 min', 'old', 600, null)")
+        .await;
     let kept = world.number("select count(*) from reminders").await - 1;
     reminders.delete_old().await.unwrap();
     assert_eq!(world.number("select count(*) from reminders").await, kept);
@@ -132,12 +168,22 @@ async fn a_claim_that_has_expired_or_whose_order_has_changed_publishes_nothing()
         insert(&world, id, "21 min", "9 min").await;
     }
     reminders.find_by_time(&mut ReminderSearch::new(600)).await.unwrap();
-    let claims = [reminders.claim(9, Duration::ZERO).await.unwrap(), reminders.claim(9, Duration::ZERO).await.unwrap()];
-    world.execute("update orders set status = 'paid', paid_at = now() where id = 'paid'").await;
-    world.execute("update orders set payment_deadline = now() + '1 day' where id = 'extended'").await;
+    let claims = [
+        reminders.claim(9, Duration::ZERO).await.unwrap(),
+        reminders.claim(9, Duration::ZERO).await.unwrap(),
+    ];
+    world
+        .execute("update orders set status = 'paid', paid_at = now() where id = 'paid'")
+        .await;
+    world
+        .execute("update orders set payment_deadline = now() + '1 day' where id = 'extended'")
+        .await;
     for due in claims {
         assert_eq!(due.len(), 3);
-        reminders.record(&due.iter().map(|due| (due, ReminderAction::Send)).collect::<Vec<_>>()).await.unwrap();
+        reminders
+            .record(&due.iter().map(|due| (due, ReminderAction::Send)).collect::<Vec<_>>())
+            .await
+            .unwrap();
     }
     assert_eq!(reminded(&world).await, ["twice 600"]);
     world.close().await;
@@ -149,17 +195,33 @@ async fn an_order_may_have_other_times_or_none() {
     world.stock("tea", 10).await;
     let api = Server::start(&world, &[]).await;
     let new = |id: &str, times: Value| json!({ "id": id, "items": [{ "sku": "tea", "quantity": 1 }], "amount_minor": 1, "currency": "CNY", "remind_before_s": times });
-    for (id, times) in [("null", json!(null)), ("number", json!(1200)), ("list", json!([60, 900]))] {
+    for (id, times) in [
+        ("null", json!(null)),
+        ("number", json!(1200)),
+        ("list", json!([60, 900])),
+    ] {
         assert_eq!(api.post("/orders", new(id, times)).await.0, StatusCode::CREATED);
     }
-    for wrong in [json!(0), json!("10m"), json!([1, 2, 3, 4, 5, 6, 7, 8, 9]), json!(u64::MAX)] {
+    for wrong in [
+        json!(0),
+        json!("10m"),
+        json!([1, 2, 3, 4, 5, 6, 7, 8, 9]),
+        json!(u64::MAX),
+    ] {
         let (status, problem) = api.post("/orders", new("wrong", wrong)).await;
-        assert!(status.is_client_error() && problem.to_string().contains("remind_before_s"), "{problem}");
+        assert!(
+            status.is_client_error() && problem.to_string().contains("remind_before_s"),
+            "{problem}"
+        );
     }
     api.process.stop().await;
     for (id, times) in [("none", "none"), ("command", "1m,11m")] {
         assert!(
-            world.overdue(&["order", "create", id, "--item", "tea=1", "--remind-before", times]).await.status.success()
+            world
+                .overdue(&["order", "create", id, "--item", "tea=1", "--remind-before", times])
+                .await
+                .status
+                .success()
         );
     }
     let reminders = Reminders::new(world.client(1, Purpose::Settle));
@@ -170,15 +232,32 @@ async fn an_order_may_have_other_times_or_none() {
     world.execute("update order_log set at = at - interval '21 min'").await;
     step(&reminders).await;
     assert_eq!(reminded(&world).await, ["command 660", "list 900", "number 1200"]);
-    world.execute("update order_options set remind_before = '{9 min 30 s}' where order_id = 'none'").await;
+    world
+        .execute("update order_options set remind_before = '{9 min 30 s}' where order_id = 'none'")
+        .await;
     step(&reminders).await;
-    assert_eq!(reminded(&world).await, ["command 660", "list 900", "none 570", "number 1200"]);
+    assert_eq!(
+        reminded(&world).await,
+        ["command 660", "list 900", "none 570", "number 1200"]
+    );
     for wrong in ["{-1 min}", "{1 min, null}", "{11 years}"] {
         let update = sqlx::query("update order_options set remind_before = $1::interval[]").bind(wrong);
-        assert!(update.execute(&world.pool).await.unwrap_err().to_string().contains("at_most_8_times"));
+        assert!(
+            update
+                .execute(&world.pool)
+                .await
+                .unwrap_err()
+                .to_string()
+                .contains("at_most_8_times")
+        );
     }
     world.execute("delete from orders where id = 'null'").await;
-    assert_eq!(world.number("select count(*) from order_options where order_id = 'null'").await, 0);
+    assert_eq!(
+        world
+            .number("select count(*) from order_options where order_id = 'null'")
+            .await,
+        0
+    );
     world.close().await;
 }
 
@@ -187,7 +266,9 @@ async fn a_customer_who_has_paid_or_is_paying_gets_none() {
     let (world, simulator) = (World::new().await, simulator().await);
     for id in ["not-paid", "not-scanned", "paid-there", "paying", "unanswered"] {
         insert(&world, id, "21 min", "9 min").await;
-        world.execute(&format!("select overdue_begin_payment('{id}', 'wechat')")).await;
+        world
+            .execute(&format!("select overdue_begin_payment('{id}', 'wechat')"))
+            .await;
         if id != "not-scanned" {
             simulator.ledger().open(id, 1999, "CNY");
         }
@@ -207,8 +288,16 @@ async fn a_customer_who_has_paid_or_is_paying_gets_none() {
     has_done(&world, 6).await;
     process.stop().await;
     assert_eq!(reminded(&world).await, ["not-paid 600", "not-scanned 600", "无 600"]);
-    assert_eq!(world.number("select count(*) from order_trail where subject = '无' and step = 'asked'").await, 0);
-    assert!(simulator.ledger().trades().values().all(|trade| trade.calls[1] == 0), "no trade is closed");
+    assert_eq!(
+        world
+            .number("select count(*) from order_trail where subject = '无' and step = 'asked'")
+            .await,
+        0
+    );
+    assert!(
+        simulator.ledger().trades().values().all(|trade| trade.calls[1] == 0),
+        "no trade is closed"
+    );
     world.close().await;
 }
 
@@ -229,7 +318,10 @@ async fn orders_behind_views_get_theirs_without_a_scan() {
     let client = world.client(1, Purpose::Settle);
     let reminders = Reminders::new(client.clone());
     let (rows, entries) = tests::read_by(&client, "orders", step(&reminders)).await;
-    assert!(rows + entries < 15_000, "{rows} rows and {entries} entries of 21,502 orders");
+    assert!(
+        rows + entries < 15_000,
+        "{rows} rows and {entries} entries of 21,502 orders"
+    );
     assert_eq!(reminded(&world).await.len(), 1501);
     // No trigger reports these deadlines.
     world
@@ -255,11 +347,16 @@ async fn orders_of_a_shops_service_get_theirs_unless_overdue_only_watches() {
         world.start_command(with_service(command, &server))
     };
     let process = start("--watch=false");
-    eventually("the orders are known", async || world.number("select count(*) from orders").await == 2).await;
+    eventually("the orders are known", async || {
+        world.number("select count(*) from orders").await == 2
+    })
+    .await;
     process.stop().await;
     // A minute passes, in which one customer pays.
     let deadline = time::OffsetDateTime::now_utc().truncate_to_second() + Duration::from_secs(590);
-    shop.change("paid", |order| (order.status, order.payment_deadline) = ("paid".to_owned(), deadline));
+    shop.change("paid", |order| {
+        (order.status, order.payment_deadline) = ("paid".to_owned(), deadline)
+    });
     shop.change("unpaid", |order| order.payment_deadline = deadline);
     let pass = format!(
         "update orders set payment_deadline = '{}', created_at = now() - interval '1 min'",

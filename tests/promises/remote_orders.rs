@@ -40,7 +40,9 @@ fn settings() -> ShopServiceSettings {
 
 /// Returns the command with the settings of a shop's service that listens there.
 pub(crate) fn with_service(mut command: Command, server: &Receiver) -> Command {
-    command.env("OVERDUE_SHOP_URL", server.url_of("/shop")).env("OVERDUE_SHOP_KEY_ID", SHOP_KEY.0);
+    command
+        .env("OVERDUE_SHOP_URL", server.url_of("/shop"))
+        .env("OVERDUE_SHOP_KEY_ID", SHOP_KEY.0);
     command.env("OVERDUE_SHOP_SECRET", SHOP_KEY.1);
     command
 }
@@ -80,12 +82,23 @@ impl Sweeping {
 pub(crate) fn sweeping(world: &World, shop: &ShopService, gateways: &Gateways) -> Sweeping {
     let shutdown = CancellationToken::new();
     let client = world.client(2, Purpose::Settle);
-    let timers = SharedTimers::new(store::Timers::new(client.clone()), None, gateways.metrics(), shutdown.clone());
+    let timers = SharedTimers::new(
+        store::Timers::new(client.clone()),
+        None,
+        gateways.metrics(),
+        shutdown.clone(),
+    );
     let shared = SharedStore::new(store(world, shop));
-    let settings =
-        SweepSettings { every: Duration::from_millis(100), grace: Duration::from_secs(1), ..SweepSettings::default() };
+    let settings = SweepSettings {
+        every: Duration::from_millis(100),
+        grace: Duration::from_secs(1),
+        ..SweepSettings::default()
+    };
     let sweep = Sweep::new(shared, timers, client, gateways, settings, shutdown.clone());
-    Sweeping { task: tokio::spawn(sweep.run()), shutdown }
+    Sweeping {
+        task: tokio::spawn(sweep.run()),
+        shutdown,
+    }
 }
 
 impl Scene {
@@ -96,10 +109,21 @@ impl Scene {
     pub(crate) async fn asking(gateways: Gateways) -> Self {
         let (world, shop) = (World::new().await, ShopService::default());
         let foreign = world.foreign().await;
-        let unknown = UnknownOrders { attempts_max: 1, ..UnknownOrders::default() };
-        let settings = PipelineSettings { unknown, ..PipelineSettings::default() };
+        let unknown = UnknownOrders {
+            attempts_max: 1,
+            ..UnknownOrders::default()
+        };
+        let settings = PipelineSettings {
+            unknown,
+            ..PipelineSettings::default()
+        };
         let worker = world.worker_settling(store(&world, &shop), gateways, settings);
-        Self { world, shop, foreign, worker }
+        Self {
+            world,
+            shop,
+            foreign,
+            worker,
+        }
     }
 
     pub(crate) async fn due(&self, id: &str) {
@@ -139,9 +163,17 @@ pub(crate) async fn load(store: &dyn OrderStore, ids: &[&str]) -> Vec<CloseReque
     let ids: Vec<OrderId> = ids.iter().map(|text| id(text)).collect();
     let loaded = store.load(&ids, None).await.unwrap();
     let closing = |id: &OrderId| {
-        let ItemReply::Done(loaded) = &loaded.items[id] else { panic!("{:?}", loaded.items[id]) };
+        let ItemReply::Done(loaded) = &loaded.items[id] else {
+            panic!("{:?}", loaded.items[id])
+        };
         let (deadline, revision) = (loaded.facts.deadline, loaded.revision.clone());
-        CloseRequest { id: id.clone(), deadline, revision, payments: Vec::new(), recheck: None }
+        CloseRequest {
+            id: id.clone(),
+            deadline,
+            revision,
+            payments: Vec::new(),
+            recheck: None,
+        }
     };
     ids.iter().map(closing).collect()
 }
@@ -157,7 +189,15 @@ async fn a_thousand_orders_close_there_and_are_on_record_here() {
     scene.shop.change("SO/8", |order| order.status = "cancelled".to_owned());
     for part in ids.chunks(250) {
         let body = json!({ "v": 1, "orders": part }).to_string();
-        scene.foreign.publish("overdue.due", "30m.payment", body.as_bytes(), BasicProperties::default()).await;
+        scene
+            .foreign
+            .publish(
+                "overdue.due",
+                "30m.payment",
+                body.as_bytes(),
+                BasicProperties::default(),
+            )
+            .await;
     }
     scene.due("nobody-knows-me").await;
     let closed = "select count(*) from orders where status = 'closed'";
@@ -171,8 +211,18 @@ async fn a_thousand_orders_close_there_and_are_on_record_here() {
             .await,
         998
     );
-    assert_eq!(scene.count("select count(*) from order_items").await, 0, "stock is the shop's");
-    assert_eq!((scene.announced("order.closed", "SO/9").await, scene.announced("order.closed", "SO/7").await), (1, 0));
+    assert_eq!(
+        scene.count("select count(*) from order_items").await,
+        0,
+        "stock is the shop's"
+    );
+    assert_eq!(
+        (
+            scene.announced("order.closed", "SO/9").await,
+            scene.announced("order.closed", "SO/7").await
+        ),
+        (1, 0)
+    );
     let of = |id: &str| format!("select count(*) from orders where id = '{id}' and status = 'paid'");
     assert_eq!(scene.count(&of("SO/7")).await, 1);
     assert_eq!(scene.foreign.parked(1).await[0].reason(), "unknown_order");
@@ -189,7 +239,10 @@ async fn an_order_that_changes_after_it_was_loaded_is_not_closed_on_what_was_kno
     });
     scene.due("paid").await;
     eventually("it is paid here, too", async || {
-        scene.count("select count(*) from orders where id = 'paid' and status = 'paid'").await == 1
+        scene
+            .count("select count(*) from orders where id = 'paid' and status = 'paid'")
+            .await
+            == 1
     })
     .await;
     assert_eq!(scene.shop.status("paid"), "paid");
@@ -206,7 +259,9 @@ async fn an_order_that_changes_after_it_was_loaded_is_not_closed_on_what_was_kno
     assert_eq!(scene.shop.status("extended"), "pending");
     // A touch that changes neither status nor deadline is a change.
     scene.shop.order("touched", -1);
-    scene.shop.before_settle(|orders| orders.get_mut("touched").unwrap().revision += 1);
+    scene
+        .shop
+        .before_settle(|orders| orders.get_mut("touched").unwrap().revision += 1);
     scene.due("touched").await;
     scene.is("touched", "closed").await;
     scene.close().await;
@@ -224,19 +279,36 @@ async fn a_close_that_was_not_written_down_is_found_by_its_key() {
     let by = Actor::on_timeout("worker");
     died.settle(&closings[..1], &by, None).await.unwrap_err();
     shop.change("theirs", |order| order.status = "closed".to_owned());
-    assert_eq!(world.number("select count(*) from orders where status = 'pending'").await, 2);
+    assert_eq!(
+        world
+            .number("select count(*) from orders where status = 'pending'")
+            .await,
+        2
+    );
     let next = store(&world, &shop);
     // As long as the shop does not say whose it was, it is nobody's.
     for fault in [Fault::Silent("ours".to_owned()), Fault::Word("later".to_owned())] {
         shop.fails("/orders/settle", fault, 1);
         let loaded = next.load(&[id("ours")], None).await.unwrap();
-        assert!(matches!(loaded.items[&id("ours")], ItemReply::Later(_) | ItemReply::Locked(_)), "{loaded:?}");
-        assert_eq!(world.number("select count(*) from orders where id = 'ours' and status = 'pending'").await, 1);
+        assert!(
+            matches!(loaded.items[&id("ours")], ItemReply::Later(_) | ItemReply::Locked(_)),
+            "{loaded:?}"
+        );
+        assert_eq!(
+            world
+                .number("select count(*) from orders where id = 'ours' and status = 'pending'")
+                .await,
+            1
+        );
     }
     let loaded = next.load(&[id("ours"), id("theirs")], None).await.unwrap();
     assert_eq!(loaded.items.len(), 2);
     let status = async |id: &str| {
-        world.number(&format!("select count(*) from orders where id = '{id}' and status = 'closed'")).await
+        world
+            .number(&format!(
+                "select count(*) from orders where id = '{id}' and status = 'closed'"
+            ))
+            .await
     };
     assert_eq!((status("ours").await, status("theirs").await), (1, 0));
     let log =
@@ -260,16 +332,29 @@ async fn an_order_that_is_opened_again_needs_another_deadline() {
     let store = store(&world, &shop);
     let by = Actor::on_timeout("worker");
     let closings = load(&*store, &["a"]).await;
-    assert!(matches!(store.settle(&closings, &by, None).await.unwrap().items[&id("a")], ItemReply::Done(_)));
+    assert!(matches!(
+        store.settle(&closings, &by, None).await.unwrap().items[&id("a")],
+        ItemReply::Done(_)
+    ));
     shop.change("a", |order| order.status = "pending".to_owned());
     let loaded = store.load(&[id("a")], None).await.unwrap();
-    let ItemReply::Refused(why) = &loaded.items[&id("a")] else { panic!("{loaded:?}") };
+    let ItemReply::Refused(why) = &loaded.items[&id("a")] else {
+        panic!("{loaded:?}")
+    };
     assert!(why.contains("another deadline"), "{why}");
     shop.change("a", |order| order.payment_deadline += time::Duration::seconds(1));
     let closings = load(&*store, &["a"]).await;
-    assert!(matches!(store.settle(&closings, &by, None).await.unwrap().items[&id("a")], ItemReply::Done(_)));
+    assert!(matches!(
+        store.settle(&closings, &by, None).await.unwrap().items[&id("a")],
+        ItemReply::Done(_)
+    ));
     assert_eq!(shop.status("a"), "closed");
-    assert_eq!(world.number("select count(*) from orders where status = 'closed'").await, 1);
+    assert_eq!(
+        world
+            .number("select count(*) from orders where status = 'closed'")
+            .await,
+        1
+    );
     // Another process has closed it, after the look and before the key is seen: that is no opening again.
     shop.change("a", |order| {
         (order.status, order.payment_deadline) = ("pending".to_owned(), closings[0].deadline.instant());
@@ -285,7 +370,9 @@ async fn an_order_that_is_opened_again_needs_another_deadline() {
     load(&*store, &["a"]).await;
     shop.change("a", |order| order.payment_deadline = closed_on);
     let loaded = store.load(&[id("a")], None).await.unwrap();
-    let ItemReply::Refused(why) = &loaded.items[&id("a")] else { panic!("{loaded:?}") };
+    let ItemReply::Refused(why) = &loaded.items[&id("a")] else {
+        panic!("{loaded:?}")
+    };
     assert!(why.contains("another deadline"), "{why}");
     world.close().await;
 }
@@ -300,15 +387,43 @@ async fn an_order_that_the_shop_closed_and_does_not_explain_waits_like_any_other
     shop.change("a", |order| order.status = "closed".to_owned());
     let told = async |fault| {
         shop.fails("/orders/settle", fault, 1);
-        store.load(&[id("a")], None).await.unwrap().items.remove(&id("a")).unwrap()
+        store
+            .load(&[id("a")], None)
+            .await
+            .unwrap()
+            .items
+            .remove(&id("a"))
+            .unwrap()
     };
-    assert!(matches!(told(Fault::Word("locked".to_owned())).await, ItemReply::Locked(_)));
-    assert!(matches!(told(Fault::Word("refused".to_owned())).await, ItemReply::Refused(_)));
-    assert!(matches!(told(Fault::Word("twice".to_owned())).await, ItemReply::Locked(_)));
-    assert!(matches!(told(Fault::Silent("a".to_owned())).await, ItemReply::Locked(_)));
-    assert_eq!(world.number("select count(*) from orders where status = 'pending'").await, 1);
+    assert!(matches!(
+        told(Fault::Word("locked".to_owned())).await,
+        ItemReply::Locked(_)
+    ));
+    assert!(matches!(
+        told(Fault::Word("refused".to_owned())).await,
+        ItemReply::Refused(_)
+    ));
+    assert!(matches!(
+        told(Fault::Word("twice".to_owned())).await,
+        ItemReply::Locked(_)
+    ));
+    assert!(matches!(
+        told(Fault::Silent("a".to_owned())).await,
+        ItemReply::Locked(_)
+    ));
+    assert_eq!(
+        world
+            .number("select count(*) from orders where status = 'pending'")
+            .await,
+        1
+    );
     load(&*store, &["a"]).await;
-    assert_eq!(world.number("select count(*) from orders where status = 'cancelled'").await, 1);
+    assert_eq!(
+        world
+            .number("select count(*) from orders where status = 'cancelled'")
+            .await,
+        1
+    );
     world.close().await;
 }
 
@@ -321,16 +436,42 @@ async fn an_order_that_the_shop_has_no_more_is_overdue_nowhere() {
     }
     let store = store(&world, &shop);
     load(&*store, &["a", "b"]).await;
-    assert_eq!(world.number("select count(*) from orders where status = 'pending'").await, 2);
+    assert_eq!(
+        world
+            .number("select count(*) from orders where status = 'pending'")
+            .await,
+        2
+    );
     let order = shop.forget("a");
-    assert!(matches!(store.load(&[id("a"), id("b")], None).await.unwrap().items[&id("a")], ItemReply::Unknown));
-    assert_eq!(world.number("select count(*) from orders where status = 'pending' and id = 'b'").await, 1);
-    assert_eq!(world.number("select count(*) from orders where status = 'cancelled' and id = 'a'").await, 1);
+    assert!(matches!(
+        store.load(&[id("a"), id("b")], None).await.unwrap().items[&id("a")],
+        ItemReply::Unknown
+    ));
+    assert_eq!(
+        world
+            .number("select count(*) from orders where status = 'pending' and id = 'b'")
+            .await,
+        1
+    );
+    assert_eq!(
+        world
+            .number("select count(*) from orders where status = 'cancelled' and id = 'a'")
+            .await,
+        1
+    );
     shop.knows_again("a", order);
     let closings = load(&*store, &["a"]).await;
-    let closed = store.settle(&closings, &Actor::on_timeout("worker"), None).await.unwrap();
+    let closed = store
+        .settle(&closings, &Actor::on_timeout("worker"), None)
+        .await
+        .unwrap();
     assert!(matches!(closed.items[&id("a")], ItemReply::Done(_)), "{closed:?}");
-    assert_eq!(world.number("select count(*) from orders where status = 'closed' and id = 'a'").await, 1);
+    assert_eq!(
+        world
+            .number("select count(*) from orders where status = 'closed' and id = 'a'")
+            .await,
+        1
+    );
     world.close().await;
 }
 
@@ -349,7 +490,10 @@ async fn a_call_without_an_answer_is_not_made_again_blindly() {
     let (loads, settles) = (shop.calls("/orders/load"), shop.calls("/orders/settle"));
     let again = store.settle(&closings, &by, None).await.unwrap();
     assert!(matches!(again.items[&id("a")], ItemReply::Changed));
-    assert_eq!((shop.calls("/orders/load"), shop.calls("/orders/settle")), (loads + 1, settles));
+    assert_eq!(
+        (shop.calls("/orders/load"), shop.calls("/orders/settle")),
+        (loads + 1, settles)
+    );
     assert_eq!(shop.status("a"), "pending");
     world.close().await;
 }
@@ -366,8 +510,16 @@ async fn what_the_service_has_answered_counts_although_another_call_failed() {
     shop.fails("/orders/load", Fault::Status(429), 1);
     let ids: Vec<OrderId> = names.iter().map(|name| id(name)).collect();
     let loaded = store.load(&ids, None).await.unwrap();
-    let later = loaded.items.values().filter(|item| matches!(item, ItemReply::Later(_))).count();
-    let done = loaded.items.values().filter(|item| matches!(item, ItemReply::Done(_))).count();
+    let later = loaded
+        .items
+        .values()
+        .filter(|item| matches!(item, ItemReply::Later(_)))
+        .count();
+    let done = loaded
+        .items
+        .values()
+        .filter(|item| matches!(item, ItemReply::Done(_)))
+        .count();
     assert_eq!((later, done), (10, 20));
     // It fails over one order. Fewer are to be settled at a time then, until that one stands alone.
     let closings = load(&*store, &names.iter().map(String::as_str).collect::<Vec<_>>()).await;
@@ -376,10 +528,20 @@ async fn what_the_service_has_answered_counts_although_another_call_failed() {
     let failed = store.settle(&closings, &by, None).await;
     assert!(matches!(failed, Err(StoreError::Slow(_))), "{failed:?}");
     let closed = "select count(*) from orders where status = 'closed'";
-    assert_eq!((shop.stock(), world.number(closed).await), ((20, 10), 20), "what was done is on record");
-    let others: Vec<CloseRequest> = closings.into_iter().filter(|closing| closing.id != id("o-15")).collect();
+    assert_eq!(
+        (shop.stock(), world.number(closed).await),
+        ((20, 10), 20),
+        "what was done is on record"
+    );
+    let others: Vec<CloseRequest> = closings
+        .into_iter()
+        .filter(|closing| closing.id != id("o-15"))
+        .collect();
     let settled = store.settle(&others, &by, None).await.unwrap();
-    assert!(settled.items.values().all(|item| matches!(item, ItemReply::Done(_))), "{settled:?}");
+    assert!(
+        settled.items.values().all(|item| matches!(item, ItemReply::Done(_))),
+        "{settled:?}"
+    );
     assert_eq!((shop.stock(), world.number(closed).await), ((29, 1), 29), "each once");
     world.close().await;
 }
@@ -389,7 +551,10 @@ pub(crate) fn as_described(shop: &ShopService) {
     let document: Value = serde_json::from_str(&read("docs/order-service.openapi.json")).unwrap();
     let valid = |schema: &Value, value: &Value| {
         let whole = json!({ "$ref": schema["$ref"], "components": document["components"] });
-        let schema = jsonschema::options().should_validate_formats(true).build(&whole).unwrap();
+        let schema = jsonschema::options()
+            .should_validate_formats(true)
+            .build(&whole)
+            .unwrap();
         let errors: Vec<String> = schema.iter_errors(value).map(|error| error.to_string()).collect();
         assert!(errors.is_empty(), "{value}: {errors:?}");
     };
@@ -397,18 +562,35 @@ pub(crate) fn as_described(shop: &ShopService) {
     for (path, asked, answered) in shop.exchanges() {
         let call = &document["paths"][&path]["post"];
         valid(&call["requestBody"]["content"]["application/json"]["schema"], &asked);
-        valid(&call["responses"]["207"]["content"]["application/json"]["schema"], &answered);
+        valid(
+            &call["responses"]["207"]["content"]["application/json"]["schema"],
+            &answered,
+        );
         paths.insert(path);
     }
     for call in document["paths"].as_object().unwrap().values() {
-        for content in [&call["post"]["requestBody"]["content"], &call["post"]["responses"]["207"]["content"]] {
+        for content in [
+            &call["post"]["requestBody"]["content"],
+            &call["post"]["responses"]["207"]["content"],
+        ] {
             let content = &content["application/json"];
-            content.get("example").into_iter().for_each(|example| valid(&content["schema"], example));
+            content
+                .get("example")
+                .into_iter()
+                .for_each(|example| valid(&content["schema"], example));
         }
     }
-    let described: Vec<&String> =
-        document["paths"].as_object().unwrap().keys().filter(|path| *path != "/probe").collect();
-    assert_eq!(paths.iter().collect::<Vec<_>>(), described, "each call of the document was made");
+    let described: Vec<&String> = document["paths"]
+        .as_object()
+        .unwrap()
+        .keys()
+        .filter(|path| *path != "/probe")
+        .collect();
+    assert_eq!(
+        paths.iter().collect::<Vec<_>>(),
+        described,
+        "each call of the document was made"
+    );
 }
 
 /// One of a page is garbled.
@@ -430,7 +612,10 @@ async fn an_order_that_spoils_a_page_of_the_sweep_spoils_itself_alone() {
 async fn a_process_that_looks_for_orders_elsewhere_than_the_others_does_not_start() {
     let world = World::new().await;
     world.stock("tea", 2).await;
-    let elsewhere = [("OVERDUE_SHOP_URL", "http://127.0.0.1:9/shop"), ("OVERDUE_SHOP_SECRET", SHOP_KEY.1)];
+    let elsewhere = [
+        ("OVERDUE_SHOP_URL", "http://127.0.0.1:9/shop"),
+        ("OVERDUE_SHOP_SECRET", SHOP_KEY.1),
+    ];
     drop(Server::start(&world, &elsewhere).await);
     let told = async |arguments: &[&str], code: i32| {
         let output = world.overdue(arguments).await;
@@ -438,9 +623,15 @@ async fn a_process_that_looks_for_orders_elsewhere_than_the_others_does_not_star
         assert_eq!(output.status.code(), Some(code), "{arguments:?}: {said}");
         said
     };
-    for arguments in [&["run", "--only", "sweep"][..], &["run", "--only", "api", "--listen", "127.0.0.1:0"]] {
+    for arguments in [
+        &["run", "--only", "sweep"][..],
+        &["run", "--only", "api", "--listen", "127.0.0.1:0"],
+    ] {
         let said = told(arguments, 2).await;
-        assert!(said.contains("OVERDUE_SHOP_URL is not set here") && said.contains("overdue shop forget"), "{said}");
+        assert!(
+            said.contains("OVERDUE_SHOP_URL is not set here") && said.contains("overdue shop forget"),
+            "{said}"
+        );
     }
     let said = told(&["order", "cancel", "A-1"], 2).await;
     assert!(said.contains("in the shop's service"), "{said}");
@@ -448,13 +639,21 @@ async fn a_process_that_looks_for_orders_elsewhere_than_the_others_does_not_star
     let said = told(&["book", "forget"], 1).await;
     assert!(said.contains("1 orders of the shop's service are pending"), "{said}");
     told(&["book", "forget", "--cancel-pending"], 0).await;
-    assert_eq!(world.number("select count(*) from orders where status = 'cancelled'").await, 1);
+    assert_eq!(
+        world
+            .number("select count(*) from orders where status = 'cancelled'")
+            .await,
+        1
+    );
     // Nobody takes orders of the database for orders of the shop.
     world.order("tea", Duration::from_secs(3600)).await;
     let mut run = world.command(&["run", "--only", "sweep"]);
     let refused = run.envs(elsewhere).output().await.unwrap();
     let said = String::from_utf8_lossy(&refused.stderr).into_owned();
-    assert!(refused.status.code() == Some(2) && said.contains("orders in this database are pending"), "{said}");
+    assert!(
+        refused.status.code() == Some(2) && said.contains("orders in this database are pending"),
+        "{said}"
+    );
     drop(Server::start(&world, &[]).await);
     let said = told(&["book", "forget", "--cancel-pending"], 1).await;
     assert!(said.contains("1 orders in this database are pending"), "{said}");
@@ -468,15 +667,30 @@ async fn a_process_that_looks_for_orders_elsewhere_than_the_others_does_not_star
 #[tokio::test(flavor = "multi_thread")]
 async fn orders_of_the_shop_are_not_created_or_changed_here() {
     let world = World::new().await;
-    let elsewhere = [("OVERDUE_SHOP_URL", "http://127.0.0.1:9/shop"), ("OVERDUE_SHOP_SECRET", SHOP_KEY.1)];
+    let elsewhere = [
+        ("OVERDUE_SHOP_URL", "http://127.0.0.1:9/shop"),
+        ("OVERDUE_SHOP_SECRET", SHOP_KEY.1),
+    ];
     let server = Server::start(&world, &elsewhere).await;
     let new = json!({ "id": "A-1", "items": [{ "sku": "tea", "quantity": 1 }], "amount_minor": 1, "currency": "CNY" });
     problem(&server.post("/orders", new).await, 409, "orders-elsewhere");
-    problem(&server.post("/orders/A-1/pay", json!({})).await, 409, "orders-elsewhere");
-    problem(&server.post("/orders/A-1/cancel", json!({})).await, 409, "orders-elsewhere");
+    problem(
+        &server.post("/orders/A-1/pay", json!({})).await,
+        409,
+        "orders-elsewhere",
+    );
+    problem(
+        &server.post("/orders/A-1/cancel", json!({})).await,
+        409,
+        "orders-elsewhere",
+    );
     let unseen = server.get("/orders/A-1").await;
     problem(&unseen, 404, "unknown-order");
-    assert!(unseen.1["detail"].as_str().unwrap().contains("has not been seen here"), "{}", unseen.1);
+    assert!(
+        unseen.1["detail"].as_str().unwrap().contains("has not been seen here"),
+        "{}",
+        unseen.1
+    );
     for arguments in [
         &["create", "A-1", "--item", "tea=1"][..],
         &["pay", "A-1"],
@@ -486,18 +700,34 @@ async fn orders_of_the_shop_are_not_created_or_changed_here() {
         let mut command = world.command(&["order"]);
         let refused = command.args(arguments).envs(elsewhere).output().await.unwrap();
         let said = String::from_utf8_lossy(&refused.stderr).into_owned();
-        assert!(refused.status.code() == Some(2) && said.contains("in the shop's service at 127.0.0.1"), "{said}");
+        assert!(
+            refused.status.code() == Some(2) && said.contains("in the shop's service at 127.0.0.1"),
+            "{said}"
+        );
     }
     let refused = world.overdue(&["stock", "add", "tea", "1"]).await;
     let said = String::from_utf8_lossy(&refused.stderr).into_owned();
-    assert!(refused.status.code() == Some(2) && said.contains("stores the orders and their stock"), "{said}");
+    assert!(
+        refused.status.code() == Some(2) && said.contains("stores the orders and their stock"),
+        "{said}"
+    );
     let mut doctor = world.command(&["doctor"]);
     let said = doctor.envs(elsewhere).output().await.unwrap();
     let said = String::from_utf8_lossy(&said.stdout).into_owned();
-    assert!(said.contains("the shop's service at 127.0.0.1:9: the shop's service cannot be used now"), "{said}");
+    assert!(
+        said.contains("the shop's service at 127.0.0.1:9: the shop's service cannot be used now"),
+        "{said}"
+    );
     let mut half = world.command(&["run"]);
-    let refused = half.env("OVERDUE_SHOP_URL", "https://127.0.0.1:9").output().await.unwrap();
+    let refused = half
+        .env("OVERDUE_SHOP_URL", "https://127.0.0.1:9")
+        .output()
+        .await
+        .unwrap();
     let said = String::from_utf8_lossy(&refused.stderr).into_owned();
-    assert!(refused.status.code() == Some(2) && said.contains("OVERDUE_SHOP_SECRET"), "{said}");
+    assert!(
+        refused.status.code() == Some(2) && said.contains("OVERDUE_SHOP_SECRET"),
+        "{said}"
+    );
     world.close().await;
 }

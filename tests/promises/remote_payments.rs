@@ -22,7 +22,9 @@ pub(crate) async fn with_gateway() -> (Scene, Simulator) {
 pub(crate) fn trade(shop: &ShopService, simulator: &Simulator, id: &str) {
     shop.order(id, -1);
     let trade_no = format!("trade-{id}");
-    shop.change(id, |order| order.payment = json!({ "gateway": "wechat", "trade_no": trade_no, "prepay": "created" }));
+    shop.change(id, |order| {
+        order.payment = json!({ "gateway": "wechat", "trade_no": trade_no, "prepay": "created" })
+    });
     simulator.ledger().open(&trade_no, 1999, "CNY");
 }
 
@@ -47,7 +49,9 @@ async fn the_gateway_is_asked_and_closed_before_an_order_of_the_shop_is() {
         trade(&scene.shop, &simulator, id);
     }
     simulator.ledger().pay("trade-paid");
-    scene.shop.change("unpaid", |order| order.payments = json!([order.payment]));
+    scene
+        .shop
+        .change("unpaid", |order| order.payments = json!([order.payment]));
     for id in ["unpaid", "paid"] {
         scene.due(id).await;
     }
@@ -55,13 +59,24 @@ async fn the_gateway_is_asked_and_closed_before_an_order_of_the_shop_is() {
     scene.is("paid", "paid").await;
     let paid = "select count(*) from orders where id = 'paid' and status = 'paid' and transaction_id is not null";
     eventually("the payment is on record", async || scene.count(paid).await == 1).await;
-    assert_eq!(format!("{:?}", simulator.ledger().trade("trade-unpaid").unwrap().state), "Closed");
+    assert_eq!(
+        format!("{:?}", simulator.ledger().trade("trade-unpaid").unwrap().state),
+        "Closed"
+    );
     assert_eq!(scene.announced("order.paid", "paid").await, 1);
     eventually("the shop was told of the trade", async || {
-        scene.shop.notes().iter().any(|note| note["id"] == "unpaid" && note["finding"] == "gone")
+        scene
+            .shop
+            .notes()
+            .iter()
+            .any(|note| note["id"] == "unpaid" && note["finding"] == "gone")
     })
     .await;
-    let page = store::PageRequest { grace: Duration::ZERO, after: None, orders_max: 10 };
+    let page = store::PageRequest {
+        grace: Duration::ZERO,
+        after: None,
+        orders_max: 10,
+    };
     store(&scene.world, &scene.shop).overdue(&page).await.unwrap();
     as_described(&scene.shop);
     scene.close().await;
@@ -82,12 +97,22 @@ async fn a_payment_that_comes_too_late_for_the_shop_goes_back() {
     scene.due("late").await;
     scene.due("twice").await;
     eventually("the late payment goes back", async || {
-        simulator.ledger().refunds().values().any(|refund| refund.trade_no == "trade-late")
+        simulator
+            .ledger()
+            .refunds()
+            .values()
+            .any(|refund| refund.trade_no == "trade-late")
     })
     .await;
     let disputed = "select count(*) from refunds where order_id = 'twice' and state = 'needs_person'";
-    eventually("a person is to look at the second", async || scene.count(disputed).await == 1).await;
-    assert_eq!((scene.shop.status("late").as_str(), scene.shop.status("twice").as_str()), ("closed", "paid"));
+    eventually("a person is to look at the second", async || {
+        scene.count(disputed).await == 1
+    })
+    .await;
+    assert_eq!(
+        (scene.shop.status("late").as_str(), scene.shop.status("twice").as_str()),
+        ("closed", "paid")
+    );
     scene.worker.stop().await;
     scene.world.close().await;
 }
@@ -100,7 +125,9 @@ async fn a_close_is_announced_although_a_late_payment_is_told_of_first() {
     let died = store(&scene.world, &scene.shop);
     let closings = load(&*died, &["a"]).await;
     scene.shop.fails("/orders/settle", Fault::AnswerLost, 1);
-    died.settle(&closings, &Actor::on_timeout("worker"), None).await.unwrap_err();
+    died.settle(&closings, &Actor::on_timeout("worker"), None)
+        .await
+        .unwrap_err();
     // When the notification has the order looked up, it is pending still.
     let stands = |status: &'static str| {
         move |orders: &mut BTreeMap<String, ShopOrder>| orders.get_mut("a").unwrap().status = status.to_owned()
@@ -111,10 +138,23 @@ async fn a_close_is_announced_although_a_late_payment_is_told_of_first() {
     let notifications = notifications(&scene, &simulator);
     let (headers, body) = simulator.notification("trade-a");
     let outcome = notifications.take("wechat", &headers, &body).await.unwrap();
-    assert_eq!(outcome, NotificationOutcome::Credited(id("a"), store::PaymentOutcome::Late));
-    assert_eq!((scene.shop.status("a").as_str(), scene.announced("order.closed", "a").await), ("closed", 1));
+    assert_eq!(
+        outcome,
+        NotificationOutcome::Credited(id("a"), store::PaymentOutcome::Late)
+    );
+    assert_eq!(
+        (
+            scene.shop.status("a").as_str(),
+            scene.announced("order.closed", "a").await
+        ),
+        ("closed", 1)
+    );
     eventually("the payment goes back", async || {
-        simulator.ledger().refunds().values().any(|refund| refund.trade_no == "trade-a")
+        simulator
+            .ledger()
+            .refunds()
+            .values()
+            .any(|refund| refund.trade_no == "trade-a")
     })
     .await;
     scene.close().await;
@@ -124,7 +164,10 @@ async fn a_close_is_announced_although_a_late_payment_is_told_of_first() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_of_one_order_is_not_taken_for_another_that_is_called_like_its_trade() {
     let (scene, simulator) = with_gateway().await;
-    scene.world.execute("insert into order_book (is_elsewhere) values (true)").await;
+    scene
+        .world
+        .execute("insert into order_book (is_elsewhere) values (true)")
+        .await;
     let told = |trade_no: &str| json!([{ "gateway": "wechat", "trade_no": trade_no, "prepay": "created" }]);
     for (id, trade_no) in [("order-950", "order-842317"), ("order-842317", "trade-1")] {
         scene.shop.order(id, 1800);
@@ -139,7 +182,10 @@ async fn a_payment_of_one_order_is_not_taken_for_another_that_is_called_like_its
     // Now both orders are known, as when they are due.
     load(&*store(&scene.world, &scene.shop), &["order-950", "order-842317"]).await;
     let credited = notifications.take("wechat", &headers, &body).await.unwrap();
-    assert_eq!(credited, NotificationOutcome::Credited(id("order-950"), store::PaymentOutcome::Paid));
+    assert_eq!(
+        credited,
+        NotificationOutcome::Credited(id("order-950"), store::PaymentOutcome::Paid)
+    );
     let statuses = ["order-950", "order-842317"].map(|id| scene.shop.status(id));
     assert_eq!(statuses, ["paid", "pending"]);
     assert_eq!(scene.count("select count(*) from refunds").await, 0);
@@ -165,20 +211,33 @@ async fn an_order_whose_id_is_no_trade_number_closes_where_no_payment_was_told()
 async fn a_gateway_that_nobody_knows_is_named_and_holds_no_order_once_it_is_corrected() {
     let (scene, _simulator) = with_gateway().await;
     wechat_is_default(&scene).await;
-    scene.world.execute("insert into order_book (is_elsewhere) values (true)").await;
+    scene
+        .world
+        .execute("insert into order_book (is_elsewhere) values (true)")
+        .await;
     let unseen = scene.world.overdue(&["order", "show", "order-1001"]).await;
-    assert!(String::from_utf8_lossy(&unseen.stderr).contains("has not been seen here"), "{unseen:?}");
+    assert!(
+        String::from_utf8_lossy(&unseen.stderr).contains("has not been seen here"),
+        "{unseen:?}"
+    );
     let audit = scene.world.overdue(&["audit"]).await;
-    assert!(String::from_utf8_lossy(&audit.stdout).contains("stock was not checked"), "{audit:?}");
+    assert!(
+        String::from_utf8_lossy(&audit.stdout).contains("stock was not checked"),
+        "{audit:?}"
+    );
     scene.shop.order("order-1001", -1);
-    scene.shop.change("order-1001", |order| order.payments = json!([{ "gateway": "paypal", "trade_no": "P-1" }]));
+    scene.shop.change("order-1001", |order| {
+        order.payments = json!([{ "gateway": "paypal", "trade_no": "P-1" }])
+    });
     scene.due("order-1001").await;
     let waits = "select count(*) from payments where gateway = 'paypal' and state = 'open'";
     eventually("it waits for its gateway", async || scene.count(waits).await == 1).await;
     let doctor = scene.world.overdue(&["doctor"]).await;
     let found = String::from_utf8_lossy(&doctor.stdout).into_owned();
     assert!(found.contains("payment gateway paypal"), "{doctor:?}");
-    scene.shop.change("order-1001", |order| order.payments = json!([{ "gateway": "none" }]));
+    scene
+        .shop
+        .change("order-1001", |order| order.payments = json!([{ "gateway": "none" }]));
     scene.due("order-1001").await;
     scene.is("order-1001", "closed").await;
     scene.close().await;
@@ -193,9 +252,15 @@ async fn an_order_that_was_opened_again_is_asked_about_although_no_payment_was_t
     scene.due("order-1001").await;
     scene.is("order-1001", "closed").await;
     let on_record = "select count(*) from payments where order_id = 'order-1001'";
-    eventually("it is on record that the trade is missing", async || scene.count(on_record).await == 1).await;
+    eventually("it is on record that the trade is missing", async || {
+        scene.count(on_record).await == 1
+    })
+    .await;
     // As after the time in which it could appear.
-    scene.world.execute("update payments set state = 'closed', payable_until = now() - interval '1 hour'").await;
+    scene
+        .world
+        .execute("update payments set state = 'closed', payable_until = now() - interval '1 hour'")
+        .await;
     scene.shop.change("order-1001", |order| {
         (order.status, order.payment_deadline) = ("pending".to_owned(), OffsetDateTime::now_utc());
     });
@@ -219,21 +284,32 @@ async fn what_the_shop_has_taken_and_given_back_needs_no_person() {
             trade_no,
             transaction_id: transaction.clone(),
             refund_no: format!("shops-own-{name}"),
-            amount: order::Money { minor: 1999, currency: "CNY".to_owned() },
+            amount: order::Money {
+                minor: 1999,
+                currency: "CNY".to_owned(),
+            },
             reason: "cancelled".to_owned(),
         };
-        payment::PaymentGateway::refund(&tests::wechat(&simulator), &refund).await.unwrap();
+        payment::PaymentGateway::refund(&tests::wechat(&simulator), &refund)
+            .await
+            .unwrap();
         scene.shop.has_recorded(name, &transaction);
         scene.shop.change(name, |order| order.status = status.to_owned());
         scene.due(name).await;
         let recorded = format!("select count(*) from payments where order_id = '{name}' and state = 'paid'");
         eventually("the payment is on record", async || scene.count(&recorded).await == 1).await;
         let agreed = format!("select count(*) from orders where id = '{name}' and status = '{status}'");
-        assert_eq!((scene.count(&agreed).await, scene.shop.status(name).as_str()), (1, status));
+        assert_eq!(
+            (scene.count(&agreed).await, scene.shop.status(name).as_str()),
+            (1, status)
+        );
     }
     assert_eq!(scene.count("select count(*) from refunds").await, 0);
     assert_eq!(simulator.ledger().refunds().len(), 2);
-    scene.world.execute("insert into order_book (is_elsewhere) values (true)").await;
+    scene
+        .world
+        .execute("insert into order_book (is_elsewhere) values (true)")
+        .await;
     scene.close().await;
 }
 
@@ -248,12 +324,17 @@ async fn a_payment_that_goes_back_pays_no_order_that_was_opened_again() {
     let goes_back = "select count(*) from refunds where order_id = 'late'";
     eventually("it goes back", async || scene.count(goes_back).await == 1).await;
     scene.shop.change("late", |order| {
-        (order.status, order.payment_deadline) =
-            ("pending".to_owned(), order.payment_deadline + time::Duration::seconds(1));
+        (order.status, order.payment_deadline) = (
+            "pending".to_owned(),
+            order.payment_deadline + time::Duration::seconds(1),
+        );
     });
     scene.due("late").await;
     eventually("it is looked at", async || {
-        scene.count("select count(*) from order_log where to_status = 'pending'").await == 1
+        scene
+            .count("select count(*) from order_log where to_status = 'pending'")
+            .await
+            == 1
     })
     .await;
     // It is a payment of nothing: the order closes.
@@ -300,10 +381,22 @@ async fn a_payment_that_the_shop_has_recorded_does_not_go_back() {
     scene.due("own").await;
     let recorded = "select count(*) from payments where order_id = 'own' and state = 'paid'";
     eventually("the payment is on record", async || scene.count(recorded).await == 1).await;
-    assert_eq!(scene.count("select count(*) from orders where id = 'own' and status = 'cancelled'").await, 1);
+    assert_eq!(
+        scene
+            .count("select count(*) from orders where id = 'own' and status = 'cancelled'")
+            .await,
+        1
+    );
     assert_eq!(scene.count("select count(*) from refunds").await, 0);
-    assert_eq!(scene.announced("order.paid", "own").await, 0, "nobody sends what was cancelled");
-    scene.world.execute("insert into order_book (is_elsewhere) values (true)").await;
+    assert_eq!(
+        scene.announced("order.paid", "own").await,
+        0,
+        "nobody sends what was cancelled"
+    );
+    scene
+        .world
+        .execute("insert into order_book (is_elsewhere) values (true)")
+        .await;
     scene.close().await;
 }
 
@@ -343,7 +436,10 @@ async fn an_order_that_was_paid_here_and_is_pending_again_needs_a_person() {
     scene.shop.change("paid", |order| order.status = "pending".to_owned());
     scene.due("paid").await;
     assert_eq!(scene.foreign.parked(1).await[0].reason(), "unreadable_order");
-    assert_eq!((scene.count(paid).await, scene.announced("order.paid", "paid").await), (1, 1));
+    assert_eq!(
+        (scene.count(paid).await, scene.announced("order.paid", "paid").await),
+        (1, 1)
+    );
     scene.close().await;
 }
 
@@ -352,18 +448,29 @@ async fn an_order_that_was_paid_here_and_is_pending_again_needs_a_person() {
 async fn when_a_trade_was_missed_is_told_by_the_clock_that_decides() {
     let (world, shop) = (World::new().await, ShopService::default());
     shop.order("a", -1);
-    shop.change("a", |order| order.payment = json!({ "gateway": "wechat", "trade_no": "t" }));
+    shop.change("a", |order| {
+        order.payment = json!({ "gateway": "wechat", "trade_no": "t" })
+    });
     let ahead = time::Duration::seconds(100);
     shop.clock_ahead(ahead);
     let store = store(&world, &shop);
     load(&*store, &["a"]).await;
     let (gateway, trade_no, finding) = ("wechat".to_owned(), "t".to_owned(), TradeFinding::NotFound);
     store
-        .record_trade_notes(&[TradeNote { id: id("a"), gateway, trade_no, finding, exists: false, next_query: None }])
+        .record_trade_notes(&[TradeNote {
+            id: id("a"),
+            gateway,
+            trade_no,
+            finding,
+            exists: false,
+            next_query: None,
+        }])
         .await
         .unwrap();
     let mut loaded = store.load(&[id("a")], None).await.unwrap();
-    let Some(ItemReply::Done(order)) = loaded.items.remove(&id("a")) else { panic!("{loaded:?}") };
+    let Some(ItemReply::Done(order)) = loaded.items.remove(&id("a")) else {
+        panic!("{loaded:?}")
+    };
     let missed_for = loaded.time.now() - order.facts.payments[0].not_found_at.unwrap();
     assert!(missed_for < ahead / 2, "it was missed {missed_for} ago");
     world.close().await;
@@ -394,7 +501,10 @@ async fn a_payment_whose_answer_is_lost_is_recorded_once() {
     let paid = "select count(*) from orders where id = 'paid' and status = 'paid' and transaction_id is not null";
     eventually("the payment is on record", async || scene.count(paid).await == 1).await;
     assert_eq!(scene.announced("order.paid", "paid").await, 1);
-    assert_eq!((scene.shop.status("paid").as_str(), scene.shop.stock()), ("paid", (0, 0)));
+    assert_eq!(
+        (scene.shop.status("paid").as_str(), scene.shop.stock()),
+        ("paid", (0, 0))
+    );
     assert_eq!(scene.count("select count(*) from refunds").await, 0);
     scene.close().await;
 }

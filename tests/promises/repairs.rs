@@ -23,7 +23,12 @@ pub(crate) async fn type_in(world: &World, heading: &str, order: &str) {
                 let output = world.overdue(&words(arguments)).await;
                 assert!(output.status.success(), "{command}: {output:?}");
             }
-            None => drop(sqlx::raw_sql(AssertSqlSafe(command)).execute(&world.pool).await.unwrap()),
+            None => drop(
+                sqlx::raw_sql(AssertSqlSafe(command))
+                    .execute(&world.pool)
+                    .await
+                    .unwrap(),
+            ),
         }
     }
 }
@@ -50,32 +55,61 @@ async fn a_closed_order_is_opened_again_and_closes_again() {
     world.foreign().await.due_now(order.id.as_str().as_bytes()).await;
     world.becomes(&order.id, "closed").await;
     type_in(&world, "Reopen a closed order", order.id.as_str()).await;
-    assert_eq!((world.status(&order.id).await.as_str(), world.shelf("tea").await), ("pending", (9, 1)));
+    assert_eq!(
+        (world.status(&order.id).await.as_str(), world.shelf("tea").await),
+        ("pending", (9, 1))
+    );
     world.audit().await;
     let shown = world.overdue(&["order", "show", order.id.as_str()]).await;
     let text = String::from_utf8_lossy(&shown.stdout).into_owned();
-    assert!(text.contains("customer called") && text.contains("support alice"), "{text}");
+    assert!(
+        text.contains("customer called") && text.contains("support alice"),
+        "{text}"
+    );
     // Again, while it is open: no.
-    let again = world.overdue(&["order", "reopen", order.id.as_str(), "--reason", "x"]).await;
+    let again = world
+        .overdue(&["order", "reopen", order.id.as_str(), "--reason", "x"])
+        .await;
     let text = String::from_utf8_lossy(&again.stderr).into_owned();
-    assert!(again.status.code() == Some(1) && text.contains("only an order that was closed"), "{again:?}");
+    assert!(
+        again.status.code() == Some(1) && text.contains("only an order that was closed"),
+        "{again:?}"
+    );
     // A second later it is due again.
     world.execute("update orders set payment_deadline = now()").await;
     world.becomes(&order.id, "closed").await;
     assert_eq!(world.shelf("tea").await, (10, 0));
     // Not without stock, and not with a trade that was begun.
     world.execute("update inventory set available = 0").await;
-    let out = world.overdue(&["order", "reopen", order.id.as_str(), "--reason", "x"]).await;
-    assert!(String::from_utf8_lossy(&out.stderr).contains("not enough stock"), "{out:?}");
+    let out = world
+        .overdue(&["order", "reopen", order.id.as_str(), "--reason", "x"])
+        .await;
+    assert!(
+        String::from_utf8_lossy(&out.stderr).contains("not enough stock"),
+        "{out:?}"
+    );
     world.execute("update inventory set available = 10").await;
-    let trade =
-        format!("insert into payments (order_id, gateway, prepay) values ('{}', 'wechat', 'created')", order.id);
+    let trade = format!(
+        "insert into payments (order_id, gateway, prepay) values ('{}', 'wechat', 'created')",
+        order.id
+    );
     world.execute(&trade).await;
-    let gone = world.overdue(&["order", "reopen", order.id.as_str(), "--reason", "x"]).await;
-    assert!(String::from_utf8_lossy(&gone.stderr).contains("create a new order"), "{gone:?}");
+    let gone = world
+        .overdue(&["order", "reopen", order.id.as_str(), "--reason", "x"])
+        .await;
+    assert!(
+        String::from_utf8_lossy(&gone.stderr).contains("create a new order"),
+        "{gone:?}"
+    );
     let unknown = world.overdue(&["order", "reopen", "nowhere", "--reason", "x"]).await;
-    assert!(String::from_utf8_lossy(&unknown.stderr).contains("there is no order nowhere"), "{unknown:?}");
-    assert_eq!((world.status(&order.id).await.as_str(), world.shelf("tea").await), ("closed", (10, 0)));
+    assert!(
+        String::from_utf8_lossy(&unknown.stderr).contains("there is no order nowhere"),
+        "{unknown:?}"
+    );
+    assert_eq!(
+        (world.status(&order.id).await.as_str(), world.shelf("tea").await),
+        ("closed", (10, 0))
+    );
     relay.stop().await;
     worker.stop().await;
     world.execute("delete from payments").await;
@@ -105,11 +139,18 @@ async fn deadlines_move_both_ways_and_no_alarm_is_raised() {
     sweep.says("sweeping").await;
     relay.stop().await;
     worker.stop().await;
-    world.execute("update orders set payment_deadline = payment_deadline - interval '2 days'").await;
+    world
+        .execute("update orders set payment_deadline = payment_deadline - interval '2 days'")
+        .await;
     world.becomes(&order.id, "closed").await;
     let base = sweep.http_base().await;
     eventually("it counts as moved", async || {
-        let metrics = reqwest::get(format!("{base}/metrics")).await.unwrap().text().await.unwrap();
+        let metrics = reqwest::get(format!("{base}/metrics"))
+            .await
+            .unwrap()
+            .text()
+            .await
+            .unwrap();
         assert!(metrics.contains("overdue_rescued_total 0"), "{metrics}");
         metrics.contains("overdue_moved_total 1")
     })
@@ -117,7 +158,10 @@ async fn deadlines_move_both_ways_and_no_alarm_is_raised() {
     sweep.kill().await;
     // Sent at last, its message finds it closed.
     let (relay, worker) = (world.relay(), world.worker());
-    eventually("all is sent", async || world.number("select count(*) from outbox").await == 0).await;
+    eventually("all is sent", async || {
+        world.number("select count(*) from outbox").await == 0
+    })
+    .await;
     world.audit().await;
     relay.stop().await;
     worker.stop().await;
@@ -148,7 +192,10 @@ async fn what_was_done_by_plain_sql_is_put_right() {
     for order in [&imported, &purged] {
         world.becomes(&order.id, "closed").await;
     }
-    eventually("all is sent", async || world.number("select count(*) from outbox").await == 0).await;
+    eventually("all is sent", async || {
+        world.number("select count(*) from outbox").await == 0
+    })
+    .await;
     relay.stop().await;
     worker.stop().await;
     world.audit().await;

@@ -18,17 +18,28 @@ use crate::money::{refund_becomes, refunds, scene, start, state, trade_becomes};
 use crate::refunds::refund_no;
 
 fn transaction(simulator: &Simulator, order: &Order) -> String {
-    simulator.ledger().trade(order.id.as_str()).unwrap().transaction_id.unwrap()
+    simulator
+        .ledger()
+        .trade(order.id.as_str())
+        .unwrap()
+        .transaction_id
+        .unwrap()
 }
 
 /// Sends the notification of WeChat Pay about the order's trade.
 pub(crate) async fn notify(world: &World, simulator: &Simulator, order: &Order) -> NotificationOutcome {
     let (headers, body) = simulator.notification(order.id.as_str());
-    world.notifications(&gateways(simulator, impatient())).take("wechat", &headers, &body).await.unwrap()
+    world
+        .notifications(&gateways(simulator, impatient()))
+        .take("wechat", &headers, &body)
+        .await
+        .unwrap()
 }
 
 async fn set(world: &World, order: &Order, change: &str) {
-    world.execute(&format!("update orders set {change} where id = '{}'", order.id)).await;
+    world
+        .execute(&format!("update orders set {change} where id = '{}'", order.id))
+        .await;
 }
 
 /// The customer has paid in time and gets a voucher for the cancelled order. Then the gateway repeats its notification.
@@ -37,12 +48,29 @@ async fn the_payment_of_an_order_that_the_shop_cancels_later_is_left_to_the_shop
     let (world, simulator) = scene().await;
     let order = world.order_at_gateway(&simulator, &[]).await;
     assert!(simulator.ledger().pay(order.id.as_str()));
-    assert_eq!(notify(&world, &simulator, &order).await, credited(&order, PaymentOutcome::Paid));
-    set(&world, &order, "status = 'cancelled', paid_at = null, transaction_id = null").await;
-    assert_eq!(notify(&world, &simulator, &order).await, credited(&order, PaymentOutcome::AlreadyRecorded));
+    assert_eq!(
+        notify(&world, &simulator, &order).await,
+        credited(&order, PaymentOutcome::Paid)
+    );
+    set(
+        &world,
+        &order,
+        "status = 'cancelled', paid_at = null, transaction_id = null",
+    )
+    .await;
+    assert_eq!(
+        notify(&world, &simulator, &order).await,
+        credited(&order, PaymentOutcome::AlreadyRecorded)
+    );
     assert_eq!(world.number("select count(*) from refunds").await, 0);
     let audit = world.look_at_the_books().await;
-    assert!(audit.checks.iter().any(|check| check.name == "paid_once" && check.violations == 0), "{audit:#?}");
+    assert!(
+        audit
+            .checks
+            .iter()
+            .any(|check| check.name == "paid_once" && check.violations == 0),
+        "{audit:#?}"
+    );
     world.close().await;
 }
 
@@ -75,11 +103,18 @@ async fn a_payment_that_is_older_than_its_order_goes_back_only_if_a_person_decid
     world.cancel(&order.id).await.unwrap();
     let before = time::OffsetDateTime::now_utc() - Duration::from_hours(1);
     simulator.ledger().set_paid_at(order.id.as_str(), Some(before));
-    assert_eq!(notify(&world, &simulator, &order).await, credited(&order, PaymentOutcome::Disputed));
+    assert_eq!(
+        notify(&world, &simulator, &order).await,
+        credited(&order, PaymentOutcome::Disputed)
+    );
     let explained = "select count(*) from refunds where state = 'needs_person' and problem like 'it was made before the order was created%'";
     assert_eq!(world.number(explained).await, 1);
     assert!(
-        world.overdue(&["order", "return-payment", order.id.as_str(), "--reason", "it is ours"]).await.status.success()
+        world
+            .overdue(&["order", "return-payment", order.id.as_str(), "--reason", "it is ours"])
+            .await
+            .status
+            .success()
     );
     let worker = world.worker_asking(gateways(&simulator, impatient()), PipelineSettings::default());
     trade_becomes(&simulator, order.id.as_str(), State::Refunded).await;
@@ -99,10 +134,22 @@ async fn a_payment_that_is_older_than_its_order_is_no_second_payment() {
     let before = time::OffsetDateTime::now_utc() - Duration::from_hours(1);
     simulator.ledger().set_paid_at(order.id.as_str(), Some(before));
     let own_transaction = simulator.ledger().trade(&own).unwrap().transaction_id.unwrap();
-    set(&world, &order, &format!("status = 'paid', paid_at = now(), transaction_id = '{own_transaction}'")).await;
-    assert_eq!(notify(&world, &simulator, &order).await, credited(&order, PaymentOutcome::Disputed));
+    set(
+        &world,
+        &order,
+        &format!("status = 'paid', paid_at = now(), transaction_id = '{own_transaction}'"),
+    )
+    .await;
+    assert_eq!(
+        notify(&world, &simulator, &order).await,
+        credited(&order, PaymentOutcome::Disputed)
+    );
     let (headers, body) = simulator.notification(&own);
-    world.notifications(&gateways(&simulator, impatient())).take("wechat", &headers, &body).await.unwrap();
+    world
+        .notifications(&gateways(&simulator, impatient()))
+        .take("wechat", &headers, &body)
+        .await
+        .unwrap();
     assert_eq!(refunds(&world, &order.id, "needs_person").await, 1);
     world.close().await;
 }
@@ -113,8 +160,10 @@ async fn a_payment_that_is_older_than_its_order_is_no_second_payment() {
 async fn a_refund_that_waits_is_not_made_if_the_shop_has_decided_otherwise() {
     let (world, simulator) = scene().await;
     let poor: Vec<_> = (1..200).map(|call| (Refund(call), Mishap::NotEnough)).collect();
-    let (named, unnamed) =
-        (world.order_at_gateway(&simulator, &poor).await, world.order_at_gateway(&simulator, &poor).await);
+    let (named, unnamed) = (
+        world.order_at_gateway(&simulator, &poor).await,
+        world.order_at_gateway(&simulator, &poor).await,
+    );
     let returned = order_at_alipay(&world, &simulator, &poor).await;
     for order in [&named, &unnamed, &returned] {
         world.cancel(&order.id).await.unwrap();
@@ -123,7 +172,10 @@ async fn a_refund_that_waits_is_not_made_if_the_shop_has_decided_otherwise() {
     let process = start(&world, &simulator, "relay,worker", &[]).await;
     let delayed = "select count(*) from refunds where state = 'requested' and problem is not null";
     eventually("all wait", async || world.number(delayed).await == 3).await;
-    let paid_with = format!("status = 'paid', paid_at = now(), transaction_id = '{}'", transaction(&simulator, &named));
+    let paid_with = format!(
+        "status = 'paid', paid_at = now(), transaction_id = '{}'",
+        transaction(&simulator, &named)
+    );
     set(&world, &named, &paid_with).await;
     set(&world, &unnamed, "status = 'paid', paid_at = now()").await;
     simulator.ledger().return_whole(returned.id.as_str());
@@ -131,14 +183,19 @@ async fn a_refund_that_waits_is_not_made_if_the_shop_has_decided_otherwise() {
     for order in [&named, &unnamed] {
         refund_becomes(&world, &order.id, "needs_person").await;
         let refund_no = refund_no(&world, &order.id).await;
-        let resolved = world.overdue(&["refunds", "resolve", &refund_no, "--note", "the customer keeps it"]).await;
+        let resolved = world
+            .overdue(&["refunds", "resolve", &refund_no, "--note", "the customer keeps it"])
+            .await;
         assert!(resolved.status.success());
         assert_eq!(state(&simulator, order.id.as_str()), State::Paid);
     }
     process.stop().await;
     assert!(simulator.ledger().refunds().is_empty());
     let audit = world.look_at_the_books().await;
-    let is_kept = audit.checks.iter().any(|check| check.name == "no_refund_of_paid" && check.violations == 0);
+    let is_kept = audit
+        .checks
+        .iter()
+        .any(|check| check.name == "no_refund_of_paid" && check.violations == 0);
     assert!(is_kept, "{audit:#?}");
     world.close().await;
 }
@@ -155,7 +212,10 @@ async fn an_order_closes_if_a_restored_database_has_lost_the_refund_of_its_payme
             true => payment::earlier_refund_no(&order.id),
             false => payment::refund_no(&order.id, "wechat", &transaction(&simulator, &order)),
         };
-        wechat(&simulator).refund(&refund_request(&simulator, &order, refund_no)).await.unwrap();
+        wechat(&simulator)
+            .refund(&refund_request(&simulator, &order, refund_no))
+            .await
+            .unwrap();
         orders.push(order);
     }
     let process = start(&world, &simulator, "relay,worker", &[]).await;
@@ -176,13 +236,25 @@ async fn a_refund_whose_earlier_number_another_shop_has_used_gets_a_number_of_it
         let world = World::new().await;
         world.stock("tea", 10).await;
         let new = world.new_order(&[("tea", 1)], Duration::from_hours(1));
-        let order = world.create(&NewOrder { id: OrderId::new("100123").unwrap(), ..new }).await.unwrap();
-        shop::begin_prepay(&mut *world.connection().await, &order.id, "wechat", Some(shop)).await.unwrap();
+        let order = world
+            .create(&NewOrder {
+                id: OrderId::new("100123").unwrap(),
+                ..new
+            })
+            .await
+            .unwrap();
+        shop::begin_prepay(&mut *world.connection().await, &order.id, "wechat", Some(shop))
+            .await
+            .unwrap();
         simulator.ledger().open(shop, 1999, "CNY");
         assert!(simulator.ledger().pay(shop));
         world.cancel(&order.id).await.unwrap();
         let (headers, body) = simulator.notification(shop);
-        world.notifications(&gateways(&simulator, impatient())).take("wechat", &headers, &body).await.unwrap();
+        world
+            .notifications(&gateways(&simulator, impatient()))
+            .take("wechat", &headers, &body)
+            .await
+            .unwrap();
         // As an earlier version has written it down.
         world.execute("update refunds set refund_no = 'overdue-100123'").await;
         let worker = world.worker_asking(gateways(&simulator, impatient()), PipelineSettings::default());
@@ -209,10 +281,19 @@ async fn a_second_payment_goes_back_once_the_first_is_known_too() {
     assert!(simulator.ledger().pay(order.id.as_str()) && simulator.ledger().pay(&second));
     let before = time::OffsetDateTime::now_utc() - Duration::from_mins(20);
     simulator.ledger().set_paid_at(order.id.as_str(), Some(before));
-    set(&world, &order, "status = 'paid', paid_at = now() - interval '15 minutes'").await;
+    set(
+        &world,
+        &order,
+        "status = 'paid', paid_at = now() - interval '15 minutes'",
+    )
+    .await;
     for (trade_no, state) in [(second.as_str(), "needs_person"), (order.id.as_str(), "requested")] {
         let (headers, body) = simulator.notification(trade_no);
-        world.notifications(&gateways).take("wechat", &headers, &body).await.unwrap();
+        world
+            .notifications(&gateways)
+            .take("wechat", &headers, &body)
+            .await
+            .unwrap();
         assert_eq!(refunds(&world, &order.id, state).await, 1, "{trade_no}");
     }
     world.close().await;
@@ -228,11 +309,26 @@ async fn what_is_left_of_a_payment_can_be_accepted_after_its_entry_was_resolved(
     let foreign = world.foreign().await;
     foreign.due_now(order.id.as_str().as_bytes()).await;
     refund_becomes(&world, &order.id, "needs_person").await;
-    let refund_no: String = sqlx::query_scalar("select refund_no from refunds").fetch_one(&world.pool).await.unwrap();
-    assert!(world.overdue(&["refunds", "resolve", &refund_no, "--note", "seen"]).await.status.success());
+    let refund_no: String = sqlx::query_scalar("select refund_no from refunds")
+        .fetch_one(&world.pool)
+        .await
+        .unwrap();
+    assert!(
+        world
+            .overdue(&["refunds", "resolve", &refund_no, "--note", "seen"])
+            .await
+            .status
+            .success()
+    );
     let decide = async |command| {
         world
-            .overdue(&["order", command, order.id.as_str(), "--reason", "one item was out of stock"])
+            .overdue(&[
+                "order",
+                command,
+                order.id.as_str(),
+                "--reason",
+                "one item was out of stock",
+            ])
             .await
             .status
             .success()
@@ -251,14 +347,29 @@ async fn what_is_left_of_a_payment_can_be_accepted_after_its_entry_was_resolved(
 async fn a_late_report_about_an_order_that_ended_long_ago_needs_nobody() {
     let (world, simulator) = scene().await;
     let new = world.new_order(&[("tea", 1)], Duration::from_hours(1));
-    let order = world.create(&NewOrder { id: OrderId::new("SO1").unwrap(), ..new }).await.unwrap();
-    set(&world, &order, "status = 'cancelled', created_at = now() - interval '90 days'").await;
+    let order = world
+        .create(&NewOrder {
+            id: OrderId::new("SO1").unwrap(),
+            ..new
+        })
+        .await
+        .unwrap();
+    set(
+        &world,
+        &order,
+        "status = 'cancelled', created_at = now() - interval '90 days'",
+    )
+    .await;
     simulator.ledger().open("SO1", 1999, "CNY");
     assert!(simulator.ledger().pay("SO1"));
     let paid_at = time::OffsetDateTime::now_utc() - Duration::from_hours(24 * 80);
     simulator.ledger().set_paid_at("SO1", Some(paid_at));
     let (headers, body) = simulator.alipay_notification("SO1");
-    let taken = world.notifications(&gateways(&simulator, impatient())).take("alipay", &headers, &body).await.unwrap();
+    let taken = world
+        .notifications(&gateways(&simulator, impatient()))
+        .take("alipay", &headers, &body)
+        .await
+        .unwrap();
     assert_eq!(taken, NotificationOutcome::Nothing);
     assert_eq!(world.number("select count(*) from refunds").await, 0);
     world.close().await;

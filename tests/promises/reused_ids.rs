@@ -27,7 +27,9 @@ async fn a_payment_from_before_a_pending_order_waits_for_an_operator() {
     world.stock("tea", 1).await;
     let order = world.order_at_gateway(&simulator, &[]).await;
     assert!(simulator.ledger().pay(order.id.as_str()));
-    simulator.ledger().set_paid_at(order.id.as_str(), Some(OffsetDateTime::now_utc() - Duration::days(100)));
+    simulator
+        .ledger()
+        .set_paid_at(order.id.as_str(), Some(OffsetDateTime::now_utc() - Duration::days(100)));
 
     let outcome = notify(&world, &simulator, &order).await;
     assert!(matches!(outcome, NotificationOutcome::Mismatch(..)), "{outcome:?}");
@@ -36,9 +38,16 @@ async fn a_payment_from_before_a_pending_order_waits_for_an_operator() {
     let parked = "select count(*) from parked where reason = 'payment_mismatch'";
     eventually("the order is parked", async || world.number(parked).await > 0).await;
     assert_eq!(world.status(&order.id).await, "pending");
-    assert_eq!(world.number("select count(*) from refunds where state = 'needs_person'").await, 1);
+    assert_eq!(
+        world
+            .number("select count(*) from refunds where state = 'needs_person'")
+            .await,
+        1
+    );
 
-    let accepted = world.overdue(&["order", "accept-payment", order.id.as_str(), "--reason", "imported"]).await;
+    let accepted = world
+        .overdue(&["order", "accept-payment", order.id.as_str(), "--reason", "imported"])
+        .await;
     assert_eq!(world.status(&order.id).await, "paid", "{accepted:?}");
     assert!(simulator.ledger().refunds().is_empty());
     process.stop().await;
@@ -49,7 +58,9 @@ async fn a_payment_from_before_a_pending_order_waits_for_an_operator() {
 async fn trades_of_a_replaced_order_are_closed_or_left_to_an_operator() {
     let (world, simulator, shop) = (World::new().await, simulator().await, ShopService::default());
     let (gateways, orders) = (gateways(&simulator, impatient()), store(&world, &shop));
-    world.execute("insert into order_book (is_elsewhere) values (true)").await;
+    world
+        .execute("insert into order_book (is_elsewhere) values (true)")
+        .await;
     let ids = ["1", "2"].map(|id| OrderId::new(id).unwrap());
     place(&shop, &simulator, "1", "old-unpaid", 100);
     place(&shop, &simulator, "2", "old-paid", 100);
@@ -68,12 +79,21 @@ async fn trades_of_a_replaced_order_are_closed_or_left_to_an_operator() {
 
     let sweep = sweeping(&world, &shop, &gateways);
     let state = |trade_no| simulator.ledger().trade(trade_no).unwrap().state;
-    eventually("the unpaid trade is closed", async || state("old-unpaid") == State::Closed).await;
+    eventually("the unpaid trade is closed", async || {
+        state("old-unpaid") == State::Closed
+    })
+    .await;
     let waiting = "select count(*) from refunds join replaced_orders using (order_id) where state = 'needs_person'";
-    eventually("the payment waits for an operator", async || world.number(waiting).await == 1).await;
+    eventually("the payment waits for an operator", async || {
+        world.number(waiting).await == 1
+    })
+    .await;
     sweep.stop().await;
 
-    assert_eq!(["new-first", "new-second", "old-paid"].map(state), [State::NotPaid, State::NotPaid, State::Paid]);
+    assert_eq!(
+        ["new-first", "new-second", "old-paid"].map(state),
+        [State::NotPaid, State::NotPaid, State::Paid]
+    );
     assert_eq!([shop.status("1"), shop.status("2")], ["pending", "pending"]);
     world.close().await;
 }

@@ -29,7 +29,12 @@ const PASSWORD: &str = "secret-of-a-test";
 /// Creates one of the users for this world alone, and gives its URL.
 async fn broker_user(world: &World, user: &BrokerUser) -> String {
     let name = format!("{}-{}", world.vhost, user.name);
-    management(Method::PUT, &["users", &name], Some(json!({ "password": PASSWORD, "tags": user.tags }))).await;
+    management(
+        Method::PUT,
+        &["users", &name],
+        Some(json!({ "password": PASSWORD, "tags": user.tags })),
+    )
+    .await;
     let rights = json!({ "configure": user.configure, "write": user.write, "read": user.read });
     management(Method::PUT, &["permissions", &world.vhost, &name], Some(rights)).await;
     let mut url: Url = world.amqp_url.parse().unwrap();
@@ -41,7 +46,12 @@ async fn broker_user(world: &World, user: &BrokerUser) -> String {
 /// A file with one endpoint.
 async fn delete_users(world: &World) {
     for user in users() {
-        management(Method::DELETE, &["users", &format!("{}-{}", world.vhost, user.name)], None).await;
+        management(
+            Method::DELETE,
+            &["users", &format!("{}-{}", world.vhost, user.name)],
+            None,
+        )
+        .await;
     }
 }
 
@@ -66,28 +76,44 @@ pub(crate) async fn is_refused(url: &str, deed: &Deed) -> bool {
         Deed::Publish(exchange) => {
             channel.tx_select().await.unwrap();
             let (options, properties) = (BasicPublishOptions::default(), BasicProperties::default());
-            drop(channel.basic_publish((*exchange).into(), "x".into(), options, b"", properties).await);
+            drop(
+                channel
+                    .basic_publish((*exchange).into(), "x".into(), options, b"", properties)
+                    .await,
+            );
             channel.tx_rollback().await
         }
         Deed::Consume(queue) => {
             let options = BasicConsumeOptions::default();
-            channel.basic_consume((*queue).into(), "".into(), options, nothing()).await.map(drop)
+            channel
+                .basic_consume((*queue).into(), "".into(), options, nothing())
+                .await
+                .map(drop)
         }
         Deed::Declare => {
             let options = ExchangeDeclareOptions::default();
-            channel.exchange_declare("overdue.mine".into(), ExchangeKind::Fanout, options, nothing()).await
+            channel
+                .exchange_declare("overdue.mine".into(), ExchangeKind::Fanout, options, nothing())
+                .await
         }
-        Deed::DeclareQueue => {
-            channel.queue_declare("overdue.mine".into(), QueueDeclareOptions::default(), nothing()).await.map(drop)
-        }
-        Deed::Purge(queue) => channel.queue_purge((*queue).into(), QueuePurgeOptions::default()).await.map(drop),
+        Deed::DeclareQueue => channel
+            .queue_declare("overdue.mine".into(), QueueDeclareOptions::default(), nothing())
+            .await
+            .map(drop),
+        Deed::Purge(queue) => channel
+            .queue_purge((*queue).into(), QueuePurgeOptions::default())
+            .await
+            .map(drop),
     };
     match outcome {
         Ok(()) => false,
         Err(error) => {
             // Of a channel that is just being closed lapin does not know yet why.
             let text = error.to_string();
-            assert!(text.contains("ACCESS_REFUSED") || text.contains("invalid channel state"), "{error}");
+            assert!(
+                text.contains("ACCESS_REFUSED") || text.contains("invalid channel state"),
+                "{error}"
+            );
             true
         }
     }
@@ -96,8 +122,13 @@ pub(crate) async fn is_refused(url: &str, deed: &Deed) -> bool {
 #[tokio::test(flavor = "multi_thread")]
 async fn all_works_under_the_users_of_the_broker() {
     let (world, simulator) = (World::bare(&["2s"]).await, simulator().await);
-    let [publisher, relay_user, worker, operator] =
-        ["overdue-publisher", "overdue-relay", "overdue-worker", "overdue-operator"].map(user);
+    let [publisher, relay_user, worker, operator] = [
+        "overdue-publisher",
+        "overdue-relay",
+        "overdue-worker",
+        "overdue-operator",
+    ]
+    .map(user);
     let timers = broker_user(&world, &user("overdue-timers")).await;
     let webhooks_user = broker_user(&world, &user("overdue-webhooks")).await;
     let [publisher, relay_user, worker, operator] = [
@@ -112,12 +143,24 @@ async fn all_works_under_the_users_of_the_broker() {
         command
     };
     // The operator declares and looks.
-    for arguments in [&["topology", "declare"][..], &["topology", "verify"], &["parked", "list"]] {
+    for arguments in [
+        &["topology", "declare"][..],
+        &["topology", "verify"],
+        &["parked", "list"],
+    ] {
         let output = command(&operator, arguments).output().await.unwrap();
         assert!(output.status.success(), "{arguments:?}: {output:?}");
     }
     for url in [&publisher, &relay_user, &worker] {
-        assert_eq!(command(url, &["topology", "declare"]).output().await.unwrap().status.code(), Some(3));
+        assert_eq!(
+            command(url, &["topology", "declare"])
+                .output()
+                .await
+                .unwrap()
+                .status
+                .code(),
+            Some(3)
+        );
     }
     // The roles work: an early order waits on, an unpaid one closes, one at a gateway is asked for, nonsense is parked.
     world.stock("tea", 10).await;
@@ -133,10 +176,17 @@ async fn all_works_under_the_users_of_the_broker() {
     world.set_deadline(&order.id, 3.0).await;
     let again = world.order("tea", Duration::from_secs(2)).await;
     let arm = br#"{"v":1,"arm":[{"kind":"sms","subject":"1","due":"2020-01-01T00:00:00Z"}]}"#;
-    let connection = Connection::connect(&timers, ConnectionProperties::default()).await.unwrap();
+    let connection = Connection::connect(&timers, ConnectionProperties::default())
+        .await
+        .unwrap();
     let channel = connection.create_channel().await.unwrap();
     let (options, properties) = (BasicPublishOptions::default(), BasicProperties::default());
-    drop(channel.basic_publish("overdue.commands".into(), "".into(), options, arm, properties).await.unwrap());
+    drop(
+        channel
+            .basic_publish("overdue.commands".into(), "".into(), options, arm, properties)
+            .await
+            .unwrap(),
+    );
     eventually("a timer that was commanded fires", async || {
         world.number("select count(*) from timers where state = 'fired'").await == 1
     })
@@ -146,9 +196,15 @@ async fn all_works_under_the_users_of_the_broker() {
     world.becomes(&again.id, "closed").await;
     let held = async || world.number("select count(*) from parked where state = 'held'").await;
     eventually("nonsense is parked", async || held().await == 1).await;
-    eventually("events and timeouts are sent", async || world.number("select count(*) from outbox").await == 0).await;
+    eventually("events and timeouts are sent", async || {
+        world.number("select count(*) from outbox").await == 0
+    })
+    .await;
     // And the operator sends in again, and drops.
-    for arguments in [&["parked", "requeue", "--all"][..], &["parked", "drop", "--all", "--yes"]] {
+    for arguments in [
+        &["parked", "requeue", "--all"][..],
+        &["parked", "drop", "--all", "--yes"],
+    ] {
         eventually("it is parked, or parked again", async || held().await == 1).await;
         let output = command(&operator, arguments).output().await.unwrap();
         assert!(output.status.success(), "{arguments:?}: {output:?}");
@@ -162,11 +218,23 @@ async fn all_works_under_the_users_of_the_broker() {
     let file = EndpointFile::with(&world, &[endpoint("shop", &receiver.url(), "")]);
     let mut declare = command(&operator, &["topology", "declare", "--webhooks", file.path()]);
     assert!(declare.output().await.unwrap().status.success());
-    let webhooks =
-        world.start_command(command(&webhooks_user, &["run", "--only", "webhooks", "--webhooks", file.path()]));
+    let webhooks = world.start_command(command(
+        &webhooks_user,
+        &["run", "--only", "webhooks", "--webhooks", file.path()],
+    ));
     webhooks.says("running").await;
-    for event in [r#"{"id":"refused","type":"order.closed"}"#, r#"{"id":"fine","type":"order.closed"}"#] {
-        foreign.publish("overdue.events", "order.closed", event.as_bytes(), BasicProperties::default()).await;
+    for event in [
+        r#"{"id":"refused","type":"order.closed"}"#,
+        r#"{"id":"fine","type":"order.closed"}"#,
+    ] {
+        foreign
+            .publish(
+                "overdue.events",
+                "order.closed",
+                event.as_bytes(),
+                BasicProperties::default(),
+            )
+            .await;
     }
     eventually("both were sent", async || receiver.received().len() == 2).await;
     foreign.queue_holds("overdue.v1.webhook.shop", 0).await;
@@ -202,7 +270,10 @@ async fn all_works_under_the_users_of_the_broker() {
     ] {
         assert!(is_refused(url, &deed).await);
     }
-    assert!(!is_refused(&relay_user, &Deed::Publish("overdue.events")).await, "the test can tell");
+    assert!(
+        !is_refused(&relay_user, &Deed::Publish("overdue.events")).await,
+        "the test can tell"
+    );
     delete_users(&world).await;
     world.close().await;
 }
@@ -210,7 +281,10 @@ async fn all_works_under_the_users_of_the_broker() {
 #[tokio::test]
 async fn the_users_in_the_repository_are_those_of_the_code() {
     let written: Value = serde_json::from_str(&read("rabbitmq/users.json")).unwrap_or_default();
-    assert!(written == broker::user_definitions("/"), "rabbitmq/users.json is old: run `make definitions`");
+    assert!(
+        written == broker::user_definitions("/"),
+        "rabbitmq/users.json is old: run `make definitions`"
+    );
 }
 
 /// Takes every right from PUBLIC, as guides to a secure database ask.
@@ -243,7 +317,9 @@ pub(crate) struct DatabaseRoles<'a> {
 }
 
 impl<'a> DatabaseRoles<'a> {
-    const NAMES: [&'static str; 8] = ["relay", "worker", "mirror", "api", "operator", "timers", "webhooks", "console"];
+    const NAMES: [&'static str; 8] = [
+        "relay", "worker", "mirror", "api", "operator", "timers", "webhooks", "console",
+    ];
 
     pub(crate) async fn create(world: &'a World) -> Self {
         world.execute(NOTHING_FOR_PUBLIC).await;
@@ -257,7 +333,9 @@ impl<'a> DatabaseRoles<'a> {
         }
         for role in Self::NAMES {
             let (name, login) = (format!("{}_{role}", world.vhost), Self::login(world, role));
-            world.execute(&format!("create user {login} password '{PASSWORD}' in role {name}")).await;
+            world
+                .execute(&format!("create user {login} password '{PASSWORD}' in role {name}"))
+                .await;
         }
         Self { world }
     }
@@ -275,7 +353,11 @@ impl<'a> DatabaseRoles<'a> {
 
     pub(crate) fn client(&self, role: &str, purpose: Purpose) -> Client {
         let url = DatabaseUrl::parse(&self.url(role).as_str().into()).unwrap();
-        let settings = PoolSettings { connections_max: 4, statement_timeout: Duration::from_secs(9), purpose };
+        let settings = PoolSettings {
+            connections_max: 4,
+            statement_timeout: Duration::from_secs(9),
+            purpose,
+        };
         Client::new(&url, &settings).unwrap()
     }
 
@@ -291,7 +373,9 @@ impl<'a> DatabaseRoles<'a> {
         match sqlx::raw_sql(AssertSqlSafe(statement)).execute(&mut *transaction).await {
             Ok(_) => false,
             Err(error) => {
-                let code = error.as_database_error().and_then(|error| error.code().map(|code| code.into_owned()));
+                let code = error
+                    .as_database_error()
+                    .and_then(|error| error.code().map(|code| code.into_owned()));
                 assert_eq!(code.as_deref(), Some("42501"), "{role}: {statement}: {error}");
                 true
             }
@@ -301,10 +385,14 @@ impl<'a> DatabaseRoles<'a> {
     pub(crate) async fn drop(self) {
         for role in Self::NAMES {
             let (name, login) = (format!("{}_{role}", self.world.vhost), Self::login(self.world, role));
-            self.world.execute(&format!("drop owned by {login}, {name}; drop role {login}")).await;
+            self.world
+                .execute(&format!("drop owned by {login}, {name}; drop role {login}"))
+                .await;
         }
         for role in Self::NAMES {
-            self.world.execute(&format!("drop role {}_{role}", self.world.vhost)).await;
+            self.world
+                .execute(&format!("drop role {}_{role}", self.world.vhost))
+                .await;
         }
     }
 }
@@ -360,29 +448,53 @@ async fn orders_of_a_shops_service_need_the_role_of_the_mirror_and_no_more() {
     let counts = async |query: &str, count| {
         eventually(query, async || world.number(query).await == count).await;
     };
-    counts("select count(*) from orders where id = 'closed' and status = 'closed'", 1).await;
+    counts(
+        "select count(*) from orders where id = 'closed' and status = 'closed'",
+        1,
+    )
+    .await;
     counts("select count(*) from orders where id = 'paid' and status = 'paid'", 1).await;
-    counts("select count(*) from orders where id = 'cancelled' and status = 'cancelled'", 1).await;
-    counts("select count(*) from refunds where order_id = 'late' and state = 'succeeded'", 1).await;
+    counts(
+        "select count(*) from orders where id = 'cancelled' and status = 'cancelled'",
+        1,
+    )
+    .await;
+    counts(
+        "select count(*) from refunds where order_id = 'late' and state = 'succeeded'",
+        1,
+    )
+    .await;
     for id in ["closed", "cancelled"] {
         shop.change(id, |order| {
-            (order.status, order.payment_deadline) =
-                ("pending".to_owned(), order.payment_deadline + time::Duration::milliseconds(500));
+            (order.status, order.payment_deadline) = (
+                "pending".to_owned(),
+                order.payment_deadline + time::Duration::milliseconds(500),
+            );
         });
         foreign.due_now(id.as_bytes()).await;
     }
-    counts("select count(*) from order_log where to_status = 'closed' and order_id in ('closed', 'cancelled')", 3)
-        .await;
+    counts(
+        "select count(*) from order_log where to_status = 'closed' and order_id in ('closed', 'cancelled')",
+        3,
+    )
+    .await;
     // A new order takes the ID of the paid one.
     shop.order("paid", -1);
-    shop.change("paid", |order| order.created_at = Some(order.payment_deadline - time::Duration::days(2)));
+    shop.change("paid", |order| {
+        order.created_at = Some(order.payment_deadline - time::Duration::days(2))
+    });
     foreign.due_now(b"paid").await;
     counts("select count(*) from orders where id = 'paid' and status = 'closed'", 1).await;
     worker.stop().await;
-    for statement in
-        ["update orders set id = 'x'", "delete from orders", "insert into order_items select * from order_items"]
-    {
-        assert!(roles.is_refused("worker", statement).await, "the worker may {statement}");
+    for statement in [
+        "update orders set id = 'x'",
+        "delete from orders",
+        "insert into order_items select * from order_items",
+    ] {
+        assert!(
+            roles.is_refused("worker", statement).await,
+            "the worker may {statement}"
+        );
     }
     roles.drop().await;
     world.close().await;

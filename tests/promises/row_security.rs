@@ -24,7 +24,10 @@ async fn counted(client: &Client) -> Result<i64, String> {
 /// The same with sqlx, whose first error after a change may be that of PostgreSQL.
 async fn counted_by_sqlx(pool: &SqlxPool) -> Result<i64, String> {
     let mut connection = pool.get().await.map_err(|error| error.to_string())?;
-    sqlx::query_scalar(COUNT).fetch_one(&mut *connection).await.map_err(|error| error.to_string())
+    sqlx::query_scalar(COUNT)
+        .fetch_one(&mut *connection)
+        .await
+        .map_err(|error| error.to_string())
 }
 
 /// Each step takes effect in sessions that are open already.
@@ -33,22 +36,42 @@ async fn a_session_sees_all_rows_or_names_the_table_that_hides_them() {
     let world = World::new().await;
     world.stock("tea", 1).await;
     let order = world.order("tea", Duration::from_secs(3600)).await;
-    world.execute(&format!("insert into payments (order_id, gateway) values ('{}', 'http')", order.id)).await;
+    world
+        .execute(&format!(
+            "insert into payments (order_id, gateway) values ('{}', 'http')",
+            order.id
+        ))
+        .await;
     let roles = DatabaseRoles::create(&world).await;
     let client = roles.client("worker", Purpose::Settle);
     let url = database::DatabaseUrl::parse(&roles.url("worker").as_str().into()).unwrap();
-    let settings =
-        database::PoolSettings { connections_max: 1, statement_timeout: ANSWER_TIMEOUT, purpose: Purpose::Relay };
+    let settings = database::PoolSettings {
+        connections_max: 1,
+        statement_timeout: ANSWER_TIMEOUT,
+        purpose: Purpose::Relay,
+    };
     let pool = SqlxPool::new(&url, &settings).unwrap();
     assert_eq!((counted(&client).await, counted_by_sqlx(&pool).await), (Ok(1), Ok(1)));
 
     let steps = [
-        ("alter table payments enable row level security", Some("public.payments")),
-        ("create policy mine on payments for select to USER using (true)", Some("public.payments")),
+        (
+            "alter table payments enable row level security",
+            Some("public.payments"),
+        ),
+        (
+            "create policy mine on payments for select to USER using (true)",
+            Some("public.payments"),
+        ),
         ("create policy ours on payments to ROLE using (true)", None),
-        ("create policy less on payments as restrictive using (gateway <> 'http')", Some("public.payments")),
+        (
+            "create policy less on payments as restrictive using (gateway <> 'http')",
+            Some("public.payments"),
+        ),
         ("drop policy less on payments", None),
-        ("alter policy ours on payments using (order_id <> '')", Some("public.payments")),
+        (
+            "alter policy ours on payments using (order_id <> '')",
+            Some("public.payments"),
+        ),
         ("alter table payments disable row level security", None),
         // A view shows what its owner sees, here an administrator.
         (
@@ -56,7 +79,10 @@ async fn a_session_sees_all_rows_or_names_the_table_that_hides_them() {
              alter table shop_orders enable row level security; grant select, update on orders, shop_orders to USER",
             None,
         ),
-        ("alter view orders set (security_invoker = true)", Some("public.shop_orders")),
+        (
+            "alter view orders set (security_invoker = true)",
+            Some("public.shop_orders"),
+        ),
         ("alter role USER bypassrls", None),
     ];
     let user = DatabaseRoles::login(&world, "worker");
@@ -74,9 +100,15 @@ async fn a_session_sees_all_rows_or_names_the_table_that_hides_them() {
             reason.contains(&format!("row security hides rows of {table} from the user {user}")),
             "{step}: {reason}"
         );
-        assert!(reason.contains(&format!("`alter table {table} disable row level security`")), "{step}: {reason}");
+        assert!(
+            reason.contains(&format!("`alter table {table} disable row level security`")),
+            "{step}: {reason}"
+        );
         assert!(counted_by_sqlx(&pool).await.is_err(), "{step}");
-        eventually("sqlx names the table, too", async || counted_by_sqlx(&pool).await == Err(reason.clone())).await;
+        eventually("sqlx names the table, too", async || {
+            counted_by_sqlx(&pool).await == Err(reason.clone())
+        })
+        .await;
     }
     roles.drop().await;
     world.close().await;
@@ -112,7 +144,10 @@ async fn orders_wait_while_a_table_hides_rows_and_close_afterwards() {
     world.stock("tea", 10).await;
     let (first, second) = (world.overdue_order("tea").await, world.overdue_order("tea").await);
     let roles = DatabaseRoles::create(&world).await;
-    let (foreign, only) = (world.foreign().await, ["run", "--only", "worker", "--listen", "127.0.0.1:0"]);
+    let (foreign, only) = (
+        world.foreign().await,
+        ["run", "--only", "worker", "--listen", "127.0.0.1:0"],
+    );
     let process = roles.start("worker", &only);
     foreign.due_now(first.id.as_str().as_bytes()).await;
     world.becomes(&first.id, "closed").await;
@@ -121,7 +156,9 @@ async fn orders_wait_while_a_table_hides_rows_and_close_afterwards() {
     foreign.due_now(second.id.as_str().as_bytes()).await;
     let hidden = "row security hides rows of public.payments from the user";
     process.says(hidden).await;
-    let ready = reqwest::get(format!("{}/readyz", process.http_base().await)).await.unwrap();
+    let ready = reqwest::get(format!("{}/readyz", process.http_base().await))
+        .await
+        .unwrap();
     assert_eq!(ready.status().as_u16(), 503);
     assert!(ready.text().await.unwrap().contains(hidden));
     let mut another = roles.start("worker", &["run", "--only", "sweep"]);
@@ -130,7 +167,12 @@ async fn orders_wait_while_a_table_hides_rows_and_close_afterwards() {
     let mut command = doctor(&world);
     command.env("OVERDUE_DATABASE_URL", roles.url("worker"));
     let found = findings(command).await;
-    assert!(found.iter().any(|(object, problem)| object == "row security" && problem.contains(hidden)), "{found:?}");
+    assert!(
+        found
+            .iter()
+            .any(|(object, problem)| object == "row security" && problem.contains(hidden)),
+        "{found:?}"
+    );
     assert_eq!(world.status(&second.id).await, "pending");
 
     world.execute("alter table payments disable row level security").await;

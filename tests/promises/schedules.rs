@@ -27,8 +27,10 @@ pub(crate) struct Books {
 
 pub(crate) async fn books(world: &World) -> HashMap<String, Books> {
     let mut books: HashMap<String, Books> = HashMap::new();
-    let orders: Vec<(String, String, Option<String>)> =
-        sqlx::query_as("select id, status, transaction_id from orders").fetch_all(&world.pool).await.unwrap();
+    let orders: Vec<(String, String, Option<String>)> = sqlx::query_as("select id, status, transaction_id from orders")
+        .fetch_all(&world.pool)
+        .await
+        .unwrap();
     for (id, status, transaction_id) in orders {
         let order = books.entry(id).or_default();
         (order.status, order.transaction_id) = (Some(status), transaction_id);

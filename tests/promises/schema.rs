@@ -36,7 +36,9 @@ async fn nonsense_is_refused() {
     ];
     for case in cases {
         let refused = sqlx::query(AssertSqlSafe(case)).execute(&world.pool).await.unwrap_err();
-        let code = refused.as_database_error().and_then(|error| error.code().map(|code| code.into_owned()));
+        let code = refused
+            .as_database_error()
+            .and_then(|error| error.code().map(|code| code.into_owned()));
         assert!(code.is_some_and(|code| code.starts_with("23")), "{case}: {refused}");
     }
     assert_eq!(world.status(&order.id).await, "pending");
@@ -46,13 +48,24 @@ async fn nonsense_is_refused() {
 /// Returns the plan of a statement that the worker runs for every order, on a connection of the worker.
 pub(crate) async fn plan(world: &World, name: &str, arguments: &str) -> String {
     let statements = store::order_statements();
-    let (_, statement) = statements.iter().find(|(known, _)| *known == name).expect("a statement with this name");
+    let (_, statement) = statements
+        .iter()
+        .find(|(known, _)| *known == name)
+        .expect("a statement with this name");
     let client = world.client(1, Purpose::Settle);
     let rows = client.within(async |client| {
-        client.batch_execute(&format!("prepare statement as {statement}")).await?;
-        client.query(&format!("explain execute statement({arguments})"), &[]).await
+        client
+            .batch_execute(&format!("prepare statement as {statement}"))
+            .await?;
+        client
+            .query(&format!("explain execute statement({arguments})"), &[])
+            .await
     });
-    rows.await.unwrap().iter().map(|row| row.get::<_, String>(0) + "\n").collect()
+    rows.await
+        .unwrap()
+        .iter()
+        .map(|row| row.get::<_, String>(0) + "\n")
+        .collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -70,14 +83,27 @@ async fn a_flash_sale_is_found_by_its_keys_whatever_the_statistics_say() {
             "pay",
             "array['bulk-1'], array['t'], array[now()], array['k'], array['wechat'], array['bulk-1'], array[1], array['CNY'], array['r'], 'test', null, array[false], null, null, null",
         ),
-        ("refunded_or_shared", "array['bulk-1'], array['wechat'], array['bulk-1'], array['t'], array[false]"),
+        (
+            "refunded_or_shared",
+            "array['bulk-1'], array['wechat'], array['bulk-1'], array['t'], array[false]",
+        ),
     ];
     let check = async |when: &str| {
         for (name, arguments) in statements {
             let plan = plan(&world, name, arguments).await;
-            let key = if name == "refunded_or_shared" { "payments_by_transaction" } else { "orders_pkey" };
+            let key = if name == "refunded_or_shared" {
+                "payments_by_transaction"
+            } else {
+                "orders_pkey"
+            };
             assert!(plan.contains(key), "{name}, {when}: {plan}");
-            for bad in ["orders_pending_by_deadline", "Seq Scan", "Hash Join", "Merge Join", "overdue_items"] {
+            for bad in [
+                "orders_pending_by_deadline",
+                "Seq Scan",
+                "Hash Join",
+                "Merge Join",
+                "overdue_items",
+            ] {
                 assert!(!plan.contains(bad), "{name}, {when}: {bad} in {plan}");
             }
         }
@@ -94,7 +120,9 @@ async fn a_flash_sale_is_found_by_its_keys_whatever_the_statistics_say() {
         .await;
     world.execute("analyze").await;
     check("when nothing was pending").await;
-    world.execute(&orders.replace("'old-', 'closed', now()", "'bulk-', 'pending', null::timestamptz")).await;
+    world
+        .execute(&orders.replace("'old-', 'closed', now()", "'bulk-', 'pending', null::timestamptz"))
+        .await;
     check("when the sale came after the statistics").await;
     world.execute("analyze").await;
     check("when all have the same deadline").await;
@@ -114,7 +142,10 @@ async fn closes_as_ever(world: &World) {
     for order in orders.iter().chain([&paid]) {
         foreign.due_now(order.id.as_str().as_bytes()).await;
     }
-    eventually("all are settled", async || worker.counted().closed == 20 && worker.counted().unchanged == 1).await;
+    eventually("all are settled", async || {
+        worker.counted().closed == 20 && worker.counted().unchanged == 1
+    })
+    .await;
     assert_eq!(world.shelf("tea").await, (99, 0));
     assert_eq!(worker.counted().held, 0);
     world.audit().await;
@@ -148,7 +179,9 @@ async fn views_over_a_shops_own_tables_serve_as_well() {
         )
         .await;
     // The shop's own code makes its orders; here, the publisher's statements do as well.
-    world.execute("insert into shop_stock (code, free) values ('tea', 100)").await;
+    world
+        .execute("insert into shop_stock (code, free) values ('tea', 100)")
+        .await;
     closes_as_ever(&world).await;
     world.close().await;
 }
@@ -196,7 +229,12 @@ async fn a_database_may_be_shared_with_a_shop() {
     for _ in 0..2 {
         assert_eq!(world.overdue(&["migrate"]).await.status.code(), Some(0));
     }
-    assert_eq!(world.number("select count(*) from _sqlx_migrations where version = 20260101").await, 1);
+    assert_eq!(
+        world
+            .number("select count(*) from _sqlx_migrations where version = 20260101")
+            .await,
+        1
+    );
     assert_eq!(world.number("select count(*) from _sqlx_migrations").await, 1);
     assert_eq!(world.overdue(&["audit"]).await.status.code(), Some(0));
 
@@ -204,21 +242,35 @@ async fn a_database_may_be_shared_with_a_shop() {
     let mut command = world.command(&["audit"]);
     command.env("OVERDUE_DATABASE_URL", world.database_url_in("elsewhere"));
     let elsewhere = command.output().await.unwrap();
-    assert!(String::from_utf8_lossy(&elsewhere.stderr).contains("search_path=public"), "{elsewhere:?}");
+    assert!(
+        String::from_utf8_lossy(&elsewhere.stderr).contains("search_path=public"),
+        "{elsewhere:?}"
+    );
 
     // An `orders` that is not ours.
-    world.execute("drop schema public cascade; create schema public; create table orders (no int)").await;
+    world
+        .execute("drop schema public cascade; create schema public; create table orders (no int)")
+        .await;
     let refused = world.overdue(&["migrate"]).await;
     let said = String::from_utf8_lossy(&refused.stderr).into_owned();
     assert_eq!(refused.status.code(), Some(4), "{said}");
     assert!(said.contains("search_path=overdue") && said.contains("views"), "{said}");
-    assert_eq!(world.number("select count(*) from pg_tables where schemaname = 'public'").await, 1, "nothing was made");
+    assert_eq!(
+        world
+            .number("select count(*) from pg_tables where schemaname = 'public'")
+            .await,
+        1,
+        "nothing was made"
+    );
     // The first of the two ways that it names, to the letter.
     world.execute("create schema overdue").await;
     let url = world.database_url_in("overdue");
-    for arguments in
-        [&["migrate"][..], &["stock", "add", "tea", "5"], &["order", "create", "A-1", "--item", "tea=1"], &["audit"]]
-    {
+    for arguments in [
+        &["migrate"][..],
+        &["stock", "add", "tea", "5"],
+        &["order", "create", "A-1", "--item", "tea=1"],
+        &["audit"],
+    ] {
         let mut command = world.command(arguments);
         let output = command.env("OVERDUE_DATABASE_URL", &url).output().await.unwrap();
         assert!(output.status.success(), "{arguments:?}: {output:?}");
@@ -234,24 +286,38 @@ async fn what_is_changed_by_hand_is_written_down_and_armed() {
     world.stock("tea", 5).await;
     let (relay, worker) = (world.relay(), world.worker());
     let order = world.order("tea", Duration::from_secs(3600)).await;
-    eventually("it is armed", async || world.number("select count(*) from outbox").await == 0).await;
-    world.execute("update orders set payment_deadline = clock_timestamp() + interval '1 s'").await;
+    eventually("it is armed", async || {
+        world.number("select count(*) from outbox").await == 0
+    })
+    .await;
+    world
+        .execute("update orders set payment_deadline = clock_timestamp() + interval '1 s'")
+        .await;
     world.becomes(&order.id, "closed").await;
     let moved = "select count(*) from order_log where from_status = 'pending' and to_status = 'pending' and reason like 'deadline moved by hand%'";
     assert_eq!(world.number(moved).await, 1);
     world.execute("update orders set status = 'pending', closed_at = null, payment_deadline = clock_timestamp() + interval '1 s'; update inventory set available = 4, reserved = 1").await;
     world.becomes(&order.id, "closed").await;
     assert_eq!(
-        world.number("select count(*) from order_log where to_status = 'pending' and from_status = 'closed'").await,
+        world
+            .number("select count(*) from order_log where to_status = 'pending' and from_status = 'closed'")
+            .await,
         1
     );
     // As the process does that leads the sweep.
     world.execute("select overdue_settle_revived(10)").await;
     assert_eq!(world.shelf("tea").await, (5, 0));
     // The audit judges what is, and takes what is explained for explained.
-    world.execute("update orders set payment_deadline = payment_deadline + interval '1 day'").await;
+    world
+        .execute("update orders set payment_deadline = payment_deadline + interval '1 day'")
+        .await;
     let audit = world.overdue(&["audit"]).await;
-    assert_eq!(audit.status.code(), Some(0), "{}", String::from_utf8_lossy(&audit.stdout));
+    assert_eq!(
+        audit.status.code(),
+        Some(0),
+        "{}",
+        String::from_utf8_lossy(&audit.stdout)
+    );
     worker.stop().await;
     relay.stop().await;
     world.close().await;

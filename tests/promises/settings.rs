@@ -38,17 +38,28 @@ async fn what_stands_around_a_setting_counts_for_nothing() {
 async fn passwords_that_change_are_read_again() {
     let world = World::new().await;
     let name = format!("{}_app", world.vhost);
-    world.execute(&format!("create role {name} superuser login password 'one'")).await;
+    world
+        .execute(&format!("create role {name} superuser login password 'one'"))
+        .await;
     let user = async |password: &str| {
-        management(Method::PUT, &["users", &name], Some(json!({ "password": password, "tags": "monitoring" }))).await;
+        management(
+            Method::PUT,
+            &["users", &name],
+            Some(json!({ "password": password, "tags": "monitoring" })),
+        )
+        .await;
     };
     user("one").await;
     let all = json!({ "configure": ".*", "write": ".*", "read": ".*" });
     management(Method::PUT, &["permissions", &world.vhost, &name], Some(all)).await;
     let directory = std::env::temp_dir().join(&name);
     std::fs::create_dir_all(&directory).unwrap();
-    let urls = [("db", &world.database_url), ("mq", &world.amqp_url), ("api", &env("OVERDUE_MANAGEMENT_URL"))]
-        .map(|(file, url)| (file, url.clone()));
+    let urls = [
+        ("db", &world.database_url),
+        ("mq", &world.amqp_url),
+        ("api", &env("OVERDUE_MANAGEMENT_URL")),
+    ]
+    .map(|(file, url)| (file, url.clone()));
     let write = |password: &str| {
         for (file, url) in &urls {
             let mut url: Url = url.parse().unwrap();
@@ -60,7 +71,9 @@ async fn passwords_that_change_are_read_again() {
     };
     write("one");
     let mut command = world.command(&["run", "--only", "relay,worker,api", "--listen", "127.0.0.1:0"]);
-    command.env_remove("OVERDUE_DATABASE_URL").env_remove("OVERDUE_AMQP_URL");
+    command
+        .env_remove("OVERDUE_DATABASE_URL")
+        .env_remove("OVERDUE_AMQP_URL");
     for (variable, file) in [
         ("OVERDUE_DATABASE_URL_FILE", "db"),
         ("OVERDUE_AMQP_URL_FILE", "mq"),
@@ -72,14 +85,20 @@ async fn passwords_that_change_are_read_again() {
     let process = world.start_command(command);
     let base = process.http_base().await;
     let looks = async |token: &str| {
-        let request = reqwest::Client::new().get(format!("{base}/orders/nobody")).bearer_auth(token);
+        let request = reqwest::Client::new()
+            .get(format!("{base}/orders/nobody"))
+            .bearer_auth(token);
         request.send().await.unwrap().status().as_u16()
     };
     assert_eq!(looks("a-token-of-one-and-more").await, 404);
     write("two");
     world.execute(&format!("alter role {name} password 'two'")).await;
     user("two").await;
-    world.execute(&format!("select pg_terminate_backend(pid) from pg_stat_activity where usename = '{name}'")).await;
+    world
+        .execute(&format!(
+            "select pg_terminate_backend(pid) from pg_stat_activity where usename = '{name}'"
+        ))
+        .await;
     world.disconnect_everybody().await;
     world.stock("tea", 5).await;
     let order = world.order("tea", Duration::from_millis(500)).await;
@@ -91,7 +110,9 @@ async fn passwords_that_change_are_read_again() {
     process.stop().await;
     std::fs::remove_dir_all(&directory).unwrap();
     management(Method::DELETE, &["users", &name], None).await;
-    world.execute(&format!("reassign owned by {name} to current_user; drop role {name}")).await;
+    world
+        .execute(&format!("reassign owned by {name} to current_user; drop role {name}"))
+        .await;
     world.close().await;
 }
 
@@ -103,7 +124,11 @@ async fn a_log_that_nobody_reads_keeps_nothing_from_being_done() {
     assert!(Command::new("mkfifo").arg(&path).status().await.unwrap().success());
     // Somebody has it open, and does not read.
     let reader = std::fs::OpenOptions::new().read(true).write(true).open(&path).unwrap();
-    let mut full = std::fs::OpenOptions::new().write(true).custom_flags(O_NONBLOCK).open(&path).unwrap();
+    let mut full = std::fs::OpenOptions::new()
+        .write(true)
+        .custom_flags(O_NONBLOCK)
+        .open(&path)
+        .unwrap();
     while full.write(&[b' '; 4096]).is_ok() {}
     let mut command = world.command(&["run", "--only", "relay,worker", "--log-lines-max", "10"]);
     command
@@ -118,9 +143,19 @@ async fn a_log_that_nobody_reads_keeps_nothing_from_being_done() {
     let dropped = "select count(*) from processes where (counters->>'log_lines_dropped')::bigint > 0";
     eventually("the lines are counted", async || world.number(dropped).await == 1).await;
     let doctor = world.overdue(&["doctor"]).await;
-    assert!(String::from_utf8_lossy(&doctor.stdout).contains("lines of its log"), "{doctor:?}");
+    assert!(
+        String::from_utf8_lossy(&doctor.stdout).contains("lines of its log"),
+        "{doctor:?}"
+    );
     let id = process.id().unwrap().to_string();
-    assert!(Command::new("kill").args(["-TERM", &id]).status().await.unwrap().success());
+    assert!(
+        Command::new("kill")
+            .args(["-TERM", &id])
+            .status()
+            .await
+            .unwrap()
+            .success()
+    );
     let ended = tokio::time::timeout(Duration::from_mins(1), process.wait()).await;
     assert!(ended.expect("it ends").unwrap().success());
     drop(reader);
@@ -141,7 +176,10 @@ async fn this_machine_is_not_called_through_the_proxy() {
         .env("HTTP_PROXY", "http://127.0.0.1:9")
         .env("http_proxy", "http://127.0.0.1:9");
     let verified = verify.output().await.unwrap();
-    assert!(String::from_utf8_lossy(&verified.stdout).contains("is correct"), "{verified:?}");
+    assert!(
+        String::from_utf8_lossy(&verified.stdout).contains("is correct"),
+        "{verified:?}"
+    );
     world.close().await;
 }
 
@@ -151,17 +189,35 @@ async fn lists_of_ids_are_read_as_people_save_them() {
     let foreign = world.foreign().await;
     let publish = async |arguments: &[&str], input: &[u8]| {
         let mut command = world.command(&[&["publish", "--after", "0s", "--bare"], arguments].concat());
-        let mut process = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-        tokio::io::AsyncWriteExt::write_all(&mut process.stdin.take().unwrap(), input).await.unwrap();
+        let mut process = command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .unwrap();
+        tokio::io::AsyncWriteExt::write_all(&mut process.stdin.take().unwrap(), input)
+            .await
+            .unwrap();
         let output = process.wait_with_output().await.unwrap();
         assert!(output.status.success(), "{output:?}");
         String::from_utf8_lossy(&output.stderr).into_owned()
     };
-    let utf_16 = "\u{feff}A-1\r\nA-2\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>();
+    let utf_16 = "\u{feff}A-1\r\nA-2\r\n"
+        .encode_utf16()
+        .flat_map(u16::to_le_bytes)
+        .collect::<Vec<u8>>();
     assert!(!publish(&[], &utf_16).await.contains("warning"));
-    publish(&["--column", "Order ID"], b"\xef\xbb\xbftotal;order id\r\n5;\"A-3\"\r\n").await;
-    let mut published: Vec<Vec<u8>> =
-        foreign.take("overdue.v1.due.payment", 3).await.into_iter().map(|message| message.body).collect();
+    publish(
+        &["--column", "Order ID"],
+        b"\xef\xbb\xbftotal;order id\r\n5;\"A-3\"\r\n",
+    )
+    .await;
+    let mut published: Vec<Vec<u8>> = foreign
+        .take("overdue.v1.due.payment", 3)
+        .await
+        .into_iter()
+        .map(|message| message.body)
+        .collect();
     published.sort();
     assert_eq!(published, [b"A-1", b"A-2", b"A-3"]);
     let warned = publish(&[], b"order_id\nA-4\n").await;
@@ -181,11 +237,20 @@ async fn a_parked_message_is_read_anew_once_its_field_is_named() {
     let body = body.finish().unwrap();
     let mut headers = FieldTable::default();
     headers.insert("compression".into(), AMQPValue::LongString("application/x-gzip".into()));
-    let properties = BasicProperties::default().with_content_encoding("utf-8".into()).with_headers(headers);
-    world.foreign().await.publish("overdue.lanes", "now.payment", &body, properties).await;
+    let properties = BasicProperties::default()
+        .with_content_encoding("utf-8".into())
+        .with_headers(headers);
+    world
+        .foreign()
+        .await
+        .publish("overdue.lanes", "now.payment", &body, properties)
+        .await;
     let held = "select count(*) from parked where state = 'held'";
     eventually("it is parked", async || world.number(held).await == 1).await;
-    let kept: Vec<u8> = sqlx::query_scalar("select body from parked").fetch_one(&world.pool).await.unwrap();
+    let kept: Vec<u8> = sqlx::query_scalar("select body from parked")
+        .fetch_one(&world.pool)
+        .await
+        .unwrap();
     assert_eq!(kept, body);
     worker.stop().await;
     let mut command = world.command(&["run", "--only", "worker"]);
@@ -211,15 +276,31 @@ async fn in_a_log_of_json_the_last_error_is_json_too() {
         (&["topology", "declare", "--shards", "0"], ("OVERDUE_LOG", "info"), 2),
     ] {
         let mut command = world.command(arguments);
-        let ended = command.env("OVERDUE_LOG_FORMAT", "json").env(variable.0, variable.1).output().await.unwrap();
+        let ended = command
+            .env("OVERDUE_LOG_FORMAT", "json")
+            .env(variable.0, variable.1)
+            .output()
+            .await
+            .unwrap();
         let log = String::from_utf8(ended.stderr).unwrap();
         assert_eq!(ended.status.code(), Some(code), "{arguments:?} {variable:?}: {log}");
-        let lines: Vec<Value> = log.lines().map(|line| serde_json::from_str(line).expect(line)).collect();
+        let lines: Vec<Value> = log
+            .lines()
+            .map(|line| serde_json::from_str(line).expect(line))
+            .collect();
         let last = lines.last().unwrap();
         assert_eq!(last["level"], "ERROR", "{log}");
-        assert!(last["timestamp"].is_string() && !last["fields"]["message"].as_str().unwrap().is_empty(), "{log}");
+        assert!(
+            last["timestamp"].is_string() && !last["fields"]["message"].as_str().unwrap().is_empty(),
+            "{log}"
+        );
     }
-    let help = world.command(&["run", "--help"]).env("OVERDUE_LOG_FORMAT", "json").output().await.unwrap();
+    let help = world
+        .command(&["run", "--help"])
+        .env("OVERDUE_LOG_FORMAT", "json")
+        .output()
+        .await
+        .unwrap();
     assert!(help.status.success() && help.stderr.is_empty() && !help.stdout.is_empty());
     world.close().await;
 }

@@ -7,7 +7,11 @@ use serde_json::Value;
 use shop::Order;
 use tests::{World, eventually};
 
-const DUE: [&str; 3] = ["overdue.v1.due.payment", "overdue.v1.due.payment.1", "overdue.v1.due.payment.2"];
+const DUE: [&str; 3] = [
+    "overdue.v1.due.payment",
+    "overdue.v1.due.payment.1",
+    "overdue.v1.due.payment.2",
+];
 
 #[tokio::test(flavor = "multi_thread")]
 async fn orders_are_spread_over_all_shards_and_each_is_worked_on() {
@@ -23,11 +27,18 @@ async fn orders_are_spread_over_all_shards_and_each_is_worked_on() {
     let mut found = Vec::new();
     eventually("all are due", async || {
         for queue in DUE {
-            while let Some(message) = foreign.channel.basic_get(queue.into(), BasicGetOptions::default()).await.unwrap()
+            while let Some(message) = foreign
+                .channel
+                .basic_get(queue.into(), BasicGetOptions::default())
+                .await
+                .unwrap()
             {
                 let body: Value = serde_json::from_slice(&message.delivery.data).unwrap();
-                let ids =
-                    body["orders"].as_array().unwrap().iter().map(|entry| entry["id"].as_str().unwrap().to_owned());
+                let ids = body["orders"]
+                    .as_array()
+                    .unwrap()
+                    .iter()
+                    .map(|entry| entry["id"].as_str().unwrap().to_owned());
                 found.extend(ids.map(|id| (id, queue)));
             }
         }
@@ -36,14 +47,20 @@ async fn orders_are_spread_over_all_shards_and_each_is_worked_on() {
     .await;
     let own_queue = |order: &Order| {
         let end = format!("payment{}", world.lanes.shards().of(order.id.as_str()));
-        (order.id.to_string(), DUE.into_iter().find(|queue| queue.ends_with(&end)).unwrap())
+        (
+            order.id.to_string(),
+            DUE.into_iter().find(|queue| queue.ends_with(&end)).unwrap(),
+        )
     };
     let mut expected: Vec<(String, &str)> = orders.iter().map(own_queue).collect();
     expected.sort_unstable();
     found.sort_unstable();
     assert_eq!(found, expected);
     for queue in DUE {
-        assert!(found.iter().any(|(_, other)| *other == queue), "{queue} would have nothing to do");
+        assert!(
+            found.iter().any(|(_, other)| *other == queue),
+            "{queue} would have nothing to do"
+        );
     }
     // What was looked at goes back.
     drop(foreign);

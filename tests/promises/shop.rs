@@ -15,12 +15,19 @@ async fn too_little_stock_is_a_clear_error_and_changes_nothing() {
     world.stock("cup", 1).await;
     let wanted = world.new_order(&[("tea", 2), ("cup", 1), ("cup", 1)], LATER);
     let error = world.create(&wanted).await.unwrap_err();
-    assert!(matches!(&error, OrderError::NotEnoughStock { sku, wanted: 2, available: 1 } if sku == "cup"), "{error}");
+    assert!(
+        matches!(&error, OrderError::NotEnoughStock { sku, wanted: 2, available: 1 } if sku == "cup"),
+        "{error}"
+    );
     assert_eq!(error.to_string(), "not enough stock of cup: 2 wanted, 1 available");
     let unknown = world.new_order(&[("tea", 1), ("moon", 1)], LATER);
     assert!(matches!(world.create(&unknown).await, Err(OrderError::UnknownSku(sku)) if sku == "moon"));
     for table in ["orders", "order_items", "order_log", "outbox"] {
-        assert_eq!(world.number(&format!("select count(*) from {table}")).await, 0, "{table}");
+        assert_eq!(
+            world.number(&format!("select count(*) from {table}")).await,
+            0,
+            "{table}"
+        );
     }
     assert_eq!((world.shelf("tea").await, world.shelf("cup").await), ((10, 0), (1, 0)));
     world.close().await;
@@ -35,8 +42,14 @@ async fn an_id_is_used_once_and_a_settled_order_stays_settled() {
     assert!(matches!(world.create(&new).await, Err(OrderError::Exists(_))));
     assert_eq!(world.shelf("tea").await, (9, 1));
     world.pay(&new.id, None).await.unwrap();
-    assert!(matches!(world.pay(&new.id, None).await, Err(OrderError::NotPending { .. })));
-    assert!(matches!(world.cancel(&new.id).await, Err(OrderError::NotPending { .. })));
+    assert!(matches!(
+        world.pay(&new.id, None).await,
+        Err(OrderError::NotPending { .. })
+    ));
+    assert!(matches!(
+        world.cancel(&new.id).await,
+        Err(OrderError::NotPending { .. })
+    ));
     assert_eq!(world.shelf("tea").await, (9, 0));
     world.close().await;
 }
@@ -46,8 +59,14 @@ async fn after_the_deadline_no_payment_is_taken() {
     let world = World::new().await;
     world.stock("tea", 10).await;
     let order = world.overdue_order("tea").await;
-    assert!(matches!(world.pay(&order.id, None).await, Err(OrderError::Overdue { .. })));
-    assert_eq!((world.status(&order.id).await.as_str(), world.shelf("tea").await), ("pending", (9, 1)));
+    assert!(matches!(
+        world.pay(&order.id, None).await,
+        Err(OrderError::Overdue { .. })
+    ));
+    assert_eq!(
+        (world.status(&order.id).await.as_str(), world.shelf("tea").await),
+        ("pending", (9, 1))
+    );
     world.close().await;
 }
 

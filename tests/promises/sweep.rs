@@ -26,14 +26,25 @@ pub(crate) struct Sweeping {
 pub(crate) fn sweep(world: &World, gateways: &Gateways, settings: SweepSettings, shutdown: CancellationToken) -> Sweep {
     let client = world.client(2, Purpose::Settle);
     let timers = SharedTimers::new(Timers::new(client.clone()), None, gateways.metrics(), shutdown.clone());
-    Sweep::new(worker::SharedStore::new(world.store()), timers, client, gateways, settings, shutdown)
+    Sweep::new(
+        worker::SharedStore::new(world.store()),
+        timers,
+        client,
+        gateways,
+        settings,
+        shutdown,
+    )
 }
 
 impl Sweeping {
     pub(crate) fn start(world: &World, gateways: Gateways, settings: SweepSettings) -> Self {
         let shutdown = CancellationToken::new();
         let sweep = sweep(world, &gateways, settings, shutdown.clone());
-        Self { metrics: gateways.metrics(), shutdown, task: tokio::spawn(sweep.run()) }
+        Self {
+            metrics: gateways.metrics(),
+            shutdown,
+            task: tokio::spawn(sweep.run()),
+        }
     }
 
     pub(crate) fn counted(&self) -> Counted {
@@ -49,7 +60,10 @@ impl Sweeping {
 /// Waits until so many rounds more have ended.
 pub(crate) async fn rounds(sweep: &Sweeping, count: u64) {
     let begun = sweep.counted().sweep_rounds;
-    eventually("more rounds have ended", async || sweep.counted().sweep_rounds >= begun + count).await;
+    eventually("more rounds have ended", async || {
+        sweep.counted().sweep_rounds >= begun + count
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -70,13 +84,21 @@ async fn orders_that_no_message_brings_are_closed_page_by_page() {
         .await;
     let sweep = Sweeping::start(&world, Gateways::none(), AT_ONCE);
     eventually("all are closed", async || {
-        world.number("select count(*) from orders where status = 'closed'").await == 500
+        world
+            .number("select count(*) from orders where status = 'closed'")
+            .await
+            == 500
     })
     .await;
     rounds(&sweep, 1).await;
     assert_eq!((sweep.counted().rescued, sweep.counted().stuck), (500, 0));
     assert_eq!(world.status(&not_due.id).await, "pending");
-    assert_eq!(world.number("select count(*) from order_log where actor = 'sweep'").await, 500);
+    assert_eq!(
+        world
+            .number("select count(*) from order_log where actor = 'sweep'")
+            .await,
+        500
+    );
     assert_eq!(world.shelf("tea").await, (999, 1));
     sweep.stop().await;
     world.audit().await;
@@ -88,7 +110,14 @@ async fn within_the_grace_an_order_is_left_to_its_message() {
     let world = World::new().await;
     world.stock("tea", 5).await;
     let order = world.overdue_order("tea").await;
-    let sweep = Sweeping::start(&world, Gateways::none(), SweepSettings { grace: Duration::from_secs(600), ..AT_ONCE });
+    let sweep = Sweeping::start(
+        &world,
+        Gateways::none(),
+        SweepSettings {
+            grace: Duration::from_secs(600),
+            ..AT_ONCE
+        },
+    );
     rounds(&sweep, 3).await;
     assert_eq!(world.status(&order.id).await, "pending");
     world.set_deadline(&order.id, -601.0).await;
@@ -98,7 +127,15 @@ async fn within_the_grace_an_order_is_left_to_its_message() {
 }
 
 fn sweeper(world: &World) -> Process {
-    let mut command = world.command(&["run", "--only", "sweep", "--sweep-every", "200ms", "--sweep-grace", "0s"]);
+    let mut command = world.command(&[
+        "run",
+        "--only",
+        "sweep",
+        "--sweep-every",
+        "200ms",
+        "--sweep-grace",
+        "0s",
+    ]);
     // No broker is needed.
     command.env("OVERDUE_AMQP_URL", "amqp://nobody:nothing@127.0.0.1:1/none");
     world.start_command(command)
@@ -153,7 +190,10 @@ async fn the_second_look_is_armed_with_the_close_itself() {
     });
     world.becomes(&order.id, "closed").await;
     doomed.abort();
-    let armed = format!("select count(*) from outbox where event is null and order_id = '{}'", order.id);
+    let armed = format!(
+        "select count(*) from outbox where event is null and order_id = '{}'",
+        order.id
+    );
     assert_eq!(world.number(&armed).await, 1);
     gate.open().await;
     world.close().await;
@@ -183,7 +223,10 @@ async fn a_slow_gateway_delays_the_sweep_of_nobody_else() {
     world.stock("tea", 500).await;
     let slow = world.order_at_gateway(&simulator, &[]).await;
     simulator.delay(Duration::from_secs(20));
-    let settings = GatewaySettings { call_timeout: Duration::from_secs(30), ..impatient() };
+    let settings = GatewaySettings {
+        call_timeout: Duration::from_secs(30),
+        ..impatient()
+    };
     let sweep = Sweeping::start(&world, gateways(&simulator, settings), AT_ONCE);
     eventually("the gateway is being asked", async || simulator.statistics().calls == 1).await;
     let plain = world.overdue_order("tea").await;

@@ -27,11 +27,18 @@ pub(crate) fn tls_url(name: &str, world: &World) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_that_cannot_prove_who_it_is_is_refused() {
     let world = World::new().await;
-    let (database, amqp) =
-        (tls_url("OVERDUE_TEST_TLS_DATABASE_URL", &world), tls_url("OVERDUE_TEST_TLS_AMQP_URL", &world));
+    let (database, amqp) = (
+        tls_url("OVERDUE_TEST_TLS_DATABASE_URL", &world),
+        tls_url("OVERDUE_TEST_TLS_AMQP_URL", &world),
+    );
     let run = async |database: &str, amqp: &str| {
-        let output = world.overdue(&["run", "--database-url", database, "--amqp-url", amqp]).await;
-        (output.status.code(), String::from_utf8_lossy(&output.stderr).into_owned())
+        let output = world
+            .overdue(&["run", "--database-url", database, "--amqp-url", amqp])
+            .await;
+        (
+            output.status.code(),
+            String::from_utf8_lossy(&output.stderr).into_owned(),
+        )
     };
     // An authority that this machine does not know.
     let (code, text) = run(&world.database_url, &amqp).await;
@@ -59,7 +66,8 @@ async fn without_certificates_only_what_needs_them_is_refused_and_they_are_named
     };
     let run = |gateway: &str| {
         let mut run = command(&["run", "--listen", "127.0.0.1:0"]);
-        run.env("OVERDUE_HTTP_GATEWAY_URL", gateway).env("OVERDUE_HTTP_GATEWAY_SECRET", "7".repeat(32));
+        run.env("OVERDUE_HTTP_GATEWAY_URL", gateway)
+            .env("OVERDUE_HTTP_GATEWAY_SECRET", "7".repeat(32));
         run.env("OVERDUE_MANAGEMENT_URL", env("OVERDUE_MANAGEMENT_URL"));
         run
     };
@@ -67,7 +75,10 @@ async fn without_certificates_only_what_needs_them_is_refused_and_they_are_named
     crate::commands::refused(&refused, 2, "install the package ca-certificates");
     let process = world.start_command(run("http://127.0.0.1:9"));
     let base = process.http_base().await;
-    let check = command(&["healthcheck", "--listen", base.trim_start_matches("http://")]).output().await.unwrap();
+    let check = command(&["healthcheck", "--listen", base.trim_start_matches("http://")])
+        .output()
+        .await
+        .unwrap();
     assert!(check.status.success() && check.stderr.is_empty(), "{check:?}");
     process.stop().await;
 
@@ -75,11 +86,21 @@ async fn without_certificates_only_what_needs_them_is_refused_and_they_are_named
     let verify = async |url: &str, authorities: Option<String>| {
         let mut verify = command(&["topology", "verify"]);
         verify.env("OVERDUE_AMQP_URL", url).env_remove("OVERDUE_MANAGEMENT_URL");
-        let output = verify.envs(authorities.map(|file| ("OVERDUE_CA_FILE", file))).output().await.unwrap();
-        (output.status.success(), String::from_utf8_lossy(&output.stderr).into_owned())
+        let output = verify
+            .envs(authorities.map(|file| ("OVERDUE_CA_FILE", file)))
+            .output()
+            .await
+            .unwrap();
+        (
+            output.status.success(),
+            String::from_utf8_lossy(&output.stderr).into_owned(),
+        )
     };
     let (is_verified, said) = verify(&amqp, None).await;
-    assert!(!is_verified && said.contains("install the package ca-certificates"), "{said}");
+    assert!(
+        !is_verified && said.contains("install the package ca-certificates"),
+        "{said}"
+    );
     let (is_verified, said) = verify(&amqp, Some(env("OVERDUE_TEST_TLS_CA_FILE"))).await;
     assert!(is_verified, "{said}");
     world.close().await;
@@ -90,8 +111,13 @@ fn acceptor(certificate: impl AsRef<Path>, key: impl AsRef<Path>) -> TlsAcceptor
     let certificate = CertificateDer::from_pem_file(certificate).unwrap();
     let key = PrivateKeyDer::from_pem_file(key).unwrap();
     let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let builder = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions().unwrap();
-    let config = builder.with_no_client_auth().with_single_cert(vec![certificate], key).unwrap();
+    let builder = ServerConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()
+        .unwrap();
+    let config = builder
+        .with_no_client_auth()
+        .with_single_cert(vec![certificate], key)
+        .unwrap();
     TlsAcceptor::from(Arc::new(config))
 }
 
@@ -124,7 +150,12 @@ async fn a_login_that_is_bound_to_its_channel_is_made_with_nobody_but_the_server
     world.stock("tea", 5).await;
     let mut url: Url = world.database_url.parse().unwrap();
     url.set_query(Some("sslmode=require&channel_binding=require"));
-    assert!(seen(url.as_str()).await.iter().any(|(name, value)| *name == "TLS" && value != "none"));
+    assert!(
+        seen(url.as_str())
+            .await
+            .iter()
+            .any(|(name, value)| *name == "TLS" && value != "none")
+    );
     let mut run = world.command(&["run"]);
     run.env("OVERDUE_DATABASE_URL", url.as_str());
     let program = world.start_command(run);
@@ -132,11 +163,15 @@ async fn a_login_that_is_bound_to_its_channel_is_made_with_nobody_but_the_server
     world.becomes(&order.id, "closed").await;
     program.terminate().await;
 
-    url.set_port(Some(man_in_the_middle(server(&world.database_url)).await)).unwrap();
+    url.set_port(Some(man_in_the_middle(server(&world.database_url)).await))
+        .unwrap();
     let migrate = async |url: &Url| world.overdue(&["migrate", "--database-url", url.as_str()]).await;
     let refused = migrate(&url).await;
     let said = String::from_utf8_lossy(&refused.stderr).into_owned();
-    assert!(refused.status.code() == Some(3) && said.contains("channel binding"), "{said}");
+    assert!(
+        refused.status.code() == Some(3) && said.contains("channel binding"),
+        "{said}"
+    );
     url.set_query(Some("sslmode=require"));
     assert!(migrate(&url).await.status.success(), "without it he is not noticed");
     world.close().await;
@@ -149,14 +184,22 @@ impl Company {
     async fn new(world: &World) -> Self {
         let folder = std::env::temp_dir().join(format!("overdue-test-company-{}", world.vhost));
         std::fs::create_dir(&folder).unwrap();
-        std::fs::write(folder.join("server.ext"), "subjectAltName=DNS:localhost\nbasicConstraints=CA:FALSE\n").unwrap();
+        std::fs::write(
+            folder.join("server.ext"),
+            "subjectAltName=DNS:localhost\nbasicConstraints=CA:FALSE\n",
+        )
+        .unwrap();
         for arguments in [
             "req -x509 -newkey rsa:2048 -nodes -subj /CN=company -keyout ca.key -out ca.pem",
             "req -newkey rsa:2048 -nodes -subj /CN=localhost -keyout server.key -out server.csr",
             "x509 -req -in server.csr -CA ca.pem -CAkey ca.key -CAcreateserial -extfile server.ext -out server.pem",
         ] {
-            let openssl =
-                Command::new("openssl").args(arguments.split(' ')).current_dir(&folder).output().await.unwrap();
+            let openssl = Command::new("openssl")
+                .args(arguments.split(' '))
+                .current_dir(&folder)
+                .output()
+                .await
+                .unwrap();
             assert!(openssl.status.success(), "{openssl:?}");
         }
         Self(folder)
@@ -206,15 +249,24 @@ async fn every_client_trusts_the_authorities_of_the_company() {
     let endpoints = EndpointFile::with(&world, &[endpoint("shop", service.as_str(), "")]);
     let command = |arguments: &[&str]| {
         let mut command = world.command(arguments);
-        command.env("OVERDUE_AMQP_URL", tls_url("OVERDUE_TEST_TLS_AMQP_URL", &world)).env("OVERDUE_CA_FILE", &file);
+        command
+            .env("OVERDUE_AMQP_URL", tls_url("OVERDUE_TEST_TLS_AMQP_URL", &world))
+            .env("OVERDUE_CA_FILE", &file);
         command
     };
     // RabbitMQ and its management API.
-    let declared = command(&["topology", "declare", "--webhooks", endpoints.path()]).output().await.unwrap();
+    let declared = command(&["topology", "declare", "--webhooks", endpoints.path()])
+        .output()
+        .await
+        .unwrap();
     assert!(declared.status.success(), "{declared:?}");
     let management = company.https(&env("OVERDUE_MANAGEMENT_URL")).await;
     let mut verify = command(&["topology", "verify", "--webhooks", endpoints.path()]);
-    let verified = verify.env("OVERDUE_MANAGEMENT_URL", management.as_str()).output().await.unwrap();
+    let verified = verify
+        .env("OVERDUE_MANAGEMENT_URL", management.as_str())
+        .output()
+        .await
+        .unwrap();
     assert!(verified.status.success(), "{verified:?}");
     // Webhooks.
     let process = world.start_command(command(&["run", "--only", "webhooks", "--webhooks", endpoints.path()]));
@@ -226,7 +278,9 @@ async fn every_client_trusts_the_authorities_of_the_company() {
     let mut base = service;
     base.set_query(None);
     let mut verify = command(&["gateway", "verify"]);
-    verify.env("OVERDUE_HTTP_GATEWAY_URL", base.as_str()).env("OVERDUE_HTTP_GATEWAY_SECRET", "a".repeat(32));
+    verify
+        .env("OVERDUE_HTTP_GATEWAY_URL", base.as_str())
+        .env("OVERDUE_HTTP_GATEWAY_SECRET", "a".repeat(32));
     let verified = verify.output().await.unwrap();
     assert!(receiver.received().len() > 1, "{verified:?}");
     world.close().await;
@@ -239,8 +293,16 @@ async fn a_file_of_authorities_that_cannot_be_used_is_refused_by_name() {
     let file = company.0.join("authorities.pem");
     let verify = async |content: String| {
         std::fs::write(&file, content).unwrap();
-        let output = world.command(&["topology", "verify"]).env("OVERDUE_CA_FILE", &file).output().await.unwrap();
-        (output.status.code(), String::from_utf8_lossy(&output.stderr).into_owned())
+        let output = world
+            .command(&["topology", "verify"])
+            .env("OVERDUE_CA_FILE", &file)
+            .output()
+            .await
+            .unwrap();
+        (
+            output.status.code(),
+            String::from_utf8_lossy(&output.stderr).into_owned(),
+        )
     };
     for (content, reason) in [
         (String::new(), "it is empty"),
@@ -248,13 +310,23 @@ async fn a_file_of_authorities_that_cannot_be_used_is_refused_by_name() {
         (company.read("server.pem"), "CN=localhost"),
     ] {
         let (code, text) = verify(content).await;
-        let names_all = [reason, "OVERDUE_CA_FILE", "authorities.pem"].iter().all(|part| text.contains(part));
+        let names_all = [reason, "OVERDUE_CA_FILE", "authorities.pem"]
+            .iter()
+            .all(|part| text.contains(part));
         assert!(code == Some(2) && names_all, "{text}");
     }
     let (code, text) = verify(company.read("server.pem") + &company.read("ca.pem")).await;
-    assert!(code == Some(0) && text.contains("certificate 1 (CN=localhost)"), "the other one is of use: {text}");
+    assert!(
+        code == Some(0) && text.contains("certificate 1 (CN=localhost)"),
+        "the other one is of use: {text}"
+    );
     // The health check of a container must not depend on it.
-    let openapi = world.command(&["openapi"]).env("OVERDUE_CA_FILE", "/nowhere/ca.pem").output().await.unwrap();
+    let openapi = world
+        .command(&["openapi"])
+        .env("OVERDUE_CA_FILE", "/nowhere/ca.pem")
+        .output()
+        .await
+        .unwrap();
     assert!(openapi.status.success(), "{openapi:?}");
     world.close().await;
 }

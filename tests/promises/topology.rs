@@ -41,7 +41,11 @@ async fn verify_changes_nothing() {
     let world = World::bare(&[]).await;
     let verification = verify(&standard(), &world.broker(), None).await.unwrap();
     assert_eq!(verification.findings.len(), 61, "{:?}", verification.findings);
-    assert_eq!(verification.unchecked.len(), 1, "says what it could not check without the management API");
+    assert_eq!(
+        verification.unchecked.len(),
+        1,
+        "says what it could not check without the management API"
+    );
     let left = live(&world.vhost).await;
     assert_eq!(left, json!({ "exchanges": [], "queues": [], "bindings": [] }));
     world.close().await;
@@ -53,6 +57,9 @@ async fn a_check_that_was_asked_for_and_could_not_be_made_is_no_pass() {
     let nobody = Management::new(&env("OVERDUE_MANAGEMENT_URL").replace('@', "wrong@").into()).unwrap();
     let verification = verify(&standard(), &world.broker(), Some(&nobody)).await.unwrap();
     assert_eq!(verification.findings.len(), 1, "{verification:?}");
-    assert!(verification.findings[0].problem.contains("refused access"), "{verification:?}");
+    assert!(
+        verification.findings[0].problem.contains("refused access"),
+        "{verification:?}"
+    );
     world.close().await;
 }

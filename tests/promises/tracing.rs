@@ -18,10 +18,21 @@ async fn a_context_that_a_foreign_service_gives_reaches_whoever_hears_of_the_clo
         ))
         .await;
     let foreign = world.foreign().await;
-    let (options, nothing) = (lapin::options::QueueDeclareOptions::default(), lapin::types::FieldTable::default);
-    foreign.channel.queue_declare("listener".into(), options, nothing()).await.unwrap();
+    let (options, nothing) = (
+        lapin::options::QueueDeclareOptions::default(),
+        lapin::types::FieldTable::default,
+    );
+    foreign
+        .channel
+        .queue_declare("listener".into(), options, nothing())
+        .await
+        .unwrap();
     let bind = lapin::options::QueueBindOptions::default();
-    foreign.channel.queue_bind("listener".into(), "overdue.events".into(), "#".into(), bind, nothing()).await.unwrap();
+    foreign
+        .channel
+        .queue_bind("listener".into(), "overdue.events".into(), "#".into(), bind, nothing())
+        .await
+        .unwrap();
     let (relay, worker) = (world.relay(), world.worker());
     foreign.queue_holds("listener", 1).await;
     let event = foreign.take("listener", 1).await.remove(0);
@@ -48,7 +59,10 @@ async fn logs_for_machines_are_one_object_a_line() {
     process.says("running").await;
     for line in process.log_text().lines() {
         let entry: Value = serde_json::from_str(line).unwrap_or_else(|error| panic!("{error}: {line}"));
-        assert!(entry["level"].is_string() && entry["fields"]["message"].is_string(), "{line}");
+        assert!(
+            entry["level"].is_string() && entry["fields"]["message"].is_string(),
+            "{line}"
+        );
     }
     process.kill().await;
     world.close().await;

@@ -28,7 +28,13 @@ async fn whatever_stands_in_path_and_body_the_answer_is_problem_details() {
     let world = World::new().await;
     world.stock("tea", 100).await;
     let server = Server::start(&world, &[]).await;
-    for path in ["/orders/%ff", "/orders/%c3%28/timeline", "/payments/%ff/notify", "/orders/%00", "/orders/a%2Fb"] {
+    for path in [
+        "/orders/%ff",
+        "/orders/%c3%28/timeline",
+        "/payments/%ff/notify",
+        "/orders/%00",
+        "/orders/a%2Fb",
+    ] {
         let method = if path.ends_with("notify") { "POST" } else { "GET" };
         let answer = raw(
             &server,
@@ -47,21 +53,40 @@ async fn whatever_stands_in_path_and_body_the_answer_is_problem_details() {
     }
     let client = Client::new();
     let body = order("o-1").to_string();
-    for kind in
-        [Some("text/plain"), Some("application/x-www-form-urlencoded"), Some("multipart/form-data"), Some(""), None]
-    {
-        let mut request = client.post(format!("{}/orders", server.base)).bearer_auth(TOKEN).body(body.clone());
+    for kind in [
+        Some("text/plain"),
+        Some("application/x-www-form-urlencoded"),
+        Some("multipart/form-data"),
+        Some(""),
+        None,
+    ] {
+        let mut request = client
+            .post(format!("{}/orders", server.base))
+            .bearer_auth(TOKEN)
+            .body(body.clone());
         if let Some(kind) = kind {
             request = request.header("Content-Type", kind);
         }
         let answer = request.send().await.unwrap();
         assert_eq!(answer.status(), StatusCode::UNSUPPORTED_MEDIA_TYPE, "{kind:?}");
     }
-    let request = client.post(format!("{}/orders", server.base)).bearer_auth(TOKEN).body(body);
-    let answer = request.header("Content-Type", "Application/JSON; charset=utf-8").send().await.unwrap();
+    let request = client
+        .post(format!("{}/orders", server.base))
+        .bearer_auth(TOKEN)
+        .body(body);
+    let answer = request
+        .header("Content-Type", "Application/JSON; charset=utf-8")
+        .send()
+        .await
+        .unwrap();
     assert_eq!(answer.status(), StatusCode::CREATED);
     // No body needs no type.
-    let cancelled = client.post(format!("{}/orders/o-1/cancel", server.base)).bearer_auth(TOKEN).send().await.unwrap();
+    let cancelled = client
+        .post(format!("{}/orders/o-1/cancel", server.base))
+        .bearer_auth(TOKEN)
+        .send()
+        .await
+        .unwrap();
     assert_eq!(cancelled.status(), StatusCode::OK);
     // Numbers at the edge of what they can hold.
     world.stock("lot", i64::MAX).await;
@@ -80,7 +105,10 @@ async fn whatever_stands_in_path_and_body_the_answer_is_problem_details() {
     assert_eq!(server.post("/orders", twice).await.0, StatusCode::UNPROCESSABLE_ENTITY);
     let above =
         r#"{"id":"above","items":[{"sku":"lot","quantity":9223372036854775808}],"amount_minor":1,"currency":"CNY"}"#;
-    let request = client.post(format!("{}/orders", server.base)).bearer_auth(TOKEN).body(above);
+    let request = client
+        .post(format!("{}/orders", server.base))
+        .bearer_auth(TOKEN)
+        .body(above);
     let answer = request.header("Content-Type", "application/json").send().await.unwrap();
     assert_eq!(answer.status(), StatusCode::BAD_REQUEST);
     server.process.kill().await;
@@ -96,16 +124,24 @@ async fn a_request_has_a_name_in_its_answer_and_in_the_log() {
     let server = Server::start(&world, &settings).await;
     let client = Client::new();
     let name = async |given: Option<&str>| {
-        let mut request = client.post(format!("{}/payments/wechat/notify", server.base)).body("{}");
+        let mut request = client
+            .post(format!("{}/payments/wechat/notify", server.base))
+            .body("{}");
         if let Some(given) = given {
             request = request.header("X-Request-Id", given);
         }
-        request.send().await.unwrap().headers()["x-request-id"].to_str().unwrap().to_owned()
+        request.send().await.unwrap().headers()["x-request-id"]
+            .to_str()
+            .unwrap()
+            .to_owned()
     };
     assert_eq!(name(Some("shop-7f3a")).await, "shop-7f3a");
     server.process.says("a notification was refused").await;
     let log = server.process.log_text();
-    let line = log.lines().find(|line| line.contains("a notification was refused")).unwrap();
+    let line = log
+        .lines()
+        .find(|line| line.contains("a notification was refused"))
+        .unwrap();
     assert!(line.contains("shop-7f3a"), "{line}");
     let (first, second) = (name(None).await, name(None).await);
     assert!(first.len() >= 32 && first != second, "{first} {second}");
@@ -129,8 +165,9 @@ async fn without_a_token_no_web_page_may_order() {
     let server = Server::start(&world, &[("OVERDUE_API_TOKEN", "")]).await;
     let client = Client::new();
     let send = async |headers: &[(&str, &str)]| {
-        let mut request =
-            client.request(Method::POST, format!("{}/orders", server.base)).body(order("o-1").to_string());
+        let mut request = client
+            .request(Method::POST, format!("{}/orders", server.base))
+            .body(order("o-1").to_string());
         for (name, value) in headers {
             request = request.header(*name, *value);
         }
@@ -138,10 +175,19 @@ async fn without_a_token_no_web_page_may_order() {
     };
     let json = ("Content-Type", "application/json");
     assert_eq!(send(&[json, ("Host", "shop.example")]).await, StatusCode::FORBIDDEN);
-    assert_eq!(send(&[json, ("Origin", "https://shop.example")]).await, StatusCode::FORBIDDEN);
+    assert_eq!(
+        send(&[json, ("Origin", "https://shop.example")]).await,
+        StatusCode::FORBIDDEN
+    );
     assert_eq!(send(&[json, ("Origin", "null")]).await, StatusCode::FORBIDDEN);
-    assert_eq!(send(&[json, ("Sec-Fetch-Site", "cross-site")]).await, StatusCode::FORBIDDEN);
-    assert_eq!(send(&[("Content-Type", "text/plain")]).await, StatusCode::UNSUPPORTED_MEDIA_TYPE);
+    assert_eq!(
+        send(&[json, ("Sec-Fetch-Site", "cross-site")]).await,
+        StatusCode::FORBIDDEN
+    );
+    assert_eq!(
+        send(&[("Content-Type", "text/plain")]).await,
+        StatusCode::UNSUPPORTED_MEDIA_TYPE
+    );
     assert_eq!(world.number("select count(*) from orders").await, 0);
     assert_eq!(send(&[json]).await, StatusCode::CREATED);
     server.process.kill().await;
@@ -154,14 +200,22 @@ async fn wrong_tokens_are_told_of_and_slowed_down_and_the_right_one_is_not() {
     let server = Server::start(&world, &[]).await;
     let client = Client::new();
     let ask = async |token: &str| {
-        client.get(format!("{}/orders/o-1", server.base)).bearer_auth(token).send().await.unwrap().status()
+        client
+            .get(format!("{}/orders/o-1", server.base))
+            .bearer_auth(token)
+            .send()
+            .await
+            .unwrap()
+            .status()
     };
     assert_eq!(ask("wrong").await, StatusCode::UNAUTHORIZED);
     server.process.says("a request came with a wrong token").await;
     // Forty at a time: the right one overtakes them all.
     let wrong: Vec<_> = (0..40)
         .map(|number| {
-            let request = client.get(format!("{}/orders/o-1", server.base)).bearer_auth(format!("wrong-{number}"));
+            let request = client
+                .get(format!("{}/orders/o-1", server.base))
+                .bearer_auth(format!("wrong-{number}"));
             tokio::spawn(request.send())
         })
         .collect();
@@ -171,7 +225,10 @@ async fn wrong_tokens_are_told_of_and_slowed_down_and_the_right_one_is_not() {
         assert_eq!(wrong.await.unwrap().unwrap().status(), StatusCode::UNAUTHORIZED);
     }
     let log = server.process.log_text();
-    assert!(log.matches("wrong token").count() <= 3 && !log.contains("wrong-"), "{log}");
+    assert!(
+        log.matches("wrong token").count() <= 3 && !log.contains("wrong-"),
+        "{log}"
+    );
     server.process.kill().await;
     world.close().await;
 }
@@ -193,7 +250,10 @@ async fn one_address_keeps_nobody_out() {
     }
     // Those beyond its share are hung up on, and others are served.
     server.process.says("an address has too many connections").await;
-    let client = Client::builder().local_address("127.0.0.2".parse::<IpAddr>().unwrap()).build().unwrap();
+    let client = Client::builder()
+        .local_address("127.0.0.2".parse::<IpAddr>().unwrap())
+        .build()
+        .unwrap();
     let answer = client.get(format!("{}/healthz", server.base)).send().await.unwrap();
     assert_eq!(answer.status(), StatusCode::OK);
     drop(many);

@@ -20,8 +20,15 @@ async fn an_order_closes_although_the_shop_has_confirmed_a_trade_that_never_was(
     let (world, simulator) = scene().await;
     let order = world.order_at_gateway(&simulator, &[]).await;
     let insert = "insert into payments (order_id, gateway, trade_no, prepay) values";
-    world.execute(&format!("{insert} ('{}', 'wechat', 'never-was', 'attempted')", order.id)).await;
-    world.execute("update payments set prepay = 'created' where gateway = 'wechat'").await;
+    world
+        .execute(&format!(
+            "{insert} ('{}', 'wechat', 'never-was', 'attempted')",
+            order.id
+        ))
+        .await;
+    world
+        .execute("update payments set prepay = 'created' where gateway = 'wechat'")
+        .await;
     let process = start(&world, &simulator, "relay,worker", &[]).await;
     world.becomes(&order.id, "closed").await;
     process.stop().await;
@@ -34,28 +41,47 @@ async fn an_order_closes_although_the_shop_has_confirmed_a_trade_that_never_was(
 #[tokio::test(flavor = "multi_thread")]
 async fn the_shop_sees_a_closed_trade_although_the_gateway_confirms_it_only_after_the_extension() {
     let (world, simulator) = scene().await;
-    let unconfirmed: Vec<_> =
-        (2..200).map(|call| (Query(call), Mishap::Error(500, "SYSTEM_ERROR".to_owned()))).collect();
+    let unconfirmed: Vec<_> = (2..200)
+        .map(|call| (Query(call), Mishap::Error(500, "SYSTEM_ERROR".to_owned())))
+        .collect();
     let order = world.order_at_gateway(&simulator, &unconfirmed).await;
     let process = start(&world, &simulator, "relay,worker", &[]).await;
     trade_becomes(&simulator, order.id.as_str(), State::Closed).await;
     process.stop().await;
-    world.execute("update orders set payment_deadline = now() + interval '1 hour'").await;
+    world
+        .execute("update orders set payment_deadline = now() + interval '1 hour'")
+        .await;
     assert_eq!(payment_state(&world, order.id.as_str()).await, "open");
     // The trade that is still open stays so.
     let open = world.order_at_gateway(&simulator, &[]).await;
-    world.execute("update orders set created_at = now() - interval '1 hour'").await;
-    world.execute("update orders set payment_deadline = now() + interval '2 hours'").await;
+    world
+        .execute("update orders set created_at = now() - interval '1 hour'")
+        .await;
+    world
+        .execute("update orders set payment_deadline = now() + interval '2 hours'")
+        .await;
     world.execute("update payments set ask_at = now()").await;
     simulator.ledger().forget_plan(order.id.as_str());
     let process = start(&world, &simulator, "sweep", &[]).await;
-    eventually("it is recorded", async || payment_state(&world, order.id.as_str()).await == "closed").await;
-    let seen = format!("select count(*) from payments where trade_no = '{}' and seen_at is not null", open.id);
+    eventually("it is recorded", async || {
+        payment_state(&world, order.id.as_str()).await == "closed"
+    })
+    .await;
+    let seen = format!(
+        "select count(*) from payments where trade_no = '{}' and seen_at is not null",
+        open.id
+    );
     eventually("the other is seen", async || world.number(&seen).await == 1).await;
     process.stop().await;
     assert_eq!(payment_state(&world, open.id.as_str()).await, "open");
-    assert_eq!(simulator.ledger().trade(open.id.as_str()).unwrap().state, State::NotPaid);
-    assert_eq!((world.status(&order.id).await, world.status(&open.id).await), ("pending".into(), "pending".into()));
+    assert_eq!(
+        simulator.ledger().trade(open.id.as_str()).unwrap().state,
+        State::NotPaid
+    );
+    assert_eq!(
+        (world.status(&order.id).await, world.status(&open.id).await),
+        ("pending".into(), "pending".into())
+    );
     world.close().await;
 }
 
@@ -64,11 +90,19 @@ async fn the_shop_sees_a_closed_trade_although_the_gateway_confirms_it_only_afte
 async fn a_trade_is_not_queried_before_the_deadline_unless_that_was_moved() {
     let (world, simulator) = scene().await;
     let order = order_at_alipay(&world, &simulator, &[]).await;
-    world.execute("update orders set payment_deadline = now() + interval '2 hours', created_at = now()").await;
-    world.execute("delete from order_log where from_status = 'pending'").await;
+    world
+        .execute("update orders set payment_deadline = now() + interval '2 hours', created_at = now()")
+        .await;
+    world
+        .execute("delete from order_log where from_status = 'pending'")
+        .await;
     let (headers, body) = simulator.alipay_notification(order.id.as_str());
     let gateways = gateways(&simulator, impatient());
-    world.notifications(&gateways).take("alipay", &headers, &body).await.unwrap();
+    world
+        .notifications(&gateways)
+        .take("alipay", &headers, &body)
+        .await
+        .unwrap();
     world.execute("update payments set ask_at = now()").await;
     let process = start(&world, &simulator, "sweep", &[]).await;
     let put_off = "select count(*) from payments where ask_at > now() + interval '1 hour'";
@@ -84,8 +118,13 @@ async fn an_extended_order_closes_only_after_two_new_answers() {
     let (world, simulator) = scene().await;
     let order = world.order_without_trade("wechat").await;
     world.execute("update payments set prepay = 'attempted'").await;
-    world.execute("update payments set not_found_at = now() - interval '1 hour'").await;
-    let settings = GatewaySettings { look_again_after: Duration::from_hours(1), ..impatient() };
+    world
+        .execute("update payments set not_found_at = now() - interval '1 hour'")
+        .await;
+    let settings = GatewaySettings {
+        look_again_after: Duration::from_hours(1),
+        ..impatient()
+    };
     let worker = world.worker_asking(gateways(&simulator, settings), PipelineSettings::default());
     world.foreign().await.due_now(order.id.as_str().as_bytes()).await;
     world.becomes(&order.id, "closed").await;
@@ -101,7 +140,11 @@ async fn a_code_that_has_expired_at_alipay_is_closed_for_the_shop_too() {
     assert_eq!(simulator.ledger().close(order.id.as_str()), Some(State::NotPaid));
     let (headers, body) = simulator.alipay_notification(order.id.as_str());
     let gateways = gateways(&simulator, impatient());
-    let taken = world.notifications(&gateways).take("alipay", &headers, &body).await.unwrap();
+    let taken = world
+        .notifications(&gateways)
+        .take("alipay", &headers, &body)
+        .await
+        .unwrap();
     assert_eq!(
         (taken, payment_state(&world, order.id.as_str()).await),
         (NotificationOutcome::Nothing, "closed".into())
@@ -113,27 +156,50 @@ async fn a_code_that_has_expired_at_alipay_is_closed_for_the_shop_too() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_whose_trade_never_was_can_be_opened_again_and_paid() {
     let (world, simulator) = scene().await;
-    let (never_begun, begun) = (world.order_without_trade("wechat").await, world.order_without_trade("wechat").await);
+    let (never_begun, begun) = (
+        world.order_without_trade("wechat").await,
+        world.order_without_trade("wechat").await,
+    );
     let had_trade = world.order_at_gateway(&simulator, &[]).await;
-    world.execute(&format!("update payments set prepay = 'attempted' where order_id = '{}'", begun.id)).await;
+    world
+        .execute(&format!(
+            "update payments set prepay = 'attempted' where order_id = '{}'",
+            begun.id
+        ))
+        .await;
     let process = start(&world, &simulator, "relay,worker", &[]).await;
     for order in [&never_begun, &begun, &had_trade] {
         world.becomes(&order.id, "closed").await;
     }
     let reopen = async |id: &OrderId| {
-        let reopen = ["order", "reopen", id.as_str(), "--payment-timeout", "1h", "--reason", "a call"];
+        let reopen = [
+            "order",
+            "reopen",
+            id.as_str(),
+            "--payment-timeout",
+            "1h",
+            "--reason",
+            "a call",
+        ];
         world.overdue(&reopen).await.status.success()
     };
     assert!(!reopen(&had_trade.id).await, "its trade is closed at the gateway");
     for order in [&never_begun, &begun] {
-        world.execute("update payments set created_at = now() - interval '1 day', payable_until = now()").await;
+        world
+            .execute("update payments set created_at = now() - interval '1 day', payable_until = now()")
+            .await;
         assert!(reopen(&order.id).await);
         let anew =
             "select count(*) from payments where created_at > now() - interval '1 hour' and payable_until is null";
         assert_eq!(world.number(anew).await, 1);
         simulator.ledger().open(order.id.as_str(), 1999, "CNY");
         assert!(simulator.ledger().pay(order.id.as_str()));
-        world.execute(&format!("update orders set payment_deadline = now() where id = '{}'", order.id)).await;
+        world
+            .execute(&format!(
+                "update orders set payment_deadline = now() where id = '{}'",
+                order.id
+            ))
+            .await;
         world.becomes(&order.id, "paid").await;
     }
     process.stop().await;
@@ -146,24 +212,37 @@ async fn an_order_whose_trade_never_was_can_be_opened_again_and_paid() {
 async fn the_doctor_names_a_gateway_for_which_orders_wait_in_silence() {
     let (world, simulator) = (World::new().await, simulator().await);
     world.stock("tea", 10).await;
-    let refused: Vec<_> = (1..200).map(|call| (Query(call), Mishap::Error(403, "ACCOUNT_ERROR".to_owned()))).collect();
+    let refused: Vec<_> = (1..200)
+        .map(|call| (Query(call), Mishap::Error(403, "ACCOUNT_ERROR".to_owned())))
+        .collect();
     let new = world.new_order(&[("tea", 1)], Duration::from_hours(1));
-    let waiting = NewOrder { gateway: Some("alipay".to_owned()), id: OrderId::new("waits").unwrap(), ..new };
+    let waiting = NewOrder {
+        gateway: Some("alipay".to_owned()),
+        id: OrderId::new("waits").unwrap(),
+        ..new
+    };
     world.create_overdue(&waiting).await;
     for _ in 0..2 {
         world.order_at_gateway(&simulator, &refused).await;
     }
     let registered = gateways(&simulator, impatient());
     let client = world.client(1, database::Purpose::Shop);
-    assert_eq!(store::register_gateways(&client, &registered.entries(), None).await.unwrap(), []);
+    assert_eq!(
+        store::register_gateways(&client, &registered.entries(), None)
+            .await
+            .unwrap(),
+        []
+    );
     let mut command = impatient_command(&world, &simulator, "relay,worker,sweep");
     for (name, _) in alipay_environment(&simulator) {
         command.env_remove(name);
     }
     let process = world.start_command(command);
     process.says("running").await;
-    for finding in ["alipay: 1 orders past their deadline wait for it, but no worker has its settings", "ACCOUNT_ERROR"]
-    {
+    for finding in [
+        "alipay: 1 orders past their deadline wait for it, but no worker has its settings",
+        "ACCOUNT_ERROR",
+    ] {
         eventually(&format!("the doctor says {finding}"), async || {
             let said = world.overdue(&["doctor"]).await;
             String::from_utf8_lossy(&said.stdout).contains(finding) && !said.status.success()

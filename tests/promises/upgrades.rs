@@ -6,11 +6,16 @@ use tests::{World, eventually};
 /// Before the twelfth migration, which cannot be applied: its table is there already, and somebody else's.
 async fn stuck_at_the_twelfth() -> World {
     let world = World::without_broker().await;
-    world.execute("drop schema public cascade; create schema public; create table timers (of text)").await;
+    world
+        .execute("drop schema public cascade; create schema public; create table timers (of text)")
+        .await;
     let refused = world.overdue(&["migrate"]).await;
     let said = String::from_utf8_lossy(&refused.stderr).into_owned();
     assert_eq!(refused.status.code(), Some(4), "{said}");
-    assert!(said.contains("migration 12 could not be applied") && said.contains("already exists"), "{said}");
+    assert!(
+        said.contains("migration 12 could not be applied") && said.contains("already exists"),
+        "{said}"
+    );
     assert!(said.contains("run `overdue migrate` again"), "{said}");
     world.execute("drop table timers").await;
     world
@@ -20,8 +25,18 @@ async fn stuck_at_the_twelfth() -> World {
 #[tokio::test(flavor = "multi_thread")]
 async fn each_migration_that_was_applied_says_who_may_run() {
     let world = stuck_at_the_twelfth().await;
-    assert_eq!(world.number("select count(*) from overdue_migrations where oldest_program is not null").await, 11);
-    assert_eq!(world.number("select count(*) from overdue_migrations where oldest_program is null").await, 0);
+    assert_eq!(
+        world
+            .number("select count(*) from overdue_migrations where oldest_program is not null")
+            .await,
+        11
+    );
+    assert_eq!(
+        world
+            .number("select count(*) from overdue_migrations where oldest_program is null")
+            .await,
+        0
+    );
     assert!(world.overdue(&["migrate"]).await.status.success());
     world.close().await;
 }
@@ -32,11 +47,16 @@ async fn a_migration_that_waits_for_a_table_holds_nobody_up() {
     let world = stuck_at_the_twelfth().await;
     let mut report = world.connection().await;
     let mut reading = report.begin().await.unwrap();
-    sqlx::raw_sql("lock table orders, outbox in access share mode").execute(&mut *reading).await.unwrap();
+    sqlx::raw_sql("lock table orders, outbox in access share mode")
+        .execute(&mut *reading)
+        .await
+        .unwrap();
     let mut migrating = world.start(&["migrate"]);
     migrating.says("a table that this migration changes is in use").await;
     for _ in 0..3 {
-        world.execute("set statement_timeout = '30s'; insert into outbox (order_id, due_at) values ('x', now())").await;
+        world
+            .execute("set statement_timeout = '30s'; insert into outbox (order_id, due_at) values ('x', now())")
+            .await;
     }
     reading.commit().await.unwrap();
     drop(report);
@@ -54,8 +74,14 @@ async fn who_migrates_second_waits_for_the_first() {
     let mut second = world.start(&["migrate", "--roles", "--statement-timeout", "10s"]);
     let waits = "select count(*) from pg_stat_activity where datname = current_database() and wait_event = 'advisory'
                  and clock_timestamp() - query_start > interval '11 s'";
-    eventually("it waits for longer than a statement may take", async || world.number(waits).await == 1).await;
-    sqlx::raw_sql("select pg_advisory_unlock_all()").execute(&mut *first).await.unwrap();
+    eventually("it waits for longer than a statement may take", async || {
+        world.number(waits).await == 1
+    })
+    .await;
+    sqlx::raw_sql("select pg_advisory_unlock_all()")
+        .execute(&mut *first)
+        .await
+        .unwrap();
     drop(first);
     assert!(second.ended().await.success(), "{}", second.log_text());
     world.close().await;
@@ -78,16 +104,28 @@ async fn migrate_replaces_older_functions_and_keeps_their_rights() {
     // A backup holds this lock.
     let mut backup = world.connection().await;
     let mut dumping = backup.begin().await.unwrap();
-    sqlx::raw_sql("lock table overdue_migrations, orders in access share mode").execute(&mut *dumping).await.unwrap();
+    sqlx::raw_sql("lock table overdue_migrations, orders in access share mode")
+        .execute(&mut *dumping)
+        .await
+        .unwrap();
     // In the last case, the `migrate` of a newer program has ended between its tables and its functions.
     let newer_tables = "functions_revision = 0;
         insert into overdue_migrations (version, description, success, checksum, execution_time, oldest_program)
         values (9001, 'newer', true, '', 0, 18)";
-    for older in ["functions_revision = functions_revision - 1", "functions_checksums = '{other}'", newer_tables] {
-        world.execute(&format!("{CALLER}; update overdue_migrations set {older}")).await;
+    for older in [
+        "functions_revision = functions_revision - 1",
+        "functions_checksums = '{other}'",
+        newer_tables,
+    ] {
+        world
+            .execute(&format!("{CALLER}; update overdue_migrations set {older}"))
+            .await;
         let refused = world.overdue(&["audit"]).await;
         assert_eq!(refused.status.code(), Some(4), "{refused:?}");
-        assert!(String::from_utf8_lossy(&refused.stderr).contains("run `overdue migrate`"), "{refused:?}");
+        assert!(
+            String::from_utf8_lossy(&refused.stderr).contains("run `overdue migrate`"),
+            "{refused:?}"
+        );
         let mut migrating = world.start(&["migrate"]);
         assert!(migrating.ended().await.success(), "{}", migrating.log_text());
         assert_eq!(world.number(HAS_OTHER_CALLER).await, 0, "{older}");
@@ -106,7 +144,9 @@ async fn an_older_program_replaces_no_newer_function_and_runs_on_it() {
         "functions_checksums = functions_checksums || 'other'::text",
     ] {
         let world = World::without_broker().await;
-        world.execute(&format!("{CALLER}; update overdue_migrations set {newer}")).await;
+        world
+            .execute(&format!("{CALLER}; update overdue_migrations set {newer}"))
+            .await;
         for command in ["migrate", "audit"] {
             let output = world.overdue(&[command]).await;
             assert!(output.status.success(), "{newer}: {output:?}");
@@ -122,11 +162,18 @@ async fn functions_are_replaced_together_or_not_at_all() {
     // This function stands in a later file than `overdue_caller`, and its result cannot be replaced by another type.
     let obstacle = "drop function overdue_end_watch;
                     create function overdue_end_watch() returns int language sql as 'select 1'";
-    world.execute(&format!("{CALLER}; {obstacle}; update overdue_migrations set functions_revision = 0")).await;
+    world
+        .execute(&format!(
+            "{CALLER}; {obstacle}; update overdue_migrations set functions_revision = 0"
+        ))
+        .await;
     let before = functions(&world).await;
     let refused = world.overdue(&["migrate"]).await;
     assert_eq!(refused.status.code(), Some(4), "{refused:?}");
-    assert!(String::from_utf8_lossy(&refused.stderr).contains("stay as they were"), "{refused:?}");
+    assert!(
+        String::from_utf8_lossy(&refused.stderr).contains("stay as they were"),
+        "{refused:?}"
+    );
     assert_eq!(functions(&world).await, before);
     world.close().await;
 }
@@ -136,7 +183,11 @@ async fn every_function_of_the_database_stands_in_a_file() {
     let world = World::without_broker().await;
     let files = tests::sql_files("migrations/functions").concat();
     let names = "select proname::text from pg_proc where pronamespace = 'public'::regnamespace";
-    for name in sqlx::query_scalar::<_, String>(names).fetch_all(&world.pool).await.unwrap() {
+    for name in sqlx::query_scalar::<_, String>(names)
+        .fetch_all(&world.pool)
+        .await
+        .unwrap()
+    {
         assert!(
             files.contains(&format!("create or replace function {name}(")),
             "{name} is not in migrations/functions"

@@ -33,7 +33,13 @@ impl Shop {
         let url = format!("http://{}/", listener.local_addr().unwrap());
         let settings = format!("timeout_s = 30\nconcurrency = {concurrency}");
         let file = EndpointFile::with(&world, &[endpoint("shop", &url, &settings)]);
-        assert!(world.overdue(&["topology", "declare", "--webhooks", file.path()]).await.status.success());
+        assert!(
+            world
+                .overdue(&["topology", "declare", "--webhooks", file.path()])
+                .await
+                .status
+                .success()
+        );
         let role = ["run", "--only", "webhooks", "--webhooks", file.path()];
         let process = world.start(&[&role[..], &["--probe-every", "1h", "--listen", "127.0.0.1:0"]].concat());
         process.says("running").await;
@@ -42,18 +48,35 @@ impl Shop {
         let (channel, none) = (&foreign.channel, FieldTable::default);
         for exchange in ["overdue.lanes", "overdue.parked"] {
             let options = QueueBindOptions::default();
-            channel.queue_bind("copies".into(), exchange.into(), "#".into(), options, none()).await.unwrap();
+            channel
+                .queue_bind("copies".into(), exchange.into(), "#".into(), options, none())
+                .await
+                .unwrap();
         }
-        let options = BasicConsumeOptions { no_ack: true, ..Default::default() };
-        let follow_ups = channel.basic_consume("copies".into(), "".into(), options, none()).await.unwrap();
-        Self { world, process, listener, foreign, follow_ups }
+        let options = BasicConsumeOptions {
+            no_ack: true,
+            ..Default::default()
+        };
+        let follow_ups = channel
+            .basic_consume("copies".into(), "".into(), options, none())
+            .await
+            .unwrap();
+        Self {
+            world,
+            process,
+            listener,
+            foreign,
+            follow_ups,
+        }
     }
 
     /// Queues an event that has failed so many times long ago.
     async fn publish(&self, attempts: u32) {
         let mut headers = FieldTable::default();
         headers.insert("x-overdue-attempt".into(), AMQPValue::LongUInt(attempts));
-        self.foreign.publish("", QUEUE, b"{}", BasicProperties::default().with_headers(headers)).await;
+        self.foreign
+            .publish("", QUEUE, b"{}", BasicProperties::default().with_headers(headers))
+            .await;
     }
 
     /// Queues such an event, and returns the connection on which its request awaits an answer.
@@ -63,10 +86,17 @@ impl Shop {
     }
 
     async fn next_request(&self) -> TcpStream {
-        let (mut stream, _) = timeout(WAIT_MAX, self.listener.accept()).await.expect("a request").unwrap();
+        let (mut stream, _) = timeout(WAIT_MAX, self.listener.accept())
+            .await
+            .expect("a request")
+            .unwrap();
         let mut request = Vec::new();
         while !request.ends_with(b"\r\n\r\n{}") {
-            assert_ne!(stream.read_buf(&mut request).await.unwrap(), 0, "the request is incomplete");
+            assert_ne!(
+                stream.read_buf(&mut request).await.unwrap(),
+                0,
+                "the request is incomplete"
+            );
         }
         stream
     }
@@ -81,24 +111,39 @@ impl Shop {
         let url = format!("{}/metrics", self.process.http_base().await);
         let metrics = async || reqwest::get(&url).await.unwrap().text().await.unwrap();
         let line = format!("outcome=\"{outcome}\"}} 1");
-        eventually(&format!("an event is {outcome}"), async || metrics().await.contains(&line)).await;
+        eventually(&format!("an event is {outcome}"), async || {
+            metrics().await.contains(&line)
+        })
+        .await;
     }
 
     /// Answers with a failure, and describes the consequence for the event.
     async fn fail(&mut self, request: TcpStream, head: &str) -> String {
         answer(request, head).await;
-        let message = timeout(WAIT_MAX, self.follow_ups.next()).await.expect("a follow-up").unwrap().unwrap();
+        let message = timeout(WAIT_MAX, self.follow_ups.next())
+            .await
+            .expect("a follow-up")
+            .unwrap()
+            .unwrap();
         let headers = message.properties.headers().as_ref().unwrap().inner();
         if let Some(AMQPValue::LongString(reason)) = headers.get("x-overdue-reason") {
             return format!("parked as {reason}");
         }
-        let wait = match message.properties.expiration().as_ref().map(|ms| ms.as_str().parse::<u64>().unwrap()) {
+        let wait = match message
+            .properties
+            .expiration()
+            .as_ref()
+            .map(|ms| ms.as_str().parse::<u64>().unwrap())
+        {
             None => "at once",
             Some(..60_000) => "in seconds",
             Some(60_000..3_600_000) => "in minutes",
             Some(_) => "in hours",
         };
-        format!("attempt {} {wait}", headers["x-overdue-attempt"].as_long_uint().unwrap() + 1)
+        format!(
+            "attempt {} {wait}",
+            headers["x-overdue-attempt"].as_long_uint().unwrap() + 1
+        )
     }
 
     async fn close(self) {
@@ -114,9 +159,18 @@ async fn answer(mut request: TcpStream, head: &str) {
 }
 
 async fn is_not_consumed(foreign: &Foreign, queue: &str) {
-    let options = QueueDeclareOptions { passive: true, ..Default::default() };
+    let options = QueueDeclareOptions {
+        passive: true,
+        ..Default::default()
+    };
     eventually(&format!("{queue} has no consumer"), async || {
-        foreign.channel.queue_declare(queue.into(), options, FieldTable::default()).await.unwrap().consumer_count() == 0
+        foreign
+            .channel
+            .queue_declare(queue.into(), options, FieldTable::default())
+            .await
+            .unwrap()
+            .consumer_count()
+            == 0
     })
     .await;
 }
@@ -131,7 +185,11 @@ async fn an_event_is_parked_only_if_its_endpoint_has_accepted_another_since_an_e
         (9, "503 X\r\nretry-after: 1", "attempt 10 in hours"),
     ] {
         let request = shop.request(attempts).await;
-        assert_eq!(shop.fail(request, head).await, expected, "{head} after {attempts} attempts and no success");
+        assert_eq!(
+            shop.fail(request, head).await,
+            expected,
+            "{head} after {attempts} attempts and no success"
+        );
     }
     shop.accept(shop.request(0).await).await;
     for (attempts, head, expected) in [
@@ -141,7 +199,11 @@ async fn an_event_is_parked_only_if_its_endpoint_has_accepted_another_since_an_e
         (0, "422 X", "attempt 2 in seconds"),
     ] {
         let request = shop.request(attempts).await;
-        assert_eq!(shop.fail(request, head).await, expected, "{head} after {attempts} attempts and a success");
+        assert_eq!(
+            shop.fail(request, head).await,
+            expected,
+            "{head} after {attempts} attempts and a success"
+        );
     }
     shop.close().await;
 }
@@ -158,7 +220,11 @@ async fn after_ten_failures_in_a_row_events_wait_and_use_no_attempts() {
     for request in failing {
         assert_eq!(shop.fail(request, "500 X").await, "attempt 3 in minutes");
     }
-    assert_eq!(shop.fail(refused, "422 X").await, "attempt 2 in hours", "other events serve as probes");
+    assert_eq!(
+        shop.fail(refused, "422 X").await,
+        "attempt 2 in hours",
+        "other events serve as probes"
+    );
     assert_eq!(shop.fail(failed, "500 X").await, "attempt 2 at once");
     is_not_consumed(&shop.foreign, QUEUE).await;
     shop.foreign.queue_holds(QUEUE, 1).await;
@@ -172,7 +238,10 @@ async fn an_endpoint_that_requests_a_pause_completes_its_deliveries_and_receives
     // The process receives the third event in advance, and could deliver it as soon as one of the others is done.
     shop.publish(1).await;
     shop.foreign.queue_holds(QUEUE, 0).await;
-    assert_eq!(shop.fail(busy, "429 X\r\nretry-after: 7200").await, "attempt 3 in hours");
+    assert_eq!(
+        shop.fail(busy, "429 X\r\nretry-after: 7200").await,
+        "attempt 3 in hours"
+    );
     shop.has_counted_one("retried").await;
     shop.accept(slow).await;
     tokio::select! {
@@ -194,7 +263,13 @@ async fn after_a_410_deliveries_wait_for_resume_and_not_for_the_next_probe() {
         () = shop.process.says("an endpoint is stopped") => {}
     }
 
-    assert!(shop.world.overdue(&["webhook", "resume", "shop"]).await.status.success());
+    assert!(
+        shop.world
+            .overdue(&["webhook", "resume", "shop"])
+            .await
+            .status
+            .success()
+    );
     shop.accept(shop.next_request().await).await;
     shop.close().await;
 }
@@ -234,21 +309,36 @@ async fn the_events_of_a_stopped_endpoint_stay_in_their_queue_and_the_stop_is_lo
     let file = EndpointFile::with(&world, &["shop", "crm"].map(|name| endpoint(name, &receiver.url(), "")));
     let stop = async |name: &str| {
         let insert = "insert into webhook_endpoints (name, reason, stopped_by)";
-        world.execute(&format!("{insert} values ('{name}', 'maintenance', 'alice')")).await;
+        world
+            .execute(&format!("{insert} values ('{name}', 'maintenance', 'alice')"))
+            .await;
     };
     stop("shop").await;
     let mut process = start(&world, &file, &[]).await;
     announce(&world, one("e-1")).await;
-    eventually("it arrives at the other endpoint", async || receiver.received().len() == 1).await;
+    eventually("it arrives at the other endpoint", async || {
+        receiver.received().len() == 1
+    })
+    .await;
     // The second stop shows that the process has read the first one again.
     stop("crm").await;
     let foreign = world.foreign().await;
     is_not_consumed(&foreign, "overdue.v1.webhook.crm").await;
     process.terminate().await;
     process.ended().await;
-    assert_eq!(process.log_text().matches("an endpoint is stopped").count(), 2, "{}", process.log_text());
+    assert_eq!(
+        process.log_text().matches("an endpoint is stopped").count(),
+        2,
+        "{}",
+        process.log_text()
+    );
     foreign.queue_holds(QUEUE, 1).await;
-    let event = foreign.channel.basic_get(QUEUE.into(), BasicGetOptions { no_ack: true }).await.unwrap().unwrap();
+    let event = foreign
+        .channel
+        .basic_get(QUEUE.into(), BasicGetOptions { no_ack: true })
+        .await
+        .unwrap()
+        .unwrap();
     assert!(!event.delivery.redelivered, "the event has left its queue and returned");
     world.close().await;
 }

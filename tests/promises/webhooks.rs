@@ -12,7 +12,15 @@ use tests::{EndpointFile, Process, Receiver, Reply, World, endpoint, eventually}
 pub(crate) async fn start(world: &World, file: &EndpointFile, more: &[&str]) -> Process {
     let declared = world.overdue(&["topology", "declare", "--webhooks", file.path()]).await;
     assert!(declared.status.success(), "{declared:?}");
-    let arguments = ["run", "--only", "webhooks", "--webhooks", file.path(), "--probe-every", "300ms"];
+    let arguments = [
+        "run",
+        "--only",
+        "webhooks",
+        "--webhooks",
+        file.path(),
+        "--probe-every",
+        "300ms",
+    ];
     let process = world.start(&[&arguments[..], more].concat());
     process.says("running").await;
     process
@@ -24,7 +32,14 @@ pub(crate) async fn announce(world: &World, ids: impl Iterator<Item = String>) {
     for id in ids {
         let event = json!({ "specversion": "1.0", "id": id, "type": "order.closed", "source": "/overdue", "data": {} });
         let properties = BasicProperties::default().with_content_type("application/cloudevents+json".into());
-        foreign.publish("overdue.events", "order.closed", event.to_string().as_bytes(), properties).await;
+        foreign
+            .publish(
+                "overdue.events",
+                "order.closed",
+                event.to_string().as_bytes(),
+                properties,
+            )
+            .await;
     }
 }
 
@@ -38,7 +53,9 @@ async fn a_timer_arrives_at_its_endpoint_signed_and_once() {
     let file = EndpointFile::with(&world, &[endpoint("shop", &receiver.url(), "")]);
     let process = start(&world, &file, &[]).await;
     let roles = [world.relay(), world.worker()];
-    world.execute("select overdue_arm('sms', '842317', now(), '{\"to\":\"+31 6\"}')").await;
+    world
+        .execute("select overdue_arm('sms', '842317', now(), '{\"to\":\"+31 6\"}')")
+        .await;
     eventually("it has arrived", async || !receiver.received().is_empty()).await;
     let received = receiver.received().remove(0);
     assert_eq!(
@@ -62,7 +79,10 @@ pub(crate) async fn queues(world: &World) -> Vec<(u64, u64)> {
     let foreign = world.foreign().await;
     let mut found = Vec::new();
     for lane in world.lanes.ours() {
-        let options = lapin::options::QueueDeclareOptions { passive: true, ..Default::default() };
+        let options = lapin::options::QueueDeclareOptions {
+            passive: true,
+            ..Default::default()
+        };
         let name = format!("overdue.v1.delay.{lane}");
         let queue = foreign
             .channel
@@ -76,7 +96,11 @@ pub(crate) async fn queues(world: &World) -> Vec<(u64, u64)> {
 
 /// The events that were sent so far, each once.
 pub(crate) fn arrived(receiver: &Receiver) -> HashSet<String> {
-    receiver.received().iter().map(|it| it.event()["id"].as_str().unwrap().to_owned()).collect()
+    receiver
+        .received()
+        .iter()
+        .map(|it| it.event()["id"].as_str().unwrap().to_owned())
+        .collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -106,19 +130,35 @@ async fn one_endpoint_that_is_dead_or_slow_delays_no_other() {
 #[tokio::test(flavor = "multi_thread")]
 async fn events_of_two_deployments_have_ids_of_their_own_where_the_endpoint_asks_for_it() {
     let (world, receiver) = (World::new().await, Receiver::start().await);
-    let endpoints = [endpoint("shop", &receiver.url(), ""), endpoint("crm", &receiver.url(), "ids_by_source = true")];
+    let endpoints = [
+        endpoint("shop", &receiver.url(), ""),
+        endpoint("crm", &receiver.url(), "ids_by_source = true"),
+    ];
     let file = EndpointFile::with(&world, &endpoints);
     let process = start(&world, &file, &[]).await;
     let foreign = world.foreign().await;
     for source in ["/shop/one", "/shop/two"] {
         let event = json!({ "specversion": "1.0", "id": "e-1", "type": "order.closed", "source": source, "data": {} });
         foreign
-            .publish("overdue.events", "order.closed", event.to_string().as_bytes(), BasicProperties::default())
+            .publish(
+                "overdue.events",
+                "order.closed",
+                event.to_string().as_bytes(),
+                BasicProperties::default(),
+            )
             .await;
     }
     eventually("both have arrived at both", async || receiver.received().len() == 4).await;
-    let ids: HashSet<String> = receiver.received().iter().map(|it| it.header("webhook-id").to_owned()).collect();
-    assert_eq!(ids.len(), 3, "one at the first endpoint, and one for each source at the second: {ids:?}");
+    let ids: HashSet<String> = receiver
+        .received()
+        .iter()
+        .map(|it| it.header("webhook-id").to_owned())
+        .collect();
+    assert_eq!(
+        ids.len(),
+        3,
+        "one at the first endpoint, and one for each source at the second: {ids:?}"
+    );
     process.stop().await;
     world.close().await;
 }
@@ -137,7 +177,11 @@ async fn while_every_event_is_refused_none_is_parked_and_an_endpoint_may_name_it
     announce(&world, std::iter::once("before".to_owned())).await;
     eventually("both have taken it", async || receiver.received().len() == 2).await;
     receiver.answers(|received| {
-        Reply::status(if received.header("content-type") == "application/json" { 204 } else { 415 })
+        Reply::status(if received.header("content-type") == "application/json" {
+            204
+        } else {
+            415
+        })
     });
     announce(&world, (0..12).map(|number| format!("e-{number}"))).await;
     process.says("deliveries to an endpoint are paused").await;
@@ -163,11 +207,26 @@ async fn events_that_are_refused_hold_up_no_others() {
     let (world, receiver) = (World::new().await, Receiver::start().await);
     let file = EndpointFile::with(&world, &[endpoint("shop", &receiver.url(), "concurrency = 1")]);
     receiver.answers(|received| Reply::status(if received.event()["id"] == "fine" { 204 } else { 422 }));
-    assert!(world.overdue(&["topology", "declare", "--webhooks", file.path()]).await.status.success());
+    assert!(
+        world
+            .overdue(&["topology", "declare", "--webhooks", file.path()])
+            .await
+            .status
+            .success()
+    );
     let process = world.start(&["run", "--only", "webhooks", "--webhooks", file.path()]);
     process.says("running").await;
-    announce(&world, (0..15).map(|number| format!("e-{number}")).chain(std::iter::once("fine".to_owned()))).await;
-    eventually("it arrives", async || receiver.received().iter().any(|it| it.event()["id"] == "fine")).await;
+    announce(
+        &world,
+        (0..15)
+            .map(|number| format!("e-{number}"))
+            .chain(std::iter::once("fine".to_owned())),
+    )
+    .await;
+    eventually("it arrives", async || {
+        receiver.received().iter().any(|it| it.event()["id"] == "fine")
+    })
+    .await;
     process.stop().await;
     world.close().await;
 }

@@ -27,11 +27,10 @@ pub(crate) struct Scripted {
 impl Transport for Scripted {
     async fn send(&self, request: Request<Vec<u8>>) -> Result<Response<Vec<u8>>, TransportFault> {
         self.asked.lock().unwrap().push(request);
-        self.answer
-            .lock()
-            .unwrap()
-            .take()
-            .ok_or_else(|| TransportFault { what: "no answer".to_owned(), kind: NoAnswer::Lost })
+        self.answer.lock().unwrap().take().ok_or_else(|| TransportFault {
+            what: "no answer".to_owned(),
+            kind: NoAnswer::Lost,
+        })
     }
 }
 
@@ -58,8 +57,11 @@ impl Nonce for FixedNonce {
 
 async fn scripted() -> (Arc<Scripted>, WeChatPay) {
     let transport = Arc::<Scripted>::default();
-    let environment =
-        Environment { transport: transport.clone(), clock: Arc::new(FixedClock), nonce: Arc::new(FixedNonce) };
+    let environment = Environment {
+        transport: transport.clone(),
+        clock: Arc::new(FixedClock),
+        nonce: Arc::new(FixedNonce),
+    };
     let settings = wechat_settings(&simulator().await);
     (transport, WeChatPay::new(settings, environment).unwrap())
 }
@@ -86,8 +88,12 @@ pub(crate) fn openssl_verifies(public_key: &Path, message: &[u8], signature: &st
 pub(crate) fn openssl_signs(private_key: &Path, message: &[u8]) -> String {
     let file = std::env::temp_dir().join(format!("overdue-sign-{}", uuid::Uuid::now_v7().simple()));
     std::fs::write(&file, message).unwrap();
-    let signed =
-        Command::new("openssl").args(["dgst", "-sha256", "-sign"]).arg(private_key).arg(&file).output().unwrap();
+    let signed = Command::new("openssl")
+        .args(["dgst", "-sha256", "-sign"])
+        .arg(private_key)
+        .arg(&file)
+        .output()
+        .unwrap();
     std::fs::remove_file(&file).unwrap();
     assert!(signed.status.success(), "{}", String::from_utf8_lossy(&signed.stderr));
     BASE64.encode(&signed.stdout)
@@ -115,7 +121,10 @@ async fn a_known_request_is_signed_so_that_openssl_verifies_it() {
     assert_eq!(asked.len(), 2);
     for (request, message) in asked.iter().zip(&expected) {
         let authorization = request.headers()["authorization"].to_str().unwrap();
-        assert!(authorization.starts_with("WECHATPAY2-SHA256-RSA2048 "), "{authorization}");
+        assert!(
+            authorization.starts_with("WECHATPAY2-SHA256-RSA2048 "),
+            "{authorization}"
+        );
         assert_eq!(field(authorization, "mchid"), "1900009191");
         assert_eq!(field(authorization, "serial_no"), gateway_sim::MERCHANT_SERIAL);
         assert_eq!(
@@ -123,7 +132,10 @@ async fn a_known_request_is_signed_so_that_openssl_verifies_it() {
             (NONCE, timestamp.to_string().as_str())
         );
         let signature = field(authorization, "signature");
-        assert!(openssl_verifies(&public_key, message.as_bytes(), signature), "{message}");
+        assert!(
+            openssl_verifies(&public_key, message.as_bytes(), signature),
+            "{message}"
+        );
         assert!(!openssl_verifies(&public_key, &message.as_bytes()[1..], signature));
         assert_eq!(request.headers()["accept"], "application/json");
     }
@@ -157,12 +169,21 @@ async fn an_answer_that_openssl_has_signed_is_believed_and_no_other() {
     // Stale, or from the future.
     for age_s in [300, 301, -300] {
         answer(age_s, body, body, 200);
-        assert!(matches!(client.query("trade-1").await, Err(GatewayFault::Protocol(_))), "{age_s}");
+        assert!(
+            matches!(client.query("trade-1").await, Err(GatewayFault::Protocol(_))),
+            "{age_s}"
+        );
     }
     answer(0, &body.replace("CLOSED", "NOTPAY"), body, 200);
-    assert!(matches!(client.query("trade-1").await, Err(GatewayFault::Protocol(_))), "another body was signed");
+    assert!(
+        matches!(client.query("trade-1").await, Err(GatewayFault::Protocol(_))),
+        "another body was signed"
+    );
     answer(0, body, body, 200);
-    assert!(matches!(client.query("trade-2").await, Err(GatewayFault::Protocol(_))), "about another trade");
+    assert!(
+        matches!(client.query("trade-2").await, Err(GatewayFault::Protocol(_))),
+        "about another trade"
+    );
     for (refund_no, is_valid) in [("overdue-842317", true), ("overdue-842318", false)] {
         let refund = format!(r#"{{"out_refund_no":"{refund_no}","status":"SUCCESS"}}"#);
         answer(0, &refund, &refund, 200);
@@ -190,11 +211,17 @@ async fn what_the_simulator_signs_openssl_verifies() {
         let (headers, body) = simulator.notification("trade-1");
         let text = |name: &str| headers[name].to_str().unwrap().to_owned();
         assert_eq!(text("wechatpay-serial"), simulator.keys().serial(signer).unwrap());
-        let message =
-            [format!("{}\n{}\n", text("wechatpay-timestamp"), text("wechatpay-nonce")).as_bytes(), &body, b"\n"]
-                .concat();
+        let message = [
+            format!("{}\n{}\n", text("wechatpay-timestamp"), text("wechatpay-nonce")).as_bytes(),
+            &body,
+            b"\n",
+        ]
+        .concat();
         let public_key = simulator.keys().public_key_file(signer);
-        assert!(openssl_verifies(&public_key, &message, &text("wechatpay-signature")), "{signer:?}");
+        assert!(
+            openssl_verifies(&public_key, &message, &text("wechatpay-signature")),
+            "{signer:?}"
+        );
     }
 }
 
@@ -227,10 +254,16 @@ async fn new_certificates_are_fetched_and_forged_ones_are_not() {
     assert_eq!(client.query("trade-1").await.unwrap().state, TradeState::NotPaid);
     let calls = simulator.statistics().calls;
     for _ in 0..5 {
-        simulator.ledger().plan("trade-1", gateway_sim::Call::Query(2), Mishap::UnknownKey);
+        simulator
+            .ledger()
+            .plan("trade-1", gateway_sim::Call::Query(2), Mishap::UnknownKey);
         let _ = client.query("trade-1").await;
     }
-    assert_eq!(simulator.statistics().calls - calls, 5, "an unknown serial number does not make us fetch each time");
+    assert_eq!(
+        simulator.statistics().calls - calls,
+        5,
+        "an unknown serial number does not make us fetch each time"
+    );
     // With another APIv3 key nothing can be decrypted, and nothing is believed.
     let mut settings = wechat_settings(&simulator);
     settings.v3.as_mut().unwrap().api_v3_key = Some("f".repeat(32).into());

@@ -36,8 +36,11 @@ const WECHAT_V2: Protocol = Protocol {
     refund_field: ("refund_status", "SUCCESS"),
 };
 
-const WECHAT_V3: Protocol =
-    Protocol { module: "wechat-v3", signature_error: "EV3_RES_HEADER_SIGNATURE_DIGEST", ..WECHAT_V2 };
+const WECHAT_V3: Protocol = Protocol {
+    module: "wechat-v3",
+    signature_error: "EV3_RES_HEADER_SIGNATURE_DIGEST",
+    ..WECHAT_V2
+};
 
 const ALIPAY: Protocol = Protocol {
     gateway: "alipay",
@@ -70,6 +73,10 @@ impl Account {
 
     /// Returns the simulator's name for the format of the account's notifications.
     pub(crate) fn notification_format(self) -> &'static str {
-        if self == Self::WechatV2Hmac { "wechat-v2-hmac" } else { self.protocol().module }
+        if self == Self::WechatV2Hmac {
+            "wechat-v2-hmac"
+        } else {
+            self.protocol().module
+        }
     }
 }

@@ -24,7 +24,10 @@ impl Gateway {
     pub(crate) async fn start(account: Account) -> Self {
         let keys = TempDir::new().unwrap();
         let mut command = Command::new(binary().with_file_name("overdue-gateway-sim"));
-        command.arg("--keys").arg(keys.path()).args(account.simulator_arguments());
+        command
+            .arg("--keys")
+            .arg(keys.path())
+            .args(account.simulator_arguments());
 
         let process = Process::spawn(command, "gateway-sim");
         process.says("# serving").await;
@@ -34,7 +37,13 @@ impl Gateway {
             settings.insert("OVERDUE_WECHAT_V2_SIGN_TYPE".to_owned(), "hmac-sha256".to_owned());
         }
 
-        Self { account, settings, keys, client: http_client(), _process: process }
+        Self {
+            account,
+            settings,
+            keys,
+            client: http_client(),
+            _process: process,
+        }
     }
 
     /// Pays a trade without a notification, and returns the transaction ID.
@@ -54,11 +63,21 @@ impl Gateway {
     }
 
     pub(crate) async fn get(&self, route: &str) -> Value {
-        self.client.get(self.url(route)).send().await.unwrap().json().await.unwrap()
+        self.client
+            .get(self.url(route))
+            .send()
+            .await
+            .unwrap()
+            .json()
+            .await
+            .unwrap()
     }
 
     fn url(&self, route: &str) -> Url {
-        Url::parse(&self.settings["OVERDUE_HTTP_GATEWAY_URL"]).unwrap().join(&format!("/sim/{route}")).unwrap()
+        Url::parse(&self.settings["OVERDUE_HTTP_GATEWAY_URL"])
+            .unwrap()
+            .join(&format!("/sim/{route}"))
+            .unwrap()
     }
 }
 

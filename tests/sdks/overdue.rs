@@ -33,14 +33,27 @@ impl Overdue {
 
     async fn run(world: World, gateway: &'static str, settings: HashMap<String, String>) -> Self {
         let mut command = world.command(&["run", "--listen", "127.0.0.1:0"]);
-        command.args(["--sweep-every", "100ms", "--sweep-grace", "100ms", "--gateway-not-found-gap", "100ms"]);
+        command.args([
+            "--sweep-every",
+            "100ms",
+            "--sweep-grace",
+            "100ms",
+            "--gateway-not-found-gap",
+            "100ms",
+        ]);
         command.args(["--gateway-back-off-initial", "100ms", "--gateway-back-off-max", "500ms"]);
         command.envs(&settings);
 
         let process = world.start_command(command);
         let notify_url = format!("{}/payments/{gateway}/notify", process.http_base().await);
 
-        Self { world, notify_url, process, gateway, settings }
+        Self {
+            world,
+            notify_url,
+            process,
+            gateway,
+            settings,
+        }
     }
 
     /// Ends the program with SIGKILL, and starts it again on another port.
@@ -56,8 +69,17 @@ impl Overdue {
         let gateway = self.gateway;
         let new = self.world.new_order(&[("tea", 1)], Duration::from_hours(1));
 
-        self.world.create(&NewOrder { id: id.clone(), gateway: Some(gateway.to_owned()), ..new }).await.unwrap();
-        shop::begin_prepay(&mut *self.world.connection().await, &id, gateway, None).await.unwrap();
+        self.world
+            .create(&NewOrder {
+                id: id.clone(),
+                gateway: Some(gateway.to_owned()),
+                ..new
+            })
+            .await
+            .unwrap();
+        shop::begin_prepay(&mut *self.world.connection().await, &id, gateway, None)
+            .await
+            .unwrap();
 
         id
     }
@@ -75,7 +97,11 @@ impl Overdue {
             request = request.header(name, value.as_str().unwrap());
         }
 
-        let response = request.body(notification["body"].as_str().unwrap().to_owned()).send().await.unwrap();
+        let response = request
+            .body(notification["body"].as_str().unwrap().to_owned())
+            .send()
+            .await
+            .unwrap();
         json!({ "status": response.status().as_u16(), "body": response.text().await.unwrap() })
     }
 
@@ -84,7 +110,10 @@ impl Overdue {
         let succeeded = "select count(*) from refunds where state = 'succeeded'";
         eventually("the refund succeeds", async || self.world.number(succeeded).await == 1).await;
 
-        sqlx::query_scalar("select refund_no from refunds").fetch_one(&self.world.pool).await.unwrap()
+        sqlx::query_scalar("select refund_no from refunds")
+            .fetch_one(&self.world.pool)
+            .await
+            .unwrap()
     }
 
     /// Stops the program, and audits orders, stock and payments.

@@ -73,7 +73,9 @@ async fn orders_close_after_alipay_has_renewed_its_certificate() {
     overdue.expire(&order, "closed").await;
 
     let trade = json!({ "tradeNo": order.as_str() });
-    merchant.assert_fails("state", &trade, gateway.account.protocol().signature_error).await;
+    merchant
+        .assert_fails("state", &trade, gateway.account.protocol().signature_error)
+        .await;
     merchant.call("updateCertificate", &trade).await;
     assert_eq!(merchant.state(order.as_str()).await, "TRADE_CLOSED");
 
@@ -84,10 +86,18 @@ async fn assert_wrong_key_is_rejected(merchant: &mut Merchant, overdue: &Overdue
     payment["withWrongKey"] = json!(true);
 
     let response = overdue.notify(&merchant.call(kind, &payment).await).await;
-    assert_eq!(merchant.call("isAcknowledgement", &response).await, false, "{kind}: {response}");
+    assert_eq!(
+        merchant.call("isAcknowledgement", &response).await,
+        false,
+        "{kind}: {response}"
+    );
 }
 
 async fn assert_acknowledged(merchant: &mut Merchant, overdue: &Overdue, kind: &str, payment: &Value) {
     let response = overdue.notify(&merchant.call(kind, payment).await).await;
-    assert_eq!(merchant.call("isAcknowledgement", &response).await, true, "{kind}: {response}");
+    assert_eq!(
+        merchant.call("isAcknowledgement", &response).await,
+        true,
+        "{kind}: {response}"
+    );
 }

@@ -16,7 +16,9 @@ async fn the_sdk_verifies_responses(account: Account) {
     let (protocol, trade) = (account.protocol(), json!({ "tradeNo": TRADE_NO }));
 
     assert_eq!(merchant.state(TRADE_NO).await, protocol.unpaid_state);
-    merchant.assert_fails("state", &json!({ "tradeNo": "unknown" }), "EXIST").await;
+    merchant
+        .assert_fails("state", &json!({ "tradeNo": "unknown" }), "EXIST")
+        .await;
 
     merchant.call("close", &trade).await;
     assert_eq!(merchant.state(TRADE_NO).await, protocol.closed_state);
@@ -42,10 +44,16 @@ async fn the_sdk_verifies_notifications(account: Account) {
     for (index, subject) in [(2, format!("trades/{TRADE_NO}")), (3, "refunds/refund_1".to_owned())] {
         let response = gateway.post(&format!("{subject}/notify"), recipient.clone()).await;
         assert_eq!(response, json!({ "status": 503, "body": "busy" }));
-        assert_eq!(notification(&mut merchant, &shop, index).await["out_trade_no"], TRADE_NO);
+        assert_eq!(
+            notification(&mut merchant, &shop, index).await["out_trade_no"],
+            TRADE_NO
+        );
     }
 
-    eventually("all notifications are listed", async || gateway.get("notifications").await[3].is_object()).await;
+    eventually("all notifications are listed", async || {
+        gateway.get("notifications").await[3].is_object()
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -55,7 +63,9 @@ async fn v2_refunds_need_the_client_certificate() {
 
     let mut refund = json!({ "tradeNo": TRADE_NO, "refundNo": "refund_1", "notifyUrl": shop.url() });
     refund["withCertificate"] = json!(false);
-    merchant.assert_fails("refund", &refund, "No required SSL certificate").await;
+    merchant
+        .assert_fails("refund", &refund, "No required SSL certificate")
+        .await;
 
     assert_eq!(merchant.state(TRADE_NO).await, "SUCCESS");
 }
@@ -70,7 +80,9 @@ async fn v2_finds_a_trade_only_with_its_key_and_application() {
         let (mut gateway, ..) = start_with_trade(Account::WechatV2Md5).await;
         gateway.settings.insert(name.to_owned(), value.to_owned());
 
-        Merchant::start(&gateway).assert_fails("state", &json!({ "tradeNo": TRADE_NO }), error).await;
+        Merchant::start(&gateway)
+            .assert_fails("state", &json!({ "tradeNo": TRADE_NO }), error)
+            .await;
     }
 }
 
@@ -80,7 +92,9 @@ async fn certificate_mode_rejects_requests_in_key_mode() {
 
     gateway.post("alipay/renew-certificate", Value::Null).await;
 
-    merchant.assert_fails("state", &json!({ "tradeNo": TRADE_NO }), "isv.missing-app-cert-sn").await;
+    merchant
+        .assert_fails("state", &json!({ "tradeNo": TRADE_NO }), "isv.missing-app-cert-sn")
+        .await;
 }
 
 /// Creates a trade whose notifications go to the returned receiver.
@@ -95,9 +109,17 @@ async fn start_with_trade(account: Account) -> (Gateway, Merchant, Receiver) {
 
 /// Waits for the notification with this index, and returns the fields that the SDK has verified.
 async fn notification(merchant: &mut Merchant, shop: &Receiver, index: usize) -> Value {
-    eventually("the shop receives a notification", async || shop.received().len() > index).await;
+    eventually("the shop receives a notification", async || {
+        shop.received().len() > index
+    })
+    .await;
 
     let request = shop.received().remove(index);
     let body = String::from_utf8(request.body).unwrap();
-    merchant.call("readNotification", &json!({ "headers": Value::from_iter(request.headers), "body": body })).await
+    merchant
+        .call(
+            "readNotification",
+            &json!({ "headers": Value::from_iter(request.headers), "body": body }),
+        )
+        .await
 }

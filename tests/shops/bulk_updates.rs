@@ -37,7 +37,10 @@ async fn reserved(shop: &Shop) -> Vec<String> {
 }
 
 fn assert_refused(reply: &Reply<ClosedOrder>, id: &str, reason: &str) {
-    assert!(matches!(reply_of(reply, id), ItemReply::Refused(why) if why.contains(reason)), "{id}: {reply:?}");
+    assert!(
+        matches!(reply_of(reply, id), ItemReply::Refused(why) if why.contains(reason)),
+        "{id}: {reply:?}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -47,7 +50,11 @@ async fn equal_changes_share_a_statement_and_each_line_counts() {
     let before = shop.status("Com_update").await;
     close(&world, &shop).await;
     assert_eq!(reserved(&shop).await, ["4", "7", "7", "7"]);
-    assert_eq!(shop.status("Com_update").await - before, 5, "one for the orders, four for seven lines");
+    assert_eq!(
+        shop.status("Com_update").await - before,
+        5,
+        "one for the orders, four for seven lines"
+    );
     world.close().await;
 }
 
@@ -74,7 +81,8 @@ async fn a_null_does_not_empty_the_stock() {
     let world = World::new().await;
     let shop = mall(&world, &[(1, 1), (2, 1), (3, 1)]).await;
     shop.edit(&[(":sku and lock_stock >= :quantity", ":sku")]);
-    shop.execute("update oms_order_item set product_quantity = null where order_id = 3").await;
+    shop.execute("update oms_order_item set product_quantity = null where order_id = 3")
+        .await;
     assert_refused(&close(&world, &shop).await, "3", "is null");
     assert_eq!(reserved(&shop).await, ["8", "8", "9", "9"]);
     world.close().await;

@@ -54,8 +54,15 @@ async fn assert_closes(world: World, shop: Shop, table: &str, key: &str) {
     let (now, orders) = database.load(&ids).await.unwrap();
     let found = ids.iter().filter_map(|id| match &orders[id] {
         OrderLookup::Order(order) if order.status == OrderStatus::Pending && order.deadline.is_past(now) => {
-            let trades = order.trades.iter().map(|trade| format!(" {}:{}", trade.gateway, trade.trade_no));
-            Some(format!("close {id} {}{}", order.amount.minor, trades.collect::<String>()))
+            let trades = order
+                .trades
+                .iter()
+                .map(|trade| format!(" {}:{}", trade.gateway, trade.trade_no));
+            Some(format!(
+                "close {id} {}{}",
+                order.amount.minor,
+                trades.collect::<String>()
+            ))
         }
         OrderLookup::Order(_) => None,
         other => panic!("{id}: {other:?}"),
@@ -70,7 +77,10 @@ async fn assert_closes(world: World, shop: Shop, table: &str, key: &str) {
     let published = world.overdue(&arguments).await;
     assert!(published.status.success(), "{published:?}");
     let closed = "select count(*) from orders where status = 'closed'";
-    eventually("the due orders are closed", async || world.number(closed).await == due.len() as i64).await;
+    eventually("the due orders are closed", async || {
+        world.number(closed).await == due.len() as i64
+    })
+    .await;
     process.stop().await;
     let end = shop.texts(local_time).await.remove(0);
     let after = shop.tables().await;
@@ -82,9 +92,15 @@ async fn assert_closes(world: World, shop: Shop, table: &str, key: &str) {
     let texts: Vec<&str> = all.iter().map(String::as_str).collect();
     let requests = load(&*store, &texts).await;
     let due: Vec<&str> = due.iter().filter_map(|line| line.split(' ').nth(1)).collect();
-    let again = requests.into_iter().filter(|request| due.contains(&request.id.as_str())).collect::<Vec<_>>();
+    let again = requests
+        .into_iter()
+        .filter(|request| due.contains(&request.id.as_str()))
+        .collect::<Vec<_>>();
     let reply = store.settle(&again, &Actor::on_timeout("test"), None).await.unwrap();
-    assert!(reply.items.values().all(|item| *item == ItemReply::Changed), "{reply:?}");
+    assert!(
+        reply.items.values().all(|item| *item == ItemReply::Changed),
+        "{reply:?}"
+    );
     assert_eq!(shop.tables().await, after);
     world.audit().await;
     world.close().await;
@@ -135,8 +151,18 @@ async fn assert_running_balance(world: World, shop: Shop) {
         "select concat_ws(' ', biz_id, point, total_point - (select point from member_user where id = user_id))
                   from member_point_record order by id desc limit 2";
     let store = shop.store(&world);
-    let reply = store.settle(&load(&*store, &["1001", "1002"]).await, &Actor::on_timeout("test"), None).await.unwrap();
-    assert!(reply.items.values().all(|item| matches!(item, ItemReply::Done(_))), "{reply:?}");
+    let reply = store
+        .settle(
+            &load(&*store, &["1001", "1002"]).await,
+            &Actor::on_timeout("test"),
+            None,
+        )
+        .await
+        .unwrap();
+    assert!(
+        reply.items.values().all(|item| matches!(item, ItemReply::Done(_))),
+        "{reply:?}"
+    );
     assert_eq!(shop.texts(points).await, ["1002 7 0", "1001 50 -7"]);
     world.close().await;
 }

@@ -27,7 +27,10 @@ impl Certificates {
         });
 
         let key = KeyPair::generate().unwrap();
-        let certificate = CertificateParams::new(["localhost".to_owned()]).unwrap().signed_by(&key, &own).unwrap();
+        let certificate = CertificateParams::new(["localhost".to_owned()])
+            .unwrap()
+            .signed_by(&key, &own)
+            .unwrap();
         std::fs::write(files.path("cert.pem"), certificate.pem()).unwrap();
         std::fs::write(files.path("key.pem"), key.serialize_pem()).unwrap();
         files
@@ -57,7 +60,10 @@ fn check(world: &World, shop: &Shop, url: &str) -> Command {
 
 async fn assert_prints(command: Command, expected: &[&str]) {
     let text = output_of(command).await;
-    assert!(expected.iter().all(|part| text.contains(part)), "{expected:?} in {text}");
+    assert!(
+        expected.iter().all(|part| text.contains(part)),
+        "{expected:?} in {text}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -78,7 +84,11 @@ async fn only_the_named_ca_is_trusted() {
     ] {
         let [ca, cert, key] = [ca, "cert.pem", "key.pem"].map(|name| files.path(name));
         let tls = format!("sslmode={mode}&sslrootcert={ca}&sslcert={cert}&sslkey={key}");
-        let mut command = check(&world, &shop, &format!("mysql://u:secret@{host}:{}/mall?{tls}", shop.server.port));
+        let mut command = check(
+            &world,
+            &shop,
+            &format!("mysql://u:secret@{host}:{}/mall?{tls}", shop.server.port),
+        );
         command.env("SSL_CERT_FILE", files.path("own.pem"));
         assert_prints(command, &[expected]).await;
     }
@@ -90,11 +100,21 @@ async fn without_a_common_cipher_only_prefer_continues_and_warns() {
     let world = World::without_broker().await;
     let files = Certificates::create(&world);
     let [ca, cert, key] = files.server_options();
-    let options = [&ca, &cert, &key, "--tls-version=TLSv1.2", "--ssl-cipher=ECDHE-ECDSA-AES128-CCM"];
+    let options = [
+        &ca,
+        &cert,
+        &key,
+        "--tls-version=TLSv1.2",
+        "--ssl-cipher=ECDHE-ECDSA-AES128-CCM",
+    ];
     let shop = Shop::open_with(&world, "mall", &options).await;
 
     assert_prints(check(&world, &shop, &shop.url()), &[USABLE, "not encrypted"]).await;
-    for tls in ["sslmode=require", "useSSL=true", &format!("ssl-ca={}", files.path("own.pem"))] {
+    for tls in [
+        "sslmode=require",
+        "useSSL=true",
+        &format!("ssl-ca={}", files.path("own.pem")),
+    ] {
         let command = check(&world, &shop, &format!("{}?{tls}", shop.url()));
         assert_prints(command, &["the URL requires TLS", "ECDHE", "sslmode=disable"]).await;
     }
@@ -104,19 +124,39 @@ async fn without_a_common_cipher_only_prefer_continues_and_warns() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_jdbc_url_logs_in_without_tls_and_supplies_the_zone() {
     let world = World::without_broker().await;
-    let options: &[&str] = if matches!(MySqlKind::selected(), MySqlKind::MySql(_)) { &["--tls-version="] } else { &[] };
+    let options: &[&str] = if matches!(MySqlKind::selected(), MySqlKind::MySql(_)) {
+        &["--tls-version="]
+    } else {
+        &[]
+    };
     let shop = Shop::open_with(&world, "mall", options).await;
     shop.edit(&[("time_zone =", "# time_zone =")]);
     // MySQL has not cached the login of a new user, as after a restart.
-    shop.execute("create user u@'127.0.0.1' identified by 'Mall%2024'; grant all on mall.* to u@'127.0.0.1'").await;
+    shop.execute("create user u@'127.0.0.1' identified by 'Mall%2024'; grant all on mall.* to u@'127.0.0.1'")
+        .await;
     let url = |password: &str| {
         let options = "useUnicode=true&serverTimezone=Asia/Tokyo&useSSL=false";
-        format!("jdbc:mysql://127.0.0.1:{}/mall?{options}&user=u&password={password}", shop.server.port)
+        format!(
+            "jdbc:mysql://127.0.0.1:{}/mall?{options}&user=u&password={password}",
+            shop.server.port
+        )
     };
 
-    assert_prints(check(&world, &shop, &url("Mall%252024")), &[USABLE, "created 2026-01-05T01:00:00Z"]).await;
-    assert_prints(world.command(&["shop", "init", &url("Mall%252024")]), &["\ntime_zone = \"Asia/Tokyo\""]).await;
+    assert_prints(
+        check(&world, &shop, &url("Mall%252024")),
+        &[USABLE, "created 2026-01-05T01:00:00Z"],
+    )
+    .await;
+    assert_prints(
+        world.command(&["shop", "init", &url("Mall%252024")]),
+        &["\ntime_zone = \"Asia/Tokyo\""],
+    )
+    .await;
     assert_prints(check(&world, &shop, &url("Mall%2024")), &["Access denied", "%25"]).await;
-    assert_prints(check(&world, &shop, &format!("{}?sslmode=require", shop.url())), &["the URL requires TLS"]).await;
+    assert_prints(
+        check(&world, &shop, &format!("{}?sslmode=require", shop.url())),
+        &["the URL requires TLS"],
+    )
+    .await;
     world.close().await;
 }

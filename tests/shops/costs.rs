@@ -15,7 +15,10 @@ async fn recording_a_new_order_does_not_read_those_that_wait() {
         id: id(&number.to_string()),
         status: OrderStatus::Pending,
         deadline: Deadline::at(OffsetDateTime::now_utc() + time::Duration::HOUR),
-        amount: Money { minor: 1, currency: "CNY".to_owned() },
+        amount: Money {
+            minor: 1,
+            currency: "CNY".to_owned(),
+        },
         created_at: None,
         payments: vec![RemotePayment {
             gateway: "wechat".to_owned(),
@@ -27,7 +30,10 @@ async fn recording_a_new_order_does_not_read_those_that_wait() {
     // The plans are made while the tables are empty, as at the first start.
     let client = world.client(1, Purpose::Settle);
     let search = ShopSearch::new(client.clone());
-    search.record(&(0..1000).map(order).collect::<Vec<_>>(), None).await.unwrap();
+    search
+        .record(&(0..1000).map(order).collect::<Vec<_>>(), None)
+        .await
+        .unwrap();
     let mut reads = Vec::new();
     for (number, table) in (1000..).zip(["orders", "payments"]) {
         let record = async { search.record(&[order(number)], None).await.unwrap() };
@@ -35,7 +41,12 @@ async fn recording_a_new_order_does_not_read_those_that_wait() {
         reads.push((table, rows + entries));
     }
     assert!(reads.iter().all(|(_, rows)| *rows < 100), "{reads:?}");
-    assert_eq!(world.number("select count(distinct order_id) from outbox where event is null").await, 1002);
+    assert_eq!(
+        world
+            .number("select count(distinct order_id) from outbox where event is null")
+            .await,
+        1002
+    );
     world.close().await;
 }
 
@@ -106,16 +117,22 @@ async fn gaps_between_ids_do_not_enlarge_the_queries_and_late_rows_are_found_in_
 async fn polls_by_a_numeric_time_share_their_prepared_statements() {
     let world = World::without_broker().await;
     let shop = Shop::open(&world, "mall").await;
-    shop.execute("truncate oms_order; alter table oms_order modify id bigint, modify create_time bigint").await;
+    shop.execute("truncate oms_order; alter table oms_order modify id bigint, modify create_time bigint")
+        .await;
     let database = shop.database();
     let mut search = database.new_orders(Some("2026-01-01T00:00:00Z")).await.unwrap();
 
     for order in 1..=40 {
         let row = format!("{order}, 1, unix_timestamp() - 3000 + 60 * {order}, 1, 0");
-        shop.execute(&format!("insert into oms_order (id, member_id, create_time, pay_amount, status) values ({row})"))
-            .await;
+        shop.execute(&format!(
+            "insert into oms_order (id, member_id, create_time, pay_amount, status) values ({row})"
+        ))
+        .await;
         let found = search.poll().await.unwrap().waiting;
-        assert!(found.iter().any(|found| found.id == id(&order.to_string())), "{found:?}");
+        assert!(
+            found.iter().any(|found| found.id == id(&order.to_string())),
+            "{found:?}"
+        );
     }
 
     assert!(shop.status("Prepared_stmt_count").await < 20);

@@ -23,8 +23,15 @@ async fn a_shop_is_only_watched_until_close_or_go_live() {
 
     let dev = start(&[]).await;
     // The settings also work in another folder. `watch` exits with 1 if it has findings.
-    let report = async || folder.second_terminal("cd /; overdue watch --json || test $? = 1").await;
-    eventually("the watch has the overdue order", async || report().await.contains(r#""close_at_once": 1"#)).await;
+    let report = async || {
+        folder
+            .second_terminal("cd /; overdue watch --json || test $? = 1")
+            .await
+    };
+    eventually("the watch has the overdue order", async || {
+        report().await.contains(r#""close_at_once": 1"#)
+    })
+    .await;
     dev.stop().await;
     assert_eq!(shop.tables().await, tables);
 
@@ -35,7 +42,10 @@ async fn a_shop_is_only_watched_until_close_or_go_live() {
 
     add_order(&shop, 202, 130.0).await;
     let dev = start(&[]).await;
-    eventually("the watch has the next order", async || report().await.contains(r#""id": "202""#)).await;
+    eventually("the watch has the next order", async || {
+        report().await.contains(r#""id": "202""#)
+    })
+    .await;
     folder.second_terminal("overdue go-live --force").await;
     let status = async || shop.texts("select concat(status) from oms_order where id = 202").await;
     eventually("the running process closes it", async || status().await == ["4"]).await;

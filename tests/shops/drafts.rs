@@ -36,8 +36,24 @@ async fn a_draft_shows_candidates_and_the_check_lists_its_blanks() {
 
     shop.describe(&draft, &[]);
     let output = output_of(shop.command(&world, &["shop", "check", &shop.file()])).await;
-    let keys: Vec<_> = output.lines().skip(1).filter_map(|line| line.rsplit('.').next()).collect();
-    assert_eq!(keys, ["waiting", "minutes", "amount_minor", "currency", "trades", "set", "rows", "must_change"]);
+    let keys: Vec<_> = output
+        .lines()
+        .skip(1)
+        .filter_map(|line| line.rsplit('.').next())
+        .collect();
+    assert_eq!(
+        keys,
+        [
+            "waiting",
+            "minutes",
+            "amount_minor",
+            "currency",
+            "trades",
+            "set",
+            "rows",
+            "must_change"
+        ]
+    );
     world.close().await;
 }
 
@@ -49,6 +65,9 @@ async fn the_defaults_of_a_known_shop_are_listed_as_guesses() {
     shop.describe(&String::from_utf8(file).unwrap(), &[]);
 
     let output = output_of(shop.command(&world, &["shop", "check", &shop.file()])).await;
-    assert!(output.contains("guesses of `overdue shop init`: time_zone, minutes, currency"), "{output}");
+    assert!(
+        output.contains("guesses of `overdue shop init`: time_zone, minutes, currency"),
+        "{output}"
+    );
     world.close().await;
 }

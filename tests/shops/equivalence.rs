@@ -64,7 +64,9 @@ fn random_steps(random: &mut Rng) -> String {
     for _ in 0..random.usize(1..=3) {
         let rows = random.choice(QUERIES).unwrap();
         let key = random.choice(["must_change", "may_change"]).unwrap();
-        let changes: Vec<_> = (0..random.usize(1..=2)).map(|_| random.choice(CHANGES).unwrap()).collect();
+        let changes: Vec<_> = (0..random.usize(1..=2))
+            .map(|_| random.choice(CHANGES).unwrap())
+            .collect();
         steps += &format!("[[close.step]]\nrows = {rows:?}\n{key} = {changes:?}\n");
     }
     steps
@@ -73,7 +75,10 @@ fn random_steps(random: &mut Rng) -> String {
 /// Returns statements that replace all rows by those of the orders 7 to 12.
 fn random_rows(random: &mut Rng) -> String {
     let tables = ["orders", "items", "skus", "coupons", "customers", "ledger"];
-    let mut sql = format!("drop trigger if exists noted; begin; delete from {};", tables.join("; delete from "));
+    let mut sql = format!(
+        "drop trigger if exists noted; begin; delete from {};",
+        tables.join("; delete from ")
+    );
 
     for key in 1..=6 {
         let (customer, coupon_order) = (random.u8(1..=3), random.u8(7..=12));
@@ -116,12 +121,21 @@ async fn closing_together_equals_closing_one_after_another() {
         shop.set_steps(&steps);
 
         // The reference user cannot see triggers, so its statements are not even combined within one order.
-        shop.execute(&format!("grant insert, update, delete, execute on mall.* to clerk; {rows}")).await;
+        shop.execute(&format!(
+            "grant insert, update, delete, execute on mall.* to clerk; {rows}"
+        ))
+        .await;
         let reference = shop.database_at(&shop.clerk_url());
         let mut ids = Vec::new();
         for order in (7..=12).map(|number| id(&number.to_string())) {
             let result = try_close(&reference, std::slice::from_ref(&order)).await;
-            assert!(result.as_ref().err().is_none_or(|error| error.kind == ErrorKind::Refused), "{steps}{result:?}");
+            assert!(
+                result
+                    .as_ref()
+                    .err()
+                    .is_none_or(|error| error.kind == ErrorKind::Refused),
+                "{steps}{result:?}"
+            );
             // A batch retries the orders that fail before its first success, so they are left out.
             if result.is_ok() || !ids.is_empty() {
                 ids.push(order);
@@ -139,6 +153,9 @@ async fn closing_together_equals_closing_one_after_another() {
         with_rejections += u32::from(outcomes.iter().any(|outcome| matches!(outcome, Outcome::Refused(_))));
     }
 
-    assert!(batched >= 5 && with_rejections >= 5, "{batched} cases were batched, {with_rejections} had rejections");
+    assert!(
+        batched >= 5 && with_rejections >= 5,
+        "{batched} cases were batched, {with_rejections} had rejections"
+    );
     world.close().await;
 }

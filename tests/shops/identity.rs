@@ -23,7 +23,10 @@ async fn place(shop: &Shop, simulator: &Simulator, id: u32, trade_no: &str) {
 async fn new_orders_inherit_nothing_and_a_lost_payment_goes_to_an_operator() {
     let (world, simulator) = (World::new().await, simulator().await);
     let shop = litemall(&world).await;
-    shop.edit(&[("[close]", "[payment]\nset = \"order_status = 201, pay_time = :paid_at\"\n[close]")]);
+    shop.edit(&[(
+        "[close]",
+        "[payment]\nset = \"order_status = 201, pay_time = :paid_at\"\n[close]",
+    )]);
     shop.execute("truncate litemall_order").await;
     let process = run(&shop, &world, &simulator).await;
     wait_for_rows(&world, 1, "order_book where seen_until is not null").await;
@@ -39,14 +42,27 @@ async fn new_orders_inherit_nothing_and_a_lost_payment_goes_to_an_operator() {
     wait_for_rows(&world, 6, "orders where status <> 'pending'").await;
     let statuses = async || shop.texts("select order_status from litemall_order order by id").await;
     assert_eq!(statuses().await, ["103", "201", "201"]);
-    eventually("its trade is closed", async || simulator.ledger().trade("unpaid-4").unwrap().state == State::Closed)
-        .await;
-    wait_for_rows(&world, 2, "payments join replaced_orders using (order_id) where state = 'paid'").await;
+    eventually("its trade is closed", async || {
+        simulator.ledger().trade("unpaid-4").unwrap().state == State::Closed
+    })
+    .await;
+    wait_for_rows(
+        &world,
+        2,
+        "payments join replaced_orders using (order_id) where state = 'paid'",
+    )
+    .await;
     world.audit().await;
 
     // A backup from before the payment is restored.
-    shop.execute("update litemall_order set order_status = 101, pay_time = null where id = 2").await;
-    wait_for_rows(&world, 1, "parked where state = 'held' and orders = '{2}' and detail like '%pending again%'").await;
+    shop.execute("update litemall_order set order_status = 101, pay_time = null where id = 2")
+        .await;
+    wait_for_rows(
+        &world,
+        1,
+        "parked where state = 'held' and orders = '{2}' and detail like '%pending again%'",
+    )
+    .await;
     assert_eq!(statuses().await, ["103", "101", "201"]);
     assert_eq!(world.number("select count(*) from refunds").await, 0);
     process.stop().await;

@@ -23,7 +23,8 @@ async fn a_row_that_a_customer_holds_delays_only_the_orders_that_need_it() {
         "lock tables ums_member write; select 1",
     ];
     for (number, held) in held_rows.into_iter().enumerate() {
-        shop.execute("update oms_order set status = 0 where id = 104; update pms_sku_stock set lock_stock = 9").await;
+        shop.execute("update oms_order set status = 0 where id = 104; update pms_sku_stock set lock_stock = 9")
+            .await;
         // Another process does not know yet what was held before.
         let store = shop.store(&world);
         let requests = load(&*store, &["101", "104"]).await;
@@ -31,7 +32,10 @@ async fn a_row_that_a_customer_holds_delays_only_the_orders_that_need_it() {
         let reply = store.settle(&requests, &by(), None).await.unwrap();
         assert!(matches!(reply_of(&reply, "101"), ItemReply::Locked(_)), "{reply:?}");
         assert!(matches!(reply_of(&reply, "104"), ItemReply::Done(_)), "{reply:?}");
-        assert_eq!(shop.texts("select lock_stock from pms_sku_stock order by id").await, ["8", "9"]);
+        assert_eq!(
+            shop.texts("select lock_stock from pms_sku_stock order by id").await,
+            ["8", "9"]
+        );
         drop(held);
         if number == 2 {
             eventually("the order closes", async || {
@@ -52,7 +56,9 @@ async fn a_customer_gets_a_row_although_a_close_waits_for_another_of_his() {
     let store = shop.store(&world);
     // The order has both SKUs. A close that held the one and waited for the other would end the customer's transaction.
     let requests = load(&*store, &["101"]).await;
-    let mut customer = shop.hold("select id from pms_sku_stock where id = 202 for update").await;
+    let mut customer = shop
+        .hold("select id from pms_sku_stock where id = 202 for update")
+        .await;
     let closing = tokio::spawn({
         let store = store.clone();
         async move { store.settle(&requests, &by(), None).await }
@@ -97,8 +103,9 @@ async fn two_processes_close_orders_with_the_same_stock_side_by_side() {
     .await;
     let ids: Vec<OrderId> = (1001..=1200).map(|number| id(&number.to_string())).collect();
     let processes = [(); 2].map(|()| shop.database());
-    let (odd, even): (Vec<_>, Vec<_>) =
-        ids.into_iter().partition(|id| id.as_str().ends_with(['1', '3', '5', '7', '9']));
+    let (odd, even): (Vec<_>, Vec<_>) = ids
+        .into_iter()
+        .partition(|id| id.as_str().ends_with(['1', '3', '5', '7', '9']));
     let (one, other) = tokio::join!(close(&processes[0], &odd), close(&processes[1], &even));
     assert_eq!([one, other].concat(), vec![Outcome::Done(None); 200]);
     assert_eq!(shop.texts("select sum(lock_stock) from pms_sku_stock").await, ["0"]);

@@ -9,8 +9,14 @@ use crate::shop::{NOW, Shop, wait_for_rows};
 
 /// Edits that declare the orders of customer 2 as paid by wallet.
 const WALLET: [(&str, &str); 2] = [
-    ("'wechat' as gateway", "if(user_id = 2 and pay_time is not null, 'wallet', 'wechat') as gateway"),
-    ("# unqueried_gateways = [\"wechat\"]", "unqueried_gateways = [\"wallet\"]"),
+    (
+        "'wechat' as gateway",
+        "if(user_id = 2 and pay_time is not null, 'wallet', 'wechat') as gateway",
+    ),
+    (
+        "# unqueried_gateways = [\"wechat\"]",
+        "unqueried_gateways = [\"wallet\"]",
+    ),
 ];
 
 struct Setup {
@@ -24,7 +30,11 @@ impl Setup {
         let world = World::new().await;
         let shop = litemall(&world).await;
         shop.execute("delete from litemall_order where id <> 402").await;
-        Self { world, simulator: simulator().await, shop }
+        Self {
+            world,
+            simulator: simulator().await,
+            shop,
+        }
     }
 
     /// Adds four paid orders of 19.90 with the numbers `order-CUSTOMER-0` and so on. Only customer 1 pays at the gateway.
@@ -54,7 +64,8 @@ impl Setup {
 
     async fn start(&self) -> Process {
         let process =
-            self.world.start_command(self.command(&["run", "--sweep-every", "200ms", "--listen", "127.0.0.1:0"]));
+            self.world
+                .start_command(self.command(&["run", "--sweep-every", "200ms", "--listen", "127.0.0.1:0"]));
         wait_for_rows(&self.world, 1, "order_book where seen_until is not null").await;
         process
     }
@@ -63,7 +74,10 @@ impl Setup {
 async fn assert_output(mut command: Command, code: i32, expected: &str) {
     let output = command.output().await.unwrap();
     let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-    assert!(output.status.code() == Some(code) && text.contains(expected), "{code}, {expected}: {text}");
+    assert!(
+        output.status.code() == Some(code) && text.contains(expected),
+        "{code}, {expected}: {text}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -74,8 +88,13 @@ async fn the_check_verifies_payments_only_once_it_has_found_some() {
 
     setup.add_paid_orders(1).await;
     setup.simulator.ledger().return_whole("order-1-0");
-    setup.assert_check(0, "wechat has the payments of 4 of 4 paid orders").await;
-    assert_eq!(setup.simulator.ledger().trade("20990101100002").unwrap().state, State::NotPaid);
+    setup
+        .assert_check(0, "wechat has the payments of 4 of 4 paid orders")
+        .await;
+    assert_eq!(
+        setup.simulator.ledger().trade("20990101100002").unwrap().state,
+        State::NotPaid
+    );
     setup.world.close().await;
 }
 
@@ -89,7 +108,11 @@ async fn the_check_fails_for_a_wrong_number_amount_or_currency() {
         ("order_sn as", "concat(order_sn, 'X') as", "has no payment for 4 of 4"),
         ("order_sn as", "id as", "has no payment for 4 of 4"),
         ("order_sn as", "pay_id as", "`trades`: returns nothing for 4 of 4"),
-        ("price * 100", "price * 100 + (order_sn = 'order-1-2')", "19.91 CNY in the file, 19.90 CNY at wechat"),
+        (
+            "price * 100",
+            "price * 100 + (order_sn = 'order-1-2')",
+            "19.91 CNY in the file, 19.90 CNY at wechat",
+        ),
         ("\"CNY\"", "\"USD\"", "19.90 USD in the file"),
     ] {
         setup.shop.describe(&file, &[(right, wrong)]);
@@ -102,12 +125,17 @@ async fn the_check_fails_for_a_wrong_number_amount_or_currency() {
 async fn the_check_compares_a_common_trade_with_the_sum_of_its_orders() {
     let setup = Setup::new().await;
     setup.add_paid_orders(2).await;
-    setup.shop.execute("update litemall_order set order_sn = 'common' where user_id = 2").await;
+    setup
+        .shop
+        .execute("update litemall_order set order_sn = 'common' where user_id = 2")
+        .await;
     setup.simulator.ledger().open("common", 4 * 1990, "CNY");
     setup.assert_check(1, "has no payment for 4 of 4").await;
 
     setup.simulator.ledger().pay("common");
-    setup.assert_check(0, "`amount_minor` and `currency` equal the payments").await;
+    setup
+        .assert_check(0, "`amount_minor` and `currency` equal the payments")
+        .await;
     setup.world.close().await;
 }
 
@@ -132,11 +160,16 @@ async fn missing_payments_block_a_watch_until_they_are_declared_as_wallet_paymen
     setup.add_paid_orders(2).await;
 
     let obstacles = async || WatchReport::of(setup.command(&["watch"])).await.obstacles();
-    eventually("the watch objects", async || obstacles().await.contains("has no payment for 4 of 8 paid orders")).await;
+    eventually("the watch objects", async || {
+        obstacles().await.contains("has no payment for 4 of 8 paid orders")
+    })
+    .await;
 
     setup.shop.edit(&WALLET);
     assert!(!obstacles().await.contains("paid orders"));
-    setup.assert_check(0, "wechat has the payments of 4 of 4 paid orders").await;
+    setup
+        .assert_check(0, "wechat has the payments of 4 of 4 paid orders")
+        .await;
     process.stop().await;
     setup.world.close().await;
 }
@@ -150,7 +183,10 @@ async fn after_going_live_missing_payments_show_in_the_metrics_and_in_doctor() {
 
     let url = format!("{}/metrics", process.http_base().await);
     let metric = "overdue_paid_orders_without_payment_ratio{gateway=\"wechat\"} 0.5\n";
-    eventually(metric, async || reqwest::get(&url).await.unwrap().text().await.unwrap().contains(metric)).await;
+    eventually(metric, async || {
+        reqwest::get(&url).await.unwrap().text().await.unwrap().contains(metric)
+    })
+    .await;
 
     assert_output(setup.command(&["doctor"]), 1, "has no payment for 4 of 8 paid orders").await;
     process.stop().await;
@@ -179,7 +215,10 @@ async fn invalid_and_unpaid_trades_of_paid_orders_block_a_watch_but_refunded_one
     wait_for_rows(&setup.world, 16, &format!("watched_orders where {is_queried}")).await;
 
     let obstacles = WatchReport::of(setup.command(&["watch"])).await.obstacles();
-    assert!(obstacles.contains("has no payment for 8 of 12 paid orders"), "{obstacles}");
+    assert!(
+        obstacles.contains("has no payment for 8 of 12 paid orders"),
+        "{obstacles}"
+    );
     process.stop().await;
     setup.world.close().await;
 }

@@ -33,14 +33,30 @@ async fn an_operator_leaves_a_payment_to_the_shop_or_returns_it() {
         pay(&simulator, &format!("trade-{order}"), 1);
         place(&shop, order).await;
     }
-    shop.execute("update litemall_order set order_status = 201, pay_time = now() where id = 503").await;
-    wait_for_rows(&world, 3, "refunds where cause = 'wrong_amount' and state = 'needs_person'").await;
+    shop.execute("update litemall_order set order_status = 201, pay_time = now() where id = 503")
+        .await;
+    wait_for_rows(
+        &world,
+        3,
+        "refunds where cause = 'wrong_amount' and state = 'needs_person'",
+    )
+    .await;
 
     let before = shop.tables().await;
     decide(&world, "accept-payment", "501").await;
-    wait_for_rows(&world, 1, "refunds where resolution = 'accepted' and recheck_at is null").await;
+    wait_for_rows(
+        &world,
+        1,
+        "refunds where resolution = 'accepted' and recheck_at is null",
+    )
+    .await;
     assert_eq!(shop.tables().await, before);
-    wait_for_rows(&world, 1, "(select from parked where '501' = any(orders) limit 1) parked").await;
+    wait_for_rows(
+        &world,
+        1,
+        "(select from parked where '501' = any(orders) limit 1) parked",
+    )
+    .await;
     let shown = output_of(world.command(&["order", "show", "501"])).await;
     assert!(
         shown.contains("0.01 CNY") && shown.contains("left_to_shop") && shown.contains("open      parked"),
@@ -52,8 +68,14 @@ async fn an_operator_leaves_a_payment_to_the_shop_or_returns_it() {
     wait_for_rows(&world, 1, "refunds where kind = 'refund' and state = 'succeeded'").await;
 
     // A repeated notification reaches the shop, which does not check the status.
-    shop.execute("update litemall_order set order_status = 201, pay_time = now() where id = 502").await;
-    wait_for_rows(&world, 1, "refunds where cause = 'paid_after_refund' and order_id = '502'").await;
+    shop.execute("update litemall_order set order_status = 201, pay_time = now() where id = 502")
+        .await;
+    wait_for_rows(
+        &world,
+        1,
+        "refunds where cause = 'paid_after_refund' and order_id = '502'",
+    )
+    .await;
     assert_eq!(simulator.ledger().refunds().len(), 1);
     process.stop().await;
     world.close().await;
@@ -77,7 +99,12 @@ must_change = ["update tills set cents = cents + :amount_minor where id = 1"]
     wait_for_rows(&world, 1, "refunds where cause = 'wrong_amount'").await;
 
     decide(&world, "accept-payment", "501").await;
-    wait_for_rows(&world, 1, "refunds where state = 'needs_person' and problem like '%cannot be recorded%'").await;
+    wait_for_rows(
+        &world,
+        1,
+        "refunds where state = 'needs_person' and problem like '%cannot be recorded%'",
+    )
+    .await;
 
     shop.execute("insert into tills values (1, 0)").await;
     decide(&world, "accept-payment", "501").await;
@@ -99,9 +126,13 @@ async fn an_overwritten_trade_number_is_closed() {
     place(&shop, 501).await;
     // Overdue rests for up to four minutes between two readings if the shop's server is slow.
     let stored = "select count(*) from payments where trade_no = 'trade-501'";
-    tests::eventually_within(std::time::Duration::from_mins(5), stored, async || world.number(stored).await == 1).await;
+    tests::eventually_within(std::time::Duration::from_mins(5), stored, async || {
+        world.number(stored).await == 1
+    })
+    .await;
 
-    shop.execute("update litemall_order set order_sn = 'replaced', order_status = 102 where id = 501").await;
+    shop.execute("update litemall_order set order_sn = 'replaced', order_status = 102 where id = 501")
+        .await;
     shop.store(&world).load(&[id("501")], None).await.unwrap();
 
     let is_closed = async || simulator.ledger().trade("trade-501").unwrap().state == State::Closed;
@@ -123,7 +154,12 @@ async fn the_payment_of_a_deleted_order_goes_to_an_operator() {
     shop.execute("delete from litemall_order where id = 501").await;
     store.load(&[id("501")], None).await.unwrap();
 
-    wait_for_rows(&world, 1, "refunds where cause = 'unknown_order' and state = 'needs_person'").await;
+    wait_for_rows(
+        &world,
+        1,
+        "refunds where cause = 'unknown_order' and state = 'needs_person'",
+    )
+    .await;
     process.stop().await;
     world.close().await;
 }
@@ -136,8 +172,12 @@ async fn the_gateway_of_a_mall4j_trade_follows_its_pay_type() {
     shop.describe(&tests::read("examples/shops/mall4j.toml"), &[]);
 
     for (pay_type, gateway) in [(1, "wechat"), (2, "alipay"), (9, "other")] {
-        shop.execute(&format!("update tz_order_settlement set pay_type = {pay_type}")).await;
-        assert_eq!(shop.database().trades(&[id("801")]).await.unwrap()[0].1.gateway, gateway);
+        shop.execute(&format!("update tz_order_settlement set pay_type = {pay_type}"))
+            .await;
+        assert_eq!(
+            shop.database().trades(&[id("801")]).await.unwrap()[0].1.gateway,
+            gateway
+        );
     }
     world.close().await;
 }

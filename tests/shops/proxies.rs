@@ -65,7 +65,9 @@ async fn an_error_after_a_commit_is_uncertain_unless_it_means_a_rollback() {
     {
         let order = id(&order.to_string());
         let (_, loaded) = shop.database().load(std::slice::from_ref(&order)).await.unwrap();
-        let OrderLookup::Order(loaded) = &loaded[&order] else { panic!("{loaded:?}") };
+        let OrderLookup::Order(loaded) = &loaded[&order] else {
+            panic!("{loaded:?}")
+        };
 
         let database = shop.database_at(&failing_at(&shop, "\x03COMMIT", code).await);
         let result = database.close(&[(order.clone(), loaded.revision.clone())]).await;

@@ -18,7 +18,10 @@ async fn a_waiting_order_gets_its_reminder_and_one_that_the_shop_has_marked_as_p
     let known = "select count(*) from orders where id in ('201', '202')";
     eventually("the orders are found", async || world.number(known).await == 2).await;
     process.stop().await;
-    shop.execute(&format!("update oms_order set status = 1, payment_time = {NOW} where id = 202")).await;
+    shop.execute(&format!(
+        "update oms_order set status = 1, payment_time = {NOW} where id = 202"
+    ))
+    .await;
     let process = shop.run(&world, &[("OVERDUE_ONLY", "worker"), ("OVERDUE_REMIND_BEFORE", "10m")]);
     let done = "select count(*) from reminders where order_id in ('201', '202') and next_attempt_at is null";
     eventually("both reminders are done", async || world.number(done).await == 2).await;

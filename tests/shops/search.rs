@@ -18,7 +18,11 @@ async fn mall(world: &World) -> Shop {
 /// Creates an order, and returns its ID.
 async fn order(connection: &mut MySqlConnection) -> u64 {
     let insert = format!("insert into oms_order (member_id, create_time, pay_amount, status) values (1, {NOW}, 1, 0)");
-    sqlx::query(sqlx::AssertSqlSafe(insert)).execute(connection).await.unwrap().last_insert_id()
+    sqlx::query(sqlx::AssertSqlSafe(insert))
+        .execute(connection)
+        .await
+        .unwrap()
+        .last_insert_id()
 }
 
 /// Waits until Overdue looks for new orders.
@@ -29,7 +33,10 @@ async fn has_begun(world: &World) {
 
 async fn becomes(shop: &Shop, id: u64, status: &str) {
     let find = format!("select status from oms_order where id = {id}");
-    eventually(&format!("order {id} has the status {status}"), async || shop.texts(&find).await == [status]).await;
+    eventually(&format!("order {id} has the status {status}"), async || {
+        shop.texts(&find).await == [status]
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -65,16 +72,25 @@ async fn a_wrong_time_zone_is_named_before_an_order_is_recorded() {
     let shop = mall(&world).await;
     shop.edit(&[("time_zone = \"+08:00\"", "time_zone = \"+00:00\"")]);
     let id = order(&mut shop.connect("mall").await).await;
-    shop.execute("update oms_order set create_time = create_time - interval 1 hour order by id desc limit 1").await;
+    shop.execute("update oms_order set create_time = create_time - interval 1 hour order by id desc limit 1")
+        .await;
     let process = shop.run(&world, &[]);
-    process.says("minutes in the future, so `time_zone` is missing or wrong").await;
+    process
+        .says("minutes in the future, so `time_zone` is missing or wrong")
+        .await;
     assert_eq!(world.number("select count(*) from orders").await, 0);
     process.stop().await;
     // With the right one, the order is older than the first search.
     shop.edit(&[("time_zone = \"+00:00\"", "time_zone = \"+08:00\"")]);
     let process = shop.run(&world, &[]);
-    process.says("3 were overdue before Overdue first ran here or switched over").await;
-    assert_eq!(shop.texts(&format!("select status from oms_order where id = {id}")).await, ["0"]);
+    process
+        .says("3 were overdue before Overdue first ran here or switched over")
+        .await;
+    assert_eq!(
+        shop.texts(&format!("select status from oms_order where id = {id}"))
+            .await,
+        ["0"]
+    );
     process.stop().await;
     world.close().await;
 }
@@ -83,7 +99,8 @@ async fn a_wrong_time_zone_is_named_before_an_order_is_recorded() {
 async fn orders_with_any_id_are_found_by_their_time() {
     let world = World::new().await;
     let shop = mall(&world).await;
-    shop.execute("alter table oms_order modify id varchar(64) not null, add index (create_time)").await;
+    shop.execute("alter table oms_order modify id varchar(64) not null, add index (create_time)")
+        .await;
     let process = shop.run(&world, &[]);
     process.says("sweeping as the leader").await;
     shop.execute(&format!(
@@ -106,19 +123,35 @@ async fn orders_that_were_overdue_at_the_first_start_wait_for_a_decision() {
     process.says("close-old").await;
     let doctor = world.overdue(&["doctor"]).await;
     let text = String::from_utf8_lossy(&doctor.stdout).into_owned();
-    assert!(text.contains("2 were overdue") && text.contains("overdue order close-old"), "{text}");
-    assert_eq!(shop.texts("select id from oms_order where status = 0 order by id").await, ["101", "102", "104"]);
+    assert!(
+        text.contains("2 were overdue") && text.contains("overdue order close-old"),
+        "{text}"
+    );
+    assert_eq!(
+        shop.texts("select id from oms_order where status = 0 order by id")
+            .await,
+        ["101", "102", "104"]
+    );
     let refused = world.overdue(&["order", "close-old", "--without-stock"]).await;
     assert_eq!(refused.status.code(), Some(2));
     // Before the table was read, nobody can know what the decision is about.
     process.stop().await;
     world.execute("update order_book set old_orders = null").await;
     let early = world.overdue(&["order", "close-old"]).await;
-    assert!(String::from_utf8_lossy(&early.stderr).contains("has not read all orders"), "{early:?}");
+    assert!(
+        String::from_utf8_lossy(&early.stderr).contains("has not read all orders"),
+        "{early:?}"
+    );
     let process = shop.run(&world, &[]);
-    eventually("the old orders are counted again", async || world.number(old).await == 2).await;
+    eventually("the old orders are counted again", async || {
+        world.number(old).await == 2
+    })
+    .await;
     let decided = world.overdue(&["order", "close-old"]).await;
-    assert!(String::from_utf8_lossy(&decided.stdout).contains("2 orders"), "{decided:?}");
+    assert!(
+        String::from_utf8_lossy(&decided.stdout).contains("2 orders"),
+        "{decided:?}"
+    );
     becomes(&shop, 101, "4").await;
     becomes(&shop, 104, "4").await;
     process.stop().await;
@@ -141,9 +174,16 @@ async fn reading_the_table_finds_what_the_search_misses() {
         order(&mut connection).await,
         order(&mut connection).await,
     ];
-    shop.execute(&format!("update oms_order set status = 9 where id = {cart}")).await;
-    shop.execute(&format!("update oms_order set create_time = '2099-01-01 10:00:00' where id = {earlier}")).await;
-    shop.execute(&format!("update oms_order set status = 1, payment_time = {NOW} where id = {reused}")).await;
+    shop.execute(&format!("update oms_order set status = 9 where id = {cart}"))
+        .await;
+    shop.execute(&format!(
+        "update oms_order set create_time = '2099-01-01 10:00:00' where id = {earlier}"
+    ))
+    .await;
+    shop.execute(&format!(
+        "update oms_order set status = 1, payment_time = {NOW} where id = {reused}"
+    ))
+    .await;
     becomes(&shop, opened, "4").await;
     let known = format!("select count(*) from orders where id = '{earlier}' and payment_deadline > '2090-01-01'");
     eventually("the late deadline is known", async || world.number(&known).await == 1).await;
@@ -181,10 +221,18 @@ async fn trades_are_closed_soon_after_the_shop_has_cancelled_their_order() {
     let known = "select count(*) from orders where status = 'pending' and created_at between now() - interval '1 hour' and now() + interval '1 hour'";
     eventually("both orders are known", async || world.number(known).await == 2).await;
     assert!(simulator.ledger().pay("order-2"));
-    shop.execute("update litemall_order set order_status = 102 where order_sn = 'order-1'").await;
-    shop.execute(&format!("update litemall_order set order_status = 201, pay_time = {NOW} where order_sn = 'order-2'"))
+    shop.execute("update litemall_order set order_status = 102 where order_sn = 'order-1'")
         .await;
-    let is_closed = |trade: &str| simulator.ledger().trade(trade).is_some_and(|trade| trade.state == State::Closed);
+    shop.execute(&format!(
+        "update litemall_order set order_status = 201, pay_time = {NOW} where order_sn = 'order-2'"
+    ))
+    .await;
+    let is_closed = |trade: &str| {
+        simulator
+            .ledger()
+            .trade(trade)
+            .is_some_and(|trade| trade.state == State::Closed)
+    };
     // The last order was cancelled before Overdue saw it.
     // Overdue rests for up to four minutes after each look if the shop's server is slow.
     eventually_within(Duration::from_mins(5), "the trades are closed", async || {
@@ -192,7 +240,10 @@ async fn trades_are_closed_soon_after_the_shop_has_cancelled_their_order() {
     })
     .await;
     eventually("the other order is paid", async || {
-        world.number("select count(*) from orders where status = 'paid' and transaction_id is not null").await == 1
+        world
+            .number("select count(*) from orders where status = 'paid' and transaction_id is not null")
+            .await
+            == 1
     })
     .await;
     process.stop().await;
@@ -204,13 +255,22 @@ async fn a_row_that_cannot_be_read_delays_no_other_order() {
     let world = World::new().await;
     let shop = mall(&world).await;
     // The points of an order are worth more than the order.
-    shop.edit(&[("\"pay_amount * 100\"", "\"cast(pay_amount * 100 as unsigned) - coalesce(use_integration, 0)\"")]);
+    shop.edit(&[(
+        "\"pay_amount * 100\"",
+        "\"cast(pay_amount * 100 as unsigned) - coalesce(use_integration, 0)\"",
+    )]);
     let process = shop.run(&world, &[]);
     process.says("sweeping as the leader").await;
     let mut connection = shop.connect("mall").await;
-    let [first, wrong, last] =
-        [order(&mut connection).await, order(&mut connection).await, order(&mut connection).await];
-    shop.execute(&format!("update oms_order set use_integration = 1000 where id = {wrong}")).await;
+    let [first, wrong, last] = [
+        order(&mut connection).await,
+        order(&mut connection).await,
+        order(&mut connection).await,
+    ];
+    shop.execute(&format!(
+        "update oms_order set use_integration = 1000 where id = {wrong}"
+    ))
+    .await;
     becomes(&shop, first, "4").await;
     becomes(&shop, last, "4").await;
     let parked =
@@ -224,9 +284,15 @@ async fn a_row_that_cannot_be_read_delays_no_other_order() {
 async fn a_row_that_cannot_be_read_releases_no_old_order() {
     let world = World::new().await;
     let shop = Shop::open(&world, "mall").await;
-    shop.edit(&[("\"pay_amount * 100\"", "\"cast(pay_amount * 100 as unsigned) - coalesce(use_integration, 0)\"")]);
+    shop.edit(&[(
+        "\"pay_amount * 100\"",
+        "\"cast(pay_amount * 100 as unsigned) - coalesce(use_integration, 0)\"",
+    )]);
     let wrong = order(&mut shop.connect("mall").await).await;
-    shop.execute(&format!("update oms_order set use_integration = if(id = {wrong}, 1000, 0)")).await;
+    shop.execute(&format!(
+        "update oms_order set use_integration = if(id = {wrong}, 1000, 0)"
+    ))
+    .await;
 
     let process = shop.run(&world, &[]);
     let read = "select count(old_orders) from order_book";
@@ -235,7 +301,10 @@ async fn a_row_that_cannot_be_read_releases_no_old_order() {
     eventually("the bad row is parked", async || world.number(&parked).await == 1).await;
     process.stop().await;
 
-    assert_eq!(shop.texts("select status from oms_order where id in (101, 104)").await, ["0", "0"]);
+    assert_eq!(
+        shop.texts("select status from oms_order where id in (101, 104)").await,
+        ["0", "0"]
+    );
     assert_eq!(world.number("select old_orders from order_book").await, 2);
     world.close().await;
 }

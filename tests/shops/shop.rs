@@ -53,11 +53,18 @@ impl Shop {
     /// Opens a shop whose server has these options.
     pub(crate) async fn open_with(world: &World, name: &'static str, options: &[&str]) -> Self {
         let folder = std::env::temp_dir().join(format!("overdue-{}-{name}", world.vhost));
-        let shop = Self { server: MySqlServer::start(world, MySqlKind::selected(), options).await, name, folder };
+        let shop = Self {
+            server: MySqlServer::start(world, MySqlKind::selected(), options).await,
+            name,
+            folder,
+        };
         shop.describe(&shop_file_text(name), &WITHOUT_GATEWAYS);
         let mut connection = shop.connect("mysql").await;
         let create = format!("create database `{name}`");
-        sqlx::raw_sql(AssertSqlSafe(create)).execute(&mut connection).await.unwrap();
+        sqlx::raw_sql(AssertSqlSafe(create))
+            .execute(&mut connection)
+            .await
+            .unwrap();
         shop.execute(&shop_tables(name)).await;
         shop
     }
@@ -73,7 +80,10 @@ impl Shop {
     /// Runs statements as the shop.
     pub(crate) async fn execute(&self, statements: &str) {
         let mut connection = self.connect(self.name).await;
-        sqlx::raw_sql(AssertSqlSafe(statements.to_owned())).execute(&mut connection).await.unwrap();
+        sqlx::raw_sql(AssertSqlSafe(statements.to_owned()))
+            .execute(&mut connection)
+            .await
+            .unwrap();
     }
 
     /// Creates a function `moment()` that returns 1, then 2, and so on. A rollback does not reset it.
@@ -96,13 +106,19 @@ impl Shop {
 
     /// Waits until a transaction waits for a row that another one has locked.
     pub(crate) async fn until_a_transaction_waits(&self) {
-        eventually("a transaction waits", async || self.status("Innodb_row_lock_current_waits").await > 0).await;
+        eventually("a transaction waits", async || {
+            self.status("Innodb_row_lock_current_waits").await > 0
+        })
+        .await;
     }
 
     /// Returns a counter of the server.
     pub(crate) async fn status(&self, name: &str) -> u64 {
         let status = sqlx::raw_sql(AssertSqlSafe(format!("show global status like '{name}'")));
-        text(&status.fetch_one(&mut self.connect(self.name).await).await.unwrap(), 1).unwrap().parse().unwrap()
+        text(&status.fetch_one(&mut self.connect(self.name).await).await.unwrap(), 1)
+            .unwrap()
+            .parse()
+            .unwrap()
     }
 
     /// Returns how often prepared statements have run whose text is `like` this pattern.
@@ -114,20 +130,30 @@ impl Shop {
     /// Returns the first column of a query.
     pub(crate) async fn texts(&self, query: &str) -> Vec<String> {
         let mut connection = self.connect(self.name).await;
-        let rows = sqlx::raw_sql(AssertSqlSafe(query.to_owned())).fetch_all(&mut connection).await.unwrap();
+        let rows = sqlx::raw_sql(AssertSqlSafe(query.to_owned()))
+            .fetch_all(&mut connection)
+            .await
+            .unwrap();
         rows.iter().map(|row| text(row, 0).unwrap_or_default()).collect()
     }
 
     /// Returns all rows of all tables.
     pub(crate) async fn tables(&self) -> Tables {
-        let names =
-            self.texts("select table_name from information_schema.tables where table_schema = database()").await;
+        let names = self
+            .texts("select table_name from information_schema.tables where table_schema = database()")
+            .await;
         let (mut connection, mut tables) = (self.connect(self.name).await, Tables::new());
         for name in names {
             let all = format!("select * from `{name}`");
-            for row in sqlx::raw_sql(AssertSqlSafe(all)).fetch_all(&mut connection).await.unwrap() {
-                let columns =
-                    row.columns().iter().map(|column| (column.name().to_owned(), text(&row, column.ordinal())));
+            for row in sqlx::raw_sql(AssertSqlSafe(all))
+                .fetch_all(&mut connection)
+                .await
+                .unwrap()
+            {
+                let columns = row
+                    .columns()
+                    .iter()
+                    .map(|column| (column.name().to_owned(), text(&row, column.ordinal())));
                 tables.insert((name.clone(), text(&row, 0).unwrap()), columns.collect());
             }
         }
@@ -148,14 +174,19 @@ impl Shop {
     }
 
     pub(crate) fn describe(&self, text: &str, changes: &[(&str, &str)]) {
-        let edited = changes.iter().fold(text.to_owned(), |text, (from, to)| text.replace(from, to));
+        let edited = changes
+            .iter()
+            .fold(text.to_owned(), |text, (from, to)| text.replace(from, to));
         std::fs::create_dir_all(&self.folder).unwrap();
         std::fs::write(self.file(), edited).unwrap();
     }
 
     /// Switches to the file of the first release with shop files.
     pub(crate) fn use_released_file(&self) {
-        self.describe(&read(&format!("tests/shops/released/{}.toml", self.name)), &WITHOUT_GATEWAYS);
+        self.describe(
+            &read(&format!("tests/shops/released/{}.toml", self.name)),
+            &WITHOUT_GATEWAYS,
+        );
     }
 
     /// States in the file that the test backdates its orders.
@@ -166,7 +197,9 @@ impl Shop {
     /// Returns a command of the program with the settings for this shop.
     pub(crate) fn command(&self, world: &World, arguments: &[&str]) -> Command {
         let mut command = world.command(arguments);
-        command.env("OVERDUE_SHOP_FILE", self.file()).env("OVERDUE_SHOP_DATABASE_URL", self.url());
+        command
+            .env("OVERDUE_SHOP_FILE", self.file())
+            .env("OVERDUE_SHOP_DATABASE_URL", self.url());
         command
     }
 
@@ -220,7 +253,10 @@ pub(crate) async fn output_of(mut command: Command) -> String {
 /// Waits until a query of Overdue's database counts so many rows. `rows` is the query after `from`.
 pub(crate) async fn wait_for_rows(world: &World, count: i64, rows: &str) {
     let query = format!("select count(*) from {rows}");
-    eventually(&format!("there are {count} of {rows}"), async || world.number(&query).await == count).await;
+    eventually(&format!("there are {count} of {rows}"), async || {
+        world.number(&query).await == count
+    })
+    .await;
 }
 
 pub(crate) fn id(text: &str) -> OrderId {
@@ -229,8 +265,9 @@ pub(crate) fn id(text: &str) -> OrderId {
 
 /// Adds so many due orders to mall, with the IDs 1001, 1002 and so on, and a piece of the SKU 202 each.
 pub(crate) async fn add_orders(shop: &Shop, count: u32) {
-    let orders: Vec<String> =
-        (1001..=1000 + count).map(|id| format!("({id}, 1, '2026-01-05 10:00:00', 1, 0)")).collect();
+    let orders: Vec<String> = (1001..=1000 + count)
+        .map(|id| format!("({id}, 1, '2026-01-05 10:00:00', 1, 0)"))
+        .collect();
     shop.execute(&format!(
         "insert into oms_order (id, member_id, create_time, pay_amount, status) values {};
          insert into oms_order_item (order_id, product_sku_id, product_quantity)
@@ -248,7 +285,13 @@ pub(crate) async fn load(store: &dyn OrderStore, ids: &[&str]) -> Vec<CloseReque
     let request = |id: OrderId| match reply.items.remove(&id) {
         Some(ItemReply::Done(order)) => {
             let (deadline, revision) = (order.facts.deadline, order.revision);
-            CloseRequest { id, deadline, revision, payments: Vec::new(), recheck: None }
+            CloseRequest {
+                id,
+                deadline,
+                revision,
+                payments: Vec::new(),
+                recheck: None,
+            }
         }
         other => panic!("{id}: {other:?}"),
     };

@@ -67,6 +67,7 @@ impl Shop {
 
     /// Makes the orders due again, with the initial stock and an empty ledger.
     pub(crate) async fn reopen_orders(&self) {
-        self.execute("update orders set status = 0; update skus set stock = 100; truncate ledger").await;
+        self.execute("update orders set status = 0; update skus set stock = 100; truncate ledger")
+            .await;
     }
 }

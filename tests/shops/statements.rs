@@ -33,13 +33,24 @@ async fn steps_that_are_written_for_one_order_work_for_three() {
         "insert into ledger (order_id) values (:order_id)",
         "update ledger set note = :order_id where id = last_insert_id()",
     ];
-    let row_count = [RESTOCK, "insert into ledger (note) select :order_id from dual where row_count() = 1"];
+    let row_count = [
+        RESTOCK,
+        "insert into ledger (note) select :order_id from dual where row_count() = 1",
+    ];
     let limit = ["update skus set stock = stock + 1 where id = :sku limit:quantity # comment"];
     let unparsed = ["update skus set stock = stock /*! + 5 */ where id = :sku"];
 
     for (steps, query, expected) in [
-        (step(coupon, &["update coupons set used = 0 where id = :id"]), "select sum(used) from coupons", "0"),
-        (step(new_stock, &["update skus set stock = :total where id = :sku"]), STOCK, "106"),
+        (
+            step(coupon, &["update coupons set used = 0 where id = :id"]),
+            "select sum(used) from coupons",
+            "0",
+        ),
+        (
+            step(new_stock, &["update skus set stock = :total where id = :sku"]),
+            STOCK,
+            "106",
+        ),
         (step(CUSTOMER, &balance), NOTES, "10,20,30"),
         (step(CUSTOMER, &last_id), NOTES, "9,10,11"),
         (step(ITEMS, &row_count), NOTES, "9,10,11"),
@@ -87,7 +98,10 @@ async fn values_behave_like_their_columns() {
             expression.replace(":v", "v")
         ))
         .await;
-        shop.set_steps(&step(rows, &[&format!("insert into ledger (note) values ({expression})")]));
+        shop.set_steps(&step(
+            rows,
+            &[&format!("insert into ledger (note) values ({expression})")],
+        ));
 
         close(&shop.database(), &[id("9")]).await;
         let notes = shop.texts("select note from ledger order by id").await;
@@ -126,7 +140,8 @@ async fn hidden_and_new_triggers_see_one_order_at_a_time() {
 async fn an_unbatched_close_holds_no_row_while_it_waits_for_a_customer() {
     let world = World::without_broker().await;
     let shop = Shop::open_small(&world).await;
-    shop.execute("grant update on mall.* to clerk; update items set sku = 2 where order_id = 11").await;
+    shop.execute("grant update on mall.* to clerk; update items set sku = 2 where order_id = 11")
+        .await;
     let locking_rows = "select order_id, sku, quantity from items join skus on skus.id = sku
                         where order_id in (:orders) for update";
 
@@ -158,9 +173,16 @@ async fn slow_statements_get_smaller_transactions() {
     shop.set_steps(&step(&ITEMS.replace("id as item", "sleep(0.11)"), &[RESTOCK]));
     let commits_before = shop.status("Com_commit").await;
 
-    assert_eq!(close(&shop.database(), &due_orders()).await, vec![Outcome::Done(None); 3]);
+    assert_eq!(
+        close(&shop.database(), &due_orders()).await,
+        vec![Outcome::Done(None); 3]
+    );
 
-    assert_eq!(shop.status("Com_commit").await - commits_before, 4, "one for the load, and one per order");
+    assert_eq!(
+        shop.status("Com_commit").await - commits_before,
+        4,
+        "one for the load, and one per order"
+    );
     assert_eq!(shop.texts(STOCK).await, ["106"]);
     world.close().await;
 }
@@ -170,17 +192,35 @@ async fn orders_of_one_trade_are_settled_although_the_first_changes_their_common
     let world = World::without_broker().await;
     let shop = Shop::open_small(&world).await;
     let restock = step(ITEMS, &[RESTOCK]);
-    shop.set_steps(&format!("{restock}[payment]\nset = 'status = 1'\n{}", restock.replace("close.", "payment.")));
+    shop.set_steps(&format!(
+        "{restock}[payment]\nset = 'status = 1'\n{}",
+        restock.replace("close.", "payment.")
+    ));
     let trades = "select o.id order_id, 'http' gateway, 'T' trade_no from orders o, orders d where d.id in (:orders)";
     let waiting = format!("status = 0 and ({STOCK}) = 100");
-    shop.edit(&[("status = 0", &waiting), ("[close]", &format!("trades = {trades:?}\n[close]"))]);
+    shop.edit(&[
+        ("status = 0", &waiting),
+        ("[close]", &format!("trades = {trades:?}\n[close]")),
+    ]);
 
-    assert_eq!(close(&shop.database(), &due_orders()).await, vec![Outcome::Done(None); 3]);
+    assert_eq!(
+        close(&shop.database(), &due_orders()).await,
+        vec![Outcome::Done(None); 3]
+    );
     assert_eq!(shop.texts(STOCK).await, ["106"]);
 
     shop.reopen_orders().await;
-    let trade = Trade { gateway: "http".into(), trade_no: "T".into() };
-    let payment = MissedPayment { id: id("9"), trade, transaction_id: "1".into(), paid_at: None, amount_minor: 300 };
+    let trade = Trade {
+        gateway: "http".into(),
+        trade_no: "T".into(),
+    };
+    let payment = MissedPayment {
+        id: id("9"),
+        trade,
+        transaction_id: "1".into(),
+        paid_at: None,
+        amount_minor: 300,
+    };
     shop.database().record_payment(&payment).await.unwrap();
     assert_eq!(shop.texts("select status from orders").await, ["1", "1", "1"]);
     world.close().await;

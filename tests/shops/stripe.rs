@@ -26,11 +26,14 @@ set = "status = 2"
 
 async fn start(world: &World, simulator: &Simulator, file: &str) -> (Shop, Process) {
     let shop = Shop::open_small(world).await;
-    shop.execute("delete from orders; alter table orders add stripe_id text, add charge_id text").await;
+    shop.execute("delete from orders; alter table orders add stripe_id text, add charge_id text")
+        .await;
     shop.describe(file, &[]);
 
     let mut command = shop.command(world, &["run", "--sweep-every", "200ms", "--listen", "127.0.0.1:0"]);
-    command.envs(simulator.stripe_settings()).env("OVERDUE_API_TOKEN", "a-token-for-the-tests");
+    command
+        .envs(simulator.stripe_settings())
+        .env("OVERDUE_API_TOKEN", "a-token-for-the-tests");
     let process = world.start_command(command);
 
     wait_for_rows(world, 1, "order_book where searched_to is not null").await;
@@ -40,7 +43,10 @@ async fn start(world: &World, simulator: &Simulator, file: &str) -> (Shop, Proce
 async fn place_paid_order(shop: &Shop, simulator: &Simulator, currency: &str) {
     simulator.ledger().open("pi_1", 100, currency);
     simulator.ledger().pay("pi_1");
-    shop.execute(&format!("insert into orders (id, created, stripe_id) values (1, {NOW}, 'pi_1')")).await;
+    shop.execute(&format!(
+        "insert into orders (id, created, stripe_id) values (1, {NOW}, 'pi_1')"
+    ))
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -62,7 +68,10 @@ async fn unpaid_orders_close_and_an_authorized_one_waits_until_the_shop_stores_i
     assert_eq!(ledger.trade("cs_unpaid").unwrap().state, State::Closed);
 
     let charge = stripe_charge_id("cs_authorized");
-    shop.execute(&format!("update orders set status = 1, charge_id = '{charge}' where id = 3")).await;
+    shop.execute(&format!(
+        "update orders set status = 1, charge_id = '{charge}' where id = 3"
+    ))
+    .await;
     assert!(ledger.pay("cs_authorized"));
     wait_for_rows(&world, 1, "received_payments where outcome = 'applied'").await;
 
@@ -80,7 +89,13 @@ async fn an_event_that_arrives_before_the_shops_own_needs_no_second_delivery() {
 
     let (headers, body) = simulator.stripe_notification("pi_1");
     let url = format!("{}/payments/stripe/notify", process.http_base().await);
-    reqwest::Client::new().post(url).headers(headers).body(body).send().await.unwrap();
+    reqwest::Client::new()
+        .post(url)
+        .headers(headers)
+        .body(body)
+        .send()
+        .await
+        .unwrap();
     wait_for_rows(&world, 1, "received_payments where reason = 'missed_by_shop'").await;
 
     shop.execute("update orders set status = 1").await;
@@ -97,7 +112,9 @@ async fn a_payment_in_ugx_pays_its_order_when_an_operator_accepts_it() {
     place_paid_order(&shop, &simulator, "UGX").await;
     wait_for_rows(&world, 1, "refunds where state = 'needs_person'").await;
 
-    let accepted = world.overdue(&["order", "accept-payment", "1", "--reason", "checked at Stripe"]).await;
+    let accepted = world
+        .overdue(&["order", "accept-payment", "1", "--reason", "checked at Stripe"])
+        .await;
     assert!(accepted.status.success(), "{accepted:?}");
     wait_for_rows(&world, 1, "orders where status = 'paid'").await;
     process.stop().await;

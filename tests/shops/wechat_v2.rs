@@ -12,8 +12,15 @@ const CLOSED: &str = "103";
 
 fn command(shop: &Shop, world: &World, simulator: &Simulator) -> Command {
     let mut command = shop.command(world, &["run", "--sweep-every", "200ms"]);
-    command.args(["--gateway-not-found-gap", "200ms", "--gateway-look-again-after", "200ms"]);
-    command.args(["--gateway-back-off-initial", "100ms"]).envs(simulator.wechat_v2_settings());
+    command.args([
+        "--gateway-not-found-gap",
+        "200ms",
+        "--gateway-look-again-after",
+        "200ms",
+    ]);
+    command
+        .args(["--gateway-back-off-initial", "100ms"])
+        .envs(simulator.wechat_v2_settings());
     command
 }
 
@@ -53,7 +60,10 @@ async fn an_unpaid_order_closes_a_paid_one_stays_and_a_late_payment_is_refunded(
     place_order(&shop, "order-paid").await;
     pay_late(&shop, &simulator, "order-late").await;
 
-    eventually("the unpaid order closes", async || status(&shop, "order-unpaid").await == CLOSED).await;
+    eventually("the unpaid order closes", async || {
+        status(&shop, "order-unpaid").await == CLOSED
+    })
+    .await;
     wait_for_rows(&world, 1, "received_payments where trade_no = 'order-paid'").await;
     wait_for_rows(&world, 1, "refunds where state = 'succeeded'").await;
 

@@ -18,10 +18,17 @@ impl Cluster {
         script("cluster", &["up"]).await;
         let settings = script("cluster", &["env"]).await;
         let settings = settings.lines().filter_map(|line| line.split_once('='));
-        let cluster = Self { settings: settings.map(|(name, value)| (name.to_owned(), value.to_owned())).collect() };
+        let cluster = Self {
+            settings: settings
+                .map(|(name, value)| (name.to_owned(), value.to_owned()))
+                .collect(),
+        };
         use_servers(Some(HashMap::from([
             ("OVERDUE_AMQP_URL".to_owned(), cluster.amqp_url(declares).to_owned()),
-            ("OVERDUE_MANAGEMENT_URL".to_owned(), cluster.settings["management_url1"].clone()),
+            (
+                "OVERDUE_MANAGEMENT_URL".to_owned(),
+                cluster.settings["management_url1"].clone(),
+            ),
         ])));
         cluster
     }

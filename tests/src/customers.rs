@@ -37,9 +37,15 @@ impl Shop {
     #[must_use]
     pub fn at(url: &str) -> Self {
         let parsed = DatabaseUrl::parse(&url.into()).expect("a URL");
-        let settings =
-            PoolSettings { connections_max: 4, statement_timeout: Duration::from_secs(5), purpose: Purpose::Shop };
-        Self { url: url.to_owned(), pool: SqlxPool::new(&parsed, &settings).expect("a pool") }
+        let settings = PoolSettings {
+            connections_max: 4,
+            statement_timeout: Duration::from_secs(5),
+            purpose: Purpose::Shop,
+        };
+        Self {
+            url: url.to_owned(),
+            pool: SqlxPool::new(&parsed, &settings).expect("a pool"),
+        }
     }
 
     /// Creates an order; whether that was confirmed.
@@ -51,7 +57,10 @@ impl Shop {
             id: OrderId::new(id).expect("an order ID"),
             amount_minor: 1999,
             currency: "CNY".to_owned(),
-            items: vec![Item { sku: "tea".to_owned(), quantity: 1 }],
+            items: vec![Item {
+                sku: "tea".to_owned(),
+                quantity: 1,
+            }],
             gateway: gateway.map(str::to_owned),
             payment_timeout,
         };
@@ -65,7 +74,10 @@ impl Shop {
                 }
             }
         };
-        tokio::time::timeout(Duration::from_secs(5), creating).await.ok().flatten()
+        tokio::time::timeout(Duration::from_secs(5), creating)
+            .await
+            .ok()
+            .flatten()
     }
 
     /// Marks an order as paid.
@@ -73,7 +85,9 @@ impl Shop {
     /// # Panics
     /// If no server takes writes for a minute, or the shop refuses.
     pub async fn pay(&self, id: &OrderId) {
-        shop::pay(&mut self.pool.get().await.expect("a connection"), id, None).await.expect("it is paid");
+        shop::pay(&mut self.pool.get().await.expect("a connection"), id, None)
+            .await
+            .expect("it is paid");
     }
 
     /// Cancels an order.
@@ -81,7 +95,9 @@ impl Shop {
     /// # Panics
     /// If no server takes writes for a minute, or the shop refuses.
     pub async fn cancel(&self, id: &OrderId) {
-        shop::cancel(&mut self.pool.get().await.expect("a connection"), id).await.expect("it is cancelled");
+        shop::cancel(&mut self.pool.get().await.expect("a connection"), id)
+            .await
+            .expect("it is cancelled");
     }
 
     /// Runs a command on this database, and fails unless it succeeds; `audit` does if the books are clean.
@@ -90,7 +106,11 @@ impl Shop {
     /// If it does not.
     pub async fn overdue(&self, world: &World, arguments: &[&str]) {
         let mut command = world.command(arguments);
-        let output = command.env("OVERDUE_DATABASE_URL", &self.url).output().await.expect("the program runs");
+        let output = command
+            .env("OVERDUE_DATABASE_URL", &self.url)
+            .output()
+            .await
+            .expect("the program runs");
         let [out, err] = [output.stdout, output.stderr].map(|text| String::from_utf8_lossy(&text).into_owned());
         assert!(output.status.success(), "{arguments:?}: {out}{err}");
     }
@@ -119,7 +139,10 @@ impl Shop {
     pub async fn is_quiet(&self) {
         let open = "select count(*) from orders where status = 'pending'";
         eventually("every order is settled", async || self.number(open).await == 0).await;
-        eventually("all is sent", async || self.number("select count(*) from outbox").await == 0).await;
+        eventually("all is sent", async || {
+            self.number("select count(*) from outbox").await == 0
+        })
+        .await;
     }
 
     /// Orders by their IDs, with their status.
@@ -127,7 +150,10 @@ impl Shop {
     /// # Panics
     /// If no server answers for a minute.
     pub async fn statuses(&self) -> BTreeMap<String, String> {
-        self.rows("select id::text, status::text from orders").await.into_iter().collect()
+        self.rows("select id::text, status::text from orders")
+            .await
+            .into_iter()
+            .collect()
     }
 
     /// What the database answers, as soon as there is one that does.
@@ -156,7 +182,11 @@ impl Shop {
 impl Customers {
     /// Some fifty a second. Their orders are called `name` and a number.
     pub fn come(shop: &Shop, name: &'static str) -> Self {
-        let (shop, orders, leave) = (shop.clone(), Arc::<Mutex<Vec<OrderId>>>::default(), CancellationToken::new());
+        let (shop, orders, leave) = (
+            shop.clone(),
+            Arc::<Mutex<Vec<OrderId>>>::default(),
+            CancellationToken::new(),
+        );
         let (noted, left) = (Arc::clone(&orders), leave.clone());
         let task = tokio::spawn(async move {
             for number in 0.. {

@@ -27,7 +27,9 @@ impl DevFolder {
         let mut builder = tempfile::Builder::new();
         builder.prefix("tea's [商店] $").permissions(permissions);
 
-        Self { folder: builder.tempdir().expect("a temporary folder") }
+        Self {
+            folder: builder.tempdir().expect("a temporary folder"),
+        }
     }
 
     /// Returns the path of the folder.
@@ -71,7 +73,13 @@ impl DevFolder {
     /// Runs shell commands, which must all succeed, and returns their output.
     pub async fn shell(&self, commands: &str) -> String {
         let path = format!("{}:{}", binary().with_file_name("").display(), env("PATH"));
-        let output = self.command("sh").args(["-ec", commands]).env("PATH", path).output().await.expect("sh runs");
+        let output = self
+            .command("sh")
+            .args(["-ec", commands])
+            .env("PATH", path)
+            .output()
+            .await
+            .expect("sh runs");
 
         assert!(output.status.success(), "{commands}: {output:?}");
         String::from_utf8_lossy(&output.stdout).into_owned()

@@ -27,17 +27,28 @@ pub struct ParkedMessage {
 
 impl Foreign {
     pub(crate) async fn connect(url: &str) -> Self {
-        let connection = Connection::connect(url, ConnectionProperties::default()).await.expect("the broker answers");
+        let connection = Connection::connect(url, ConnectionProperties::default())
+            .await
+            .expect("the broker answers");
         let channel = connection.create_channel().await.expect("a channel");
-        channel.confirm_select(ConfirmSelectOptions::default()).await.expect("confirm mode");
-        Self { _connection: connection, channel }
+        channel
+            .confirm_select(ConfirmSelectOptions::default())
+            .await
+            .expect("confirm mode");
+        Self {
+            _connection: connection,
+            channel,
+        }
     }
 
     /// Publishes a persistent message and waits for the confirm.
     pub async fn publish(&self, exchange: &str, routing_key: &str, body: &[u8], properties: BasicProperties) {
         let properties = properties.with_delivery_mode(2);
         let options = BasicPublishOptions::default();
-        let confirm = self.channel.basic_publish(exchange.into(), routing_key.into(), options, body, properties).await;
+        let confirm = self
+            .channel
+            .basic_publish(exchange.into(), routing_key.into(), options, body, properties)
+            .await;
         assert!(confirm.expect("published").await.expect("confirmed").is_ack());
     }
 
@@ -46,7 +57,10 @@ impl Foreign {
         let is_refused = async || {
             let (exchange, key) = ("overdue.lanes".into(), format!("{lane}.payment").into());
             let (options, properties) = (BasicPublishOptions::default(), BasicProperties::default());
-            let confirm = self.channel.basic_publish(exchange, key, options, b"842317", properties).await;
+            let confirm = self
+                .channel
+                .basic_publish(exchange, key, options, b"842317", properties)
+                .await;
             confirm.expect("published").await.expect("confirmed").is_nack()
         };
         eventually(&format!("the lane {lane} refuses messages"), is_refused).await;
@@ -54,15 +68,28 @@ impl Foreign {
 
     /// Publishes a bare order ID, or whatever else, so that it is due at once.
     pub async fn due_now(&self, body: &[u8]) {
-        self.publish("overdue.due", "30m.payment", body, BasicProperties::default()).await;
+        self.publish("overdue.due", "30m.payment", body, BasicProperties::default())
+            .await;
     }
 
     /// Declares a queue of this name that gets the events of this type, or pattern of types.
     pub async fn subscribe(&self, queue: &str, pattern: &str) {
-        let (options, nothing) = (QueueDeclareOptions { durable: true, ..Default::default() }, FieldTable::default);
-        self.channel.queue_declare(queue.into(), options, nothing()).await.expect("a queue");
+        let (options, nothing) = (
+            QueueDeclareOptions {
+                durable: true,
+                ..Default::default()
+            },
+            FieldTable::default,
+        );
+        self.channel
+            .queue_declare(queue.into(), options, nothing())
+            .await
+            .expect("a queue");
         let (exchange, options) = ("overdue.events".into(), QueueBindOptions::default());
-        self.channel.queue_bind(queue.into(), exchange, pattern.into(), options, nothing()).await.expect("a binding");
+        self.channel
+            .queue_bind(queue.into(), exchange, pattern.into(), options, nothing())
+            .await
+            .expect("a binding");
     }
 
     /// Takes messages out of the parked queue until there are `count`; fails if there are more.
@@ -81,7 +108,12 @@ impl Foreign {
     pub async fn take_at_least(&self, queue: &str, count: usize) -> Vec<ParkedMessage> {
         let mut messages = Vec::new();
         let channel = &self.channel;
-        let get = async || channel.basic_get(queue.into(), BasicGetOptions { no_ack: true }).await.expect("basic.get");
+        let get = async || {
+            channel
+                .basic_get(queue.into(), BasicGetOptions { no_ack: true })
+                .await
+                .expect("basic.get")
+        };
         let mut take = async || {
             while let Some(message) = get().await {
                 messages.push(ParkedMessage {
@@ -95,7 +127,10 @@ impl Foreign {
         // A closure that is called again and again cannot lend its counter out, hence the loop by hand.
         let deadline = tokio::time::Instant::now() + std::time::Duration::from_secs(60);
         while !take().await {
-            assert!(tokio::time::Instant::now() < deadline, "{queue} had fewer than {count} messages");
+            assert!(
+                tokio::time::Instant::now() < deadline,
+                "{queue} had fewer than {count} messages"
+            );
             tokio::time::sleep(std::time::Duration::from_millis(20)).await;
         }
         messages
@@ -103,16 +138,28 @@ impl Foreign {
 
     /// The number of messages in a queue that no consumer has received.
     pub async fn messages(&self, queue: &str) -> u32 {
-        let options = QueueDeclareOptions { passive: true, ..Default::default() };
-        let declared = self.channel.queue_declare(queue.into(), options, FieldTable::default()).await;
+        let options = QueueDeclareOptions {
+            passive: true,
+            ..Default::default()
+        };
+        let declared = self
+            .channel
+            .queue_declare(queue.into(), options, FieldTable::default())
+            .await;
         declared.expect("the queue").message_count()
     }
 
     /// Waits until somebody consumes a queue.
     pub async fn queue_is_consumed(&self, queue: &str) {
-        let options = QueueDeclareOptions { passive: true, ..Default::default() };
+        let options = QueueDeclareOptions {
+            passive: true,
+            ..Default::default()
+        };
         eventually(&format!("{queue} is consumed"), async || {
-            let declared = self.channel.queue_declare(queue.into(), options, FieldTable::default()).await;
+            let declared = self
+                .channel
+                .queue_declare(queue.into(), options, FieldTable::default())
+                .await;
             declared.expect("the queue").consumer_count() > 0
         })
         .await;
@@ -120,7 +167,10 @@ impl Foreign {
 
     /// Waits until a queue holds `count` messages that nobody has taken.
     pub async fn queue_holds(&self, queue: &str, count: u32) {
-        eventually(&format!("{queue} holds {count}"), async || self.messages(queue).await == count).await;
+        eventually(&format!("{queue} holds {count}"), async || {
+            self.messages(queue).await == count
+        })
+        .await;
     }
 }
 

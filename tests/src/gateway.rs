@@ -55,7 +55,10 @@ pub fn impatient() -> GatewaySettings {
             denied_for: Duration::from_secs(1),
             payable_for: Duration::from_secs(3600),
         },
-        back_off: Policy { initial: Duration::from_millis(100), max: Duration::from_millis(500) },
+        back_off: Policy {
+            initial: Duration::from_millis(100),
+            max: Duration::from_millis(500),
+        },
         attempts_max: 30,
         later_max: Duration::ZERO,
         unavailable_delay: Duration::from_millis(500),
@@ -87,7 +90,9 @@ pub fn v3_credentials(simulator: &Simulator) -> V3Credentials {
         serial_no: MERCHANT_SERIAL.to_owned(),
         private_key: merchant_key(simulator.keys()),
         api_v3_key: Some(API_V3_KEY.into()),
-        keys: vec![VerificationKey::from_certificate(&platform.certificates().expect("a certificate")[0])],
+        keys: vec![VerificationKey::from_certificate(
+            &platform.certificates().expect("a certificate")[0],
+        )],
     }
 }
 
@@ -98,7 +103,10 @@ pub fn key_file(path: &Path) -> KeyFile {
 }
 
 fn merchant_key(keys: &Keys) -> PrivateKey {
-    key_file(&keys.merchant_key_file()).private_key().expect("the merchant's key").clone()
+    key_file(&keys.merchant_key_file())
+        .private_key()
+        .expect("the merchant's key")
+        .clone()
 }
 
 /// The program's own settings for the simulator's WeChat Pay.
@@ -114,7 +122,11 @@ pub fn alipay_environment(simulator: &Simulator) -> Vec<(&'static str, String)> 
 }
 
 fn settings_of(simulator: &Simulator, prefix: &str) -> Vec<(&'static str, String)> {
-    simulator.settings().into_iter().filter(|(name, _)| name.starts_with(prefix)).collect()
+    simulator
+        .settings()
+        .into_iter()
+        .filter(|(name, _)| name.starts_with(prefix))
+        .collect()
 }
 
 /// A client of the simulator's WeChat Pay.
@@ -136,7 +148,10 @@ pub fn alipay_settings(simulator: &Simulator) -> AlipaySettings {
         base_url: simulator.alipay_url().parse().expect("a URL"),
         app_id: ALIPAY_APP_ID.to_owned(),
         private_key: merchant_key(keys),
-        public_keys: key_file(&keys.public_key_file(Signer::PublicKey)).public_keys().expect("Alipay's key").to_vec(),
+        public_keys: key_file(&keys.public_key_file(Signer::PublicKey))
+            .public_keys()
+            .expect("Alipay's key")
+            .to_vec(),
         certificates: None,
     }
 }
@@ -186,7 +201,10 @@ pub fn gateways(simulator: &Simulator, settings: GatewaySettings) -> Gateways {
 pub fn gateways_of(wechat: &Simulator, http: &Simulator, settings: GatewaySettings) -> Gateways {
     let mut gateways: HashMap<String, Arc<dyn PaymentGateway>> = HashMap::new();
     gateways.insert("alipay".to_owned(), Arc::new(alipay(wechat, settings.call_timeout)));
-    gateways.insert("wechat".to_owned(), Arc::new(patient_wechat(wechat, settings.call_timeout)));
+    gateways.insert(
+        "wechat".to_owned(),
+        Arc::new(patient_wechat(wechat, settings.call_timeout)),
+    );
     gateways.insert("stripe".to_owned(), Arc::new(stripe(wechat, settings.call_timeout)));
     gateways.insert("http".to_owned(), Arc::new(signed_http(http, settings.call_timeout)));
     Gateways::new(gateways, settings)
@@ -195,8 +213,16 @@ pub fn gateways_of(wechat: &Simulator, http: &Simulator, settings: GatewaySettin
 /// Returns the simulator's WeChat Pay with the APIv2 key alone.
 #[must_use]
 pub fn wechat_v2_gateways(simulator: &Simulator, settings: GatewaySettings) -> Gateways {
-    let v2 = V2Credentials { key: API_V2_KEY.into(), sign_type: SignType::Md5, refund_transport: None };
-    let account = WeChatSettings { v2: Some(v2), v3: None, ..wechat_settings(simulator) };
+    let v2 = V2Credentials {
+        key: API_V2_KEY.into(),
+        sign_type: SignType::Md5,
+        refund_transport: None,
+    };
+    let account = WeChatSettings {
+        v2: Some(v2),
+        v3: None,
+        ..wechat_settings(simulator)
+    };
 
     let environment = Environment::system(settings.call_timeout).expect("an HTTP client");
     let client: Arc<dyn PaymentGateway> = Arc::new(WeChatPay::new(account, environment).expect("valid settings"));
@@ -211,7 +237,9 @@ pub fn impatient_command(world: &World, simulator: &Simulator, only: &str) -> Co
     command.envs(alipay_environment(simulator));
     command.env("OVERDUE_WECHAT_APPID", format!("{APPID},{MINI_PROGRAM_APPID}"));
     command.env("OVERDUE_HTTP_GATEWAY_URL", simulator.service_url());
-    command.env("OVERDUE_HTTP_GATEWAY_KEY_ID", SERVICE_KEY.0).env("OVERDUE_HTTP_GATEWAY_SECRET", SERVICE_KEY.1);
+    command
+        .env("OVERDUE_HTTP_GATEWAY_KEY_ID", SERVICE_KEY.0)
+        .env("OVERDUE_HTTP_GATEWAY_SECRET", SERVICE_KEY.1);
     for (setting, value) in [
         ("--sweep-every", "100ms"),
         ("--sweep-grace", "100ms"),
@@ -253,7 +281,11 @@ impl World {
     pub async fn order_without_trade(&self, gateway: &str) -> Order {
         let new = self.new_order(&[("tea", 1)], Duration::from_secs(3600));
         let id = OrderId::new(&format!("trade-{}", new.id)).expect("an order ID");
-        let new = NewOrder { id, gateway: Some(gateway.to_owned()), ..new };
+        let new = NewOrder {
+            id,
+            gateway: Some(gateway.to_owned()),
+            ..new
+        };
         self.create_overdue(&new).await
     }
 }

@@ -10,9 +10,12 @@ use crate::read;
 pub fn section(path: &str, heading: &str) -> String {
     let text = read(path);
     let is_heading = |line: &&str| line.starts_with('#');
-    let mut lines =
-        text.lines().skip_while(|line| !(is_heading(line) && line.trim_start_matches(['#', ' ']).starts_with(heading)));
-    lines.next().unwrap_or_else(|| panic!("{path} has no heading {heading:?}"));
+    let mut lines = text
+        .lines()
+        .skip_while(|line| !(is_heading(line) && line.trim_start_matches(['#', ' ']).starts_with(heading)));
+    lines
+        .next()
+        .unwrap_or_else(|| panic!("{path} has no heading {heading:?}"));
     // Comments in code blocks begin like headings.
     let mut is_code = false;
     let lines = lines.take_while(|line| {
@@ -27,7 +30,9 @@ pub fn section(path: &str, heading: &str) -> String {
 pub fn code_blocks(text: &str, language: &str) -> Vec<String> {
     let mut blocks = Vec::new();
     for (index, part) in text.split("```").enumerate() {
-        let Some((marked_as, code)) = part.split_once('\n').filter(|_| index % 2 == 1) else { continue };
+        let Some((marked_as, code)) = part.split_once('\n').filter(|_| index % 2 == 1) else {
+            continue;
+        };
         if language.is_empty() || marked_as == language {
             blocks.push(code.to_owned());
         }
@@ -63,7 +68,9 @@ pub fn anchors(text: &str) -> Vec<String> {
     });
     let anchor = |heading: &str| {
         let title = heading.trim_start_matches('#').trim().to_lowercase();
-        let kept = title.chars().filter(|char| char.is_alphanumeric() || [' ', '-', '_'].contains(char));
+        let kept = title
+            .chars()
+            .filter(|char| char.is_alphanumeric() || [' ', '-', '_'].contains(char));
         kept.map(|char| if char == ' ' { '-' } else { char }).collect()
     };
     headings.map(anchor).collect()

@@ -21,7 +21,10 @@ pub fn free_port() -> u16 {
     static RETURNED: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
 
     loop {
-        let port = TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr()).expect("a port").port();
+        let port = TcpListener::bind("127.0.0.1:0")
+            .and_then(|listener| listener.local_addr())
+            .expect("a port")
+            .port();
         if RETURNED.lock().expect("no panic with the lock").insert(port) {
             return port;
         }
@@ -41,7 +44,9 @@ impl MySqlKind {
     /// Returns the kind that `OVERDUE_TEST_MYSQLD` selects: MySQL if it names a `mysqld`, otherwise MariaDB.
     #[must_use]
     pub fn selected() -> Self {
-        let mysqld = std::env::var("OVERDUE_TEST_MYSQLD").ok().filter(|path| !path.is_empty());
+        let mysqld = std::env::var("OVERDUE_TEST_MYSQLD")
+            .ok()
+            .filter(|path| !path.is_empty());
         mysqld.map_or(Self::MariaDb, Self::MySql)
     }
 
@@ -50,7 +55,11 @@ impl MySqlKind {
         match self {
             Self::MariaDb => (
                 "mariadb-install-db",
-                &["--auth-root-authentication-method=normal", "--skip-test-db", "--innodb-log-file-size=8M"],
+                &[
+                    "--auth-root-authentication-method=normal",
+                    "--skip-test-db",
+                    "--innodb-log-file-size=8M",
+                ],
             ),
             Self::MySql(mysqld) => (mysqld, &["--initialize-insecure", "--innodb-redo-log-capacity=8M"]),
         }
@@ -69,7 +78,11 @@ impl MySqlKind {
             if !kept.exists() {
                 let new = std::env::temp_dir().join(format!("overdue-mysql-{}", std::process::id()));
                 std::fs::create_dir_all(&new).expect("a folder");
-                let made = command(self.installation(), &new).stdin(Stdio::null()).output().await.expect("it runs");
+                let made = command(self.installation(), &new)
+                    .stdin(Stdio::null())
+                    .output()
+                    .await
+                    .expect("it runs");
                 assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
                 let copied = kept.with_file_name(format!("new-data-{}", std::process::id()));
                 copy(&new.join("data"), &copied).await;
@@ -110,7 +123,13 @@ impl MySqlServer {
     pub async fn start(world: &World, kind: MySqlKind, options: &[&str]) -> Self {
         let directory = std::env::temp_dir().join(format!("overdue-mysql-{}", world.vhost));
         let options = options.iter().map(|&option| option.to_owned()).collect();
-        let mut server = Self { kind, directory, port: free_port(), options, process: None };
+        let mut server = Self {
+            kind,
+            directory,
+            port: free_port(),
+            options,
+            process: None,
+        };
         std::fs::create_dir_all(&server.directory).expect("a folder");
         copy(&server.kind.new_data().await, &server.directory.join("data")).await;
         server.run(world).await;
@@ -126,11 +145,17 @@ impl MySqlServer {
         let directory = self.directory.display();
         command
             .args(["--bind-address=127.0.0.1", &format!("--port={}", self.port)])
-            .args([format!("--socket={directory}/socket"), format!("--pid-file={directory}/pid")])
+            .args([
+                format!("--socket={directory}/socket"),
+                format!("--pid-file={directory}/pid"),
+            ])
             .args(&self.options);
         self.process = Some(world.start_command(command));
         let port = self.port;
-        eventually("the server answers", async || TcpStream::connect(("127.0.0.1", port)).await.is_ok()).await;
+        eventually("the server answers", async || {
+            TcpStream::connect(("127.0.0.1", port)).await.is_ok()
+        })
+        .await;
     }
 
     /// Connects as `root`.
@@ -138,11 +163,19 @@ impl MySqlServer {
     /// # Panics
     /// If the server refuses it.
     pub async fn connect(&self, database: &str) -> MySqlConnection {
-        let options = MySqlConnectOptions::new().host("127.0.0.1").port(self.port).username("root").database(database);
+        let options = MySqlConnectOptions::new()
+            .host("127.0.0.1")
+            .port(self.port)
+            .username("root")
+            .database(database);
         // Some tests give the server ciphers that the driver lacks.
         let options = options.ssl_mode(MySqlSslMode::Disabled);
         // Filling a table takes seconds, and its statement is long.
-        options.disable_statement_logging().connect().await.expect("a connection")
+        options
+            .disable_statement_logging()
+            .connect()
+            .await
+            .expect("a connection")
     }
 
     /// A transaction of somebody else in this database that locks the rows of a query until it is dropped.
@@ -175,18 +208,28 @@ impl Drop for MySqlServer {
 
 async fn copy(from: &Path, to: &Path) {
     let copied = Command::new("cp").arg("--recursive").args([from, to]).status().await;
-    assert!(copied.is_ok_and(|status| status.success()), "cannot copy {}", from.display());
+    assert!(
+        copied.is_ok_and(|status| status.success()),
+        "cannot copy {}",
+        from.display()
+    );
 }
 
 /// Returns the command for a program of a server that has this folder.
 fn command((program, options): (&str, &[&str]), directory: &Path) -> Command {
     // Neither server runs as root unless it is told to.
     static IS_ROOT: LazyLock<bool> = LazyLock::new(|| {
-        std::process::Command::new("id").arg("-u").output().is_ok_and(|output| output.stdout.trim_ascii() == b"0")
+        std::process::Command::new("id")
+            .arg("-u")
+            .output()
+            .is_ok_and(|output| output.stdout.trim_ascii() == b"0")
     });
     let directory = directory.display();
     let mut command = Command::new(program);
-    command.arg("--no-defaults").args(options).args(IS_ROOT.then_some("--user=root"));
+    command
+        .arg("--no-defaults")
+        .args(options)
+        .args(IS_ROOT.then_some("--user=root"));
     // A server that starts deletes temporary files of others in the same folder.
     command.args([format!("--datadir={directory}/data"), format!("--tmpdir={directory}")]);
     command

@@ -16,8 +16,16 @@ impl World {
              t = threading.Thread(target=work); t.start(); t.join()"
         );
         let arguments = ["-c", &script, &self.amqp_url];
-        let output = tokio::process::Command::new("python3").args(arguments).output().await.expect("Python runs");
+        let output = tokio::process::Command::new("python3")
+            .args(arguments)
+            .output()
+            .await
+            .expect("Python runs");
         let said = String::from_utf8_lossy(&output.stdout);
-        assert!(said.contains("done"), "{said} {}", String::from_utf8_lossy(&output.stderr));
+        assert!(
+            said.contains("done"),
+            "{said} {}",
+            String::from_utf8_lossy(&output.stderr)
+        );
     }
 }

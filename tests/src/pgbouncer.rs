@@ -20,7 +20,10 @@ impl PgBouncer {
     /// If it is not installed.
     pub async fn start(world: &World, pool_mode: &str) -> Self {
         let mut url: Url = world.database_url.parse().expect("a URL");
-        let [host, port] = [url.host_str().unwrap_or_default().to_owned(), url.port().unwrap_or(5432).to_string()];
+        let [host, port] = [
+            url.host_str().unwrap_or_default().to_owned(),
+            url.port().unwrap_or(5432).to_string(),
+        ];
         let (user, password) = (url.username().to_owned(), url.password().unwrap_or_default().to_owned());
         let free = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
         let own_port = free.local_addr().expect("a port").port();
@@ -42,7 +45,11 @@ impl PgBouncer {
         let process = Process::spawn(command, "pgbouncer");
         process.says("process up").await;
         url.set_port(Some(own_port)).expect("a port");
-        Self { url: url.to_string(), process, folder }
+        Self {
+            url: url.to_string(),
+            process,
+            folder,
+        }
     }
 
     /// Ends it.
@@ -54,5 +61,8 @@ impl PgBouncer {
 
 fn program() -> &'static Path {
     let places = ["/usr/sbin/pgbouncer", "/usr/bin/pgbouncer", "/usr/local/bin/pgbouncer"].map(Path::new);
-    places.into_iter().find(|path| path.is_file()).expect("PgBouncer is missing: `make test-all` installs it")
+    places
+        .into_iter()
+        .find(|path| path.is_file())
+        .expect("PgBouncer is missing: `make test-all` installs it")
 }

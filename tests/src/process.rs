@@ -30,7 +30,11 @@ pub fn binary() -> PathBuf {
     static FOUND: LazyLock<PathBuf> = LazyLock::new(|| {
         let ours = std::env::current_exe().expect("the path of the tests");
         let beside = |path: &Path| {
-            path.ancestors().skip(1).take(2).map(|directory| directory.join("overdue")).find(|path| path.is_file())
+            path.ancestors()
+                .skip(1)
+                .take(2)
+                .map(|directory| directory.join("overdue"))
+                .find(|path| path.is_file())
         };
         let found = beside(&ours).or_else(|| beside(&in_target_directory(&ours)?));
         found.unwrap_or_else(|| panic!("overdue is missing beside {}: `make test` builds it", ours.display()))
@@ -42,8 +46,11 @@ pub fn binary() -> PathBuf {
 /// programs in the second.
 fn in_target_directory(path: &Path) -> Option<PathBuf> {
     let mut cargo = std::process::Command::new(env!("CARGO"));
-    let output =
-        cargo.args(["metadata", "--format-version=1", "--no-deps"]).current_dir(repository("")).output().ok()?;
+    let output = cargo
+        .args(["metadata", "--format-version=1", "--no-deps"])
+        .current_dir(repository(""))
+        .output()
+        .ok()?;
     let metadata: serde_json::Value = serde_json::from_slice(&output.stdout).ok()?;
     let relative = path.strip_prefix(metadata["build_directory"].as_str()?).ok()?;
     Some(Path::new(metadata["target_directory"].as_str()?).join(relative))
@@ -70,7 +77,10 @@ impl Process {
 
     /// Waits until the log says `text`.
     pub async fn says(&self, text: &str) {
-        eventually(&format!("the log says {text:?}"), async || self.log_text().contains(text)).await;
+        eventually(&format!("the log says {text:?}"), async || {
+            self.log_text().contains(text)
+        })
+        .await;
     }
 
     /// What it has logged so far.
@@ -110,7 +120,10 @@ impl Process {
     pub async fn http_base_before_roles(&self) -> String {
         self.says("address=").await;
         let log = self.log_text();
-        let address = log.split("address=").nth(1).and_then(|rest| rest.split_whitespace().next());
+        let address = log
+            .split("address=")
+            .nth(1)
+            .and_then(|rest| rest.split_whitespace().next());
         format!("http://{}", address.expect("an address"))
     }
 
@@ -122,7 +135,14 @@ impl Process {
     /// Sends SIGTERM.
     pub async fn terminate(&self) {
         let id = self.id().to_string();
-        assert!(Command::new("kill").args(["-TERM", &id]).status().await.expect("kill").success());
+        assert!(
+            Command::new("kill")
+                .args(["-TERM", &id])
+                .status()
+                .await
+                .expect("kill")
+                .success()
+        );
     }
 
     /// Ends it as a supervisor does.
@@ -138,7 +158,9 @@ impl Process {
     /// Waits until it has ended by itself.
     pub async fn ended(&mut self) -> ExitStatus {
         let ended = timeout(Duration::from_secs(60), self.child.wait()).await;
-        ended.unwrap_or_else(|_| panic!("it did not end; its log:\n{}", self.log_text())).expect("a status")
+        ended
+            .unwrap_or_else(|_| panic!("it did not end; its log:\n{}", self.log_text()))
+            .expect("a status")
     }
 }
 
@@ -157,7 +179,11 @@ impl Drop for Process {
 /// If it fails, with what it said.
 pub async fn script(name: &str, arguments: &[&str]) -> String {
     let path = repository("scripts").join(name);
-    let output = Command::new(&path).args(arguments).output().await.expect("the script runs");
+    let output = Command::new(&path)
+        .args(arguments)
+        .output()
+        .await
+        .expect("the script runs");
     let said = String::from_utf8_lossy(&output.stderr).into_owned();
     assert!(output.status.success(), "{name} {arguments:?}: {said}");
     String::from_utf8_lossy(&output.stdout).into_owned()

@@ -25,14 +25,22 @@ fn slot() -> Option<String> {
 
 /// Returns the name of the database that the others are copied from.
 fn template() -> String {
-    if slot().is_some() { "guards_template".to_owned() } else { format!("t{}_0", std::process::id()) }
+    if slot().is_some() {
+        "guards_template".to_owned()
+    } else {
+        format!("t{}_0", std::process::id())
+    }
 }
 
 /// Returns a name that no other world has.
 pub(crate) fn new_name() -> String {
     static COUNT: AtomicU32 = AtomicU32::new(1);
     let prefix = slot().map_or("t".to_owned(), |slot| slot + "_");
-    format!("{prefix}{}_{}", std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed))
+    format!(
+        "{prefix}{}_{}",
+        std::process::id(),
+        COUNT.fetch_add(1, Ordering::Relaxed)
+    )
 }
 
 /// Returns true if the process that made a world has ended. Must be called before this process makes one, because an
@@ -41,8 +49,12 @@ fn is_left_over(name: &str) -> bool {
     if let Some(slot) = slot() {
         return name.starts_with(&format!("{slot}_"));
     }
-    let Some((process, _)) = name.strip_prefix('t').and_then(|rest| rest.split_once('_')) else { return false };
-    process.parse().is_ok_and(|id: u32| id == std::process::id() || !local::is_running(id))
+    let Some((process, _)) = name.strip_prefix('t').and_then(|rest| rest.split_once('_')) else {
+        return false;
+    };
+    process
+        .parse()
+        .is_ok_and(|id: u32| id == std::process::id() || !local::is_running(id))
 }
 
 /// Deletes the databases of earlier runs and creates the template, once for the process.
@@ -75,7 +87,10 @@ async fn compact_catalogue(template: &mut PgConnection) {
     let tables = "select string_agg(relname, ', ') from pg_class
                   where relnamespace = 'pg_catalog'::regnamespace and relkind = 'r' and not relisshared
                     and pg_relation_size(oid) > 0";
-    let tables: String = sqlx::query_scalar(tables).fetch_one(&mut *template).await.expect("the catalogue");
+    let tables: String = sqlx::query_scalar(tables)
+        .fetch_one(&mut *template)
+        .await
+        .expect("the catalogue");
 
     execute(template, &format!("vacuum full {tables}")).await;
 }
@@ -99,7 +114,11 @@ pub(crate) async fn prepare_broker(topology: &Topology) {
 pub(crate) async fn new_vhost() -> String {
     let name = new_name();
     management(Method::PUT, &["vhosts", &name], Some(json!({}))).await;
-    let user = env("OVERDUE_AMQP_URL").parse::<Url>().expect("a URL").username().to_owned();
+    let user = env("OVERDUE_AMQP_URL")
+        .parse::<Url>()
+        .expect("a URL")
+        .username()
+        .to_owned();
     let all = json!({ "configure": ".*", "write": ".*", "read": ".*" });
     management(Method::PUT, &["permissions", &name, &user], Some(all)).await;
     name
@@ -113,16 +132,29 @@ pub(crate) async fn delete_vhost(name: &str) {
 
 async fn vhost_names() -> Vec<String> {
     let vhosts = management(Method::GET, &["vhosts"], None).await;
-    vhosts.as_array().into_iter().flatten().filter_map(|vhost| vhost["name"].as_str().map(str::to_owned)).collect()
+    vhosts
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter_map(|vhost| vhost["name"].as_str().map(str::to_owned))
+        .collect()
 }
 
 /// Creates a database with the schema in it.
 pub(crate) async fn create_database(name: &str) {
-    execute(&mut admin_connection().await, &format!("create database {name} template {}", template())).await;
+    execute(
+        &mut admin_connection().await,
+        &format!("create database {name} template {}", template()),
+    )
+    .await;
 }
 
 pub(crate) async fn delete_database(name: &str) {
-    execute(&mut admin_connection().await, &format!("drop database if exists {name} with (force)")).await;
+    execute(
+        &mut admin_connection().await,
+        &format!("drop database if exists {name} with (force)"),
+    )
+    .await;
 }
 
 async fn databases(admin: &mut PgConnection) -> Vec<String> {
@@ -131,9 +163,14 @@ async fn databases(admin: &mut PgConnection) -> Vec<String> {
 }
 
 async fn admin_connection() -> PgConnection {
-    PgConnection::connect(&env("OVERDUE_DATABASE_URL")).await.expect("the database server answers")
+    PgConnection::connect(&env("OVERDUE_DATABASE_URL"))
+        .await
+        .expect("the database server answers")
 }
 
 pub(crate) async fn execute(connection: &mut PgConnection, statements: &str) {
-    sqlx::raw_sql(AssertSqlSafe(statements)).execute(connection).await.expect(statements);
+    sqlx::raw_sql(AssertSqlSafe(statements))
+        .execute(connection)
+        .await
+        .expect(statements);
 }

@@ -65,7 +65,10 @@ impl Proxy {
     pub async fn between(address: &str, target: &str) -> Self {
         let listener = TcpListener::bind((address, 0)).await.expect("a free port");
         let address = listener.local_addr().expect("an address");
-        let shared = Arc::new(Shared { target: Mutex::new(target.to_owned()), ..Shared::default() });
+        let shared = Arc::new(Shared {
+            target: Mutex::new(target.to_owned()),
+            ..Shared::default()
+        });
         tokio::spawn(accept(listener, Arc::clone(&shared)));
         Self { address, shared }
     }
@@ -88,7 +91,9 @@ impl Proxy {
 
     /// Everything takes so long to get through, either way.
     pub fn delay(&self, delay: Duration) {
-        self.shared.delay_ms.store(u64::try_from(delay.as_millis()).unwrap_or(u64::MAX), Ordering::Relaxed);
+        self.shared
+            .delay_ms
+            .store(u64::try_from(delay.as_millis()).unwrap_or(u64::MAX), Ordering::Relaxed);
     }
 
     /// What the program sends from now on, over the connections that it has, does not arrive.
@@ -127,7 +132,10 @@ impl Shared {
             return None;
         }
         let (mode, watcher) = watch::channel(Mode::Pass);
-        self.connections.lock().unwrap_or_else(PoisonError::into_inner).push(mode);
+        self.connections
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .push(mode);
         Some(watcher)
     }
 }
@@ -136,7 +144,9 @@ async fn accept(listener: TcpListener, shared: Arc<Shared>) {
     while let Ok((client, _)) = listener.accept().await {
         let Some(mode) = shared.admit() else { continue };
         let target = shared.target.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let Ok(server) = TcpStream::connect(target).await else { continue };
+        let Ok(server) = TcpStream::connect(target).await else {
+            continue;
+        };
         let (client_read, client_write) = client.into_split();
         let (server_read, server_write) = server.into_split();
         tokio::spawn(pump(client_read, server_write, mode.clone(), true, Arc::clone(&shared)));

@@ -56,7 +56,13 @@ impl Receiver {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("an address");
         let script: Script = Box::new(|_| Reply::status(204));
-        let state = State { received: Vec::new(), connections: 0, under_way: 0, under_way_max: 0, script };
+        let state = State {
+            received: Vec::new(),
+            connections: 0,
+            under_way: 0,
+            under_way_max: 0,
+            script,
+        };
         let state = Arc::new(Mutex::new(state));
         let shared = Arc::clone(&state);
         let task = tokio::spawn(async move {
@@ -117,7 +123,10 @@ impl Received {
     /// A header.
     #[must_use]
     pub fn header(&self, name: &str) -> &str {
-        self.headers.iter().find(|(known, _)| known == name).map_or("", |(_, value)| value)
+        self.headers
+            .iter()
+            .find(|(known, _)| known == name)
+            .map_or("", |(_, value)| value)
     }
 
     /// The event.
@@ -155,12 +164,18 @@ async fn answer(stream: &mut TcpStream, reply: Reply) -> bool {
         Reply::HangsUp => false,
         Reply::Status(status, headers, delay) => {
             tokio::time::sleep(delay).await;
-            let headers: String = headers.iter().map(|(name, value)| format!("{name}: {value}\r\n")).collect();
+            let headers: String = headers
+                .iter()
+                .map(|(name, value)| format!("{name}: {value}\r\n"))
+                .collect();
             let text = format!("HTTP/1.1 {status} X\r\ncontent-length: 0\r\n{headers}\r\n");
             stream.write_all(text.as_bytes()).await.is_ok()
         }
         Reply::Body(status, headers, body) => {
-            let headers: String = headers.iter().map(|(name, value)| format!("{name}: {value}\r\n")).collect();
+            let headers: String = headers
+                .iter()
+                .map(|(name, value)| format!("{name}: {value}\r\n"))
+                .collect();
             let head = format!("HTTP/1.1 {status} X\r\ncontent-length: {}\r\n{headers}\r\n", body.len());
             stream.write_all(&[head.into_bytes(), body].concat()).await.is_ok()
         }
@@ -201,7 +216,11 @@ async fn request(stream: &mut TcpStream, bytes: &mut Vec<u8>) -> Option<Received
     }
     let body = bytes[end..end + length].to_vec();
     bytes.drain(..end + length);
-    Some(Received { target: head.split(' ').nth(1)?.to_owned(), headers, body })
+    Some(Received {
+        target: head.split(' ').nth(1)?.to_owned(),
+        headers,
+        body,
+    })
 }
 
 fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {

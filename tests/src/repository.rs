@@ -6,7 +6,10 @@ use std::path::{Path, PathBuf};
 /// Never: the tests have a folder of their own in it.
 #[must_use]
 pub fn repository(path: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the repository").join(path)
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .parent()
+        .expect("the repository")
+        .join(path)
 }
 
 /// Returns the text of a file in the repository.
@@ -26,7 +29,11 @@ pub fn read(path: &str) -> String {
 pub fn shop_tables(name: &str) -> String {
     let sql = read(&format!("tests/shops/tables/{name}.sql"));
     // The demo plays this shop.
-    if name == "mall" { read("crates/mall-sim/src/tables.sql") + &sql } else { sql }
+    if name == "mall" {
+        read("crates/mall-sim/src/tables.sql") + &sql
+    } else {
+        sql
+    }
 }
 
 /// Returns the file of a known shop, from `examples/shops` or the folder in `OVERDUE_TEST_SHOP_FILES`.
@@ -46,7 +53,13 @@ pub fn shop_file_text(name: &str) -> String {
 #[must_use]
 pub fn sql_files(folder: &str) -> Vec<String> {
     let entries = std::fs::read_dir(repository(folder)).expect(folder);
-    let mut paths: Vec<_> = entries.map(|entry| entry.expect(folder).path()).filter(|path| path.is_file()).collect();
+    let mut paths: Vec<_> = entries
+        .map(|entry| entry.expect(folder).path())
+        .filter(|path| path.is_file())
+        .collect();
     paths.sort();
-    paths.iter().map(|path| std::fs::read_to_string(path).expect(folder)).collect()
+    paths
+        .iter()
+        .map(|path| std::fs::read_to_string(path).expect(folder))
+        .collect()
 }

@@ -11,6 +11,11 @@ use crate::repository;
 /// If `libnss-wrapper` is not installed.
 pub fn use_own_resolver(command: &mut Command) -> &mut Command {
     let library = format!("/usr/lib/{}-linux-gnu/libnss_wrapper.so", std::env::consts::ARCH);
-    assert!(Path::new(&library).is_file(), "libnss-wrapper is missing: `make test-all` installs it");
-    command.env("LD_PRELOAD", library).env("NSS_WRAPPER_HOSTS", repository("tests/src/resolver/hosts"))
+    assert!(
+        Path::new(&library).is_file(),
+        "libnss-wrapper is missing: `make test-all` installs it"
+    );
+    command
+        .env("LD_PRELOAD", library)
+        .env("NSS_WRAPPER_HOSTS", repository("tests/src/resolver/hosts"))
 }

@@ -58,9 +58,17 @@ pub async fn put_servers_back() {
     script("local", &["standby-down"]).await;
     script("local", &["up"]).await;
     set_consumer_timeout(1_800_000, 60_000).await;
-    let mut connection = PgConnection::connect(&env("OVERDUE_DATABASE_URL")).await.expect("PostgreSQL answers");
-    for statement in ["alter system reset synchronous_standby_names", "select pg_reload_conf()"] {
-        sqlx::raw_sql(statement).execute(&mut connection).await.expect(statement);
+    let mut connection = PgConnection::connect(&env("OVERDUE_DATABASE_URL"))
+        .await
+        .expect("PostgreSQL answers");
+    for statement in [
+        "alter system reset synchronous_standby_names",
+        "select pg_reload_conf()",
+    ] {
+        sqlx::raw_sql(statement)
+            .execute(&mut connection)
+            .await
+            .expect(statement);
     }
 }
 
@@ -81,19 +89,29 @@ pub async fn management(method: Method, path: &[&str], body: Option<Value>) -> V
     install();
     // A client belongs to the runtime that uses it, and each test has one of its own.
     // Reading the system's authorities takes longer than most requests.
-    let client = Client::builder().tls_certs_only([]).timeout(Duration::from_secs(60)).build().expect("an HTTP client");
-    let base: Url = env("OVERDUE_MANAGEMENT_URL").parse().expect("OVERDUE_MANAGEMENT_URL is a URL");
+    let client = Client::builder()
+        .tls_certs_only([])
+        .timeout(Duration::from_secs(60))
+        .build()
+        .expect("an HTTP client");
+    let base: Url = env("OVERDUE_MANAGEMENT_URL")
+        .parse()
+        .expect("OVERDUE_MANAGEMENT_URL is a URL");
     let host = format!(
         "{}://{}:{}",
         base.scheme(),
         base.host_str().unwrap_or_default(),
         base.port_or_known_default().unwrap_or(80)
     );
-    let path: Vec<String> =
-        path.iter().map(|segment| utf8_percent_encode(segment, NON_ALPHANUMERIC).to_string()).collect();
+    let path: Vec<String> = path
+        .iter()
+        .map(|segment| utf8_percent_encode(segment, NON_ALPHANUMERIC).to_string())
+        .collect();
     let url = format!("{host}/api/{}", path.join("/"));
     for attempt in 1.. {
-        let mut request = client.request(method.clone(), &url).basic_auth(base.username(), base.password());
+        let mut request = client
+            .request(method.clone(), &url)
+            .basic_auth(base.username(), base.password());
         if let Some(body) = &body {
             request = request.json(body);
         }
@@ -126,5 +144,8 @@ pub(crate) fn install() {
     let _ = rustls::crypto::ring::default_provider().install_default();
     let filter =
         tracing_subscriber::EnvFilter::new("info,overdue_worker=debug,overdue_relay=debug,lapin=off,sqlx=warn");
-    let _ = tracing_subscriber::fmt().with_env_filter(filter).with_test_writer().try_init();
+    let _ = tracing_subscriber::fmt()
+        .with_env_filter(filter)
+        .with_test_writer()
+        .try_init();
 }

@@ -169,7 +169,10 @@ impl ShopService {
     /// How an order stands.
     #[must_use]
     pub fn status(&self, id: &str) -> String {
-        self.state().orders.get(id).map_or_else(|| "unknown".to_owned(), |order| order.status.clone())
+        self.state()
+            .orders
+            .get(id)
+            .map_or_else(|| "unknown".to_owned(), |order| order.status.clone())
     }
 
     /// Pieces available and reserved.
@@ -260,8 +263,16 @@ impl ShopService {
         }
         let body: Value = serde_json::from_slice(request.body()).expect("JSON");
         let fault = state.take_fault(path);
-        let asked = ["ids", "items"].iter().find_map(|field| body[*field].as_array()).map_or(0, Vec::len);
-        let gone = |what: &str, kind| Err(TransportFault { what: what.to_owned(), kind });
+        let asked = ["ids", "items"]
+            .iter()
+            .find_map(|field| body[*field].as_array())
+            .map_or(0, Vec::len);
+        let gone = |what: &str, kind| {
+            Err(TransportFault {
+                what: what.to_owned(),
+                kind,
+            })
+        };
         match &fault {
             Some(Fault::Gone) => return gone("connection refused", NoAnswer::Lost),
             Some(Fault::Hangs) => return gone("timed out", NoAnswer::TimedOut),
@@ -269,7 +280,8 @@ impl ShopService {
             Some(Fault::TooManyItems(status, most)) if asked > *most => return Ok(reply(*status, Vec::new())),
             Some(Fault::Busy) => {
                 let mut busy = reply(429, Vec::new());
-                busy.headers_mut().insert("retry-after", http::HeaderValue::from_static("60"));
+                busy.headers_mut()
+                    .insert("retry-after", http::HeaderValue::from_static("60"));
                 return Ok(busy);
             }
             Some(Fault::Poisoned(status, id)) if body.to_string().contains(&format!("\"{id}\"")) => {
@@ -330,7 +342,11 @@ impl ShopService {
         let own = uuid::Uuid::now_v7().simple().to_string();
         let signature = signature(&format!("{status} {nonce}"), &now, &own, &body);
         let mut response = reply(status, body);
-        for (name, value) in [("overdue-timestamp", now), ("overdue-nonce", own), ("overdue-signature", signature)] {
+        for (name, value) in [
+            ("overdue-timestamp", now),
+            ("overdue-nonce", own),
+            ("overdue-signature", signature),
+        ] {
             response.headers_mut().insert(name, value.parse().expect("a header"));
         }
         Ok(response)
@@ -352,11 +368,19 @@ impl State {
         let now = text(self.now());
         match path {
             "/describe" => {
-                let features = if self.without_sweep { vec!["note"] } else { vec!["overdue", "note", "revive"] };
+                let features = if self.without_sweep {
+                    vec!["note"]
+                } else {
+                    vec!["overdue", "note", "revive"]
+                };
                 json!({ "contracts": ["orders/1"], "items_max": self.items_max.unwrap_or(512), "features": features, "clock": now, "future": true })
             }
             "/orders/load" => {
-                let ids = body["ids"].as_array().expect("ids").iter().map(|id| id.as_str().expect("a text"));
+                let ids = body["ids"]
+                    .as_array()
+                    .expect("ids")
+                    .iter()
+                    .map(|id| id.as_str().expect("a text"));
                 let items: Vec<Value> = ids.map(|id| self.tell(id)).collect();
                 json!({ "now": now, "items": items })
             }
@@ -386,7 +410,8 @@ impl State {
                 json!({ "now": now, "items": items })
             }
             "/orders/note" => {
-                self.notes.extend(body["items"].as_array().expect("items").iter().cloned());
+                self.notes
+                    .extend(body["items"].as_array().expect("items").iter().cloned());
                 json!({ "now": now, "items": [] })
             }
             other => panic!("{other} is no path of the contract"),
@@ -394,7 +419,9 @@ impl State {
     }
 
     fn tell(&self, id: &str) -> Value {
-        let Some(order) = self.orders.get(id) else { return json!({ "id": id, "status": "unknown" }) };
+        let Some(order) = self.orders.get(id) else {
+            return json!({ "id": id, "status": "unknown" });
+        };
         let mut item = json!({
             "id": id, "status": order.status, "payment_deadline": text(order.payment_deadline), "revision": order.revision,
             "amount_minor": order.amount_minor, "currency": "CNY", "payment": order.payment, "payments": order.payments,
@@ -406,9 +433,14 @@ impl State {
     }
 
     fn settle(&mut self, item: &Value) -> Value {
-        let (id, key) = (item["id"].as_str().expect("an ID"), item["key"].as_str().expect("a key").to_owned());
+        let (id, key) = (
+            item["id"].as_str().expect("an ID"),
+            item["key"].as_str().expect("a key").to_owned(),
+        );
         let outcome = |word: &str| json!({ "id": id, "outcome": word });
-        let Some(order) = self.orders.get_mut(id) else { return outcome("unknown") };
+        let Some(order) = self.orders.get_mut(id) else {
+            return outcome("unknown");
+        };
         if self.keys.contains(&key) {
             return outcome("done");
         }
@@ -470,12 +502,25 @@ fn text(instant: OffsetDateTime) -> String {
 }
 
 fn header<'a>(headers: &'a HeaderMap, name: &str) -> &'a str {
-    headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
+    headers
+        .get(name)
+        .and_then(|value| value.to_str().ok())
+        .unwrap_or_default()
 }
 
 fn signature(first: &str, timestamp: &str, nonce: &str, body: &[u8]) -> String {
     let key = hmac::Key::new(hmac::HMAC_SHA256, SHOP_KEY.1.as_bytes());
-    let message = [first.as_bytes(), b"\n", timestamp.as_bytes(), b"\n", nonce.as_bytes(), b"\n", body, b"\n"].concat();
+    let message = [
+        first.as_bytes(),
+        b"\n",
+        timestamp.as_bytes(),
+        b"\n",
+        nonce.as_bytes(),
+        b"\n",
+        body,
+        b"\n",
+    ]
+    .concat();
     BASE64.encode(hmac::sign(&key, &message).as_ref())
 }
 

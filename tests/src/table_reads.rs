@@ -25,7 +25,10 @@ pub async fn reads(client: &Client, table: &str) -> (i64, i64) {
     let end_others = "select pg_terminate_backend(pid, 30000) from pg_stat_activity
                       where datname = current_database() and backend_type = 'client backend' and pid <> pg_backend_pid()";
     client.query(end_others, &[]).await.expect("the other sessions end");
-    client.execute("select pg_stat_force_next_flush()", &[]).await.expect("this session reports its reads");
+    client
+        .execute("select pg_stat_force_next_flush()", &[])
+        .await
+        .expect("this session reports its reads");
     let count = "select (select coalesce(sum(seq_tup_read), 0)::bigint from pg_stat_user_tables where relname = $1),
                         (select coalesce(sum(idx_tup_read), 0)::bigint from pg_stat_user_indexes where relname = $1)";
     let row = client.query_one(count, &[&table]).await.expect("the statistics");

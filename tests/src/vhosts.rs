@@ -105,7 +105,12 @@ async fn delete(channel: &Channel, kind: &str, object: &Value) -> bool {
         "exchanges" => channel.exchange_delete(field("name"), Default::default()).await,
         "bindings" if object["destination_type"] == "queue" => {
             channel
-                .queue_unbind(field("destination"), field("source"), field("routing_key"), FieldTable::default())
+                .queue_unbind(
+                    field("destination"),
+                    field("source"),
+                    field("routing_key"),
+                    FieldTable::default(),
+                )
                 .await
         }
         // A binding to an added exchange is deleted with that exchange.
@@ -116,7 +121,12 @@ async fn delete(channel: &Channel, kind: &str, object: &Value) -> bool {
 }
 
 fn leave(name: String, topology: Topology, rest: Duration) {
-    let spare = Spare { broker: env("OVERDUE_AMQP_URL"), name, topology, free_at: Instant::now() + rest };
+    let spare = Spare {
+        broker: env("OVERDUE_AMQP_URL"),
+        name,
+        topology,
+        free_at: Instant::now() + rest,
+    };
     SPARES.lock().unwrap_or_else(PoisonError::into_inner).push_back(spare);
 }
 
@@ -134,11 +144,21 @@ async fn empty(name: &str, topology: &Topology) -> Emptied {
     let mut found = Emptied::Before;
     for queue in topology.definitions(name)["queues"].as_array().into_iter().flatten() {
         let queue = queue["name"].as_str().unwrap_or_default();
-        let passive = QueueDeclareOptions { passive: true, ..Default::default() };
-        let state =
-            foreign.channel.queue_declare(queue.into(), passive, FieldTable::default()).await.expect("the queue");
+        let passive = QueueDeclareOptions {
+            passive: true,
+            ..Default::default()
+        };
+        let state = foreign
+            .channel
+            .queue_declare(queue.into(), passive, FieldTable::default())
+            .await
+            .expect("the queue");
         if state.message_count() > 0 || state.consumer_count() > 0 {
-            foreign.channel.queue_purge(queue.into(), QueuePurgeOptions::default()).await.expect("an empty queue");
+            foreign
+                .channel
+                .queue_purge(queue.into(), QueuePurgeOptions::default())
+                .await
+                .expect("an empty queue");
             found = Emptied::Now;
         }
     }

@@ -21,19 +21,32 @@ pub struct WatchReport(pub Value);
 impl WatchReport {
     /// Runs `overdue watch`, which `command` is, and checks that its exit code agrees with its obstacles.
     pub async fn of(mut command: Command) -> Self {
-        let output = command.args(["--json", "--limit", "100000"]).output().await.expect("the program runs");
+        let output = command
+            .args(["--json", "--limit", "100000"])
+            .output()
+            .await
+            .expect("the program runs");
         let errors = String::from_utf8_lossy(&output.stderr);
         let report = Self(serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("no report: {errors}")));
-        assert_eq!(output.status.success(), report.0["obstacles"] == Value::Array(Vec::new()), "{errors}");
+        assert_eq!(
+            output.status.success(),
+            report.0["obstacles"] == Value::Array(Vec::new()),
+            "{errors}"
+        );
         report
     }
 
     /// Returns the IDs of the orders of a group.
     #[must_use]
     pub fn ids(&self, group: &str) -> BTreeSet<String> {
-        let orders = self.0[group]["orders"].as_array().unwrap_or_else(|| panic!("there is no group {group}"));
+        let orders = self.0[group]["orders"]
+            .as_array()
+            .unwrap_or_else(|| panic!("there is no group {group}"));
         assert_eq!(self.0[group]["count"], orders.len(), "{group}");
-        orders.iter().map(|order| order["id"].as_str().expect("an ID").to_owned()).collect()
+        orders
+            .iter()
+            .map(|order| order["id"].as_str().expect("an ID").to_owned())
+            .collect()
     }
 
     /// Returns true if a group has exactly these orders.
@@ -46,7 +59,9 @@ impl WatchReport {
     #[must_use]
     pub fn obstacles(&self) -> String {
         let all = self.0["obstacles"].as_array().expect("obstacles").iter();
-        all.filter(|obstacle| obstacle["object"] != "closes").map(|obstacle| format!("{obstacle}\n")).collect()
+        all.filter(|obstacle| obstacle["object"] != "closes")
+            .map(|obstacle| format!("{obstacle}\n"))
+            .collect()
     }
 }
 
@@ -56,19 +71,30 @@ impl World {
     pub async fn digests(&self) -> BTreeMap<String, String> {
         let tables = "select format('%I.%I', schemaname, tablename) from pg_tables
                       where schemaname not in ('pg_catalog', 'information_schema') and tablename <> all($1::text::name[])";
-        let tables: Vec<String> = sqlx::query_scalar(tables).bind(OPERATIONAL).fetch_all(&self.pool).await.unwrap();
+        let tables: Vec<String> = sqlx::query_scalar(tables)
+            .bind(OPERATIONAL)
+            .fetch_all(&self.pool)
+            .await
+            .unwrap();
         let mut digests = BTreeMap::new();
         for table in tables {
             let digest = format!(
                 "select count(*) || ' ' || md5(coalesce(string_agg(t::text, '' order by t::text), '')) from {table} t"
             );
-            digests.insert(table, sqlx::query_scalar(AssertSqlSafe(digest)).fetch_one(&self.pool).await.unwrap());
+            digests.insert(
+                table,
+                sqlx::query_scalar(AssertSqlSafe(digest))
+                    .fetch_one(&self.pool)
+                    .await
+                    .unwrap(),
+            );
         }
         digests
     }
 
     /// Moves the start of the watch back by a day, so that orders which were due since count as due during the watch.
     pub async fn watch_began_yesterday(&self) {
-        self.execute("update watch_mode set begun_at = begun_at - interval '1 day'").await;
+        self.execute("update watch_mode set begun_at = begun_at - interval '1 day'")
+            .await;
     }
 }

@@ -88,9 +88,14 @@ impl World {
 
         let world = Self::at(name, timeouts).await;
         if !is_complete {
-            broker::declare(&Topology::new(&world.lanes), &world.broker()).await.expect("the topology can be declared");
+            broker::declare(&Topology::new(&world.lanes), &world.broker())
+                .await
+                .expect("the topology can be declared");
         }
-        Self { declared: Some(standard), ..world }
+        Self {
+            declared: Some(standard),
+            ..world
+        }
     }
 
     /// A world with the standard lanes, spread over so many queues each.
@@ -103,7 +108,9 @@ impl World {
     /// Spreads the lanes over so many queues each from now on.
     pub async fn spread(&mut self, shards: u16) {
         self.lanes = self.lanes.clone().sharded(Shards::new(shards).expect("some shards"));
-        broker::declare(&Topology::new(&self.lanes), &self.broker()).await.expect("the topology can be declared");
+        broker::declare(&Topology::new(&self.lanes), &self.broker())
+            .await
+            .expect("the topology can be declared");
     }
 
     /// A world without a topology.
@@ -116,7 +123,10 @@ impl World {
     /// A world that has only a database, for tests of statements and functions.
     pub async fn without_broker() -> Self {
         prepare_servers().await;
-        Self { has_vhost: false, ..Self::at(new_name(), &[]).await }
+        Self {
+            has_vhost: false,
+            ..Self::at(new_name(), &[]).await
+        }
     }
 
     async fn at(name: String, timeouts: &[&str]) -> Self {
@@ -126,7 +136,11 @@ impl World {
         let options = PgConnectOptions::from_str(&database_url).expect("a URL");
         let pool = PgPoolOptions::new().max_connections(8).connect_lazy_with(options);
         let lanes = lanes(timeouts);
-        let timeouts = if timeouts.is_empty() { "30m".to_owned() } else { timeouts.join(",") };
+        let timeouts = if timeouts.is_empty() {
+            "30m".to_owned()
+        } else {
+            timeouts.join(",")
+        };
         Self {
             vhost: name,
             pool,
@@ -190,7 +204,12 @@ impl World {
         let relay = Relay::new(pool, self.broker(), self.lanes.clone(), settings);
         let (shutdown, metrics) = (CancellationToken::new(), relay.metrics());
         let task = tokio::spawn(relay.run(shutdown.clone()));
-        Roles { shutdown, task, worker: None, relay: Some(metrics) }
+        Roles {
+            shutdown,
+            task,
+            worker: None,
+            relay: Some(metrics),
+        }
     }
 
     /// The URL of this world's database, as the program reads it.
@@ -200,7 +219,11 @@ impl World {
     }
 
     fn bounds(&self, connections_max: usize, purpose: Purpose) -> PoolSettings {
-        PoolSettings { connections_max, statement_timeout: self.statement_timeout, purpose }
+        PoolSettings {
+            connections_max,
+            statement_timeout: self.statement_timeout,
+            purpose,
+        }
     }
 
     /// Connections of the worker's driver to this world's database.
@@ -225,7 +248,11 @@ impl World {
     pub async fn lock(&self, id: &OrderId) -> Transaction<'static, Postgres> {
         let mut transaction = self.pool.begin().await.expect("a transaction");
         let lock = sqlx::query("select from orders where id = $1 for update").bind(id.as_str());
-        assert_eq!(lock.execute(&mut *transaction).await.expect("a lock").rows_affected(), 1, "there is no order {id}");
+        assert_eq!(
+            lock.execute(&mut *transaction).await.expect("a lock").rows_affected(),
+            1,
+            "there is no order {id}"
+        );
         transaction
     }
 
@@ -244,7 +271,11 @@ impl World {
     /// Starts a worker inside the test that asks these gateways.
     #[must_use]
     pub fn worker_asking(&self, gateways: Gateways, settings: PipelineSettings) -> Roles {
-        self.worker_settling(Arc::new(PostgresStore::new(self.client(8, Purpose::Settle))), gateways, settings)
+        self.worker_settling(
+            Arc::new(PostgresStore::new(self.client(8, Purpose::Settle))),
+            gateways,
+            settings,
+        )
     }
 
     /// Starts a worker inside the test that settles orders in this store.
@@ -262,14 +293,22 @@ impl World {
             let (worked, ()) = tokio::join!(worker.run(stop.clone()), refunder.run(stop));
             worked.expect("no pipeline panics");
         });
-        Roles { shutdown, task, worker: Some(metrics), relay: None }
+        Roles {
+            shutdown,
+            task,
+            worker: Some(metrics),
+            relay: None,
+        }
     }
 
     /// The order store, as the worker sees it.
     #[must_use]
     pub fn store(&self) -> Arc<dyn OrderStore> {
         // Unlike a worker, a test does not repeat a call that a busy machine has made too slow.
-        Arc::new(PostgresStore::with_time_limit(self.client(8, Purpose::Settle), self.statement_timeout))
+        Arc::new(PostgresStore::with_time_limit(
+            self.client(8, Purpose::Settle),
+            self.statement_timeout,
+        ))
     }
 
     /// Takes notifications of these gateways.
@@ -277,7 +316,12 @@ impl World {
     pub fn notifications(&self, gateways: &Gateways) -> Notifications {
         let client = self.client(8, Purpose::Settle);
         let store = SharedStore::new(self.store());
-        Notifications::new(gateways.clone(), store, Trades::new(client.clone()), Refunds::new(client))
+        Notifications::new(
+            gateways.clone(),
+            store,
+            Trades::new(client.clone()),
+            Refunds::new(client),
+        )
     }
 
     /// The program, set up for this world.
@@ -317,7 +361,9 @@ impl World {
     /// If it comes to none within two minutes.
     pub async fn overdue(&self, arguments: &[&str]) -> Output {
         let ended = tokio::time::timeout(Duration::from_mins(2), self.command(arguments).output()).await;
-        ended.unwrap_or_else(|_| panic!("`overdue {}` does not end", arguments.join(" "))).expect("the program runs")
+        ended
+            .unwrap_or_else(|_| panic!("`overdue {}` does not end", arguments.join(" ")))
+            .expect("the program runs")
     }
 
     /// Starts the program and leaves it running.
@@ -334,7 +380,9 @@ impl World {
 
     /// Puts stock on the shelf.
     pub async fn stock(&self, sku: &str, quantity: i64) {
-        shop::add_stock(&mut *self.connection().await, sku, quantity).await.expect("stock can be added");
+        shop::add_stock(&mut *self.connection().await, sku, quantity)
+            .await
+            .expect("stock can be added");
     }
 
     /// Creates an order for one piece of `sku`.
@@ -344,7 +392,9 @@ impl World {
 
     /// Creates an order.
     pub async fn order_of(&self, items: &[(&str, i64)], payment_timeout: Duration) -> Order {
-        self.create(&self.new_order(items, payment_timeout)).await.expect("the order can be created")
+        self.create(&self.new_order(items, payment_timeout))
+            .await
+            .expect("the order can be created")
     }
 
     /// Creates this order.
@@ -378,7 +428,13 @@ impl World {
             id: OrderId::new(&format!("o-{number}")).expect("an order ID"),
             amount_minor: 1999,
             currency: "CNY".to_owned(),
-            items: items.iter().map(|(sku, quantity)| Item { sku: (*sku).to_owned(), quantity: *quantity }).collect(),
+            items: items
+                .iter()
+                .map(|(sku, quantity)| Item {
+                    sku: (*sku).to_owned(),
+                    quantity: *quantity,
+                })
+                .collect(),
             gateway: None,
             payment_timeout,
         }
@@ -386,7 +442,8 @@ impl World {
 
     /// Creates an order that is due already, without a message on its way.
     pub async fn overdue_order(&self, sku: &str) -> Order {
-        self.create_overdue(&self.new_order(&[(sku, 1)], Duration::from_secs(3600))).await
+        self.create_overdue(&self.new_order(&[(sku, 1)], Duration::from_secs(3600)))
+            .await
     }
 
     /// Creates this order, due already and without a message on its way. All of that is one transaction: whoever sees the
@@ -396,10 +453,14 @@ impl World {
     /// If it cannot be created.
     pub async fn create_overdue(&self, new: &NewOrder) -> Order {
         let mut transaction = self.pool.begin().await.expect("a transaction");
-        let order = shop::create_in(&mut transaction, new).await.expect("the order can be created");
+        let order = shop::create_in(&mut transaction, new)
+            .await
+            .expect("the order can be created");
         let moved = "update orders set payment_deadline = clock_timestamp() - interval '1 second' where id = $1
                      returning payment_deadline";
-        let moved = sqlx::query_scalar(moved).bind(order.id.as_str()).fetch_one(&mut *transaction);
+        let moved = sqlx::query_scalar(moved)
+            .bind(order.id.as_str())
+            .fetch_one(&mut *transaction);
         let deadline = Deadline::at(moved.await.expect("the order"));
         sqlx::query("delete from outbox where event is null and order_id = $1")
             .bind(order.id.as_str())
@@ -415,7 +476,14 @@ impl World {
         let moved = sqlx::query_scalar(
             "update orders set payment_deadline = clock_timestamp() + $2 * interval '1 second' where id = $1 returning payment_deadline",
         );
-        Deadline::at(moved.bind(id.as_str()).bind(seconds).fetch_one(&self.pool).await.expect("the order"))
+        Deadline::at(
+            moved
+                .bind(id.as_str())
+                .bind(seconds)
+                .fetch_one(&self.pool)
+                .await
+                .expect("the order"),
+        )
     }
 
     /// Where an order stands.
@@ -426,17 +494,26 @@ impl World {
 
     /// Waits until an order stands at `status`.
     pub async fn becomes(&self, id: &OrderId, status: &str) {
-        eventually(&format!("order {id} is {status}"), async || self.status(id).await == status).await;
+        eventually(&format!("order {id} is {status}"), async || {
+            self.status(id).await == status
+        })
+        .await;
     }
 
     /// A number from the database.
     pub async fn number(&self, query: &str) -> i64 {
-        sqlx::query_scalar(AssertSqlSafe(query)).fetch_one(&self.pool).await.expect(query)
+        sqlx::query_scalar(AssertSqlSafe(query))
+            .fetch_one(&self.pool)
+            .await
+            .expect(query)
     }
 
     /// Runs statements.
     pub async fn execute(&self, statements: &str) {
-        sqlx::raw_sql(AssertSqlSafe(statements)).execute(&self.pool).await.expect(statements);
+        sqlx::raw_sql(AssertSqlSafe(statements))
+            .execute(&self.pool)
+            .await
+            .expect(statements);
     }
 
     /// Available and reserved stock of a SKU.
@@ -492,7 +569,8 @@ impl World {
 
     /// What a relay that is gone had claimed is free for the next, as it is when the lease ends.
     pub async fn end_leases(&self) {
-        self.execute("update outbox set claimed_until = clock_timestamp()").await;
+        self.execute("update outbox set claimed_until = clock_timestamp()")
+            .await;
     }
 
     /// Fails unless the books are clean.
@@ -504,12 +582,18 @@ impl World {
     /// What the audit says.
     pub async fn look_at_the_books(&self) -> Audit {
         let client = self.client(1, Purpose::Shop);
-        store::audit(&client, Duration::from_secs(3600)).await.expect("the audit runs")
+        store::audit(&client, Duration::from_secs(3600))
+            .await
+            .expect("the audit runs")
     }
 
     /// Fails unless the database has never seen a deadlock.
     pub async fn no_deadlocks(&self) {
-        assert_eq!(self.number("select deadlocks from pg_stat_database where datname = current_database()").await, 0);
+        assert_eq!(
+            self.number("select deadlocks from pg_stat_database where datname = current_database()")
+                .await,
+            0
+        );
     }
 }
 

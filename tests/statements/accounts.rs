@@ -41,7 +41,10 @@ async fn only_another_account_replaces_the_registered_one_and_only_with_permissi
             "same new"
         ]
     );
-    assert_eq!(texts(&world, "select name from gateways where may_change_until > now()").await, ["same"]);
+    assert_eq!(
+        texts(&world, "select name from gateways where may_change_until > now()").await,
+        ["same"]
+    );
     world.close().await;
 }
 
@@ -105,9 +108,16 @@ async fn a_replaced_account_keeps_its_open_trades_and_shares_the_young_ones() {
     )
     .await;
     refunds_in_each_state(&world, "wechat").await;
-    assert_eq!(texts(&world, "select overdue_replace_account('wechat')").await, ["wechat@a"]);
     assert_eq!(
-        texts(&world, "select concat_ws(' ', order_id, trade_no, gateway, prepay, state) from payments").await,
+        texts(&world, "select overdue_replace_account('wechat')").await,
+        ["wechat@a"]
+    );
+    assert_eq!(
+        texts(
+            &world,
+            "select concat_ws(' ', order_id, trade_no, gateway, prepay, state) from payments"
+        )
+        .await,
         [
             "cancelled first wechat none open",
             "cancelled first wechat@a none open",
@@ -122,7 +132,10 @@ async fn a_replaced_account_keeps_its_open_trades_and_shares_the_young_ones() {
             "young second wechat@a attempted open",
         ]
     );
-    assert_eq!(texts(&world, "select state from refunds where gateway <> 'wechat@a'").await, ["succeeded"]);
+    assert_eq!(
+        texts(&world, "select state from refunds where gateway <> 'wechat@a'").await,
+        ["succeeded"]
+    );
     world.close().await;
 }
 
@@ -141,7 +154,11 @@ async fn a_trade_at_two_names_of_an_account_is_merged_without_losing_a_payment_o
     refunds_in_each_state(&world, "wechat@a").await;
     world.execute("select overdue_move_trades('wechat@a', 'wechat')").await;
     assert_eq!(
-        texts(&world, "select concat_ws(' ', order_id, gateway, prepay, state) from payments").await,
+        texts(
+            &world,
+            "select concat_ws(' ', order_id, gateway, prepay, state) from payments"
+        )
+        .await,
         [
             "closed wechat attempted open",
             "created-before wechat created open",
@@ -156,7 +173,13 @@ async fn a_trade_at_two_names_of_an_account_is_merged_without_losing_a_payment_o
 /// Arranges `wechat` as the default gateway, `alipay` with shorter trade numbers, and pending orders. Only `bare` and
 /// `bare-and-long` are paid at the default gateway without a row in `payments`.
 async fn orders_at_two_gateways(world: &World) {
-    orders(world, "bare bare-and-long free NO-TRADE-NO open closed", "pending", "1 hour").await;
+    orders(
+        world,
+        "bare bare-and-long free NO-TRADE-NO open closed",
+        "pending",
+        "1 hour",
+    )
+    .await;
     arrange(
         world,
         "insert into gateways (name, account, trade_nos, is_default, default_since)
@@ -190,7 +213,11 @@ async fn a_default_trade_is_recorded_at_each_gateway_that_accepts_its_number() {
     orders_at_two_gateways(&world).await;
     assert_eq!(world.number("select overdue_record_trades('{wechat,alipay}')").await, 3);
     assert_eq!(
-        texts(&world, "select order_id || ' ' || gateway from payments where order_id like 'bare%'").await,
+        texts(
+            &world,
+            "select order_id || ' ' || gateway from payments where order_id like 'bare%'"
+        )
+        .await,
         ["bare alipay", "bare wechat", "bare-and-long wechat"]
     );
     world.close().await;
@@ -202,7 +229,11 @@ async fn giving_up_an_account_hands_only_its_unfinished_refunds_to_an_operator()
     refunds_in_each_state(&world, "wechat@a").await;
     world.execute("select overdue_give_up_account('wechat@a')").await;
     assert_eq!(
-        texts(&world, "select refund_no from refunds where state = 'needs_person' and problem like '%is gone'").await,
+        texts(
+            &world,
+            "select refund_no from refunds where state = 'needs_person' and problem like '%is gone'"
+        )
+        .await,
         ["wechat@a/processing", "wechat@a/requested"]
     );
     world.close().await;
@@ -245,7 +276,10 @@ async fn a_copy_of_a_database_disowns_the_trades_of_the_named_gateway_alone() {
                 union select order_id from payments where state = 'open'
                 union select order_id from refunds where state in ('requested', 'processing')";
     world.execute("select overdue_disown_trades('alipay')").await;
-    assert_eq!(texts(&world, open).await, ["bare", "bare-and-long", "open", "wechat/processing", "wechat/requested"]);
+    assert_eq!(
+        texts(&world, open).await,
+        ["bare", "bare-and-long", "open", "wechat/processing", "wechat/requested"]
+    );
     world.execute("select overdue_disown_trades('wechat')").await;
     assert_eq!(texts(&world, open).await, [""; 0]);
     world.close().await;

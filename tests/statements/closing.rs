@@ -12,7 +12,11 @@ use crate::rows::{arrange, id, orders, texts};
 /// Closes these orders without loading them, and returns all that are closed.
 async fn close_due(world: &World, ids: &str) -> Vec<String> {
     let ids: Vec<_> = ids.split(' ').map(id).collect();
-    world.store().close_due(&ids, &Actor::on_timeout("worker"), None).await.unwrap();
+    world
+        .store()
+        .close_due(&ids, &Actor::on_timeout("worker"), None)
+        .await
+        .unwrap();
     texts(world, "select id from orders where status = 'closed'").await
 }
 
@@ -60,7 +64,11 @@ async fn a_switch_holds_older_orders_and_a_first_start_does_not_count_them_as_la
     let first_start = "insert into order_book (is_elsewhere, registered_at, held_before)
         values (false, now() - interval '1 hour', now() - interval '1 hour')";
     arrange(&world, first_start).await;
-    let closed = world.store().close_due(&[id("old"), id("recent")], &Actor::on_timeout("worker"), None).await.unwrap();
+    let closed = world
+        .store()
+        .close_due(&[id("old"), id("recent")], &Actor::on_timeout("worker"), None)
+        .await
+        .unwrap();
     let lateness = |order| match &closed.items[&id(order)] {
         ItemReply::Done(closed) => closed.lateness,
         other => panic!("{order} is {other:?}"),
@@ -79,7 +87,10 @@ async fn request(world: &World, order: &str, gateways: &[&str]) -> CloseRequest 
     let unpayable = |gateway: &&str| PaymentFacts {
         gateway: (*gateway).to_owned(),
         trade_no: order.to_owned(),
-        amount: Money { minor: 1999, currency: "CNY".to_owned() },
+        amount: Money {
+            minor: 1999,
+            currency: "CNY".to_owned(),
+        },
         prepay: Prepay::Attempted,
         created_at: OffsetDateTime::now_utc(),
         not_found_at: None,
@@ -87,13 +98,25 @@ async fn request(world: &World, order: &str, gateways: &[&str]) -> CloseRequest 
         state: PaymentState::Open,
     };
     let payments = gateways.iter().map(unpayable).collect();
-    CloseRequest { id: id(order), deadline, revision: None, payments, recheck: None }
+    CloseRequest {
+        id: id(order),
+        deadline,
+        revision: None,
+        payments,
+        recheck: None,
+    }
 }
 
 #[tokio::test]
 async fn an_order_that_may_have_a_trade_closes_only_if_that_trade_was_queried() {
     let world = World::without_broker().await;
-    orders(&world, "queried unqueried elsewhere no-trade-number begun beguntwice", "pending", "-1 minute").await;
+    orders(
+        &world,
+        "queried unqueried elsewhere no-trade-number begun beguntwice",
+        "pending",
+        "-1 minute",
+    )
+    .await;
     arrange(
         &world,
         "insert into gateways (name, trade_nos, is_default, default_since) values ('wechat', '^[a-z]+$', true, now());
@@ -109,7 +132,11 @@ async fn an_order_that_may_have_a_trade_closes_only_if_that_trade_was_queried() 
         request(&world, "begun", &["alipay"]).await,
         request(&world, "beguntwice", &["alipay"]).await,
     ];
-    world.store().settle(&requests, &Actor::on_timeout("worker"), None).await.unwrap();
+    world
+        .store()
+        .settle(&requests, &Actor::on_timeout("worker"), None)
+        .await
+        .unwrap();
     let closed = texts(&world, "select id from orders where status = 'closed'").await;
     assert_eq!(closed, ["begun", "no-trade-number", "queried"]);
     world.close().await;

@@ -18,12 +18,20 @@ async fn world_with(view: &str, second_row: &str) -> World {
 
 async fn assert_close_and_payment_are_refused(world: &World) {
     let (store, by) = (world.store(), Actor::on_timeout("worker"));
-    let amount = Money { minor: 1999, currency: "CNY".to_owned() };
+    let amount = Money {
+        minor: 1999,
+        currency: "CNY".to_owned(),
+    };
     let payment = Payment {
         id: id("o-1"),
         gateway: "wechat".to_owned(),
         trade_no: "o-1".to_owned(),
-        receipt: Receipt { transaction_id: "t-1".to_owned(), paid_at: None, amount, combined: false },
+        receipt: Receipt {
+            transaction_id: "t-1".to_owned(),
+            paid_at: None,
+            amount,
+            combined: false,
+        },
         refund_no: "overdue-1".to_owned(),
     };
     let closed = store.close_due(&[id("o-1")], &by, None).await.unwrap_err().to_string();

@@ -44,12 +44,19 @@ async fn every_combination_has_one_outcome_and_only_certain_ones_move_money() {
             _ => "operator",
         };
         assert_eq!(outcome, expected, "{decision}");
-        assert_eq!(reason.parse::<OperatorReason>().is_ok(), outcome == "operator", "{decision}");
+        assert_eq!(
+            reason.parse::<OperatorReason>().is_ok(),
+            outcome == "operator",
+            "{decision}"
+        );
     }
 
     assert_eq!(
         refunds,
-        ["new valid ended none current refunded late", "new valid paid other current refunded second_payment"]
+        [
+            "new valid ended none current refunded late",
+            "new valid paid other current refunded second_payment"
+        ]
     );
     let rules = texts(&world, "select reason from overdue_payment_rules()").await;
     assert_eq!(Vec::from_iter(reasons), rules, "every rule is reachable");
@@ -63,11 +70,16 @@ async fn the_manual_has_the_same_table_and_advice() {
                                           array_to_string(orders, ', '), recorded, timing, outcome, reason), e'\\n' order by place)
                  from overdue_payment_rules()";
     let table = texts(&world, table).await.remove(0).replace("  ", " ");
-    assert!(read("docs/payments.md").contains(&format!("--- |\n{table}\n\n")), "{table}");
+    assert!(
+        read("docs/payments.md").contains(&format!("--- |\n{table}\n\n")),
+        "{table}"
+    );
 
     let runbook = read("docs/runbook.md");
     for reason in OperatorReason::ALL {
-        let row = runbook.lines().find(|line| line.starts_with(&format!("| {} |", reason.code())));
+        let row = runbook
+            .lines()
+            .find(|line| line.starts_with(&format!("| {} |", reason.code())));
         assert!(row.is_some_and(|row| row.contains(reason.advice())), "{reason:?}");
     }
     world.close().await;

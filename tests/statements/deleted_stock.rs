@@ -22,7 +22,10 @@ async fn reserving(world: &World, ids: &str) {
 async fn number_at_commit(world: &World, statements: &str, query: &'static str) -> i64 {
     let mut transaction = world.pool.begin().await.unwrap();
     let statements = format!("{statements}; set constraints all immediate");
-    raw_sql(AssertSqlSafe(statements)).execute(&mut *transaction).await.unwrap();
+    raw_sql(AssertSqlSafe(statements))
+        .execute(&mut *transaction)
+        .await
+        .unwrap();
     let number = sqlx::query_scalar(query).fetch_one(&mut *transaction).await.unwrap();
     transaction.commit().await.unwrap();
     number
@@ -90,7 +93,10 @@ async fn a_transaction_that_returns_very_many_skus_frees_none_twice_and_keeps_it
     let delete = "delete from order_items; update inventory set available = 1, reserved = 0";
     let size = "select octet_length(current_setting('overdue.returned_stock'))::bigint";
     let bytes = number_at_commit(&world, delete, size).await;
-    assert!(bytes < 20_300, "the notes have {bytes} bytes, which is more than one SKU beyond their limit");
+    assert!(
+        bytes < 20_300,
+        "the notes have {bytes} bytes, which is more than one SKU beyond their limit"
+    );
     assert_eq!(world.number("select count(*) from freed_stock").await, 0);
     world.close().await;
 }

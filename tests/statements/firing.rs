@@ -31,11 +31,27 @@ async fn only_a_timer_that_is_named_and_as_it_was_loaded_fires() {
     );
     arrange(&world, &timers).await;
     let subjects = ["unchanged", "cancelled", "armed-again", "deleted-and-armed-again"];
-    let requests = subjects.map(|subject| FireRequest { id: sms(subject), due: due(), revision: 1 });
-    let reply = Timers::new(world.client(1, Purpose::Settle)).fire(&requests, None).await.unwrap();
-    assert!(subjects[1..].iter().all(|subject| reply.items[&sms(subject)] == ItemReply::Changed), "{reply:?}");
+    let requests = subjects.map(|subject| FireRequest {
+        id: sms(subject),
+        due: due(),
+        revision: 1,
+    });
+    let reply = Timers::new(world.client(1, Purpose::Settle))
+        .fire(&requests, None)
+        .await
+        .unwrap();
+    assert!(
+        subjects[1..]
+            .iter()
+            .all(|subject| reply.items[&sms(subject)] == ItemReply::Changed),
+        "{reply:?}"
+    );
     assert_eq!(
-        texts(&world, "select kind || ':' || subject from timers where state = 'fired'").await,
+        texts(
+            &world,
+            "select kind || ':' || subject from timers where state = 'fired'"
+        )
+        .await,
         ["sms:unchanged"]
     );
     world.close().await;
@@ -50,7 +66,12 @@ async fn a_load_and_a_command_read_no_other_timer_of_their_kind() {
     let timers = Timers::new(client.clone());
     let work = async {
         timers.load(&[sms("7")]).await.unwrap();
-        let command = TimerCommand { id: sms("7"), due: Some(due()), data: None, version: None };
+        let command = TimerCommand {
+            id: sms("7"),
+            due: Some(due()),
+            data: None,
+            version: None,
+        };
         timers.command(&[command], None).await.unwrap();
     };
     let (rows, entries) = read_by(&client, "timers", work).await;

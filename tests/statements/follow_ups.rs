@@ -26,11 +26,17 @@ async fn a_refund_is_rechecked_and_kept_for_four_days() {
     let ages = "update orders set payment_deadline = now() - interval '6 days';
                 update refunds set created_at = now() - order_id::int * interval '1 day', state = 'succeeded', succeeded_at = now()";
     arrange(&world, ages).await;
-    assert_eq!(texts(&world, "select unnest(overdue_prunable('{3, 5}', now()))").await, ["5"]);
+    assert_eq!(
+        texts(&world, "select unnest(overdue_prunable('{3, 5}', now()))").await,
+        ["5"]
+    );
 
     assert_eq!(follow_ups.claim_rechecks(10).await.unwrap().len(), 2);
     assert_eq!(follow_ups.claim_rechecks(10).await.unwrap(), []);
-    assert_eq!(texts(&world, "select order_id from refunds where recheck_at is not null").await, ["3"]);
+    assert_eq!(
+        texts(&world, "select order_id from refunds where recheck_at is not null").await,
+        ["3"]
+    );
     world.close().await;
 }
 
@@ -62,7 +68,13 @@ async fn a_paid_order_is_reported_once_unless_it_has_other_money() {
 #[tokio::test]
 async fn a_trade_is_queried_before_its_undecided_payment_goes_to_an_operator() {
     let world = World::without_broker().await;
-    orders(&world, "undecided decided expected-later escalated closed-trade", "pending", "1 hour").await;
+    orders(
+        &world,
+        "undecided decided expected-later escalated closed-trade",
+        "pending",
+        "1 hour",
+    )
+    .await;
     let rows = "
         insert into payments (order_id, gateway, trade_no, state, ask_at)
         select id, 'stripe', id, case id when 'closed-trade' then 'closed' else 'open' end, payment_deadline

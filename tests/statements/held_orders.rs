@@ -25,8 +25,16 @@ async fn the_first_start_holds_an_overdue_order_unless_it_was_created_for_overdu
         arrange(&world, "delete from orders; delete from outbox; delete from order_log").await;
         orders(&world, id, "pending", due_in).await;
         arrange(&world, &rows.join(";")).await;
-        assert_eq!(texts(&world, "select overdue_first_start() is not null").await, [is_held], "{id}");
-        assert_eq!(world.number("select count(*) from outbox where event is null").await, timeouts, "{id}");
+        assert_eq!(
+            texts(&world, "select overdue_first_start() is not null").await,
+            [is_held],
+            "{id}"
+        );
+        assert_eq!(
+            world.number("select count(*) from outbox where event is null").await,
+            timeouts,
+            "{id}"
+        );
     }
     world.close().await;
 }
@@ -64,6 +72,9 @@ async fn closing_old_orders_without_stock_concerns_only_those_that_are_held() {
     )
     .await;
     assert_eq!(world.number("select overdue_close_held(false)").await, 2);
-    assert_eq!(texts(&world, "select order_id from unreserved_orders").await, ["held", "logged-while-watching"]);
+    assert_eq!(
+        texts(&world, "select order_id from unreserved_orders").await,
+        ["held", "logged-while-watching"]
+    );
     world.close().await;
 }

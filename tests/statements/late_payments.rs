@@ -11,14 +11,22 @@ const TIMED_OUT: &str = "insert into order_log (order_id, from_status, to_status
 /// Returns a world that accepts payments up to an hour late, with these closed orders.
 async fn accepting(ids: &str) -> World {
     let world = World::without_broker().await;
-    arrange(&world, "insert into order_policy (late_payments, late_payments_within) values ('accept', '1 hour')").await;
+    arrange(
+        &world,
+        "insert into order_policy (late_payments, late_payments_within) values ('accept', '1 hour')",
+    )
+    .await;
     orders(&world, ids, "closed", "-1 minute").await;
     world
 }
 
 /// Returns the orders that accept a payment which is made now.
 async fn accepted(world: &World) -> Vec<String> {
-    texts(world, "select unnest(overdue_accepts_late(array_agg(id), array_agg(now()))) from orders").await
+    texts(
+        world,
+        "select unnest(overdue_accepts_late(array_agg(id), array_agg(now()))) from orders",
+    )
+    .await
 }
 
 #[tokio::test]
@@ -26,7 +34,11 @@ async fn a_closed_order_accepts_a_late_payment_only_if_its_timeout_closed_it_rec
     let ids = "timed-out noted-afterwards pending cancelled unlogged \
                other-key by-operator ended-before closed-again long-ago";
     let world = accepting(ids).await;
-    arrange(&world, "update orders set closed_at = closed_at - interval '61 minutes' where id = 'long-ago'").await;
+    arrange(
+        &world,
+        "update orders set closed_at = closed_at - interval '61 minutes' where id = 'long-ago'",
+    )
+    .await;
     arrange(&world, TIMED_OUT).await;
     arrange(
         &world,

@@ -40,12 +40,23 @@ async fn views_and_tables_of_other_owners_get_no_index() {
     let world = World::without_broker().await;
     let mut connection = connect(&world).await;
     world.execute("drop index orders_ended_by_deadline").await;
-    sqlx::raw_sql("set role pg_read_all_data").execute(&mut connection).await.unwrap();
-    assert!(!build_list_index(&mut connection).await.unwrap(), "the table has another owner");
+    sqlx::raw_sql("set role pg_read_all_data")
+        .execute(&mut connection)
+        .await
+        .unwrap();
+    assert!(
+        !build_list_index(&mut connection).await.unwrap(),
+        "the table has another owner"
+    );
 
     sqlx::raw_sql("reset role").execute(&mut connection).await.unwrap();
-    world.execute("alter table orders rename to shop_orders; create view orders as select * from shop_orders").await;
-    assert!(!build_list_index(&mut connection).await.unwrap(), "the orders are a view");
+    world
+        .execute("alter table orders rename to shop_orders; create view orders as select * from shop_orders")
+        .await;
+    assert!(
+        !build_list_index(&mut connection).await.unwrap(),
+        "the orders are a view"
+    );
     assert!(indexes(&world).await.is_empty());
     world.close().await;
 }
@@ -62,9 +73,14 @@ async fn a_partition_that_inherits_the_index_gets_no_second_one() {
         )
         .await;
     assert!(build_list_index(&mut connection).await.unwrap());
-    assert_eq!(indexes(&world).await, ["early_ended_by_deadline", "orders_ended_by_deadline"]);
+    assert_eq!(
+        indexes(&world).await,
+        ["early_ended_by_deadline", "orders_ended_by_deadline"]
+    );
 
-    world.execute("create table late partition of orders for values with (modulus 2, remainder 1)").await;
+    world
+        .execute("create table late partition of orders for values with (modulus 2, remainder 1)")
+        .await;
     assert!(!build_list_index(&mut connection).await.unwrap());
     assert_eq!(indexes(&world).await.len(), 3);
     world.close().await;

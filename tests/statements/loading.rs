@@ -27,7 +27,10 @@ async fn the_default_gateway_is_assumed_only_for_an_id_that_it_accepts_as_a_trad
     let gateway = "insert into gateways (name, trade_nos, is_default, default_since)
                    values ('wechat', '^[a-z]+$', true, now())";
     arrange(&world, gateway).await;
-    assert_eq!(loaded_with(&world, ids, |order| !order.facts.payments.is_empty()).await, ["accepted"]);
+    assert_eq!(
+        loaded_with(&world, ids, |order| !order.facts.payments.is_empty()).await,
+        ["accepted"]
+    );
     world.close().await;
 }
 
@@ -49,7 +52,10 @@ async fn a_paid_trade_of_a_pending_order_counts_as_closed_only_if_its_own_money_
              ('shared', 'shared-6', 'wechat', 'shared', 'requested')) cases",
     )
     .await;
-    let closed = loaded_with(&world, ids, |order| order.facts.payments[0].state == PaymentState::Closed).await;
+    let closed = loaded_with(&world, ids, |order| {
+        order.facts.payments[0].state == PaymentState::Closed
+    })
+    .await;
     assert_eq!(closed, ["refunded"]);
     world.close().await;
 }
@@ -66,7 +72,12 @@ async fn loading_an_order_without_a_paid_trade_reads_no_refunds() {
     )
     .await;
     let client = world.client(1, Purpose::Settle);
-    let load = async { PostgresStore::new(client.clone()).load(&[id("unpaid")], None).await.unwrap() };
+    let load = async {
+        PostgresStore::new(client.clone())
+            .load(&[id("unpaid")], None)
+            .await
+            .unwrap()
+    };
     assert_eq!(read_by(&client, "refunds", load).await, (0, 0));
     world.close().await;
 }
@@ -118,6 +129,9 @@ async fn the_end_of_a_watch_holds_old_pending_orders_until_they_change() {
     )
     .await;
     let ids = "old changed-before changed-since recent paid";
-    assert_eq!(loaded_with(&world, ids, |order| order.hold == Some(Hold::Switch)).await, ["old", "changed-before"]);
+    assert_eq!(
+        loaded_with(&world, ids, |order| order.hold == Some(Hold::Switch)).await,
+        ["old", "changed-before"]
+    );
     world.close().await;
 }

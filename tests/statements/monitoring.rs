@@ -17,10 +17,16 @@ async fn the_overview_counts_orders_that_are_due_soon_and_overdue_ones_that_no_w
     orders(&world, "overdue", "pending", "-2 minutes").await;
     orders(&world, "due-soon", "pending", "50 minutes").await;
     orders(&world, "due-later", "pending", "2 hours").await;
-    arrange(&world, "insert into order_book (is_elsewhere, held_before) values (false, now() - interval '1 hour')")
-        .await;
+    arrange(
+        &world,
+        "insert into order_book (is_elsewhere, held_before) values (false, now() - interval '1 hour')",
+    )
+    .await;
     let without_watch = overview(&world).await;
-    assert_eq!((without_watch.overdue.count.number, without_watch.due_in_an_hour.number), (2, 1));
+    assert_eq!(
+        (without_watch.overdue.count.number, without_watch.due_in_an_hour.number),
+        (2, 1)
+    );
     arrange(&world, "update order_book set switched_at = now()").await;
     assert_eq!(overview(&world).await.overdue.count.number, 1);
     world.close().await;
@@ -41,7 +47,10 @@ async fn the_overview_counts_timers_that_are_due_soon_and_overdue_ones_that_had_
     )
     .await;
     let overview = overview(&world).await;
-    assert_eq!((overview.timers_overdue.count.number, overview.timers_due.number), (1, 1));
+    assert_eq!(
+        (overview.timers_overdue.count.number, overview.timers_due.number),
+        (1, 1)
+    );
     world.close().await;
 }
 

@@ -9,8 +9,19 @@ use crate::rows::{arrange, orders};
 
 /// Returns the IDs on the first page of a list, by ascending deadline.
 async fn first_page(client: &Client, filter: OrderFilter, orders_max: usize) -> Vec<String> {
-    let request = ListRequest { filter, is_latest_first: false, after: None, orders_max };
-    list_orders(client, &request).await.unwrap().orders.into_iter().map(|order| order.id).collect()
+    let request = ListRequest {
+        filter,
+        is_latest_first: false,
+        after: None,
+        orders_max,
+    };
+    list_orders(client, &request)
+        .await
+        .unwrap()
+        .orders
+        .into_iter()
+        .map(|order| order.id)
+        .collect()
 }
 
 /// Parks a message about the orders in this SQL array.
@@ -25,7 +36,9 @@ async fn park(world: &World, reason: &str, orders: &str) {
 #[tokio::test]
 async fn a_list_has_each_order_of_its_filter_once_whatever_statuses_the_shop_uses() {
     let world = World::without_broker().await;
-    world.execute("alter table orders drop constraint orders_status_check").await;
+    world
+        .execute("alter table orders drop constraint orders_status_check")
+        .await;
     let statuses = ["shipped", "closed", "pending", "paid", "returned", "cancelled"];
     for (hours, status) in statuses.into_iter().enumerate() {
         orders(&world, status, status, &format!("{hours} hours")).await;
@@ -33,7 +46,10 @@ async fn a_list_has_each_order_of_its_filter_once_whatever_statuses_the_shop_use
     let client = world.client(1, Purpose::Shop);
     assert_eq!(first_page(&client, OrderFilter::All, 20).await, statuses);
     for status in [OrderStatus::Pending, OrderStatus::Paid] {
-        assert_eq!(first_page(&client, OrderFilter::Status(status), 20).await, [status.as_str()]);
+        assert_eq!(
+            first_page(&client, OrderFilter::Status(status), 20).await,
+            [status.as_str()]
+        );
     }
     world.close().await;
 }
@@ -54,10 +70,16 @@ async fn a_list_skips_the_pending_orders_in_a_shops_own_index_when_it_searches_f
     .await;
     let client = world.client(1, Purpose::Shop);
     let (scanned, by_index) = read_by(&client, "orders", first_page(&client, OrderFilter::All, 5)).await;
-    assert!(scanned + by_index < 500, "without a status before pending: {scanned} rows, {by_index} entries");
+    assert!(
+        scanned + by_index < 500,
+        "without a status before pending: {scanned} rows, {by_index} entries"
+    );
     orders(&world, "cancelled", "cancelled", "1 hour").await;
     let (scanned, by_index) = read_by(&client, "orders", first_page(&client, OrderFilter::All, 5)).await;
-    assert!(scanned + by_index < 500, "with a status before pending: {scanned} rows, {by_index} entries");
+    assert!(
+        scanned + by_index < 500,
+        "with a status before pending: {scanned} rows, {by_index} entries"
+    );
     world.close().await;
 }
 
@@ -67,15 +89,25 @@ async fn many_parked_orders_of_one_reason_hide_none_of_another() {
     park(&world, "refused", "array['early']").await;
     let many = format!("array(select 'late-' || n from generate_series(1, {PARKED_ORDERS_MAX}) n)");
     park(&world, "failed", &many).await;
-    assert_eq!(first_page(&world.client(1, Purpose::Shop), OrderFilter::Parked, 2).await, ["early", "late-1"]);
+    assert_eq!(
+        first_page(&world.client(1, Purpose::Shop), OrderFilter::Parked, 2).await,
+        ["early", "late-1"]
+    );
     world.close().await;
 }
 
 #[tokio::test]
 async fn the_list_of_parked_orders_leaves_out_timers() {
     let world = World::without_broker().await;
-    arrange(&world, "insert into timers (kind, subject, due_at) values ('trial', 'a', now())").await;
+    arrange(
+        &world,
+        "insert into timers (kind, subject, due_at) values ('trial', 'a', now())",
+    )
+    .await;
     park(&world, "failed", "array['trial:a', 'trial:b', 'coupon:a']").await;
-    assert_eq!(first_page(&world.client(1, Purpose::Shop), OrderFilter::Parked, 20).await, ["coupon:a", "trial:b"]);
+    assert_eq!(
+        first_page(&world.client(1, Purpose::Shop), OrderFilter::Parked, 20).await,
+        ["coupon:a", "trial:b"]
+    );
     world.close().await;
 }

@@ -34,7 +34,14 @@ async fn a_moved_deadline_arms_the_order_if_it_is_earlier_and_moves_reminders_if
         "update orders set payment_deadline = now() + case id when 'earlier' then interval '1 hour' else '2 days' end";
     world.execute(update).await;
     assert_eq!(texts(&world, ARMED).await, ["earlier"]);
-    assert_eq!(texts(&world, "select order_id from order_options where next_look_at is not null").await, ["later"]);
+    assert_eq!(
+        texts(
+            &world,
+            "select order_id from order_options where next_look_at is not null"
+        )
+        .await,
+        ["later"]
+    );
     world.close().await;
 }
 
@@ -46,7 +53,10 @@ async fn only_an_old_copy_of_an_unpaid_order_closes_again_without_an_event() {
     let reopen = "update orders set status = 'pending', paid_at = null, closed_at = null,
                       payment_deadline = case id when 'extended' then now() + interval '1 day' else payment_deadline end";
     world.execute(reopen).await;
-    assert_eq!(texts(&world, "select order_id from idempotency_keys").await, ["old-copy"]);
+    assert_eq!(
+        texts(&world, "select order_id from idempotency_keys").await,
+        ["old-copy"]
+    );
     assert_eq!(texts(&world, ARMED).await, ["extended", "old-copy", "was-paid"]);
     world.close().await;
 }
@@ -56,7 +66,11 @@ async fn sold_items_of_a_reopened_order_are_left_to_the_sweep_unless_the_session
     let world = world_in_use().await;
     orders(&world, "by-hand by-session", "cancelled", "1 day").await;
     items(&world).await;
-    arrange(&world, "insert into unreserved_orders (order_id, was_sold) select id, true from orders").await;
+    arrange(
+        &world,
+        "insert into unreserved_orders (order_id, was_sold) select id, true from orders",
+    )
+    .await;
     world
         .execute(
             "begin;
@@ -67,7 +81,10 @@ async fn sold_items_of_a_reopened_order_are_left_to_the_sweep_unless_the_session
         )
         .await;
     assert_eq!(texts(&world, AVAILABLE).await, ["by-session"]);
-    assert_eq!(texts(&world, "select order_id from unreserved_orders where was_sold").await, ["by-hand"]);
+    assert_eq!(
+        texts(&world, "select order_id from unreserved_orders where was_sold").await,
+        ["by-hand"]
+    );
     world.close().await;
 }
 
@@ -87,7 +104,13 @@ async fn a_session_that_reopens_an_order_with_settled_stock_only_reads_the_unres
 
 /// Arranges pending orders with and without trades, with `wechat` as the default gateway.
 async fn orders_with_trades(world: &World) {
-    orders(world, "bare NO-TRADE-NO open closed-trade no-gateway untouched", "pending", "1 day").await;
+    orders(
+        world,
+        "bare NO-TRADE-NO open closed-trade no-gateway untouched",
+        "pending",
+        "1 day",
+    )
+    .await;
     arrange(
         world,
         "insert into gateways (name, trade_nos, is_default, default_since)
@@ -107,7 +130,13 @@ async fn a_cancelled_or_deleted_order_is_armed_only_if_it_may_have_an_open_trade
         world.execute(&format!("{change} where id <> 'untouched'")).await;
         assert_eq!(
             texts(&world, "select order_id || ' ' || gateway from payments").await,
-            ["bare wechat", "closed-trade alipay", "no-gateway none", "open alipay", "untouched alipay"],
+            [
+                "bare wechat",
+                "closed-trade alipay",
+                "no-gateway none",
+                "open alipay",
+                "untouched alipay"
+            ],
             "{change}"
         );
         assert_eq!(texts(&world, ARMED).await, ["bare", "open"], "{change}");
@@ -119,15 +148,26 @@ async fn a_cancelled_or_deleted_order_is_armed_only_if_it_may_have_an_open_trade
 async fn the_sweep_queries_the_open_trades_of_a_deleted_order_at_once() {
     let world = world_in_use().await;
     orders_with_trades(&world).await;
-    world.execute("delete from orders where id in ('open', 'closed-trade')").await;
-    assert_eq!(texts(&world, "select order_id from payments where ask_at < '2999-01-01Z'").await, ["open"]);
+    world
+        .execute("delete from orders where id in ('open', 'closed-trade')")
+        .await;
+    assert_eq!(
+        texts(&world, "select order_id from payments where ask_at < '2999-01-01Z'").await,
+        ["open"]
+    );
     world.close().await;
 }
 
 #[tokio::test]
 async fn marking_an_order_as_paid_resolves_only_the_money_of_that_transaction_that_waits_to_be_placed() {
     let world = world_in_use().await;
-    orders(&world, "unplaced disputed other-transaction returning failed-refund cancelled", "pending", "1 day").await;
+    orders(
+        &world,
+        "unplaced disputed other-transaction returning failed-refund cancelled",
+        "pending",
+        "1 day",
+    )
+    .await;
     // A shop's own table may keep a transaction for an order that is not paid.
     arrange(
         &world,
@@ -148,7 +188,10 @@ async fn marking_an_order_as_paid_resolves_only_the_money_of_that_transaction_th
              update orders set status = 'cancelled', transaction_id = 't-1' where id = 'cancelled'",
         )
         .await;
-    assert_eq!(texts(&world, "select order_id from refunds where state = 'succeeded'").await, ["disputed", "unplaced"]);
+    assert_eq!(
+        texts(&world, "select order_id from refunds where state = 'succeeded'").await,
+        ["disputed", "unplaced"]
+    );
     world.close().await;
 }
 
@@ -156,11 +199,18 @@ async fn marking_an_order_as_paid_resolves_only_the_money_of_that_transaction_th
 async fn an_unreserved_order_that_ends_becomes_due_and_is_not_written_if_it_is_due_already() {
     let world = world_in_use().await;
     orders(&world, "due waiting", "pending", "1 day").await;
-    arrange(&world, "insert into unreserved_orders (order_id, is_due) select id, id = 'due' from orders").await;
+    arrange(
+        &world,
+        "insert into unreserved_orders (order_id, is_due) select id, id = 'due' from orders",
+    )
+    .await;
     let version = "select xmin from unreserved_orders where order_id = 'due'";
     let before = texts(&world, version).await;
     world.execute("update orders set status = 'cancelled'").await;
-    assert_eq!(texts(&world, "select order_id from unreserved_orders where is_due").await, ["due", "waiting"]);
+    assert_eq!(
+        texts(&world, "select order_id from unreserved_orders where is_due").await,
+        ["due", "waiting"]
+    );
     assert_eq!(texts(&world, version).await, before);
     world.close().await;
 }
@@ -178,7 +228,11 @@ async fn a_deletion_is_ignored_before_the_first_start_unless_the_order_was_logge
     .await;
     world.execute("delete from orders").await;
     assert_eq!(
-        texts(&world, "select order_id from order_log where reason = 'deleted by hand'").await,
+        texts(
+            &world,
+            "select order_id from order_log where reason = 'deleted by hand'"
+        )
+        .await,
         ["armed", "logged"]
     );
     world.close().await;

@@ -12,12 +12,20 @@ async fn paid_orders(world: &World, mode: Mode) -> Vec<String> {
     let (client, since) = (world.client(1, Purpose::Shop), OffsetDateTime::now_utc() - HOUR);
     let describe = |order: PaidOrder| {
         assert_eq!(order.denied_by.len(), order.denied_trades.len());
-        let sign = if order.confirmed_by.is_some() { "+".to_owned() } else { "-".repeat(order.denied_by.len()) };
+        let sign = if order.confirmed_by.is_some() {
+            "+".to_owned()
+        } else {
+            "-".repeat(order.denied_by.len())
+        };
         order.id + &sign
     };
 
-    let mut found: Vec<_> =
-        store::recent_paid_orders(&client, mode, since, 100).await.unwrap().into_iter().map(describe).collect();
+    let mut found: Vec<_> = store::recent_paid_orders(&client, mode, since, 100)
+        .await
+        .unwrap()
+        .into_iter()
+        .map(describe)
+        .collect();
     found.sort();
     found
 }
@@ -59,6 +67,9 @@ async fn a_watched_order_is_denied_only_by_a_response_after_its_payment() {
         update watched_orders set status = 'closed' where order_id = 'closed'";
     arrange(&world, records).await;
 
-    assert_eq!(paid_orders(&world, Mode::Watching).await, ["again-", "denied-", "paid+", "stale"]);
+    assert_eq!(
+        paid_orders(&world, Mode::Watching).await,
+        ["again-", "denied-", "paid+", "stale"]
+    );
     world.close().await;
 }

@@ -53,7 +53,10 @@ async fn during_requeue<T>(world: &World, work: impl Future<Output = T>) -> T {
     let requeue = sqlx::query("update parked set state = 'requeued', changed_at = now() where state = 'held'");
     requeue.execute(&mut *operator).await.unwrap();
     let commit = async {
-        eventually("the work waits for the operator", async || world.waiting_for_locks().await == 1).await;
+        eventually("the work waits for the operator", async || {
+            world.waiting_for_locks().await == 1
+        })
+        .await;
         operator.commit().await.unwrap();
     };
     tokio::join!(work, commit).0
@@ -91,14 +94,20 @@ async fn a_message_whose_orders_are_all_in_a_parked_one_only_raises_its_counter(
     let world = World::without_broker().await;
     parked(&world, "('has-all', '{a,b,c}'), ('has-some', '{a,z}')").await;
     table(&world).add(&[message("new", &["a", "b"])]).await.unwrap();
-    assert_eq!(messages(&world).await, ["has-all {a,b,c} 2 held", "has-some {a,z} 1 held"]);
+    assert_eq!(
+        messages(&world).await,
+        ["has-all {a,b,c} 2 held", "has-some {a,z} 1 held"]
+    );
     world.close().await;
 }
 
 #[tokio::test]
 async fn a_message_that_is_parked_again_with_more_orders_keeps_its_row() {
     let world = World::without_broker().await;
-    table(&world).add(&[message("same", &["a"]), message("same", &["a", "b"])]).await.unwrap();
+    table(&world)
+        .add(&[message("same", &["a"]), message("same", &["a", "b"])])
+        .await
+        .unwrap();
     assert_eq!(messages(&world).await, ["same {a,b} 2 held"]);
     world.close().await;
 }
@@ -107,8 +116,14 @@ async fn a_message_that_is_parked_again_with_more_orders_keeps_its_row() {
 async fn a_new_message_is_not_merged_with_messages_that_are_being_requeued() {
     let world = World::without_broker().await;
     parked(&world, "('has-all', '{a,b,c}'), ('has-some', '{a,z}')").await;
-    during_requeue(&world, table(&world).add(&[message("new", &["a", "b"])])).await.unwrap();
-    let expected = ["has-all {a,b,c} 1 requeued", "has-some {a,z} 1 requeued", "new {a,b} 1 held"];
+    during_requeue(&world, table(&world).add(&[message("new", &["a", "b"])]))
+        .await
+        .unwrap();
+    let expected = [
+        "has-all {a,b,c} 1 requeued",
+        "has-some {a,z} 1 requeued",
+        "new {a,b} 1 held",
+    ];
     assert_eq!(messages(&world).await, expected);
     world.close().await;
 }
@@ -116,7 +131,13 @@ async fn a_new_message_is_not_merged_with_messages_that_are_being_requeued() {
 #[tokio::test]
 async fn a_message_is_dropped_when_its_orders_have_settled_and_no_trade_can_be_paid() {
     let world = World::without_broker().await;
-    orders(&world, "settled open-trade closed-trade no-gateway trade-not-found", "closed", "-1 minute").await;
+    orders(
+        &world,
+        "settled open-trade closed-trade no-gateway trade-not-found",
+        "closed",
+        "-1 minute",
+    )
+    .await;
     orders(&world, "pending", "pending", "-1 minute").await;
     parked(
         &world,
@@ -137,7 +158,10 @@ async fn a_message_is_dropped_when_its_orders_have_settled_and_no_trade_can_be_p
     )
     .await;
     table(&world).clear_settled(0, 100).await.unwrap();
-    assert_eq!(dropped(&world).await, ["closed-trade", "no-gateway", "settled", "trade-not-found"]);
+    assert_eq!(
+        dropped(&world).await,
+        ["closed-trade", "no-gateway", "settled", "trade-not-found"]
+    );
     world.close().await;
 }
 
@@ -178,7 +202,9 @@ async fn a_settled_message_that_is_being_requeued_is_not_dropped() {
     let world = World::without_broker().await;
     orders(&world, "a", "closed", "-1 minute").await;
     parked(&world, "('settled', '{a}')").await;
-    during_requeue(&world, table(&world).clear_settled(0, 100)).await.unwrap();
+    during_requeue(&world, table(&world).clear_settled(0, 100))
+        .await
+        .unwrap();
     assert_eq!(messages(&world).await, ["settled {a} 1 requeued"]);
     world.close().await;
 }
@@ -196,9 +222,22 @@ async fn each_reason_is_summarised_from_its_own_messages() {
     let groups = table(&world).groups_up_to(100).await.unwrap();
     let summaries: Vec<_> = groups
         .iter()
-        .map(|group| (group.reason.as_str(), group.messages, group.first_at.unix_timestamp(), group.detail.as_deref()))
+        .map(|group| {
+            (
+                group.reason.as_str(),
+                group.messages,
+                group.first_at.unix_timestamp(),
+                group.detail.as_deref(),
+            )
+        })
         .collect();
-    assert_eq!(summaries, [("stays_locked", 2, 1, Some("third")), ("unroutable", 1, 2, Some("second"))]);
+    assert_eq!(
+        summaries,
+        [
+            ("stays_locked", 2, 1, Some("third")),
+            ("unroutable", 1, 2, Some("second"))
+        ]
+    );
     world.close().await;
 }
 
@@ -207,14 +246,28 @@ async fn a_message_stays_parked_while_the_shop_contradicts_a_paid_copy() {
     let world = World::without_broker().await;
     orders(&world, "paid was-locked", "paid", "-1 minute").await;
     orders(&world, "cancelled", "cancelled", "-1 minute").await;
-    parked(&world, "('paid', '{paid}'), ('was-locked', '{was-locked}'), ('cancelled', '{cancelled}')").await;
-    arrange(&world, "update parked set reason = 'unreadable_order' where detail <> 'was-locked'").await;
+    parked(
+        &world,
+        "('paid', '{paid}'), ('was-locked', '{was-locked}'), ('cancelled', '{cancelled}')",
+    )
+    .await;
+    arrange(
+        &world,
+        "update parked set reason = 'unreadable_order' where detail <> 'was-locked'",
+    )
+    .await;
 
     for (is_remote, held) in [(true, &["paid"][..]), (false, &[])] {
-        arrange(&world, &format!("delete from order_book; insert into order_book (is_elsewhere) values ({is_remote})"))
-            .await;
+        arrange(
+            &world,
+            &format!("delete from order_book; insert into order_book (is_elsewhere) values ({is_remote})"),
+        )
+        .await;
         table(&world).clear_settled(0, 100).await.unwrap();
-        assert_eq!(texts(&world, "select detail from parked where state = 'held'").await, held);
+        assert_eq!(
+            texts(&world, "select detail from parked where state = 'held'").await,
+            held
+        );
     }
     world.close().await;
 }

@@ -13,20 +13,32 @@ const PAYMENTS: &str = "insert into payments (order_id, gateway, trade_no, state
 
 /// Returns a payment at WeChat Pay, made now, whose trade is `new` and whose transaction is named after its order.
 fn payment(order: &str) -> Payment {
-    let amount = Money { minor: 1999, currency: "CNY".to_owned() };
+    let amount = Money {
+        minor: 1999,
+        currency: "CNY".to_owned(),
+    };
     let paid_at = Some(OffsetDateTime::now_utc());
     Payment {
         id: id(order),
         gateway: "wechat".to_owned(),
         trade_no: "new".to_owned(),
-        receipt: Receipt { transaction_id: order.to_owned(), paid_at, amount, combined: false },
+        receipt: Receipt {
+            transaction_id: order.to_owned(),
+            paid_at,
+            amount,
+            combined: false,
+        },
         refund_no: format!("overdue-{order}"),
     }
 }
 
 async fn record(world: &World, payment: Payment) -> PaymentOutcome {
     let order = payment.id.clone();
-    let mut reply = world.store().pay(&[payment], &Actor::on_timeout("worker"), None).await.unwrap();
+    let mut reply = world
+        .store()
+        .pay(&[payment], &Actor::on_timeout("worker"), None)
+        .await
+        .unwrap();
     match reply.items.remove(&order) {
         Some(ItemReply::Done(outcome)) => outcome,
         other => panic!("{order} is {other:?}"),
@@ -88,7 +100,11 @@ async fn a_second_payment_is_refunded_only_if_the_order_keeps_another_that_a_gat
 async fn an_order_that_was_marked_as_paid_without_a_transaction_was_paid_by_the_first_payment_before() {
     let world = World::without_broker().await;
     orders(&world, "before after second", "paid", "1 hour").await;
-    arrange(&world, &format!("{PAYMENTS} ('second', 'wechat', 'first', 'paid', 'first', false)")).await;
+    arrange(
+        &world,
+        &format!("{PAYMENTS} ('second', 'wechat', 'first', 'paid', 'first', false)"),
+    )
+    .await;
     for (order, paid_at, outcome) in [
         ("before", OffsetDateTime::now_utc() - HOUR, AlreadyRecorded),
         ("after", OffsetDateTime::now_utc() + HOUR, Disputed),
@@ -149,7 +165,10 @@ async fn only_a_closed_order_is_revived_and_only_by_money_that_is_new() {
     );
     arrange(&world, &rows).await;
     assert_outcomes(&world, &[("closed", Revived), ("counted", Late), ("cancelled", Late)]).await;
-    assert_eq!(texts(&world, "select id from orders where status = 'paid'").await, ["closed"]);
+    assert_eq!(
+        texts(&world, "select id from orders where status = 'paid'").await,
+        ["closed"]
+    );
     world.close().await;
 }
 
@@ -163,7 +182,11 @@ async fn a_remote_order_counts_as_revived_only_if_it_had_closed_at_its_present_d
     arrange(&world, log).await;
     assert_outcomes(&world, &[("here", Paid)]).await;
     arrange(&world, "insert into order_book (is_elsewhere) values (true)").await;
-    assert_outcomes(&world, &[("closed", Revived), ("never-closed", Paid), ("opened-again", Paid)]).await;
+    assert_outcomes(
+        &world,
+        &[("closed", Revived), ("never-closed", Paid), ("opened-again", Paid)],
+    )
+    .await;
     world.close().await;
 }
 
@@ -174,7 +197,11 @@ async fn a_disputed_payment_is_refunded_once_the_gateway_confirms_the_one_that_p
     let undecided = "first-refunded paid-in-cash resolved unplaced same-transaction older combined";
     orders(&world, &format!("{decided} {undecided} unconfirmed"), "paid", "1 hour").await;
     orders(&world, "cancelled", "cancelled", "1 hour").await;
-    refunds(&world, "('first-refunded', 'overdue-1', 'wechat', 'new', 'first-refunded', 'requested')").await;
+    refunds(
+        &world,
+        "('first-refunded', 'overdue-1', 'wechat', 'new', 'first-refunded', 'requested')",
+    )
+    .await;
     let rows = format!(
         "update orders set transaction_id = case id when 'paid-in-cash' then 'cash' else id end where status = 'paid';
          insert into payments (order_id, gateway, trade_no, state, transaction_id, combined)
@@ -195,9 +222,19 @@ async fn a_disputed_payment_is_refunded_once_the_gateway_confirms_the_one_that_p
     for order in format!("{decided} {undecided} cancelled").split(' ') {
         assert_eq!(record(&world, payment(order)).await, AlreadyRecorded, "{order}");
     }
-    let requested =
-        texts(&world, "select refund_no from refunds where state = 'requested' and trade_no = 'second'").await;
-    assert_eq!(requested, ["overdue-combined-at-other-gateway", "overdue-confirmed", "overdue-other-trade-combined"]);
+    let requested = texts(
+        &world,
+        "select refund_no from refunds where state = 'requested' and trade_no = 'second'",
+    )
+    .await;
+    assert_eq!(
+        requested,
+        [
+            "overdue-combined-at-other-gateway",
+            "overdue-confirmed",
+            "overdue-other-trade-combined"
+        ]
+    );
     world.close().await;
 }
 
@@ -207,7 +244,11 @@ async fn a_payment_whose_order_did_not_change_stays_open_to_be_found_again() {
     orders(&world, "frozen", "pending", "1 hour").await;
     let freeze = "create function freeze_order() returns trigger language plpgsql as $$ begin return null; end $$;
                   create trigger frozen before update on orders for each row execute function freeze_order()";
-    arrange(&world, &format!("{PAYMENTS} ('frozen', 'wechat', 'new', 'open', null, false); {freeze}")).await;
+    arrange(
+        &world,
+        &format!("{PAYMENTS} ('frozen', 'wechat', 'new', 'open', null, false); {freeze}"),
+    )
+    .await;
     assert_outcomes(&world, &[("frozen", Unchanged)]).await;
     assert_eq!(texts(&world, "select state from payments").await, ["open"]);
     world.close().await;
@@ -228,8 +269,16 @@ async fn a_trade_that_was_paid_with_money_of_another_is_closed_once_its_order_ha
              ('late', 'wechat', 'new', 'open', null, false)"
     );
     arrange(&world, &rows).await;
-    assert_outcomes(&world, &[("ended", Shared), ("paid-before", Shared), ("pending", Shared), ("counted", Late)])
-        .await;
+    assert_outcomes(
+        &world,
+        &[
+            ("ended", Shared),
+            ("paid-before", Shared),
+            ("pending", Shared),
+            ("counted", Late),
+        ],
+    )
+    .await;
     assert_outcomes(&world, &[("late", Late)]).await;
     let closed = "select concat_ws(' ', order_id, gateway, trade_no) from payments where state = 'closed'";
     assert_eq!(texts(&world, closed).await, ["counted wechat new", "ended wechat new"]);
@@ -240,7 +289,11 @@ async fn a_trade_that_was_paid_with_money_of_another_is_closed_once_its_order_ha
 async fn money_that_could_not_be_placed_is_resolved_by_the_payment_of_its_trade() {
     let world = World::without_broker().await;
     orders(&world, "paid shared", "pending", "1 hour").await;
-    arrange(&world, &format!("{PAYMENTS} ('other', 'wechat', 'first', 'paid', 'shared', false)")).await;
+    arrange(
+        &world,
+        &format!("{PAYMENTS} ('other', 'wechat', 'first', 'paid', 'shared', false)"),
+    )
+    .await;
     refunds(
         &world,
         "('paid', 'unplaced-same', 'wechat', 'new', 'paid', 'needs_person'),
@@ -254,7 +307,11 @@ async fn money_that_could_not_be_placed_is_resolved_by_the_payment_of_its_trade(
     )
     .await;
     assert_outcomes(&world, &[("paid", Paid), ("shared", Shared)]).await;
-    let resolved = texts(&world, "select refund_no from refunds where problem like '%is on record'").await;
+    let resolved = texts(
+        &world,
+        "select refund_no from refunds where problem like '%is on record'",
+    )
+    .await;
     assert_eq!(resolved, ["unplaced-same", "unplaced-without-transaction"]);
     world.close().await;
 }

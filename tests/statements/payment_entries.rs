@@ -16,8 +16,12 @@ async fn record_together(world: &World, payments: &[(&Payment, ShopView)], expec
     let table = RemoteOrderTable::new(world.client(1, Purpose::Settle));
 
     eventually("the payments are recorded", async || {
-        let reply = table.record_payments(payments, &Actor::on_timeout("worker"), None).await;
-        reply.map(|reply| assert_eq!(reply.items[&payments[0].0.id], ItemReply::Done(expected))).is_ok()
+        let reply = table
+            .record_payments(payments, &Actor::on_timeout("worker"), None)
+            .await;
+        reply
+            .map(|reply| assert_eq!(reply.items[&payments[0].0.id], ItemReply::Done(expected)))
+            .is_ok()
     })
     .await;
 }
@@ -35,7 +39,11 @@ async fn accepted_payments_are_the_orders_own() {
     assert!(reasons(&world, "a").await.ends_with("second_payment"));
 
     arrange(&world, "update orders set status = 'pending', paid_at = null").await;
-    world.store().close_due(&[id("a")], &Actor::on_timeout("worker"), None).await.unwrap();
+    world
+        .store()
+        .close_due(&[id("a")], &Actor::on_timeout("worker"), None)
+        .await
+        .unwrap();
     assert_eq!(world.status(&id("a")).await, "pending");
     world.close().await;
 }
@@ -44,7 +52,10 @@ async fn accepted_payments_are_the_orders_own() {
 async fn a_waiting_entry_is_replaced_by_a_refund_which_an_operator_can_end_for_good() {
     let world = World::without_broker().await;
     orders(&world, "a", "pending", "-1 minute").await;
-    let failed = ShopView { status: Pending, record: Failed("no such column".into()) };
+    let failed = ShopView {
+        status: Pending,
+        record: Failed("no such column".into()),
+    };
     record_together(&world, &[(&payment("a", 2), failed)], PaymentOutcome::Missed).await;
 
     record(&world, &payment("a", 2), Some((Cancelled, ShopRecord::None))).await;
@@ -64,7 +75,9 @@ async fn a_disputed_payment_stays_so_if_its_order_is_cancelled_or_it_has_no_refu
     for (order, view) in [("cancelled", (Cancelled, Accepted)), ("by-sql", (Paid, This))] {
         ended(&world, order, Paid).await;
         record(&world, &payment(order, 40), Some((Paid, Other(None)))).await;
-        world.execute("update refunds set refund_as = null where order_id = 'by-sql'").await;
+        world
+            .execute("update refunds set refund_as = null where order_id = 'by-sql'")
+            .await;
 
         record(&world, &payment(order, 41), Some(view)).await;
     }
@@ -88,7 +101,10 @@ async fn a_refunded_transaction_gets_no_second_entry_and_pays_only_if_it_is_reco
         record(&world, &payment(order, 1), None).await;
     }
 
-    assert_eq!(texts(&world, "select id from orders where status = 'paid'").await, ["recorded"]);
+    assert_eq!(
+        texts(&world, "select id from orders where status = 'paid'").await,
+        ["recorded"]
+    );
     assert_eq!(world.number("select count(*) from refunds").await, 3);
     world.close().await;
 }
@@ -101,7 +117,10 @@ async fn the_entry_of_a_missed_joint_payment_covers_all_its_orders() {
         "insert into payments (order_id, gateway, trade_no) select id, 'wechat', left(id, 4) || '/2' from orders";
     arrange(&world, trades).await;
     let joint = |order: &str| {
-        let mut joint = Payment { id: id(order), ..payment(&order[..4], 2) };
+        let mut joint = Payment {
+            id: id(order),
+            ..payment(&order[..4], 2)
+        };
         joint.receipt.amount.minor *= 2;
         joint
     };
@@ -109,14 +128,34 @@ async fn the_entry_of_a_missed_joint_payment_covers_all_its_orders() {
         record(&world, &joint(order), Some((Pending, Unsupported))).await;
     }
 
-    let (missed, paid) =
-        (ShopView { status: Pending, record: Unsupported }, ShopView { status: Paid, record: Unknown });
-    record_together(&world, &[(&joint("half-1"), missed), (&joint("half-2"), paid)], PaymentOutcome::Missed).await;
+    let (missed, paid) = (
+        ShopView {
+            status: Pending,
+            record: Unsupported,
+        },
+        ShopView {
+            status: Paid,
+            record: Unknown,
+        },
+    );
+    record_together(
+        &world,
+        &[(&joint("half-1"), missed), (&joint("half-2"), paid)],
+        PaymentOutcome::Missed,
+    )
+    .await;
     assert_eq!(reasons(&world, "half-1").await, "missed_by_shop");
 
     return_payment(&world, "back-1", "back/2").await.unwrap();
     record(&world, &joint("back-2"), None).await;
-    world.store().close_due(&[id("back-1"), id("back-2")], &Actor::on_timeout("worker"), None).await.unwrap();
-    assert_eq!(texts(&world, "select id from orders where status = 'closed'").await, ["back-1", "back-2"]);
+    world
+        .store()
+        .close_due(&[id("back-1"), id("back-2")], &Actor::on_timeout("worker"), None)
+        .await
+        .unwrap();
+    assert_eq!(
+        texts(&world, "select id from orders where status = 'closed'").await,
+        ["back-1", "back-2"]
+    );
     world.close().await;
 }

@@ -15,8 +15,16 @@ use crate::rows::{arrange, id, orders, texts};
 pub(crate) fn payment(order: &str, minutes_ago: i64) -> Payment {
     let number = format!("{order}/{minutes_ago}");
     let paid_at = Some(OffsetDateTime::now_utc() - Duration::minutes(minutes_ago));
-    let amount = Money { minor: 1999, currency: "CNY".into() };
-    let receipt = Receipt { transaction_id: number.clone(), paid_at, amount, combined: false };
+    let amount = Money {
+        minor: 1999,
+        currency: "CNY".into(),
+    };
+    let receipt = Receipt {
+        transaction_id: number.clone(),
+        paid_at,
+        amount,
+        combined: false,
+    };
     Payment {
         id: id(order),
         gateway: "wechat".into(),
@@ -28,10 +36,17 @@ pub(crate) fn payment(order: &str, minutes_ago: i64) -> Payment {
 
 /// Records a payment twice, because a repeated report must change nothing.
 pub(crate) async fn record(world: &World, payment: &Payment, shop: Option<(OrderStatus, ShopRecord)>) {
-    let (table, by) = (RemoteOrderTable::new(world.client(1, Purpose::Settle)), Actor::on_timeout("worker"));
+    let (table, by) = (
+        RemoteOrderTable::new(world.client(1, Purpose::Settle)),
+        Actor::on_timeout("worker"),
+    );
     let attempt = async || {
         let reply = match shop.clone() {
-            Some((status, record)) => table.record_payments(&[(payment, ShopView { status, record })], &by, None).await,
+            Some((status, record)) => {
+                table
+                    .record_payments(&[(payment, ShopView { status, record })], &by, None)
+                    .await
+            }
             None => table.store().pay(std::slice::from_ref(payment), &by, None).await,
         };
         assert!(!matches!(reply, Err(store::StoreError::Refused(_))), "{reply:?}");
@@ -44,8 +59,14 @@ pub(crate) async fn record(world: &World, payment: &Payment, shop: Option<(Order
 
 /// Returns the reasons of an order's payments, in the order of their arrival.
 pub(crate) async fn reasons(world: &World, order: &str) -> String {
-    let payments = store::payments_of_order(&world.client(1, Purpose::Shop), &id(order)).await.unwrap();
-    payments.into_iter().map(|payment| payment.reason.unwrap_or_default()).collect::<Vec<_>>().join(" ")
+    let payments = store::payments_of_order(&world.client(1, Purpose::Shop), &id(order))
+        .await
+        .unwrap();
+    payments
+        .into_iter()
+        .map(|payment| payment.reason.unwrap_or_default())
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 /// Arranges an order that got its status half an hour ago.
@@ -60,7 +81,11 @@ pub(crate) async fn ended(world: &World, order: &str, status: OrderStatus) {
 }
 
 pub(crate) async fn return_payment(world: &World, order: &str, payment: &str) -> Result<(), OrderError> {
-    let decision = PaymentDecision { payment: Some(payment.into()), reason: "surplus".into(), operator: None };
+    let decision = PaymentDecision {
+        payment: Some(payment.into()),
+        reason: "surplus".into(),
+        operator: None,
+    };
     shop::return_payment(&mut world.pool.acquire().await.unwrap(), &id(order), &decision).await
 }
 
@@ -123,8 +148,16 @@ async fn a_payment_of_a_remote_order_is_refunded_only_if_it_is_certainly_surplus
         assert_eq!(reasons(&world, order).await, expected, "{order}");
     }
 
-    assert_eq!(texts(&world, "select to_status from order_log where order_id = 'only'").await, ["paid"]);
-    assert_eq!(world.number("select count(*) from outbox where order_id = 'only' and event is not null").await, 1);
+    assert_eq!(
+        texts(&world, "select to_status from order_log where order_id = 'only'").await,
+        ["paid"]
+    );
+    assert_eq!(
+        world
+            .number("select count(*) from outbox where order_id = 'only' and event is not null")
+            .await,
+        1
+    );
     assert_balanced(&world).await;
     world.close().await;
 }
@@ -138,7 +171,9 @@ async fn a_missed_payment_needs_an_operator_only_after_a_minute_and_until_the_sh
     }
     assert_eq!(texts(&world, "select order_id from refunds").await, ["old", "resolved"]);
 
-    world.execute("update refunds set state = 'succeeded', succeeded_at = now() where order_id = 'resolved'").await;
+    world
+        .execute("update refunds set state = 'succeeded', succeeded_at = now() where order_id = 'resolved'")
+        .await;
     record(&world, &payment("resolved", 2), Some((Cancelled, ShopRecord::None))).await;
     record(&world, &payment("old", 2), Some((Paid, Unknown))).await;
     // A slower process has read the shop's tables before that.
@@ -153,7 +188,13 @@ async fn a_missed_payment_needs_an_operator_only_after_a_minute_and_until_the_sh
 #[tokio::test]
 async fn payments_of_a_watch_and_of_orders_that_were_paid_before_their_cancellation_are_not_refunded() {
     let world = World::without_broker().await;
-    orders(&world, "seen-paid seen unseen afterwards logged dated named", "cancelled", "-1 minute").await;
+    orders(
+        &world,
+        "seen-paid seen unseen afterwards logged dated named",
+        "cancelled",
+        "-1 minute",
+    )
+    .await;
     orders(&world, "undated", "paid", "-1 minute").await;
     // Views have no such constraints.
     let rows = "alter table orders drop constraint orders_check, drop constraint orders_check2;
@@ -193,10 +234,16 @@ async fn an_operator_can_return_any_of_several_payments_but_not_the_last() {
 
     return_payment(&world, "a", "a/42").await.unwrap();
     return_payment(&world, "a", "a/40").await.unwrap();
-    assert!(matches!(return_payment(&world, "a", "a/41").await, Err(OrderError::NoWaitingPayment(_))));
+    assert!(matches!(
+        return_payment(&world, "a", "a/41").await,
+        Err(OrderError::NoWaitingPayment(_))
+    ));
 
     assert_eq!(texts(&world, "select transaction_id from orders").await, ["a/41"]);
-    assert_eq!(texts(&world, "select trade_no from refunds where state <> 'succeeded'").await, ["a/40", "a/42"]);
+    assert_eq!(
+        texts(&world, "select trade_no from refunds where state <> 'succeeded'").await,
+        ["a/40", "a/42"]
+    );
     assert_balanced(&world).await;
     world.close().await;
 }
@@ -213,20 +260,34 @@ async fn a_joint_payment_counts_once_and_is_returned_only_if_it_pays_no_order() 
     .await;
 
     for order in texts(&world, "select id from orders").await {
-        let mut joint = Payment { id: id(&order), ..payment(&order[..4], 1) };
+        let mut joint = Payment {
+            id: id(&order),
+            ..payment(&order[..4], 1)
+        };
         joint.receipt.amount.minor *= 2;
         record(&world, &joint, None).await;
     }
 
-    assert_eq!(texts(&world, "select id from orders where status = 'paid'").await, ["both-1", "both-2", "half-1"]);
+    assert_eq!(
+        texts(&world, "select id from orders where status = 'paid'").await,
+        ["both-1", "both-2", "half-1"]
+    );
     assert_eq!(texts(&world, "select distinct state from payments").await, ["paid"]);
     let entries = texts(&world, "select order_id || ' ' || cause from refunds").await;
     assert_eq!(entries, ["half-2 joint_payment", "none-1 joint_payment"]);
-    assert!(matches!(return_payment(&world, "half-2", "half/1").await, Err(OrderError::IncompletePayment { .. })));
+    assert!(matches!(
+        return_payment(&world, "half-2", "half/1").await,
+        Err(OrderError::IncompletePayment { .. })
+    ));
     return_payment(&world, "none-1", "none/1").await.unwrap();
 
     let balance = world.look_at_the_books().await.balances.remove(0);
-    let sums = [balance.received_minor, balance.applied_minor, balance.refunding_minor, balance.operator_minor];
+    let sums = [
+        balance.received_minor,
+        balance.applied_minor,
+        balance.refunding_minor,
+        balance.operator_minor,
+    ];
     assert_eq!(sums, [3 * 3998, 3998, 3998, 3998]);
     assert_balanced(&world).await;
     world.close().await;
@@ -249,7 +310,10 @@ async fn the_balance_has_a_remainder_if_a_refund_is_missing_or_too_small() {
     assert_eq!((balance.received_minor, balance.remainder_minor), (3 * 1999, 1999 + 9));
     assert_eq!(balance.examples, ["missing", "small"]);
     let audit = world.overdue(&["audit"]).await;
-    assert!(!audit.status.success() && String::from_utf8_lossy(&audit.stdout).contains("20.08 CNY"), "{audit:?}");
+    assert!(
+        !audit.status.success() && String::from_utf8_lossy(&audit.stdout).contains("20.08 CNY"),
+        "{audit:?}"
+    );
     world.close().await;
 }
 
@@ -296,8 +360,15 @@ async fn a_payment_for_an_operator_takes_no_stock_from_one_that_revives_its_orde
     arrange(&world, rows).await;
 
     let payments = [payment("older", 3000), payment("late", 0)];
-    world.store().pay(&payments, &Actor::on_timeout("worker"), None).await.unwrap();
+    world
+        .store()
+        .pay(&payments, &Actor::on_timeout("worker"), None)
+        .await
+        .unwrap();
 
-    assert_eq!([reasons(&world, "older").await, reasons(&world, "late").await], ["older_than_order", "revived"]);
+    assert_eq!(
+        [reasons(&world, "older").await, reasons(&world, "late").await],
+        ["older_than_order", "revived"]
+    );
     world.close().await;
 }

@@ -25,11 +25,16 @@ async fn a_repeated_attempt_starts_anew_only_if_it_is_old_and_the_gateway_has_ne
          create table earlier as table payments",
     )
     .await;
-    world.execute("select overdue_begin_payment(order_id, 'wechat') from earlier").await;
+    world
+        .execute("select overdue_begin_payment(order_id, 'wechat') from earlier")
+        .await;
     let begun_anew =
         "select order_id from payments p join earlier e using (order_id) where p.created_at > e.created_at";
     assert_eq!(texts(&world, begun_anew).await, ["old"]);
-    assert_eq!(texts(&world, "select order_id from payments where payable_until is null").await, ["old"]);
+    assert_eq!(
+        texts(&world, "select order_id from payments where payable_until is null").await,
+        ["old"]
+    );
     world.close().await;
 }
 
@@ -51,11 +56,17 @@ async fn an_update_resets_the_reports_of_the_gateway_only_if_a_payment_begins() 
     let update =
         "update payments set prepay = 'attempted', state = case order_id when 'reopened' then 'open' else state end";
     world.execute(update).await;
-    assert_eq!(texts(&world, "select order_id from payments where seen_at is null").await, ["begun", "reopened"]);
+    assert_eq!(
+        texts(&world, "select order_id from payments where seen_at is null").await,
+        ["begun", "reopened"]
+    );
     let queried_at_the_deadline =
         "select id from payments join orders on id = order_id where ask_at = payment_deadline";
     assert_eq!(texts(&world, queried_at_the_deadline).await, ["begun", "reopened"]);
-    assert_eq!(texts(&world, "select order_id from payments where state <> 'open'").await, ["paid", "still-closed"]);
+    assert_eq!(
+        texts(&world, "select order_id from payments where state <> 'open'").await,
+        ["paid", "still-closed"]
+    );
     world.close().await;
 }
 
@@ -94,11 +105,18 @@ async fn a_payment_begins_only_for_a_pending_order_with_an_amount_in_an_accepted
         "update orders set amount_minor = 0 where id = 'free'; update orders set currency = 'USD' where id = 'dollars'",
     )
     .await;
-    let cases = [("payable", None), ("closed", Some("OV001")), ("free", Some("OV002")), ("dollars", Some("OV005"))];
+    let cases = [
+        ("payable", None),
+        ("closed", Some("OV001")),
+        ("free", Some("OV002")),
+        ("dollars", Some("OV005")),
+    ];
     for (id, refusal) in cases {
         let insert = format!("insert into payments (order_id, gateway) values ('{id}', 'alipay')");
         let error = sqlx::query(AssertSqlSafe(insert)).execute(&world.pool).await.err();
-        let code = error.as_ref().map(|error| error.as_database_error().unwrap().code().unwrap());
+        let code = error
+            .as_ref()
+            .map(|error| error.as_database_error().unwrap().code().unwrap());
         assert_eq!(code.as_deref(), refusal, "{id}");
     }
     world.close().await;
@@ -110,8 +128,11 @@ async fn a_first_payment_elsewhere_keeps_the_default_trade_on_record_if_a_custom
     gateways(&world).await;
     orders(&world, "kept NO-TRADE-NO second-payment", "pending", "1 day").await;
     orders(&world, "closed", "closed", "1 day").await;
-    arrange(&world, "insert into payments (order_id, gateway, trade_no) values ('second-payment', 'alipay', 'first')")
-        .await;
+    arrange(
+        &world,
+        "insert into payments (order_id, gateway, trade_no) values ('second-payment', 'alipay', 'first')",
+    )
+    .await;
     world
         .execute(
             "begin;
@@ -120,6 +141,9 @@ async fn a_first_payment_elsewhere_keeps_the_default_trade_on_record_if_a_custom
              commit",
         )
         .await;
-    assert_eq!(texts(&world, "select trade_no from payments where gateway = 'wechat'").await, ["kept"]);
+    assert_eq!(
+        texts(&world, "select trade_no from payments where gateway = 'wechat'").await,
+        ["kept"]
+    );
     world.close().await;
 }

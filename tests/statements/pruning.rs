@@ -8,13 +8,21 @@ use crate::rows::{arrange, orders, texts};
 async fn paid_long_ago(ids: &str) -> World {
     let world = World::without_broker().await;
     orders(&world, ids, "paid", "-60 days").await;
-    arrange(&world, "update orders set created_at = payment_deadline, paid_at = payment_deadline").await;
+    arrange(
+        &world,
+        "update orders set created_at = payment_deadline, paid_at = payment_deadline",
+    )
+    .await;
     world
 }
 
 /// Returns the orders that may be deleted if records are kept for 30 days.
 async fn prunable(world: &World) -> Vec<String> {
-    texts(world, "select unnest(overdue_prunable(array_agg(id), now() - interval '30 days')) from orders").await
+    texts(
+        world,
+        "select unnest(overdue_prunable(array_agg(id), now() - interval '30 days')) from orders",
+    )
+    .await
 }
 
 #[tokio::test]
@@ -45,7 +53,10 @@ async fn an_order_stays_while_a_trade_is_open_or_a_refund_is_unfinished_or_recen
              ('refunded-long-ago', 'succeeded', now() - interval '31 days')) cases",
     )
     .await;
-    assert_eq!(prunable(&world).await, ["closed-trade", "no-gateway", "refunded-long-ago"]);
+    assert_eq!(
+        prunable(&world).await,
+        ["closed-trade", "no-gateway", "refunded-long-ago"]
+    );
     world.close().await;
 }
 
@@ -82,7 +93,11 @@ async fn a_page_of_idempotency_keys_loses_only_its_old_keys_of_settled_orders_as
         let prune = format!(
             "select deleted from overdue_prune('idempotency_keys', '1-previous-page', now() - interval '30 days', {is_dry_run}, 3)"
         );
-        assert_eq!(texts(&world, &prune).await, [r#"[{"idempotency_keys": 1}]"#], "dry run: {is_dry_run}");
+        assert_eq!(
+            texts(&world, &prune).await,
+            [r#"[{"idempotency_keys": 1}]"#],
+            "dry run: {is_dry_run}"
+        );
     }
     let left = texts(&world, "select key from idempotency_keys").await;
     assert_eq!(left, ["1-previous-page", "3-recent", "4-pending", "5-next-page"]);
@@ -93,7 +108,9 @@ async fn a_page_of_idempotency_keys_loses_only_its_old_keys_of_settled_orders_as
 async fn pruning_is_recorded_only_if_it_reaches_further_than_before() {
     let world = paid_long_ago("first second third").await;
     let prune_one = async |before: &str| {
-        world.execute(&format!("select overdue_prune('orders', '', {before}, false, 1)")).await;
+        world
+            .execute(&format!("select overdue_prune('orders', '', {before}, false, 1)"))
+            .await;
         texts(&world, "select pruned_at from order_policy").await
     };
     let first = prune_one("now() - interval '40 days'").await;
@@ -134,7 +151,12 @@ async fn orders_in_a_view_stay_with_their_items_and_lose_only_their_records() {
     )
     .await;
     world.execute("select overdue_delete_orders('{old}')").await;
-    assert_eq!(world.number("select count(*) from orders join order_items on order_id = id").await, 1);
+    assert_eq!(
+        world
+            .number("select count(*) from orders join order_items on order_id = id")
+            .await,
+        1
+    );
     assert_eq!(world.number("select count(*) from order_log").await, 0);
     world.close().await;
 }

@@ -24,7 +24,11 @@ async fn claim(refunds: &Refunds) -> Vec<DueRefund> {
 }
 
 fn numbers(claimed: &[DueRefund], has: fn(&DueRefund) -> bool) -> Vec<&str> {
-    claimed.iter().filter(|refund| has(refund)).map(|refund| refund.refund_no.as_str()).collect()
+    claimed
+        .iter()
+        .filter(|refund| has(refund))
+        .map(|refund| refund.refund_no.as_str())
+        .collect()
 }
 
 #[tokio::test]
@@ -65,11 +69,24 @@ async fn a_payment_is_kept_if_the_shop_has_marked_its_order_as_paid_with_it_mean
 async fn a_refund_that_has_arrived_stays_so_and_one_for_a_person_can_only_arrive() {
     let world = World::without_broker().await;
     let refunds = refunds(&world, "refund").await;
-    let again = RefundProgress::Again { step: RefundStep::Query, attempts: 1, problem: None, wait: HOUR };
-    let (for_a_person, arrived) = (RefundProgress::NeedsPerson("gone".to_owned()), RefundProgress::Succeeded(None));
-    for (step, is_recorded) in
-        [(&again, true), (&for_a_person, true), (&again, false), (&arrived, true), (&arrived, false), (&again, false)]
-    {
+    let again = RefundProgress::Again {
+        step: RefundStep::Query,
+        attempts: 1,
+        problem: None,
+        wait: HOUR,
+    };
+    let (for_a_person, arrived) = (
+        RefundProgress::NeedsPerson("gone".to_owned()),
+        RefundProgress::Succeeded(None),
+    );
+    for (step, is_recorded) in [
+        (&again, true),
+        (&for_a_person, true),
+        (&again, false),
+        (&arrived, true),
+        (&arrived, false),
+        (&again, false),
+    ] {
         assert_eq!(refunds.record("refund", step).await.unwrap(), is_recorded, "{step:?}");
     }
     assert_eq!(texts(&world, "select event from outbox").await, ["payment.refunded"]);

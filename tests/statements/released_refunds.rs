@@ -32,9 +32,17 @@ async fn rows_from_before_and_during_an_upgrade_get_the_same_types() {
     let world = World::without_broker().await;
 
     for trigger in ["disable", "enable"] {
-        world.execute(&format!("delete from refunds; alter table refunds {trigger} trigger refund_written")).await;
+        world
+            .execute(&format!(
+                "delete from refunds; alter table refunds {trigger} trigger refund_written"
+            ))
+            .await;
         for (number, reason, problem, expected) in ROWS {
-            let state = if expected.split(' ').count() == 3 { "'succeeded', now()" } else { "'needs_person', null" };
+            let state = if expected.split(' ').count() == 3 {
+                "'succeeded', now()"
+            } else {
+                "'needs_person', null"
+            };
             let insert = format!(
                 "insert into refunds (refund_no, order_id, gateway, trade_no, reason, problem, state, succeeded_at)
                  values ('{number}', 'a', 'wechat', 'a', '{reason}', '{problem}', {state})"
@@ -49,7 +57,10 @@ async fn rows_from_before_and_during_an_upgrade_get_the_same_types() {
         for (number, .., expected) in ROWS {
             assert_eq!(types(&world, number).await, expected, "{number}");
         }
-        assert_eq!(texts(&world, "select refund_no from refunds where recheck_at is not null").await, ["overdue-1"]);
+        assert_eq!(
+            texts(&world, "select refund_no from refunds where recheck_at is not null").await,
+            ["overdue-1"]
+        );
     }
 
     let decide = "update refunds set refund_no = refund_as, reason = 'the order was paid before by 42'

@@ -20,13 +20,20 @@ async fn remind_all(world: &World) {
 
 /// Returns the reminders with a next attempt, as `order/seconds before the deadline`.
 async fn waiting(world: &World) -> Vec<String> {
-    texts(world, "select order_id || '/' || before_s from reminders where next_attempt_at is not null").await
+    texts(
+        world,
+        "select order_id || '/' || before_s from reminders where next_attempt_at is not null",
+    )
+    .await
 }
 
 /// Claims all due reminders, and returns those that are needed, in the form of `waiting`.
 async fn claim(world: &World) -> Vec<String> {
     let claimed = reminders(world).claim(100, HOUR).await.unwrap();
-    let mut names: Vec<_> = claimed.iter().map(|due| format!("{}/{}", due.id, due.before_s)).collect();
+    let mut names: Vec<_> = claimed
+        .iter()
+        .map(|due| format!("{}/{}", due.id, due.before_s))
+        .collect();
     names.sort();
     names
 }
@@ -37,7 +44,11 @@ async fn send(world: &World, ids: &str) -> Vec<String> {
     for order in ids.split(' ') {
         let deadline = sqlx::query_scalar("select payment_deadline from reminders where order_id = $1").bind(order);
         let deadline = Deadline::at(deadline.fetch_one(&world.pool).await.unwrap());
-        due.push(DueReminder { id: id(order), deadline, before_s: 7200 });
+        due.push(DueReminder {
+            id: id(order),
+            deadline,
+            before_s: 7200,
+        });
     }
     let results: Vec<_> = due.iter().map(|due| (due, ReminderAction::Send)).collect();
     reminders(world).record(&results).await.unwrap();
@@ -58,7 +69,10 @@ async fn the_shops_reminder_time_applies_to_pending_orders_near_their_deadline_w
          values ('own-times', '{1 minute}', null), ('no-times', '{}', null), ('other-option', null, 'accept')",
     )
     .await;
-    reminders(&world).find_by_time(&mut ReminderSearch::new(7200)).await.unwrap();
+    reminders(&world)
+        .find_by_time(&mut ReminderSearch::new(7200))
+        .await
+        .unwrap();
     assert_eq!(waiting(&world).await, ["due/7200", "other-option/7200"]);
     world.close().await;
 }
@@ -70,7 +84,11 @@ async fn an_orders_own_reminder_is_added_between_its_time_and_the_deadline() {
     orders(&world, "paid", "paid", "1 hour").await;
     orders(&world, "expired", "pending", "-1 minute").await;
     orders(&world, "distant", "pending", "1 day").await;
-    arrange(&world, "insert into order_options (order_id, remind_before) select id, '{2 hours}' from orders").await;
+    arrange(
+        &world,
+        "insert into order_options (order_id, remind_before) select id, '{2 hours}' from orders",
+    )
+    .await;
     reminders(&world).find_by_order().await.unwrap();
     assert_eq!(waiting(&world).await, ["due/7200"]);
     world.close().await;
@@ -107,7 +125,11 @@ async fn an_order_that_may_still_get_a_deadline_is_read_again_during_its_first_d
     )
     .await;
     reminders(&world).find_by_order().await.unwrap();
-    let read_again = texts(&world, "select order_id from order_options where next_look_at is not null").await;
+    let read_again = texts(
+        &world,
+        "select order_id from order_options where next_look_at is not null",
+    )
+    .await;
     assert_eq!(read_again, ["endless", "missing"]);
     assert!(waiting(&world).await.is_empty());
     world.close().await;
@@ -116,7 +138,13 @@ async fn an_order_that_may_still_get_a_deadline_is_read_again_during_its_first_d
 #[tokio::test]
 async fn a_reminder_is_needed_only_if_its_order_has_been_pending_with_that_deadline_since_its_time() {
     let world = World::without_broker().await;
-    orders(&world, "due moved young extended-late extended-early other-log-entry", "pending", "1 hour").await;
+    orders(
+        &world,
+        "due moved young extended-late extended-early other-log-entry",
+        "pending",
+        "1 hour",
+    )
+    .await;
     orders(&world, "paid", "paid", "1 hour").await;
     orders(&world, "expired", "pending", "-1 minute").await;
     remind_all(&world).await;
@@ -140,7 +168,13 @@ async fn a_reminder_is_needed_only_if_its_order_has_been_pending_with_that_deadl
 #[tokio::test]
 async fn only_the_latest_due_reminder_of_each_order_is_claimed() {
     let world = World::without_broker().await;
-    orders(&world, "single both-due second-not-due claimed-by-another", "pending", "1 hour").await;
+    orders(
+        &world,
+        "single both-due second-not-due claimed-by-another",
+        "pending",
+        "1 hour",
+    )
+    .await;
     remind_all(&world).await;
     arrange(
         &world,
@@ -150,8 +184,17 @@ async fn only_the_latest_due_reminder_of_each_order_is_claimed() {
          update reminders set next_attempt_at = now() + interval '1 hour' where order_id = 'claimed-by-another'",
     )
     .await;
-    assert_eq!(claim(&world).await, ["both-due/5400", "second-not-due/7200", "single/7200"]);
-    let left = ["both-due/5400", "claimed-by-another/7200", "second-not-due/60", "second-not-due/7200", "single/7200"];
+    assert_eq!(
+        claim(&world).await,
+        ["both-due/5400", "second-not-due/7200", "single/7200"]
+    );
+    let left = [
+        "both-due/5400",
+        "claimed-by-another/7200",
+        "second-not-due/60",
+        "second-not-due/7200",
+        "single/7200",
+    ];
     assert_eq!(waiting(&world).await, left);
     world.close().await;
 }

@@ -15,7 +15,10 @@ async fn report(world: &World, order: &str, payments: &[RemotePayment]) -> Remot
         id: id(order),
         status: OrderStatus::Pending,
         deadline: Deadline::at(deadline.fetch_one(&world.pool).await.unwrap()),
-        amount: Money { minor: 1999, currency: "CNY".into() },
+        amount: Money {
+            minor: 1999,
+            currency: "CNY".into(),
+        },
         created_at: None,
         payments: payments.to_vec(),
     }
@@ -23,19 +26,33 @@ async fn report(world: &World, order: &str, payments: &[RemotePayment]) -> Remot
 
 /// Returns a payment that has the order's ID as its trade number.
 fn at(gateway: &str) -> RemotePayment {
-    RemotePayment { gateway: gateway.into(), trade_no: None, prepay: Prepay::Attempted, begun_at: None }
+    RemotePayment {
+        gateway: gateway.into(),
+        trade_no: None,
+        prepay: Prepay::Attempted,
+        begun_at: None,
+    }
 }
 
 fn begun_hours_ago(hours: u32) -> RemotePayment {
-    RemotePayment { begun_at: Some(OffsetDateTime::now_utc() - hours * HOUR), ..at("wechat") }
+    RemotePayment {
+        begun_at: Some(OffsetDateTime::now_utc() - hours * HOUR),
+        ..at("wechat")
+    }
 }
 
 fn extended(order: RemoteOrder) -> RemoteOrder {
-    RemoteOrder { deadline: Deadline::at(order.deadline.instant() + HOUR), ..order }
+    RemoteOrder {
+        deadline: Deadline::at(order.deadline.instant() + HOUR),
+        ..order
+    }
 }
 
 async fn upsert(world: &World, reports: &[RemoteOrder]) {
-    RemoteOrderTable::new(world.client(1, Purpose::Settle)).upsert(reports).await.unwrap();
+    RemoteOrderTable::new(world.client(1, Purpose::Settle))
+        .upsert(reports)
+        .await
+        .unwrap();
 }
 
 #[tokio::test]
@@ -45,8 +62,20 @@ async fn a_row_is_written_only_if_its_amount_currency_or_deadline_has_changed() 
     let version = texts(&world, "select distinct xmin::text from orders").await.remove(0);
     let reports = [
         report(&world, "same", &[]).await,
-        RemoteOrder { amount: Money { minor: 5, currency: "CNY".into() }, ..report(&world, "amount", &[]).await },
-        RemoteOrder { amount: Money { minor: 1999, currency: "USD".into() }, ..report(&world, "currency", &[]).await },
+        RemoteOrder {
+            amount: Money {
+                minor: 5,
+                currency: "CNY".into(),
+            },
+            ..report(&world, "amount", &[]).await
+        },
+        RemoteOrder {
+            amount: Money {
+                minor: 1999,
+                currency: "USD".into(),
+            },
+            ..report(&world, "currency", &[]).await
+        },
         extended(report(&world, "deadline", &[]).await),
     ];
     upsert(&world, &reports).await;
@@ -69,7 +98,10 @@ async fn a_payment_at_the_default_gateway_gets_a_row_only_if_it_cannot_be_assume
     let reports = [
         report(&world, "plain", &[]).await,
         report(&world, "begun", &[]).await,
-        RemoteOrder { status: OrderStatus::Cancelled, ..report(&world, "ended", &[]).await },
+        RemoteOrder {
+            status: OrderStatus::Cancelled,
+            ..report(&world, "ended", &[]).await
+        },
         report(&world, "not.accepted", &[]).await,
     ];
     upsert(&world, &reports).await;
@@ -81,7 +113,13 @@ async fn a_payment_at_the_default_gateway_gets_a_row_only_if_it_cannot_be_assume
 #[tokio::test]
 async fn an_open_payment_at_an_unknown_gateway_is_closed_when_the_shop_stops_reporting_it() {
     let world = World::without_broker().await;
-    orders(&world, "dropped corrected repeated paid no-gateway known", "pending", "1 hour").await;
+    orders(
+        &world,
+        "dropped corrected repeated paid no-gateway known",
+        "pending",
+        "1 hour",
+    )
+    .await;
     arrange(
         &world,
         "insert into gateways (name) values ('wechat');
@@ -90,13 +128,18 @@ async fn an_open_payment_at_an_unknown_gateway_is_closed_when_the_shop_stops_rep
          update payments set state = 'paid', transaction_id = 't-1' where order_id = 'paid'",
     )
     .await;
-    let mut reports =
-        vec![report(&world, "corrected", &[at("wechat")]).await, report(&world, "repeated", &[at("wehcat")]).await];
+    let mut reports = vec![
+        report(&world, "corrected", &[at("wechat")]).await,
+        report(&world, "repeated", &[at("wehcat")]).await,
+    ];
     for order in ["dropped", "paid", "no-gateway", "known"] {
         reports.push(report(&world, order, &[]).await);
     }
     upsert(&world, &reports).await;
-    assert_eq!(texts(&world, "select order_id from payments where state = 'closed'").await, ["corrected", "dropped"]);
+    assert_eq!(
+        texts(&world, "select order_id from payments where state = 'closed'").await,
+        ["corrected", "dropped"]
+    );
     world.close().await;
 }
 
@@ -111,28 +154,55 @@ async fn a_replaced_account_is_queried_for_payments_that_may_have_begun_at_it() 
         report(&world, "before", &[begun_hours_ago(3)]).await,
         report(&world, "since", &[begun_hours_ago(1)]).await,
         report(&world, "unknown", &[at("wechat")]).await,
-        report(&world, "not-begun", &[RemotePayment { prepay: Prepay::None, ..begun_hours_ago(3) }]).await,
+        report(
+            &world,
+            "not-begun",
+            &[RemotePayment {
+                prepay: Prepay::None,
+                ..begun_hours_ago(3)
+            }],
+        )
+        .await,
     ];
     upsert(&world, &reports).await;
-    assert_eq!(texts(&world, "select order_id from payments where gateway = 'wechat@1'").await, ["before", "unknown"]);
+    assert_eq!(
+        texts(&world, "select order_id from payments where gateway = 'wechat@1'").await,
+        ["before", "unknown"]
+    );
     world.close().await;
 }
 
 #[tokio::test]
 async fn a_payment_is_written_only_if_it_is_new_or_may_have_begun_again() {
     let world = World::without_broker().await;
-    orders(&world, "same other-gateway other-trade begun-again extended no-gateway", "pending", "1 hour").await;
+    orders(
+        &world,
+        "same other-gateway other-trade begun-again extended no-gateway",
+        "pending",
+        "1 hour",
+    )
+    .await;
     arrange(
         &world,
         "insert into payments (order_id, gateway, trade_no, state, created_at)
          select id, case id when 'no-gateway' then 'none' else 'wechat' end, id, 'closed', now() - interval '2 hours' from orders",
     )
     .await;
-    let version = texts(&world, "select distinct xmin::text from payments").await.remove(0);
+    let version = texts(&world, "select distinct xmin::text from payments")
+        .await
+        .remove(0);
     let reports = [
         report(&world, "same", &[begun_hours_ago(3)]).await,
         report(&world, "other-gateway", &[at("alipay")]).await,
-        report(&world, "other-trade", &[RemotePayment { trade_no: Some("second".into()), ..at("wechat") }]).await,
+        report(
+            &world,
+            "other-trade",
+            &[RemotePayment {
+                trade_no: Some("second".into()),
+                ..at("wechat")
+            }],
+        )
+        .await,
         report(&world, "begun-again", &[begun_hours_ago(1)]).await,
         extended(report(&world, "extended", &[at("wechat")]).await),
         extended(report(&world, "no-gateway", &[at("none")]).await),
@@ -140,8 +210,12 @@ async fn a_payment_is_written_only_if_it_is_new_or_may_have_begun_again() {
     upsert(&world, &reports).await;
     let written =
         format!("select concat_ws(' ', gateway, trade_no, state) from payments where xmin::text <> '{version}'");
-    let expected =
-        ["alipay other-gateway open", "wechat begun-again open", "wechat extended open", "wechat second open"];
+    let expected = [
+        "alipay other-gateway open",
+        "wechat begun-again open",
+        "wechat extended open",
+        "wechat second open",
+    ];
     assert_eq!(texts(&world, &written).await, expected);
     world.close().await;
 }

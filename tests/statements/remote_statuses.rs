@@ -19,10 +19,24 @@ fn table(world: &World) -> RemoteOrderTable {
 
 /// Returns the payment of an order by the transaction `t-ORDER`.
 fn payment(order: &str) -> Payment {
-    let amount = Money { minor: 1999, currency: "CNY".into() };
-    let receipt = Receipt { transaction_id: format!("t-{order}"), paid_at: None, amount, combined: false };
+    let amount = Money {
+        minor: 1999,
+        currency: "CNY".into(),
+    };
+    let receipt = Receipt {
+        transaction_id: format!("t-{order}"),
+        paid_at: None,
+        amount,
+        combined: false,
+    };
     let refund_no = format!("overdue-{order}");
-    Payment { id: id(order), gateway: "wechat".into(), trade_no: order.into(), receipt, refund_no }
+    Payment {
+        id: id(order),
+        gateway: "wechat".into(),
+        trade_no: order.into(),
+        receipt,
+        refund_no,
+    }
 }
 
 /// Records a payment for each of these orders, with the shop's view of it.
@@ -31,8 +45,19 @@ async fn record_payments(world: &World, ids: &str, status: OrderStatus, record: 
     for payment in ids.split(' ').map(payment) {
         // The table gives up on a call that a busy machine has made too slow.
         eventually(&format!("the payment of {} is recorded", payment.id), async || {
-            let reply =
-                table.record_payments(&[(&payment, ShopView { status, record: record.clone() })], &actor, None).await;
+            let reply = table
+                .record_payments(
+                    &[(
+                        &payment,
+                        ShopView {
+                            status,
+                            record: record.clone(),
+                        },
+                    )],
+                    &actor,
+                    None,
+                )
+                .await;
             reply.is_ok_and(|reply| matches!(reply.items.get(&payment.id), Some(ItemReply::Done(_))))
         })
         .await;
@@ -51,7 +76,10 @@ async fn a_row_takes_a_new_status_only_if_it_still_has_the_expected_one() {
         (id("overtaken"), Pending, Cancelled),
     ];
     table(&world).set_statuses(&changes, "reported").await.unwrap();
-    assert_eq!(texts(&world, ORDERS).await, ["overtaken closed", "paid paid", "reopened pending", "same pending"]);
+    assert_eq!(
+        texts(&world, ORDERS).await,
+        ["overtaken closed", "paid paid", "reopened pending", "same pending"]
+    );
     assert_eq!(texts(&world, TIMEOUTS).await, ["reopened"]);
     world.close().await;
 }
@@ -69,9 +97,16 @@ async fn a_payment_that_the_shop_has_accepted_pays_the_row_unless_it_was_announc
     )
     .await;
     record_payments(&world, "marked recorded pruned closed", Paid, ShopRecord::Accepted).await;
-    let log = texts(&world, "select concat_ws(' ', order_id, from_status, to_status) from order_log").await;
+    let log = texts(
+        &world,
+        "select concat_ws(' ', order_id, from_status, to_status) from order_log",
+    )
+    .await;
     assert_eq!(log, ["closed closed paid"]);
-    assert_eq!(texts(&world, "select order_id from outbox where event is not null").await, ["closed", "marked"]);
+    assert_eq!(
+        texts(&world, "select order_id from outbox where event is not null").await,
+        ["closed", "marked"]
+    );
     assert_eq!(texts(&world, "select distinct status from orders").await, ["paid"]);
     assert_eq!(texts(&world, TIMEOUTS).await, [""; 0]);
     world.close().await;
@@ -81,7 +116,11 @@ async fn a_payment_that_the_shop_has_accepted_pays_the_row_unless_it_was_announc
 async fn a_second_payment_leaves_the_transaction_of_the_first_on_the_row() {
     let world = World::without_broker().await;
     orders(&world, "known unknown", "paid", "-1 minute").await;
-    arrange(&world, "update orders set transaction_id = 't-first' where id = 'known'").await;
+    arrange(
+        &world,
+        "update orders set transaction_id = 't-first' where id = 'known'",
+    )
+    .await;
     record_payments(&world, "known unknown", Paid, ShopRecord::Other(None)).await;
     assert_eq!(texts(&world, ORDERS).await, ["known paid t-first", "unknown paid"]);
     world.close().await;

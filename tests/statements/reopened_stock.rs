@@ -58,7 +58,10 @@ async fn a_reopened_order_reserves_its_stock_unless_the_shop_has_done_so_or_too_
     )
     .await;
     world.execute(SETTLE).await;
-    assert_eq!(texts(&world, STOCK).await, ["by-shop 2 2", "in-stock 0 2", "last-by-shop 0 2", "too-little 1 0"]);
+    assert_eq!(
+        texts(&world, STOCK).await,
+        ["by-shop 2 2", "in-stock 0 2", "last-by-shop 0 2", "too-little 1 0"]
+    );
     assert_eq!(texts(&world, UNRESERVED).await, ["too-little"]);
     world.close().await;
 }
@@ -72,9 +75,21 @@ async fn an_order_that_is_marked_as_paid_sells_its_stock_once() {
          ('missing-before', 'paid', true, 5, 0)",
     )
     .await;
-    arrange(&world, "insert into missing_stock values ('missing-before', 'missing-before', 1)").await;
+    arrange(
+        &world,
+        "insert into missing_stock values ('missing-before', 'missing-before', 1)",
+    )
+    .await;
     world.execute(SETTLE).await;
-    assert_eq!(texts(&world, STOCK).await, ["in-stock 3 0", "missing-before 5 0", "sold-before 5 0", "too-little 0 0"]);
+    assert_eq!(
+        texts(&world, STOCK).await,
+        [
+            "in-stock 3 0",
+            "missing-before 5 0",
+            "sold-before 5 0",
+            "too-little 0 0"
+        ]
+    );
     assert_eq!(texts(&world, MISSING).await, ["missing-before 1", "too-little 1"]);
     world.close().await;
 }
@@ -95,7 +110,13 @@ async fn an_order_that_was_paid_gives_back_the_pieces_that_it_had_taken() {
     )
     .await;
     world.execute(SETTLE).await;
-    let expected = ["cancelled 7 0", "negative-line 5 2", "one-missing 6 0", "pending 5 2", "unknown-sku 7 0"];
+    let expected = [
+        "cancelled 7 0",
+        "negative-line 5 2",
+        "one-missing 6 0",
+        "pending 5 2",
+        "unknown-sku 7 0",
+    ];
     assert_eq!(texts(&world, STOCK).await, expected);
     assert_eq!(world.number("select count(*) from missing_stock").await, 0);
     world.close().await;
@@ -104,7 +125,11 @@ async fn an_order_that_was_paid_gives_back_the_pieces_that_it_had_taken() {
 #[tokio::test]
 async fn the_sweep_does_not_write_stock_that_stays_the_same() {
     let world = World::without_broker().await;
-    reopened(&world, "('in-stock', 'pending', false, 2, 0), ('by-shop', 'pending', false, 2, 2)").await;
+    reopened(
+        &world,
+        "('in-stock', 'pending', false, 2, 0), ('by-shop', 'pending', false, 2, 2)",
+    )
+    .await;
     world.execute(SETTLE).await;
     let written = "select sku_id from inventory s join orders o on o.id = s.sku_id where not s.xmin = o.xmin";
     assert_eq!(texts(&world, written).await, ["in-stock"]);
@@ -123,6 +148,9 @@ async fn deleting_an_order_that_was_paid_returns_its_items_except_the_missing_on
     )
     .await;
     world.execute("delete from orders").await;
-    assert_eq!(texts(&world, STOCK).await, ["negative-line 7 0", "one-missing 6 0", "sold 7 0"]);
+    assert_eq!(
+        texts(&world, STOCK).await,
+        ["negative-line 7 0", "one-missing 6 0", "sold 7 0"]
+    );
     world.close().await;
 }

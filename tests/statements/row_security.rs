@@ -8,10 +8,17 @@ use tests::World;
 async fn assert_sessions(world: &World, cases: &[(&str, &str, &str)]) {
     let user = format!("{}_user", world.vhost);
     for (case, statements, expected) in cases {
-        world.execute(&format!("create user {user} password 'secret'; {}", statements.replace("$user", &user))).await;
+        world
+            .execute(&format!(
+                "create user {user} password 'secret'; {}",
+                statements.replace("$user", &user)
+            ))
+            .await;
         let found = session(world, &user).await;
         world
-            .execute(&format!("reassign owned by {user} to current_user; drop owned by {user}; drop user {user}"))
+            .execute(&format!(
+                "reassign owned by {user} to current_user; drop owned by {user}; drop user {user}"
+            ))
             .await;
         assert_eq!(found, *expected, "{case}");
     }
@@ -20,8 +27,11 @@ async fn assert_sessions(world: &World, cases: &[(&str, &str, &str)]) {
 async fn session(world: &World, user: &str) -> String {
     let (_, place) = world.database_url.rsplit_once('@').unwrap();
     let url = DatabaseUrl::parse(&format!("postgres://{user}:secret@{place}").into()).unwrap();
-    let settings =
-        PoolSettings { connections_max: 1, statement_timeout: world.statement_timeout, purpose: Purpose::Shop };
+    let settings = PoolSettings {
+        connections_max: 1,
+        statement_timeout: world.statement_timeout,
+        purpose: Purpose::Shop,
+    };
     let client = Client::new(&url, &settings).unwrap();
     match client.query_value("select current_setting('row_security')", &[]).await {
         Ok(setting) => setting,
@@ -42,10 +52,18 @@ async fn row_security_affects_the_users_of_a_table_unless_they_are_exempt() {
     let cases = [
         ("reader", "grant select on payments to $user", "public.payments"),
         ("reader of another table", "grant select on orders to $user", "off"),
-        ("reader with bypassrls", "grant select on payments to $user; alter user $user bypassrls", "off"),
+        (
+            "reader with bypassrls",
+            "grant select on payments to $user; alter user $user bypassrls",
+            "off",
+        ),
         ("superuser", "alter user $user superuser", "off"),
         ("owner", "alter table payments owner to $user", "off"),
-        ("owner under forced row security", "alter table refunds owner to $user", "public.refunds"),
+        (
+            "owner under forced row security",
+            "alter table refunds owner to $user",
+            "public.refunds",
+        ),
     ];
     assert_sessions(&world, &cases).await;
     world.close().await;
@@ -61,10 +79,30 @@ async fn policies_must_pass_every_row_for_each_command_that_the_user_may_run() {
     let cases = [
         ("constant", "all", "to $user using (true)", "on"),
         ("conditional", "all", "to $user using (combined)", hidden),
-        ("only for reading, of a reader", "select", "for select to $user using (true)", "on"),
-        ("only for reading, of an inserter", "select, insert", "for select to $user using (true)", hidden),
-        ("only for reading, of a deleter", "select, delete", "for select to $user using (true)", hidden),
-        ("conditional for new rows", "select, update", "to $user using (true) with check (combined)", hidden),
+        (
+            "only for reading, of a reader",
+            "select",
+            "for select to $user using (true)",
+            "on",
+        ),
+        (
+            "only for reading, of an inserter",
+            "select, insert",
+            "for select to $user using (true)",
+            hidden,
+        ),
+        (
+            "only for reading, of a deleter",
+            "select, delete",
+            "for select to $user using (true)",
+            hidden,
+        ),
+        (
+            "conditional for new rows",
+            "select, update",
+            "to $user using (true) with check (combined)",
+            hidden,
+        ),
         ("with a constant restriction", "all", &restricted("true"), "on"),
         ("with a conditional restriction", "all", &restricted("combined"), hidden),
         ("for another role", "all", "to current_user using (true)", hidden),
@@ -98,9 +136,21 @@ async fn a_view_hides_rows_only_if_it_reads_a_table_with_row_security_as_an_affe
     let cases = [
         ("as the caller", true, "customers", "", hidden),
         ("as an exempt owner", false, "customers", "", "off"),
-        ("as an affected owner", false, "customers", "alter view orders owner to $user", hidden),
+        (
+            "as an affected owner",
+            false,
+            "customers",
+            "alter view orders owner to $user",
+            hidden,
+        ),
         ("beside another view", true, "shop_orders", "", "off"),
-        ("from a stored copy", true, "snapshot", "alter materialized view snapshot owner to $user", "off"),
+        (
+            "from a stored copy",
+            true,
+            "snapshot",
+            "alter materialized view snapshot owner to $user",
+            "off",
+        ),
         ("from a function with the table's object ID", true, "twin()", "", "off"),
     ];
     for (case, is_invoker, source, ownership, expected) in cases {
@@ -117,10 +167,15 @@ async fn a_view_hides_rows_only_if_it_reads_a_table_with_row_security_as_an_affe
 #[tokio::test]
 async fn only_triggers_of_the_shop_make_a_session_rely_on_the_policies_of_other_tables() {
     let world = World::without_broker().await;
-    world.execute("create table customers (); alter table customers enable row level security").await;
+    world
+        .execute("create table customers (); alter table customers enable row level security")
+        .await;
     let trigger = "create function notify_customer() returns trigger language plpgsql as 'begin return new; end';
                    create trigger notify after update on orders for each row execute function notify_customer()";
-    let cases = [("Overdue's triggers and foreign keys", "", "off"), ("a trigger of the shop", trigger, "on")];
+    let cases = [
+        ("Overdue's triggers and foreign keys", "", "off"),
+        ("a trigger of the shop", trigger, "on"),
+    ];
     assert_sessions(&world, &cases).await;
     world.close().await;
 }
@@ -129,7 +184,11 @@ async fn only_triggers_of_the_shop_make_a_session_rely_on_the_policies_of_other_
 async fn the_check_of_all_users_covers_only_logins_with_one_of_overdues_roles() {
     let world = World::without_broker().await;
     let name = &world.vhost;
-    let (role, member, group) = (format!("overdue_{name}"), format!("{name}_member"), format!("{name}_group"));
+    let (role, member, group) = (
+        format!("overdue_{name}"),
+        format!("{name}_member"),
+        format!("{name}_group"),
+    );
     let (stranger, namesake) = (format!("{name}_stranger"), format!("overdue_{name}_namesake"));
     let all = format!("{role}, {member}, {group}, {stranger}, {namesake}");
     world

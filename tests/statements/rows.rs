@@ -8,13 +8,20 @@ use tests::World;
 
 /// Runs statements in one transaction without triggers and foreign keys, so that the rows are exactly as written.
 pub async fn arrange(world: &World, statements: &str) {
-    world.execute(&format!("begin; set local session_replication_role = replica; {statements}; commit")).await;
+    world
+        .execute(&format!(
+            "begin; set local session_replication_role = replica; {statements}; commit"
+        ))
+        .await;
 }
 
 /// Returns the first column of a query as texts, sorted. A null is the text `null`.
 pub async fn texts(world: &World, query: &str) -> Vec<String> {
     let as_text = format!("select coalesce(value::text, 'null') from ({query}) rows (value)");
-    let mut texts: Vec<String> = sqlx::query_scalar(AssertSqlSafe(as_text)).fetch_all(&world.pool).await.expect(query);
+    let mut texts: Vec<String> = sqlx::query_scalar(AssertSqlSafe(as_text))
+        .fetch_all(&world.pool)
+        .await
+        .expect(query);
     texts.sort();
     texts
 }

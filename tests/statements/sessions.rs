@@ -24,14 +24,21 @@ async fn only_functions_of_overdue_that_need_a_search_path_and_lack_it_are_chang
 #[tokio::test]
 async fn a_timer_gets_its_timeout_unless_the_session_has_both_settings_of_a_dump() {
     let world = World::without_broker().await;
-    for (subject, checks, security) in [("dump", "off", "off"), ("unchecked", "off", "on"), ("all-rows", "on", "off")] {
+    for (subject, checks, security) in [
+        ("dump", "off", "off"),
+        ("unchecked", "off", "on"),
+        ("all-rows", "on", "off"),
+    ] {
         let arm = format!(
             "begin; set local check_function_bodies = {checks}; set local row_security = {security};
              insert into timers (kind, subject, due_at) values ('trial', '{subject}', now()); commit"
         );
         world.execute(&arm).await;
     }
-    assert_eq!(texts(&world, "select order_id from outbox").await, ["trial:all-rows", "trial:unchecked"]);
+    assert_eq!(
+        texts(&world, "select order_id from outbox").await,
+        ["trial:all-rows", "trial:unchecked"]
+    );
     world.close().await;
 }
 
@@ -42,7 +49,11 @@ async fn an_id_is_one_short_line_without_a_space_at_either_end() {
     let valid = ["o-1", "订单 1", &longest];
     let invalid = ["", &too_long, "o\n1", " o-1", "o-1 ", "\u{3000}订单", "订单\u{a0}"];
     for id in valid.into_iter().chain(invalid) {
-        let is_id: bool = sqlx::query_scalar("select overdue_is_id($1)").bind(id).fetch_one(&world.pool).await.unwrap();
+        let is_id: bool = sqlx::query_scalar("select overdue_is_id($1)")
+            .bind(id)
+            .fetch_one(&world.pool)
+            .await
+            .unwrap();
         assert_eq!(is_id, valid.contains(&id), "{id:?}");
     }
     world.close().await;

@@ -22,9 +22,18 @@ async fn arming_a_fired_timer_again_changes_it_only_if_the_call_differs_and_retu
         ("'other-time', '2020-01-02Z'", 11),
         ("'other-data', '2020-01-01Z', '{}'", 21),
     ] {
-        assert_eq!(world.number(&format!("select overdue_arm('trial', {arguments})")).await, revision, "{arguments}");
+        assert_eq!(
+            world.number(&format!("select overdue_arm('trial', {arguments})")).await,
+            revision,
+            "{arguments}"
+        );
     }
-    let expected = ["other-data armed 21", "other-time armed 11", "same fired 30", "same-too fired 40"];
+    let expected = [
+        "other-data armed 21",
+        "other-time armed 11",
+        "same fired 30",
+        "same-too fired 40",
+    ];
     assert_eq!(texts(&world, TIMERS).await, expected);
     world.close().await;
 }
@@ -32,9 +41,12 @@ async fn arming_a_fired_timer_again_changes_it_only_if_the_call_differs_and_retu
 #[tokio::test]
 async fn a_cancellation_with_a_version_is_recorded_only_for_a_timer_that_can_exist() {
     let world = World::without_broker().await;
-    for (kind, subject, is_recorded) in
-        [("trial", "u-1", "true"), ("Trial", "u-1", "false"), ("payment", "u-1", "false"), ("trial", " u-1", "false")]
-    {
+    for (kind, subject, is_recorded) in [
+        ("trial", "u-1", "true"),
+        ("Trial", "u-1", "false"),
+        ("payment", "u-1", "false"),
+        ("trial", " u-1", "false"),
+    ] {
         let cancel = format!("select overdue_cancel('{kind}', '{subject}', 1)");
         assert_eq!(texts(&world, &cancel).await, [is_recorded], "{cancel}");
     }

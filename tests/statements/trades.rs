@@ -9,18 +9,42 @@ use crate::rows::{HOUR, arrange, id, orders, texts};
 /// Returns a report about the trade at WeChat Pay that has the order's ID as its number.
 fn note(order: &str, finding: TradeFinding) -> TradeNote {
     let next_query = (finding == TradeFinding::Missed).then_some(2 * HOUR);
-    TradeNote { id: id(order), gateway: "wechat".into(), trade_no: order.into(), finding, exists: false, next_query }
+    TradeNote {
+        id: id(order),
+        gateway: "wechat".into(),
+        trade_no: order.into(),
+        finding,
+        exists: false,
+        next_query,
+    }
 }
 
 fn yuan(minor: i64) -> Money {
-    Money { minor, currency: "CNY".into() }
+    Money {
+        minor,
+        currency: "CNY".into(),
+    }
 }
 
 fn partly_refunded(trade_no: &str, left_minor: i64, problem: &str) -> UnmatchedPayment {
-    let money = ReportedPayment { transaction_id: None, paid_at: None, amount: Some(yuan(left_minor)), said: vec![] };
-    let payment =
-        ReceivedPayment { id: None, gateway: "wechat".into(), trade_no: trade_no.into(), money, other_ids: Vec::new() };
-    UnmatchedPayment { payment, mismatch: Mismatch::Refunded, problem: problem.into() }
+    let money = ReportedPayment {
+        transaction_id: None,
+        paid_at: None,
+        amount: Some(yuan(left_minor)),
+        said: vec![],
+    };
+    let payment = ReceivedPayment {
+        id: None,
+        gateway: "wechat".into(),
+        trade_no: trade_no.into(),
+        money,
+        other_ids: Vec::new(),
+    };
+    UnmatchedPayment {
+        payment,
+        mismatch: Mismatch::Refunded,
+        problem: problem.into(),
+    }
 }
 
 #[tokio::test]
@@ -82,14 +106,23 @@ async fn the_sweep_queries_the_due_trades_of_ended_and_deleted_orders() {
     queried.sort();
     assert_eq!(queried, [id("deleted"), id("ended")]);
     let untouched = "select gateway || ' ' || trade_no from payments where ask_at > now() + interval '1 day'";
-    assert_eq!(texts(&world, untouched).await, ["alipay first", "wechat not-due", "wechat second"]);
+    assert_eq!(
+        texts(&world, untouched).await,
+        ["alipay first", "wechat not-due", "wechat second"]
+    );
     world.close().await;
 }
 
 #[tokio::test]
 async fn the_sweep_queries_the_trade_of_a_pending_order_only_soon_after_an_extension() {
     let world = World::without_broker().await;
-    orders(&world, "extended not-begun other-change long-ago just-created", "pending", "1 hour").await;
+    orders(
+        &world,
+        "extended not-begun other-change long-ago just-created",
+        "pending",
+        "1 hour",
+    )
+    .await;
     orders(&world, "overdue", "pending", "-1 second").await;
     arrange(
         &world,
@@ -102,7 +135,10 @@ async fn the_sweep_queries_the_trade_of_a_pending_order_only_soon_after_an_exten
          from orders",
     )
     .await;
-    assert_eq!(world.store().ended_with_open_payments(100).await.unwrap(), [id("extended")]);
+    assert_eq!(
+        world.store().ended_with_open_payments(100).await.unwrap(),
+        [id("extended")]
+    );
     world.close().await;
 }
 
@@ -112,16 +148,28 @@ async fn an_absent_trade_is_closed_unless_it_is_known_to_exist() {
     orders(&world, "attempted created", "pending", "-1 minute").await;
     let trades = "insert into payments (order_id, gateway, trade_no, prepay) select id, 'wechat', id, id from orders";
     arrange(&world, trades).await;
-    let notes = [note("attempted", TradeFinding::Absent), note("created", TradeFinding::Absent)];
+    let notes = [
+        note("attempted", TradeFinding::Absent),
+        note("created", TradeFinding::Absent),
+    ];
     world.store().record_trade_notes(&notes).await.unwrap();
-    assert_eq!(texts(&world, "select order_id from payments where state = 'closed'").await, ["attempted"]);
+    assert_eq!(
+        texts(&world, "select order_id from payments where state = 'closed'").await,
+        ["attempted"]
+    );
     world.close().await;
 }
 
 #[tokio::test]
 async fn a_trade_counts_as_missing_from_the_first_report_until_it_is_found_or_its_order_is_extended_or_closed() {
     let world = World::without_broker().await;
-    orders(&world, "again seen-before gone gone-and-seen exists absent missed", "pending", "-2 hours").await;
+    orders(
+        &world,
+        "again seen-before gone gone-and-seen exists absent missed",
+        "pending",
+        "-2 hours",
+    )
+    .await;
     orders(&world, "extended", "pending", "-1 minute").await;
     orders(&world, "cancelled", "cancelled", "-1 minute").await;
     let missing = "insert into payments (order_id, gateway, trade_no, not_found_at)
@@ -129,10 +177,19 @@ async fn a_trade_counts_as_missing_from_the_first_report_until_it_is_found_or_it
     arrange(&world, missing).await;
     let notes = [
         note("again", TradeFinding::NotFound),
-        TradeNote { exists: true, ..note("seen-before", TradeFinding::NotFound) },
+        TradeNote {
+            exists: true,
+            ..note("seen-before", TradeFinding::NotFound)
+        },
         note("gone", TradeFinding::Gone),
-        TradeNote { exists: true, ..note("gone-and-seen", TradeFinding::Gone) },
-        TradeNote { exists: true, ..note("exists", TradeFinding::Exists) },
+        TradeNote {
+            exists: true,
+            ..note("gone-and-seen", TradeFinding::Gone)
+        },
+        TradeNote {
+            exists: true,
+            ..note("exists", TradeFinding::Exists)
+        },
         note("absent", TradeFinding::Absent),
         note("missed", TradeFinding::Missed),
         note("extended", TradeFinding::NotFound),
@@ -163,7 +220,10 @@ async fn a_report_brings_the_next_query_of_its_trade_forward() {
     world.store().record_trade_notes(&notes).await.unwrap();
     // The trade of an ended order waits for a quarter of its age, which is a day.
     let hours = "select order_id || ' ' || round(extract(epoch from ask_at - now()) / 3600) from payments";
-    assert_eq!(texts(&world, hours).await, ["absent 6", "ended 6", "missed 2", "pending 0"]);
+    assert_eq!(
+        texts(&world, hours).await,
+        ["absent 6", "ended 6", "missed 2", "pending 0"]
+    );
     world.close().await;
 }
 
@@ -171,13 +231,27 @@ async fn a_report_brings_the_next_query_of_its_trade_forward() {
 async fn unmatched_money_that_waits_for_an_operator_changes_only_if_more_of_it_went_back() {
     let world = World::without_broker().await;
     for trade_no in ["more", "same", "resolved"] {
-        world.store().record_unmatched(&partly_refunded(trade_no, 1000, "first")).await.unwrap();
+        world
+            .store()
+            .record_unmatched(&partly_refunded(trade_no, 1000, "first"))
+            .await
+            .unwrap();
     }
-    world.execute("update refunds set state = 'succeeded', succeeded_at = now() where trade_no = 'resolved'").await;
+    world
+        .execute("update refunds set state = 'succeeded', succeeded_at = now() where trade_no = 'resolved'")
+        .await;
     for (trade_no, left_minor) in [("more", 500), ("same", 1000), ("resolved", 500)] {
-        world.store().record_unmatched(&partly_refunded(trade_no, left_minor, "second")).await.unwrap();
+        world
+            .store()
+            .record_unmatched(&partly_refunded(trade_no, left_minor, "second"))
+            .await
+            .unwrap();
     }
-    let money = texts(&world, "select concat_ws(' ', trade_no, amount_minor, problem) from refunds").await;
+    let money = texts(
+        &world,
+        "select concat_ws(' ', trade_no, amount_minor, problem) from refunds",
+    )
+    .await;
     assert_eq!(money, ["more 500 second", "resolved 1000 first", "same 1000 first"]);
     world.close().await;
 }

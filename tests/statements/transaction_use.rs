@@ -74,8 +74,14 @@ async fn a_transaction_is_refunded_or_partly_returned_only_by_its_own_refunds() 
     let of_joint_order =
         "select trade_no from refunds, overdue_transaction_use('other', 'wechat', trade_no, 't-1', true)
                           where is_refunded";
-    assert_eq!(texts(&world, of_joint_order).await, ["refunded", "refunded-at-replaced-account"]);
-    assert_eq!(texts(&world, &format!("{uses} where is_refunded")).await, ["refunded", "refunded-at-replaced-account"]);
+    assert_eq!(
+        texts(&world, of_joint_order).await,
+        ["refunded", "refunded-at-replaced-account"]
+    );
+    assert_eq!(
+        texts(&world, &format!("{uses} where is_refunded")).await,
+        ["refunded", "refunded-at-replaced-account"]
+    );
     assert_eq!(
         texts(&world, &format!("{uses} where is_partly_returned")).await,
         ["returned", "returned-at-replaced-account"]

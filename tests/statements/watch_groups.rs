@@ -17,12 +17,17 @@ async fn report(world: &World, common: &str, cases: &[(&str, &str)]) -> Comparis
             "; insert into watched_orders (order_id, status, payment_deadline, seen_at)
                values ('{id}', 'pending', now() - interval '30 minutes', now() - interval '2 hours')"
         );
-        for assignments in [common, difference].into_iter().filter(|assignments| !assignments.is_empty()) {
+        for assignments in [common, difference]
+            .into_iter()
+            .filter(|assignments| !assignments.is_empty())
+        {
             statements += &format!("; update watched_orders set {assignments} where order_id = '{id}'");
         }
     }
     arrange(world, &statements).await;
-    store::compare(&world.client(1, Purpose::Shop), WatchRecords::Latest, None, 100).await.unwrap()
+    store::compare(&world.client(1, Purpose::Shop), WatchRecords::Latest, None, 100)
+        .await
+        .unwrap()
 }
 
 fn ids(group: &OrderGroup) -> Vec<&str> {
@@ -43,13 +48,22 @@ async fn the_report_sorts_decided_orders_by_their_fate_in_the_shop() {
         ("paid-at-gateway", "transaction_id = 't'"),
         ("closed-with-money", "status = 'closed', transaction_id = 't'"),
         ("missed", "decision = 'pay', transaction_id = 't'"),
-        ("recorded-late", "decision = 'pay', transaction_id = 't', status = 'paid'"),
+        (
+            "recorded-late",
+            "decision = 'pay', transaction_id = 't', status = 'paid'",
+        ),
     ];
     let report = report(&world, "decision = 'close', gateway = 'wechat'", &cases).await;
-    assert_eq!(ids(&report.also_closed), ["cancelled", "closed", "closed-with-money", "deleted"]);
+    assert_eq!(
+        ids(&report.also_closed),
+        ["cancelled", "closed", "closed-with-money", "deleted"]
+    );
     assert_eq!(ids(&report.never_closed), ["pending"]);
     assert_eq!(ids(&report.paid_around_close), ["closed-with-money"]);
-    assert_eq!(ids(&report.paid_afterwards), ["closed-with-money", "paid", "paid-at-gateway"]);
+    assert_eq!(
+        ids(&report.paid_afterwards),
+        ["closed-with-money", "paid", "paid-at-gateway"]
+    );
     assert_eq!(ids(&report.missed_payments), ["missed"]);
     world.close().await;
 }
@@ -58,16 +72,25 @@ async fn the_report_sorts_decided_orders_by_their_fate_in_the_shop() {
 async fn an_order_counts_as_never_closed_only_after_the_longest_delay_of_the_shops_job_during_the_watch() {
     let world = World::without_broker().await;
     let cases = [
-        ("closed-after-10-minutes", "status = 'closed', ended_at = now() - interval '20 minutes'"),
+        (
+            "closed-after-10-minutes",
+            "status = 'closed', ended_at = now() - interval '20 minutes'",
+        ),
         (
             "paid-after-50-minutes",
             "status = 'paid', payment_deadline = now() - interval '50 minutes', ended_at = now()",
         ),
-        ("due-before-the-watch", "status = 'closed', payment_deadline = now() - interval '3 hours', ended_at = now()"),
+        (
+            "due-before-the-watch",
+            "status = 'closed', payment_deadline = now() - interval '3 hours', ended_at = now()",
+        ),
         ("due-for-30-minutes", ""),
         ("due-for-5-minutes", "payment_deadline = now() - interval '5 minutes'"),
     ];
-    assert_eq!(ids(&report(&world, "decision = 'close'", &cases).await.never_closed), ["due-for-30-minutes"]);
+    assert_eq!(
+        ids(&report(&world, "decision = 'close'", &cases).await.never_closed),
+        ["due-for-30-minutes"]
+    );
     world.close().await;
 }
 
@@ -82,7 +105,12 @@ async fn the_shop_was_first_if_it_closed_an_overdue_unpaid_order_that_overdue_co
         ("paid-at-gateway", "transaction_id = 't'"),
         ("with-a-problem", "problem_kind = 'order'"),
     ];
-    assert_eq!(ids(&report(&world, "status = 'closed', was_due = true", &cases).await.closed_first), ["first"]);
+    assert_eq!(
+        ids(&report(&world, "status = 'closed', was_due = true", &cases)
+            .await
+            .closed_first),
+        ["first"]
+    );
     world.close().await;
 }
 
@@ -95,7 +123,10 @@ async fn a_timeout_is_missing_if_the_order_came_due_during_the_watch_and_the_mes
         ("arrived", "has_timeout = true"),
         ("due-before-the-watch", "payment_deadline = now() - interval '3 hours'"),
         ("just-due", "payment_deadline = now() - interval '5 seconds'"),
-        ("just-due-and-decided", "payment_deadline = now() - interval '5 seconds', decision = 'close'"),
+        (
+            "just-due-and-decided",
+            "payment_deadline = now() - interval '5 seconds', decision = 'close'",
+        ),
     ];
     let report = report(&world, "was_due = true", &cases).await;
     assert_eq!(ids(&report.without_timeout), ["just-due-and-decided", "missing"]);
@@ -114,10 +145,21 @@ async fn an_order_that_is_not_queried_again_counts_as_unanswered_only_until_a_ga
         ("decided", "decision = 'close'"),
         ("ended", "status = 'closed'"),
         ("ended-with-a-planned-query", "status = 'closed', next_query_at = now()"),
-        ("ended-since-the-answer", "status = 'closed', problem_at = now() + interval '1 minute'"),
+        (
+            "ended-since-the-answer",
+            "status = 'closed', problem_at = now() + interval '1 minute'",
+        ),
     ];
-    let report = report(&world, "problem_kind = 'gateway', problem_at = now() - interval '1 hour'", &cases).await;
-    assert_eq!(ids(&report.unanswered), ["ended-since-the-answer", "ended-with-a-planned-query", "pending"]);
+    let report = report(
+        &world,
+        "problem_kind = 'gateway', problem_at = now() - interval '1 hour'",
+        &cases,
+    )
+    .await;
+    assert_eq!(
+        ids(&report.unanswered),
+        ["ended-since-the-answer", "ended-with-a-planned-query", "pending"]
+    );
     world.close().await;
 }
 
@@ -149,21 +191,40 @@ async fn the_job_is_blamed_only_for_overdue_orders_that_were_paid_before_their_c
         ("paid-later", "paid_at = ended_at + '1 second'"),
         ("between-readings", "paid_at = pending_at + '30 seconds'"),
         ("same-second", "paid_at = date_trunc('second', pending_at)"),
-        ("cancelled", "was_due = false, pending_at = null, ended_at = payment_deadline + '1 second'"),
+        (
+            "cancelled",
+            "was_due = false, pending_at = null, ended_at = payment_deadline + '1 second'",
+        ),
         ("read-after-an-outage", "was_due = false, pending_at = null"),
-        ("with-that-status", "was_due = false, pending_at = null, status = 'cancelled'"),
+        (
+            "with-that-status",
+            "was_due = false, pending_at = null, status = 'cancelled'",
+        ),
         ("returned", "was_paid = true"),
         ("unpaid", "transaction_id = null"),
         ("pending", "status = 'pending'"),
     ];
 
     let report = report(&world, closed, &cases).await;
-    assert_eq!(ids(&report.closed_although_paid), ["found-while-pending", "paid-first", "with-a-stored-close"]);
+    assert_eq!(
+        ids(&report.closed_although_paid),
+        ["found-while-pending", "paid-first", "with-a-stored-close"]
+    );
     assert_eq!(ids(&report.paid_after_close), ["paid-later"]);
     assert_eq!(ids(&report.cancelled_with_payment), ["cancelled", "with-that-status"]);
-    assert_eq!(ids(&report.paid_around_close), ["between-readings", "read-after-an-outage", "same-second"]);
+    assert_eq!(
+        ids(&report.paid_around_close),
+        ["between-readings", "read-after-an-outage", "same-second"]
+    );
 
-    arrange(&world, "insert into order_book (is_elsewhere, place) values (true, 'shop.orders')").await;
-    assert_eq!(ids(&self::report(&world, closed, &cases).await.cancelled_with_payment), ["cancelled"]);
+    arrange(
+        &world,
+        "insert into order_book (is_elsewhere, place) values (true, 'shop.orders')",
+    )
+    .await;
+    assert_eq!(
+        ids(&self::report(&world, closed, &cases).await.cancelled_with_payment),
+        ["cancelled"]
+    );
     world.close().await;
 }

@@ -15,14 +15,24 @@ const REFUNDS: &str = "
     from unnest('{requested, processing, needs_person}'::text[]) state";
 
 async fn switch(world: &World, mode: Mode) {
-    assert!(store::switch_mode(&world.client(1, Purpose::Shop), mode, HOUR).await.unwrap());
+    assert!(
+        store::switch_mode(&world.client(1, Purpose::Shop), mode, HOUR)
+            .await
+            .unwrap()
+    );
 }
 
 /// Returns true if the watch refuses this statement in a session of Overdue.
 async fn is_refused(world: &World, statement: &str) -> bool {
     let statements = format!("select set_config('overdue.is_program', 'on', true); {statement}");
-    let Err(error) = sqlx::raw_sql(AssertSqlSafe(statements)).execute(&world.pool).await else { return false };
-    assert_eq!(error.as_database_error().and_then(|error| error.code()).as_deref(), Some("OV007"), "{error}");
+    let Err(error) = sqlx::raw_sql(AssertSqlSafe(statements)).execute(&world.pool).await else {
+        return false;
+    };
+    assert_eq!(
+        error.as_database_error().and_then(|error| error.code()).as_deref(),
+        Some("OV007"),
+        "{error}"
+    );
     true
 }
 
@@ -40,7 +50,11 @@ async fn a_watch_follows_the_open_trades_at_gateways_if_overdue_has_settled_or_r
     for (past, expected) in pasts {
         arrange(&world, &format!("delete from idempotency_keys; {past}")).await;
         switch(&world, Mode::Watching).await;
-        assert_eq!(texts(&world, "select order_id from watched_orders").await, expected, "{past}");
+        assert_eq!(
+            texts(&world, "select order_id from watched_orders").await,
+            expected,
+            "{past}"
+        );
         switch(&world, Mode::Closing).await;
     }
     world.close().await;
@@ -73,13 +87,25 @@ async fn overdue_changes_only_refunds_that_have_begun_until_the_watch_ends() {
     let world = World::without_broker().await;
     arrange(&world, REFUNDS).await;
     let retry = |state| format!("update refunds set attempts = attempts + 1 where state = '{state}'");
-    let tables = ["orders", "order_items", "inventory", "payments", "order_log", "idempotency_keys", "refunds"];
+    let tables = [
+        "orders",
+        "order_items",
+        "inventory",
+        "payments",
+        "order_log",
+        "idempotency_keys",
+        "refunds",
+    ];
     let mut changes = tables.map(|table| format!("delete from {table} where false")).to_vec();
     changes.push(retry("needs_person"));
     for mode in [Mode::Watching, Mode::Closing] {
         switch(&world, mode).await;
         for change in &changes {
-            assert_eq!(is_refused(&world, change).await, mode == Mode::Watching, "{mode:?}: {change}");
+            assert_eq!(
+                is_refused(&world, change).await,
+                mode == Mode::Watching,
+                "{mode:?}: {change}"
+            );
         }
         for state in ["requested", "processing"] {
             assert!(!is_refused(&world, &retry(state)).await, "{mode:?}: {state}");
@@ -103,7 +129,10 @@ async fn a_watch_adds_no_trigger_to_a_view_or_to_a_table_for_which_its_user_lack
     );
     // The rollback drops the role, also if the test fails.
     let mut transaction = world.pool.begin().await.unwrap();
-    sqlx::raw_sql(AssertSqlSafe(begin)).execute(&mut *transaction).await.unwrap();
+    sqlx::raw_sql(AssertSqlSafe(begin))
+        .execute(&mut *transaction)
+        .await
+        .unwrap();
     let find = sqlx::query_scalar("select tgrelid::regclass::text from pg_trigger where tgname = 'watch_guard'");
     let tables: Vec<String> = find.fetch_all(&mut *transaction).await.unwrap();
     transaction.rollback().await.unwrap();
@@ -139,7 +168,11 @@ async fn a_following_process_prevents_only_the_start_of_a_watch() {
     arrange(&world, follower).await;
 
     switch(&world, Mode::Closing).await;
-    assert!(!store::switch_mode(&world.client(1, Purpose::Shop), Mode::Watching, HOUR).await.unwrap());
+    assert!(
+        !store::switch_mode(&world.client(1, Purpose::Shop), Mode::Watching, HOUR)
+            .await
+            .unwrap()
+    );
     world.close().await;
 }
 
@@ -169,8 +202,9 @@ async fn a_process_that_has_not_yet_followed_the_end_of_a_watch_records_nothing(
     WatchLog::new(client.clone()).record_armed(&stale).await.unwrap();
     assert_eq!(world.number("select count(armed_at) from watch_mode").await, 0);
 
-    let loaded =
-        WatchingStore::for_messages(OrderReader::new(&client, None)).load(&["due".parse().unwrap()], None).await;
+    let loaded = WatchingStore::for_messages(OrderReader::new(&client, None))
+        .load(&["due".parse().unwrap()], None)
+        .await;
     assert!(matches!(loaded, Err(StoreError::Unavailable(_))), "{loaded:?}");
     world.close().await;
 }

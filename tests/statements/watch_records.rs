@@ -24,17 +24,29 @@ async fn watched(world: &World, condition: &str) -> Vec<String> {
 
 /// Returns the reading of an order with an open trade, which is due so many minutes from the present.
 fn reading(order: &str, status: OrderStatus, due_in_minutes: i64) -> OrderReading {
-    OrderReading { id: id(order), state: Some((status, Deadline::at(at(due_in_minutes)))), has_trades: true }
+    OrderReading {
+        id: id(order),
+        state: Some((status, Deadline::at(at(due_in_minutes)))),
+        has_trades: true,
+    }
 }
 
 /// Returns a payment with the transaction `t`.
 fn payment(order: &str, paid_at: Option<OffsetDateTime>) -> Payment {
-    let amount = Money { minor: 1999, currency: "CNY".to_owned() };
+    let amount = Money {
+        minor: 1999,
+        currency: "CNY".to_owned(),
+    };
     Payment {
         id: id(order),
         gateway: "wechat".to_owned(),
         trade_no: order.to_owned(),
-        receipt: Receipt { transaction_id: "t".to_owned(), paid_at, amount, combined: false },
+        receipt: Receipt {
+            transaction_id: "t".to_owned(),
+            paid_at,
+            amount,
+            combined: false,
+        },
         refund_no: "overdue-1".to_owned(),
     }
 }
@@ -55,14 +67,26 @@ async fn a_found_order_is_read_and_armed_unless_its_record_is_up_to_date() {
              ('ended', 'paid', '2024-01-01 12:30Z', true, null, null)",
     )
     .await;
-    let found = |order, deadline| PendingOrder { id: id(order), deadline: Deadline::at(deadline) };
+    let found = |order, deadline| PendingOrder {
+        id: id(order),
+        deadline: Deadline::at(deadline),
+    };
     let ids = "new unchanged reopened without-timeout moved moved-after-decision moved-while-parked";
     let mut pending: Vec<_> = ids.split(' ').map(|order| found(order, at(30))).collect();
-    pending.extend([found("too-old-for-timeout", at(-60)), found("never-due", at(0).replace_year(9999).unwrap())]);
-    log(&world).record_found(&pending, &[id("ended")], Some(at(0))).await.unwrap();
+    pending.extend([
+        found("too-old-for-timeout", at(-60)),
+        found("never-due", at(0).replace_year(9999).unwrap()),
+    ]);
+    log(&world)
+        .record_found(&pending, &[id("ended")], Some(at(0)))
+        .await
+        .unwrap();
     let to_read = watched(&world, "next_read_at is not null").await;
     assert_eq!(to_read, ["moved", "never-due", "new", "reopened", "without-timeout"]);
-    assert_eq!(texts(&world, "select order_id from outbox").await, ["moved", "new", "reopened", "without-timeout"]);
+    assert_eq!(
+        texts(&world, "select order_id from outbox").await,
+        ["moved", "new", "reopened", "without-timeout"]
+    );
     world.close().await;
 }
 
@@ -73,7 +97,10 @@ async fn the_first_reading_shows_whether_an_order_was_due_and_whether_its_trades
         reading("overdue", OrderStatus::Pending, -1),
         reading("not-due", OrderStatus::Pending, 1),
         reading("closed", OrderStatus::Closed, -1),
-        OrderReading { has_trades: false, ..reading("closed-without-trades", OrderStatus::Closed, -1) },
+        OrderReading {
+            has_trades: false,
+            ..reading("closed-without-trades", OrderStatus::Closed, -1)
+        },
     ];
     log(&world).record_readings(&readings, at(0), false).await.unwrap();
     assert_eq!(watched(&world, "was_due").await, ["overdue"]);
@@ -94,10 +121,19 @@ async fn an_order_loses_its_decision_only_if_the_shop_opens_it_again_with_anothe
              ('extended-undecided', 'pending', null)) cases",
     )
     .await;
-    let cases = [("reopened", 30), ("same-deadline", -60), ("extended", 30), ("extended-undecided", 30)];
+    let cases = [
+        ("reopened", 30),
+        ("same-deadline", -60),
+        ("extended", 30),
+        ("extended-undecided", 30),
+    ];
     let readings = cases.map(|(order, due_in)| reading(order, OrderStatus::Pending, due_in));
     log(&world).record_readings(&readings, at(0), false).await.unwrap();
-    for kept in ["decision = 'close'", "was_due", "payment_deadline = '2024-01-01 11:00Z'"] {
+    for kept in [
+        "decision = 'close'",
+        "was_due",
+        "payment_deadline = '2024-01-01 11:00Z'",
+    ] {
         assert_eq!(watched(&world, kept).await, ["extended", "same-deadline"], "{kept}");
     }
     world.close().await;
@@ -113,7 +149,11 @@ async fn an_order_ends_once_and_the_message_about_its_late_end_is_not_its_timeou
              ('stays-pending', 'pending', true), ('vanishes', 'pending', true), ('never-existed', 'unknown', false)",
     )
     .await;
-    let absent = |order| OrderReading { id: id(order), state: None, has_trades: false };
+    let absent = |order| OrderReading {
+        id: id(order),
+        state: None,
+        has_trades: false,
+    };
     let readings = [
         reading("ends-late", OrderStatus::Closed, -1),
         reading("ends-early", OrderStatus::Closed, -1),
@@ -123,8 +163,14 @@ async fn an_order_ends_once_and_the_message_about_its_late_end_is_not_its_timeou
         absent("never-existed"),
     ];
     log(&world).record_readings(&readings, at(0), true).await.unwrap();
-    assert_eq!(watched(&world, "next_query_at is not null").await, ["ends-early", "ends-late"]);
-    assert_eq!(watched(&world, "has_timeout").await, ["ends-early", "never-existed", "stays-pending"]);
+    assert_eq!(
+        watched(&world, "next_query_at is not null").await,
+        ["ends-early", "ends-late"]
+    );
+    assert_eq!(
+        watched(&world, "has_timeout").await,
+        ["ends-early", "never-existed", "stays-pending"]
+    );
     assert_eq!(watched(&world, "status = 'deleted'").await, ["vanishes"]);
     world.close().await;
 }
@@ -135,9 +181,15 @@ async fn an_order_ends_at_its_stored_time_unless_the_shops_service_keeps_it() {
     orders(&world, "local remote", "closed", "-1 minute").await;
     arrange(&world, "update orders set closed_at = '2024-01-01 11:30Z'").await;
     for (order, is_remote) in [("local", false), ("remote", true)] {
-        arrange(&world, &format!("delete from order_book; insert into order_book (is_elsewhere) values ({is_remote})"))
-            .await;
-        log(&world).record_readings(&[reading(order, OrderStatus::Closed, -60)], at(0), false).await.unwrap();
+        arrange(
+            &world,
+            &format!("delete from order_book; insert into order_book (is_elsewhere) values ({is_remote})"),
+        )
+        .await;
+        log(&world)
+            .record_readings(&[reading(order, OrderStatus::Closed, -60)], at(0), false)
+            .await
+            .unwrap();
     }
     assert_eq!(watched(&world, "ended_at = '2024-01-01 11:30Z'").await, ["local"]);
     assert_eq!(watched(&world, "ended_at = '2024-01-01 12:00Z'").await, ["remote"]);
@@ -165,7 +217,10 @@ async fn an_unpaid_trade_is_queried_once_more_a_quarter_of_an_hour_after_its_ord
         next_query: None,
     });
     log(&world).record_notes(&notes, at(0)).await.unwrap();
-    assert_eq!(watched(&world, "next_query_at is not null").await, ["just-closed", "just-decided"]);
+    assert_eq!(
+        watched(&world, "next_query_at is not null").await,
+        ["just-closed", "just-decided"]
+    );
     // An undecided order keeps its obstacle until the decision.
     assert_eq!(watched(&world, "problem_kind is not null").await, ["undecided"]);
     world.close().await;
@@ -175,13 +230,32 @@ async fn an_unpaid_trade_is_queried_once_more_a_quarter_of_an_hour_after_its_ord
 async fn a_missed_payment_counts_once_and_needs_an_operator_if_neither_overdue_nor_the_shop_records_it() {
     let world = World::without_broker().await;
     let ids = "unnest('{recordable, unrecordable, recorded-by-shop}'::text[])";
-    arrange(&world, &format!("insert into watched_orders (order_id, status) select {ids}, 'pending'")).await;
+    arrange(
+        &world,
+        &format!("insert into watched_orders (order_id, status) select {ids}, 'pending'"),
+    )
+    .await;
     let log = log(&world);
-    for (order, is_recordable) in [("recordable", true), ("unrecordable", false), ("recorded-by-shop", false)] {
-        assert!(log.record_payment(&payment(order, None), at(0), is_recordable).await.unwrap(), "{order}");
+    for (order, is_recordable) in [
+        ("recordable", true),
+        ("unrecordable", false),
+        ("recorded-by-shop", false),
+    ] {
+        assert!(
+            log.record_payment(&payment(order, None), at(0), is_recordable)
+                .await
+                .unwrap(),
+            "{order}"
+        );
     }
-    log.record_readings(&[reading("recorded-by-shop", OrderStatus::Paid, -1)], at(1), false).await.unwrap();
-    assert!(!log.record_payment(&payment("recorded-by-shop", None), at(2), false).await.unwrap());
+    log.record_readings(&[reading("recorded-by-shop", OrderStatus::Paid, -1)], at(1), false)
+        .await
+        .unwrap();
+    assert!(
+        !log.record_payment(&payment("recorded-by-shop", None), at(2), false)
+            .await
+            .unwrap()
+    );
     assert_eq!(watched(&world, "problem_kind = 'order'").await, ["unrecordable"]);
     world.close().await;
 }
@@ -189,8 +263,13 @@ async fn a_missed_payment_counts_once_and_needs_an_operator_if_neither_overdue_n
 #[tokio::test]
 async fn the_payment_of_an_ended_order_needs_an_operator_if_overdue_could_neither_refund_nor_match_it() {
     let world = World::without_broker().await;
-    orders(&world, "same-transaction other-transaction marked-in-time marked-earlier time-unknown", "paid", "1 hour")
-        .await;
+    orders(
+        &world,
+        "same-transaction other-transaction marked-in-time marked-earlier time-unknown",
+        "paid",
+        "1 hour",
+    )
+    .await;
     arrange(
         &world,
         "update orders set paid_at = case id when 'marked-in-time' then timestamptz '2024-01-01 11:56Z' else '2024-01-01 11:00Z' end,
@@ -201,7 +280,10 @@ async fn the_payment_of_an_ended_order_needs_an_operator_if_overdue_could_neithe
     .await;
     let books: [(&str, &[&str]); 3] = [
         ("false, null", &["marked-earlier", "other-transaction"]),
-        ("false, 'shop.orders'", &["closed-early", "marked-earlier", "other-transaction"]),
+        (
+            "false, 'shop.orders'",
+            &["closed-early", "marked-earlier", "other-transaction"],
+        ),
         ("true, null", &[]),
     ];
     let log = log(&world);
@@ -213,9 +295,15 @@ async fn the_payment_of_an_ended_order_needs_an_operator_if_overdue_could_neithe
         .await;
         for order in watched(&world, "true").await {
             let paid_at = (order != "time-unknown").then(|| at(0));
-            log.record_payment(&payment(&order, paid_at), at(1), true).await.unwrap();
+            log.record_payment(&payment(&order, paid_at), at(1), true)
+                .await
+                .unwrap();
         }
-        assert_eq!(watched(&world, "problem_kind = 'order'").await, expected, "is_elsewhere, place: {book}");
+        assert_eq!(
+            watched(&world, "problem_kind = 'order'").await,
+            expected,
+            "is_elsewhere, place: {book}"
+        );
     }
     world.close().await;
 }

@@ -12,13 +12,23 @@ const PASSWORD: &str = "secret-of-a-test";
 
 /// A process with one role under a user of its own, who reaches the broker at this port.
 async fn start(world: &World, role: &str, port: u16) -> (Process, String) {
-    let user = broker::users().into_iter().find(|user| user.name == format!("overdue-{role}")).expect("a user");
+    let user = broker::users()
+        .into_iter()
+        .find(|user| user.name == format!("overdue-{role}"))
+        .expect("a user");
     let name = format!("{}-{role}", world.vhost);
-    management(Method::PUT, &["users", &name], Some(json!({ "password": PASSWORD, "tags": user.tags }))).await;
+    management(
+        Method::PUT,
+        &["users", &name],
+        Some(json!({ "password": PASSWORD, "tags": user.tags })),
+    )
+    .await;
     let rights = json!({ "configure": user.configure, "write": user.write, "read": user.read });
     management(Method::PUT, &["permissions", &world.vhost, &name], Some(rights)).await;
     let mut url: Url = world.amqp_url.parse().expect("a URL");
-    url.set_username(&name).and_then(|()| url.set_password(Some(PASSWORD))).expect("a login");
+    url.set_username(&name)
+        .and_then(|()| url.set_password(Some(PASSWORD)))
+        .expect("a login");
     url.set_port(Some(port)).expect("a port");
     let mut command = world.command(&["run", "--only", role, "--listen", "127.0.0.1:0"]);
     command.env("OVERDUE_AMQP_URL", url.as_str());
@@ -35,9 +45,18 @@ fn of_vhost(definitions: &Value, vhost: &str) -> Value {
     };
     let kinds = ["vhosts", "users", "permissions", "exchanges", "queues", "bindings"];
     let of = |kind: &str| -> Vec<Value> {
-        definitions[kind].as_array().into_iter().flatten().filter(is_ours).cloned().collect()
+        definitions[kind]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter(is_ours)
+            .cloned()
+            .collect()
     };
-    kinds.into_iter().map(|kind| (kind.to_owned(), Value::from(of(kind)))).collect()
+    kinds
+        .into_iter()
+        .map(|kind| (kind.to_owned(), Value::from(of(kind))))
+        .collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -33,7 +33,9 @@ impl Version {
 
     async fn does(&self, world: &World, arguments: &[&str]) {
         let output = self.command(world, arguments).output().await.expect("the program runs");
-        let said = [output.stdout, output.stderr].map(|text| String::from_utf8_lossy(&text).into_owned()).concat();
+        let said = [output.stdout, output.stderr]
+            .map(|text| String::from_utf8_lossy(&text).into_owned())
+            .concat();
         assert!(output.status.success(), "{} {arguments:?}: {said}", self.name);
     }
 
@@ -50,8 +52,14 @@ impl Version {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn two_versions_work_side_by_side_and_either_may_be_the_last() {
-    let before = Version { name: "the version before", program: env("OVERDUE_TEST_VERSION_BEFORE").into() };
-    let this = Version { name: "this version", program: tests::binary() };
+    let before = Version {
+        name: "the version before",
+        program: env("OVERDUE_TEST_VERSION_BEFORE").into(),
+    };
+    let this = Version {
+        name: "this version",
+        program: tests::binary(),
+    };
     let world = World::bare(&["2s"]).await;
     world.execute("drop schema public cascade; create schema public").await;
     before.does(&world, &["migrate"]).await;
@@ -95,25 +103,41 @@ async fn two_versions_work_side_by_side_and_either_may_be_the_last() {
     let orders = customers.leave().await;
     shop.is_quiet().await;
     let known = shop.statuses().await;
-    assert!(orders.iter().all(|id| known[id.as_str()] == "closed"), "every order closed");
+    assert!(
+        orders.iter().all(|id| known[id.as_str()] == "closed"),
+        "every order closed"
+    );
     before.does(&world, &["audit"]).await;
     this.does(&world, &["audit"]).await;
     assert_eq!(world.number("select count(*) from parked").await, 0);
     let reminded = "select count(*) from order_trail where step = 'announced' and detail like '%order.expiring%'";
     assert!(world.number(reminded).await > 0, "no reminder was published");
-    println!("{} orders, all closed once; both versions find the books clean", orders.len());
+    println!(
+        "{} orders, all closed once; both versions find the books clean",
+        orders.len()
+    );
     old.stop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn of_two_versions_the_one_before_closes_nothing_during_a_watch() {
-    let before = Version { name: "the version before", program: env("OVERDUE_TEST_VERSION_BEFORE").into() };
+    let before = Version {
+        name: "the version before",
+        program: env("OVERDUE_TEST_VERSION_BEFORE").into(),
+    };
     let world = World::new().await;
     world.stock("tea", 10).await;
     let old = before.starts(&world).await;
-    eventually("it has a heartbeat", async || world.number("select count(*) from processes").await == 1).await;
-    assert_eq!(world.overdue(&["run", "--watch"]).await.status.code(), Some(2), "no watch begins beside it");
+    eventually("it has a heartbeat", async || {
+        world.number("select count(*) from processes").await == 1
+    })
+    .await;
+    assert_eq!(
+        world.overdue(&["run", "--watch"]).await.status.code(),
+        Some(2),
+        "no watch begins beside it"
+    );
 
     // The old process misses the switch, as if it had been cut off.
     world.execute("select overdue_begin_watch()").await;
@@ -121,11 +145,17 @@ async fn of_two_versions_the_one_before_closes_nothing_during_a_watch() {
     world.foreign().await.due_now(order.id.as_str().as_bytes()).await;
     old.says("only watches").await;
     drop(old);
-    assert_eq!((world.status(&order.id).await.as_str(), world.shelf("tea").await), ("pending", (9, 1)));
+    assert_eq!(
+        (world.status(&order.id).await.as_str(), world.shelf("tea").await),
+        ("pending", (9, 1))
+    );
     let output_of = async |arguments: &[&str]| before.command(&world, arguments).output().await.expect("it runs");
     let cancelled = output_of(&["order", "cancel", order.id.as_str()]).await;
     if output_of(&["watch", "--help"]).await.status.success() {
-        assert!(String::from_utf8_lossy(&cancelled.stderr).contains(store::WATCHING), "{cancelled:?}");
+        assert!(
+            String::from_utf8_lossy(&cancelled.stderr).contains(store::WATCHING),
+            "{cancelled:?}"
+        );
     } else {
         // A version without a watch does not start during one.
         for output in [cancelled, output_of(&["run"]).await] {

@@ -7,8 +7,11 @@ use crate::Version;
 
 /// Creates a late payment, a payment of a wrong amount and one that is on time.
 async fn pay_three(world: &World, simulator: &Simulator, prefix: &str) {
-    for (name, status, paid_minor) in [("late", "cancelled", 1999), ("wrong", "pending", 1), ("right", "pending", 1999)]
-    {
+    for (name, status, paid_minor) in [
+        ("late", "cancelled", 1999),
+        ("wrong", "pending", 1),
+        ("right", "pending", 1999),
+    ] {
         let id = format!("{prefix}-{name}");
         simulator.ledger().open(&id, paid_minor, "CNY");
         assert!(simulator.ledger().pay(&id));
@@ -31,8 +34,14 @@ async fn pay_three(world: &World, simulator: &Simulator, prefix: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn two_versions_agree_about_payments() {
-    let before = Version { name: "the version before", program: env("OVERDUE_TEST_VERSION_BEFORE").into() };
-    let this = Version { name: "this version", program: tests::binary() };
+    let before = Version {
+        name: "the version before",
+        program: env("OVERDUE_TEST_VERSION_BEFORE").into(),
+    };
+    let this = Version {
+        name: "this version",
+        program: tests::binary(),
+    };
     let (world, simulator) = (World::bare(&["2s"]).await, simulator().await);
     world.execute("drop schema public cascade; create schema public").await;
     before.does(&world, &["migrate"]).await;
@@ -45,14 +54,28 @@ async fn two_versions_agree_about_payments() {
     pay_three(&world, &simulator, "before").await;
     this.does(&world, &["migrate"]).await;
     pay_three(&world, &simulator, "during").await;
-    assert_eq!(world.number("select count(*) from refunds where cause in ('late', 'wrong_amount')").await, 4);
+    assert_eq!(
+        world
+            .number("select count(*) from refunds where cause in ('late', 'wrong_amount')")
+            .await,
+        4
+    );
 
-    this.does(&world, &["order", "return-payment", "before-wrong", "--reason", "too little"]).await;
+    this.does(
+        &world,
+        &["order", "return-payment", "before-wrong", "--reason", "too little"],
+    )
+    .await;
     let refunded = "select count(*) from refunds where kind = 'refund' and state = 'succeeded'";
     eventually("the old process refunds it", async || world.number(refunded).await == 3).await;
 
     let balance = world.look_at_the_books().await.balances.remove(0);
-    let sums = [balance.applied_minor, balance.refunded_minor, balance.operator_minor, balance.remainder_minor];
+    let sums = [
+        balance.applied_minor,
+        balance.refunded_minor,
+        balance.operator_minor,
+        balance.remainder_minor,
+    ];
     assert_eq!(sums, [3998, 3999, 1, 0]);
     old.stop().await;
     world.close().await;

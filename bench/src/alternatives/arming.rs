@@ -49,7 +49,10 @@ impl Client {
             Some(Kind::TtlQueue) => {
                 plain::declare(&world.amqp_url).await?;
                 let (connection, channel) = channel(&world.amqp_url).await?;
-                Self::Queue { channel, _connection: Box::new(connection) }
+                Self::Queue {
+                    channel,
+                    _connection: Box::new(connection),
+                }
             }
             Some(Kind::Redis) => Self::SortedSet(redis.connection().await?),
             Some(Kind::Memory | Kind::MemoryRefilled) => {
@@ -66,8 +69,10 @@ impl Client {
         match self {
             Self::Nothing => {}
             Self::Outbox(connection) => {
-                let (ids, due): (Vec<&str>, Vec<f64>) =
-                    orders.iter().map(|(id, at_ms)| (id.as_str(), *at_ms as f64 / 1e3)).unzip();
+                let (ids, due): (Vec<&str>, Vec<f64>) = orders
+                    .iter()
+                    .map(|(id, at_ms)| (id.as_str(), *at_ms as f64 / 1e3))
+                    .unzip();
                 let insert = "insert into outbox (order_id, due_at)
                               select id, to_timestamp(due) from unnest($1::text[], $2::float8[]) as armed (id, due)";
                 sqlx::query(insert).bind(ids).bind(due).execute(connection).await?;
@@ -79,12 +84,22 @@ impl Client {
                     let properties = BasicProperties::default()
                         .with_delivery_mode(2)
                         .with_expiration(wait.as_millis().to_string().into());
-                    let options = BasicPublishOptions { mandatory: true, ..BasicPublishOptions::default() };
+                    let options = BasicPublishOptions {
+                        mandatory: true,
+                        ..BasicPublishOptions::default()
+                    };
                     let queue = plain::WAIT.into();
-                    confirms.push(channel.basic_publish("".into(), queue, options, id.as_bytes(), properties).await?);
+                    confirms.push(
+                        channel
+                            .basic_publish("".into(), queue, options, id.as_bytes(), properties)
+                            .await?,
+                    );
                 }
                 for confirm in confirms {
-                    ensure!(matches!(confirm.await?, Confirmation::Ack(None)), "a message was not taken");
+                    ensure!(
+                        matches!(confirm.await?, Confirmation::Ack(None)),
+                        "a message was not taken"
+                    );
                 }
             }
             Self::SortedSet(redis) => {

@@ -66,12 +66,21 @@ const PAY: &str = "
 impl<'a> Contest<'a> {
     async fn set(kind: Option<Kind>, servers: &Servers, redis: &'a RedisServer) -> Result<Self> {
         redis.empty().await?;
-        Ok(Self { kind, stage: Stage::set(servers).await, redis, running: None })
+        Ok(Self {
+            kind,
+            stage: Stage::set(servers).await,
+            redis,
+            running: None,
+        })
     }
 
     async fn start(&mut self) -> Result<()> {
         let watched = match self.kind {
-            None => self.stage.start_quietly(&["--only", "relay,worker"], "consuming").await?,
+            None => {
+                self.stage
+                    .start_quietly(&["--only", "relay,worker"], "consuming")
+                    .await?
+            }
             Some(kind) => {
                 let world = &self.stage.world;
                 let mut command = tokio::process::Command::new(std::env::current_exe()?);
@@ -108,11 +117,20 @@ impl<'a> Contest<'a> {
     }
 
     fn cpu(&self) -> Result<Cpu> {
-        let own = self.running.iter().flat_map(|watched| watched.processes.iter().map(tests::Process::id));
-        let ids: Vec<u32> = own.chain((self.kind == Some(Kind::Redis)).then(|| self.redis.id())).collect();
+        let own = self
+            .running
+            .iter()
+            .flat_map(|watched| watched.processes.iter().map(tests::Process::id));
+        let ids: Vec<u32> = own
+            .chain((self.kind == Some(Kind::Redis)).then(|| self.redis.id()))
+            .collect();
         let cpu = self.stage.servers.cpu(&ids)?;
         // A broker that is not needed would not be there.
-        let broker = if matches!(self.kind, None | Some(Kind::TtlQueue)) { cpu.broker } else { 0.0 };
+        let broker = if matches!(self.kind, None | Some(Kind::TtlQueue)) {
+            cpu.broker
+        } else {
+            0.0
+        };
         Ok(Cpu { broker, ..cpu })
     }
 
@@ -136,7 +154,10 @@ impl<'a> Contest<'a> {
     /// Orders of one instant, all armed before it.
     async fn ready_for(&mut self, count: u32) -> Result<OffsetDateTime> {
         let deadline = self.stage.after(4.0 + f64::from(count) / 4_000.0).await?;
-        let orders = Orders { armed: false, ..Orders::due_at(deadline, count) };
+        let orders = Orders {
+            armed: false,
+            ..Orders::due_at(deadline, count)
+        };
         self.stage.seed(orders).await?;
         self.start().await?;
         let at_ms = (deadline.unix_timestamp_nanos() / 1_000_000) as i64;
@@ -145,7 +166,13 @@ impl<'a> Contest<'a> {
         for some in all.chunks(1_000) {
             client.arm(some).await?;
         }
-        self.stage.until("the outbox is empty", "select count(*) from outbox where event is null", 0).await;
+        self.stage
+            .until(
+                "the outbox is empty",
+                "select count(*) from outbox where event is null",
+                0,
+            )
+            .await;
         self.stage.settle_down().await?;
         self.stage.is_before(deadline).await?;
         Ok(deadline)
@@ -187,7 +214,9 @@ async fn arming(kind: Option<Kind>, servers: &Servers, redis: &RedisServer) -> R
     let client = async || {
         let mut client = contest.client().await?;
         while begun.elapsed() < ARMING_FOR {
-            client.arm(&[(format!("o-{}", made.fetch_add(1, Ordering::Relaxed)), at_ms)]).await?;
+            client
+                .arm(&[(format!("o-{}", made.fetch_add(1, Ordering::Relaxed)), at_ms)])
+                .await?;
         }
         anyhow::Ok(())
     };
@@ -213,8 +242,10 @@ async fn burst(
         let mut paid = Vec::new();
         let orders = Orders::due_at(deadline, count);
         for number in (1..=count).rev().step_by(PAID_ONE_IN as usize) {
-            let order: Option<String> =
-                sqlx::query_scalar(PAY).bind(orders.id(number)).fetch_optional(&mut connection).await?;
+            let order: Option<String> = sqlx::query_scalar(PAY)
+                .bind(orders.id(number))
+                .fetch_optional(&mut connection)
+                .await?;
             paid.extend(order);
         }
         anyhow::Ok(paid)
@@ -227,7 +258,10 @@ async fn burst(
         .await?;
     more.insert("paid meanwhile", paid.len() as f64);
     more.insert("of these not paid any more", swallowed as f64);
-    more.insert("SKUs with wrong stock", contest.stage.world.number(WRONG_STOCK).await as f64);
+    more.insert(
+        "SKUs with wrong stock",
+        contest.stage.world.number(WRONG_STOCK).await as f64,
+    );
     contest.end().await;
     Ok((f64::from(count) - paid.len() as f64 - left as f64) / (last - deadline).as_seconds_f64())
 }
@@ -246,8 +280,9 @@ async fn flow(
     let before = contest.cpu()?;
     let mut client = Some(contest.client().await?);
     contest.orders_come(seconds, due_after, &mut client).await?;
-    let last: OffsetDateTime =
-        sqlx::query_scalar("select max(payment_deadline) from orders").fetch_one(&contest.stage.world.pool).await?;
+    let last: OffsetDateTime = sqlx::query_scalar("select max(payment_deadline) from orders")
+        .fetch_one(&contest.stage.world.pool)
+        .await?;
     contest.until_due(last).await?;
     contest.finished().await?;
     let cpu = contest.cpu()?.since(before).total() / f64::from(PER_SECOND * seconds) * 1e6;
@@ -308,7 +343,12 @@ async fn down(
 
 impl Contest<'_> {
     async fn stock(&self) -> Result<()> {
-        self.stage.seed(Orders { armed: false, ..Orders::due_at(OffsetDateTime::now_utc(), 0) }).await
+        self.stage
+            .seed(Orders {
+                armed: false,
+                ..Orders::due_at(OffsetDateTime::now_utc(), 0)
+            })
+            .await
     }
 
     /// As a shop creates them: all of an order in a transaction, then the scheduler is told. Overdue is told in the same.
@@ -324,8 +364,11 @@ impl Contest<'_> {
         let pool = &self.stage.world.pool;
         paced(PER_SECOND, seconds, async |numbers| {
             let statement = sqlx::query_as(sqlx::AssertSqlSafe(create.as_str()));
-            let made: Vec<Armed> =
-                statement.bind(numbers.start as i32).bind(numbers.end as i32 - 1).fetch_all(pool).await?;
+            let made: Vec<Armed> = statement
+                .bind(numbers.start as i32)
+                .bind(numbers.end as i32 - 1)
+                .fetch_all(pool)
+                .await?;
             match client {
                 Some(client) if self.kind.is_some() => client.arm(&made).await,
                 _ => Ok(()),

@@ -14,8 +14,13 @@ pub(crate) const DUE: &str = "plain.due";
 
 pub(crate) async fn declare(amqp_url: &str) -> Result<()> {
     let (connection, channel) = channel(amqp_url).await?;
-    let options = QueueDeclareOptions { durable: true, ..QueueDeclareOptions::default() };
-    channel.queue_declare(DUE.into(), options, FieldTable::default()).await?;
+    let options = QueueDeclareOptions {
+        durable: true,
+        ..QueueDeclareOptions::default()
+    };
+    channel
+        .queue_declare(DUE.into(), options, FieldTable::default())
+        .await?;
     let mut arguments = FieldTable::default();
     arguments.insert("x-dead-letter-exchange".into(), AMQPValue::LongString("".into()));
     arguments.insert("x-dead-letter-routing-key".into(), AMQPValue::LongString(DUE.into()));

@@ -23,7 +23,11 @@ impl RedisServer {
             .stdout(Stdio::null())
             .spawn()
             .context("redis-server is missing: install Debian's package of this name")?;
-        let server = Self { child, directory, url: format!("redis://127.0.0.1:{port}/") };
+        let server = Self {
+            child,
+            directory,
+            url: format!("redis://127.0.0.1:{port}/"),
+        };
         for _ in 0..100 {
             if server.connection().await.is_ok() {
                 return Ok(server);
@@ -38,11 +42,15 @@ impl RedisServer {
     }
 
     pub(crate) async fn connection(&self) -> Result<redis::aio::MultiplexedConnection> {
-        Ok(redis::Client::open(self.url.as_str())?.get_multiplexed_async_connection().await?)
+        Ok(redis::Client::open(self.url.as_str())?
+            .get_multiplexed_async_connection()
+            .await?)
     }
 
     pub(crate) async fn empty(&self) -> Result<()> {
-        Ok(redis::cmd("FLUSHALL").query_async(&mut self.connection().await?).await?)
+        Ok(redis::cmd("FLUSHALL")
+            .query_async(&mut self.connection().await?)
+            .await?)
     }
 }
 

@@ -91,7 +91,10 @@ impl Scheduler {
         loop {
             let overdue = "select id from orders where status = 'pending' and payment_deadline <= now()
                            order by payment_deadline limit $1";
-            let ids: Vec<String> = sqlx::query_scalar(overdue).bind(SCAN_MAX).fetch_all(&mut connections[0]).await?;
+            let ids: Vec<String> = sqlx::query_scalar(overdue)
+                .bind(SCAN_MAX)
+                .fetch_all(&mut connections[0])
+                .await?;
             close_all(&mut connections, &ids).await?;
             if ids.len() < SCAN_MAX as usize {
                 tokio::time::sleep(SCAN_EVERY).await;
@@ -106,7 +109,9 @@ impl Scheduler {
             let (_connection, channel) = channel(&self.amqp_url).await?;
             channel.basic_qos(100, BasicQosOptions::default()).await?;
             let (options, arguments) = (BasicConsumeOptions::default(), FieldTable::default());
-            let mut consumer = channel.basic_consume(plain::DUE.into(), "".into(), options, arguments).await?;
+            let mut consumer = channel
+                .basic_consume(plain::DUE.into(), "".into(), options, arguments)
+                .await?;
             ready("consuming");
             while let Some(delivery) = consumer.next().await {
                 let delivery = delivery?;
@@ -120,7 +125,9 @@ impl Scheduler {
 
     async fn pop(&self) -> Result<()> {
         let mut connections = self.connections().await?;
-        let mut redis = redis::Client::open(self.redis_url.as_str())?.get_multiplexed_async_connection().await?;
+        let mut redis = redis::Client::open(self.redis_url.as_str())?
+            .get_multiplexed_async_connection()
+            .await?;
         let script = redis::Script::new(POP);
         ready("popping");
         loop {
@@ -141,7 +148,10 @@ impl Scheduler {
             let pending =
                 "select (extract(epoch from payment_deadline) * 1000)::bigint, id from orders where status = 'pending'";
             let mut connection = PgConnection::connect(&self.database_url).await?;
-            for order in sqlx::query_as::<_, (i64, String)>(pending).fetch_all(&mut connection).await? {
+            for order in sqlx::query_as::<_, (i64, String)>(pending)
+                .fetch_all(&mut connection)
+                .await?
+            {
                 arm.send(order)?;
             }
         }

@@ -28,7 +28,11 @@ pub(super) enum Variant {
 }
 
 /// Options with which the server can keep all tables in memory, and writes its log as a shop's server does.
-const OPTIONS: [&str; 3] = ["--innodb-buffer-pool-size=1G", "--innodb-log-file-size=256M", "--log-error=log"];
+const OPTIONS: [&str; 3] = [
+    "--innodb-buffer-pool-size=1G",
+    "--innodb-log-file-size=256M",
+    "--log-error=log",
+];
 
 impl Drop for BenchShop {
     fn drop(&mut self) {
@@ -49,15 +53,27 @@ impl BenchShop {
         let (tables, _sample_rows) = tables.split_once("\ninsert ").context("sample rows")?;
         let mut connection = server.connect("mysql").await;
         let create = format!("create database shop; use shop; {tables}{}", sql.fill);
-        sqlx::raw_sql(AssertSqlSafe(create)).execute(&mut connection).await.context("filling the tables")?;
+        sqlx::raw_sql(AssertSqlSafe(create))
+            .execute(&mut connection)
+            .await
+            .context("filling the tables")?;
 
         if variant != Variant::Unindexed {
             sqlx::raw_sql(sql.index).execute(&mut connection).await?;
         }
-        let privileges = if variant == Variant::Unbatched { "select, update" } else { "select, update, trigger" };
+        let privileges = if variant == Variant::Unbatched {
+            "select, update"
+        } else {
+            "select, update, trigger"
+        };
         let user = format!("create user overdue; grant {privileges} on shop.* to overdue");
         sqlx::raw_sql(AssertSqlSafe(user)).execute(&mut connection).await?;
-        Ok(Self { sql, server, file, _world: world })
+        Ok(Self {
+            sql,
+            server,
+            file,
+            _world: world,
+        })
     }
 
     pub(super) async fn connect(&self) -> MySqlConnection {
@@ -67,7 +83,10 @@ impl BenchShop {
     /// Returns the settings with which Overdue closes the orders of this shop.
     pub(super) fn environment(&self) -> [(&'static str, String); 2] {
         let url = format!("mysql://overdue@127.0.0.1:{}/shop", self.server.port);
-        [("OVERDUE_SHOP_FILE", self.file.display().to_string()), ("OVERDUE_SHOP_DATABASE_URL", url)]
+        [
+            ("OVERDUE_SHOP_FILE", self.file.display().to_string()),
+            ("OVERDUE_SHOP_DATABASE_URL", url),
+        ]
     }
 
     /// Returns the SQL for the time of creation of an order that is due at this time, also given in SQL.
@@ -79,15 +98,24 @@ impl BenchShop {
     /// Lets the last orders wait until this time, given in SQL.
     pub(super) async fn renew(&self, due: &str) -> Result<()> {
         let renew = self.sql.renew.replace("$CREATED", &self.created(due));
-        sqlx::raw_sql(AssertSqlSafe(renew)).execute(&mut self.connect().await).await.context("renewing the orders")?;
+        sqlx::raw_sql(AssertSqlSafe(renew))
+            .execute(&mut self.connect().await)
+            .await
+            .context("renewing the orders")?;
         Ok(())
     }
 
     /// Fails unless all orders are closed, with their stock.
     pub(super) async fn check_closed(&self) -> Result<()> {
-        let open = sqlx::raw_sql(self.sql.open).fetch_one(&mut self.connect().await).await?;
+        let open = sqlx::raw_sql(self.sql.open)
+            .fetch_one(&mut self.connect().await)
+            .await?;
         let open: Vec<u8> = open.try_get_unchecked(0)?;
-        ensure!(open == b"0", "orders or stock are left: {}", String::from_utf8_lossy(&open));
+        ensure!(
+            open == b"0",
+            "orders or stock are left: {}",
+            String::from_utf8_lossy(&open)
+        );
         Ok(())
     }
 }

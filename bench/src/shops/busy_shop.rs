@@ -52,9 +52,15 @@ pub(super) async fn measure(servers: &Servers, shop: &BenchShop, seconds: u32) -
     let stage = Stage::set(servers).await;
     let zero = deadline(&stage, LEAD_S).await?;
     let begin = zero - AHEAD;
-    shop.renew(&format!("{} + interval {} second", sql_time(zero), due_second(closing))).await?;
+    shop.renew(&format!("{} + interval {} second", sql_time(zero), due_second(closing)))
+        .await?;
     let watched = start(&stage, &shop.environment()).await?;
-    let processes = watched.processes.iter().map(Process::id).chain(servers.processes()?).collect::<Vec<_>>();
+    let processes = watched
+        .processes
+        .iter()
+        .map(Process::id)
+        .chain(servers.processes()?)
+        .collect::<Vec<_>>();
     let background = Background::of(&processes).context("giving the shop's server cores of its own")?;
     found(&stage, WAITING, begin).await?;
     sleep_until(begin).await;
@@ -70,7 +76,10 @@ pub(super) async fn measure(servers: &Servers, shop: &BenchShop, seconds: u32) -
     };
     let (visits, ()) = tokio::try_join!(customers(rounds * ROUND_S).order(shop), switching)?;
     stage.settled(&watched, closing.into()).await?;
-    let mut run = Run { lateness: Some(stage.lateness("").await?), ..Run::default() };
+    let mut run = Run {
+        lateness: Some(stage.lateness("").await?),
+        ..Run::default()
+    };
     stage.close(Some(watched)).await?;
     drop(background);
     let [without, apart, sharing] = [Turn::Without, Turn::Apart, Turn::Sharing].map(|turn| turn.of(&visits, begin));
@@ -81,7 +90,10 @@ pub(super) async fn measure(servers: &Servers, shop: &BenchShop, seconds: u32) -
         ("without ms", p99_ms(&without)),
         ("on one machine ms", p99_ms(&sharing)),
         ("beside a loop ms", p99_ms(&beside_loop(shop, seconds).await?)),
-        (DEADLOCKS, f64::midpoint(deadlocks(&apart), deadlocks(&sharing)) - deadlocks(&without)),
+        (
+            DEADLOCKS,
+            f64::midpoint(deadlocks(&apart), deadlocks(&sharing)) - deadlocks(&without),
+        ),
     ]);
     Ok(run)
 }
@@ -105,7 +117,11 @@ fn due_second(closing: u32) -> String {
 }
 
 fn customers(seconds: u32) -> Customers {
-    Customers { per_second: 200, seconds, due: "utc_timestamp() + interval 30 minute" }
+    Customers {
+        per_second: 200,
+        seconds,
+        due: "utc_timestamp() + interval 30 minute",
+    }
 }
 
 async fn sleep_until(time: OffsetDateTime) {
@@ -114,8 +130,13 @@ async fn sleep_until(time: OffsetDateTime) {
 
 /// Lets Overdue's database wait for the disk at each commit, or leave the disk to the shop's server.
 async fn write_through(stage: &Stage, is_on: bool) -> Result<()> {
-    for statement in [format!("alter system set fsync = {is_on}"), "select pg_reload_conf()".to_owned()] {
-        sqlx::raw_sql(AssertSqlSafe(statement)).execute(&stage.world.pool).await?;
+    for statement in [
+        format!("alter system set fsync = {is_on}"),
+        "select pg_reload_conf()".to_owned(),
+    ] {
+        sqlx::raw_sql(AssertSqlSafe(statement))
+            .execute(&stage.world.pool)
+            .await?;
     }
     Ok(())
 }
@@ -128,7 +149,9 @@ async fn beside_loop(shop: &BenchShop, seconds: u32) -> Result<Vec<Visit>> {
     let closing = async {
         for second in 0..seconds {
             tokio::time::sleep_until((begun + Duration::from_secs(second.into())).into()).await;
-            closing_loop.close(second * CLOSED_PER_SECOND, CLOSED_PER_SECOND).await?;
+            closing_loop
+                .close(second * CLOSED_PER_SECOND, CLOSED_PER_SECOND)
+                .await?;
         }
         Ok(())
     };

@@ -32,7 +32,11 @@ impl ClosingLoop {
             }
             rows_by_step.push(rows);
         }
-        Ok(Self { sql: shop.sql, connection, rows_by_step })
+        Ok(Self {
+            sql: shop.sql,
+            connection,
+            rows_by_step,
+        })
     }
 
     /// Closes this number of waiting orders, without the first ones.
@@ -44,12 +48,20 @@ impl ClosingLoop {
             let places = vec!["?"; ids.len()].join(", ");
             let close = format!("{} ({places})", self.sql.close);
             let closed = execute(&mut transaction, &close, ids).await?;
-            ensure!(closed == ids.len() as u64, "only {closed} of {} orders were closed", ids.len());
+            ensure!(
+                closed == ids.len() as u64,
+                "only {closed} of {} orders were closed",
+                ids.len()
+            );
             for (step, rows) in self.sql.steps.iter().zip(&self.rows_by_step) {
                 let mut rows: Vec<&Vec<i64>> = ids.iter().filter_map(|id| rows.get(id)).flatten().collect();
                 rows.sort_by_key(|values| values[step.key]);
                 for values in rows {
-                    ensure!(execute(&mut transaction, step.change, values).await? == 1, "{}", step.change);
+                    ensure!(
+                        execute(&mut transaction, step.change, values).await? == 1,
+                        "{}",
+                        step.change
+                    );
                 }
             }
             transaction.commit().await?;
@@ -63,5 +75,8 @@ async fn execute(connection: &mut MySqlConnection, statement: &str, values: &[i6
     for value in values {
         sqlx::Arguments::add(&mut arguments, *value).map_err(sqlx::Error::Encode)?;
     }
-    Ok(sqlx::query_with(AssertSqlSafe(statement), arguments).execute(connection).await?.rows_affected())
+    Ok(sqlx::query_with(AssertSqlSafe(statement), arguments)
+        .execute(connection)
+        .await?
+        .rows_affected())
 }

@@ -33,18 +33,32 @@ pub(super) async fn measure(shop: &BenchShop) -> Result<Run> {
 
     let [(_, file), url] = shop.environment();
     let mut command = Command::new(tests::binary());
-    command.args(["shop", "compare", &file, ORDER]).envs([url]).stdout(Stdio::piped()).stderr(Stdio::piped());
+    command
+        .args(["shop", "compare", &file, ORDER])
+        .envs([url])
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped());
 
     let started = Instant::now();
     let mut child = command.kill_on_drop(true).spawn()?;
     let mut progress = BufReader::new(child.stderr.take().context("standard error")?).lines();
-    while progress.next_line().await?.is_some_and(|line| !line.starts_with("waiting")) {}
+    while progress
+        .next_line()
+        .await?
+        .is_some_and(|line| !line.starts_with("waiting"))
+    {}
     let prediction_s = started.elapsed().as_secs_f64();
 
     sqlx::raw_sql(OWN_CLOSE).execute(&mut connection).await?;
     let output = child.wait_with_output().await?;
     ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
 
-    let more = [("prediction, s", prediction_s), ("whole command, s", started.elapsed().as_secs_f64())];
-    Ok(Run { more: more.into(), ..Run::default() })
+    let more = [
+        ("prediction, s", prediction_s),
+        ("whole command, s", started.elapsed().as_secs_f64()),
+    ];
+    Ok(Run {
+        more: more.into(),
+        ..Run::default()
+    })
 }

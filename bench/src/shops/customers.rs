@@ -66,17 +66,23 @@ impl Customers {
     ) -> sqlx::Result<()> {
         let (member, number) = (dice.u64(1..=MEMBERS).to_string(), dice.u64(..1 << 60).to_string());
         let created = shop.created(self.due);
-        let lines: Vec<[String; 2]> =
-            (0..dice.u32(1..=3)).map(|_| [dice.u64(1..=SKUS).to_string(), dice.u32(1..=3).to_string()]).collect();
+        let lines: Vec<[String; 2]> = (0..dice.u32(1..=3))
+            .map(|_| [dice.u64(1..=SKUS).to_string(), dice.u32(1..=3).to_string()])
+            .collect();
         let order = |statement: &str| {
-            statement.replace("$MEMBER", &member).replace("$NUMBER", &number).replace("$CREATED", &created)
+            statement
+                .replace("$MEMBER", &member)
+                .replace("$NUMBER", &number)
+                .replace("$CREATED", &created)
         };
         let mut transaction = connection.begin().await?;
         for [sku, quantity] in &lines {
             let take = shop.sql.take.replace("$SKU", sku).replace("$QUANTITY", quantity);
             sqlx::raw_sql(AssertSqlSafe(take)).execute(&mut *transaction).await?;
         }
-        let stored = sqlx::raw_sql(AssertSqlSafe(order(shop.sql.order))).execute(&mut *transaction).await?;
+        let stored = sqlx::raw_sql(AssertSqlSafe(order(shop.sql.order)))
+            .execute(&mut *transaction)
+            .await?;
         for [sku, quantity] in &lines {
             let line = order(shop.sql.line).replace("$SKU", sku).replace("$QUANTITY", quantity);
             let line = line.replace("$ORDER", &stored.last_insert_id().to_string());
@@ -87,6 +93,8 @@ impl Customers {
 }
 
 fn is_deadlock(error: &sqlx::Error) -> bool {
-    let error = error.as_database_error().and_then(|error| error.try_downcast_ref::<MySqlDatabaseError>());
+    let error = error
+        .as_database_error()
+        .and_then(|error| error.try_downcast_ref::<MySqlDatabaseError>());
     error.is_some_and(|error| error.number() == DEADLOCK)
 }

@@ -52,7 +52,10 @@ pub(crate) async fn odd(
 ) -> Result<Vec<Measurement>> {
     let what = format!("100 orders/s for {seconds} s, due after 3 to 30 s");
     let shops = [INDEXED_MALL, INDEXED_LITEMALL];
-    each_shop(&shops, calibration, runs, ("odd", &what, ""), async |shop| flow(servers, shop, seconds).await).await
+    each_shop(&shops, calibration, runs, ("odd", &what, ""), async |shop| {
+        flow(servers, shop, seconds).await
+    })
+    .await
 }
 
 /// Customers' orders while others close.
@@ -71,7 +74,14 @@ pub(crate) async fn customers(
 /// `overdue shop compare`, for users who can and cannot see triggers.
 pub(crate) async fn comparisons(calibration: &Calibration, runs: usize) -> Result<Vec<Measurement>> {
     let what = "`overdue shop compare` over 100 tables with 200,000 orders";
-    each_shop(&[INDEXED_MALL, UNBATCHED_MALL], calibration, runs, ("compare", what, ""), compare::measure).await
+    each_shop(
+        &[INDEXED_MALL, UNBATCHED_MALL],
+        calibration,
+        runs,
+        ("compare", what, ""),
+        compare::measure,
+    )
+    .await
 }
 
 /// Measures something in each shop.
@@ -87,7 +97,12 @@ async fn each_shop(
         let shop = BenchShop::open(sql, variant).await?;
         let runs = calibration.repeat(runs, async || run(&shop).await).await?;
         let (name, what) = (format!("{name}_{kind}"), format!("{name} in MariaDB: {what}"));
-        measured.push(Measurement { name, what, beside, runs });
+        measured.push(Measurement {
+            name,
+            what,
+            beside,
+            runs,
+        });
     }
     Ok(measured)
 }
@@ -117,11 +132,31 @@ async fn flow(servers: &Servers, shop: &BenchShop, seconds: u32) -> Result<Run> 
     // The last run has closed all orders.
     let stage = Stage::set(servers).await;
     let watched = start(&stage, &shop.environment()).await?;
-    stage.until("Overdue searches for orders", "select count(searched_to) from order_book", 1).await;
+    stage
+        .until(
+            "Overdue searches for orders",
+            "select count(searched_to) from order_book",
+            1,
+        )
+        .await;
     let due = "utc_timestamp() + interval 3 + floor(28 * rand()) second";
-    let visits = Customers { per_second: 100, seconds, due }.order(shop).await?;
-    stage.settled(&watched, visits.iter().filter_map(|visit| visit.took_ms).count().try_into()?).await?;
-    let run = Run { lateness: Some(stage.lateness("").await?), ..Run::default() };
+    let visits = Customers {
+        per_second: 100,
+        seconds,
+        due,
+    }
+    .order(shop)
+    .await?;
+    stage
+        .settled(
+            &watched,
+            visits.iter().filter_map(|visit| visit.took_ms).count().try_into()?,
+        )
+        .await?;
+    let run = Run {
+        lateness: Some(stage.lateness("").await?),
+        ..Run::default()
+    };
     stage.close(Some(watched)).await?;
     shop.check_closed().await?;
     Ok(run)

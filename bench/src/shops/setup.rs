@@ -12,13 +12,19 @@ pub(super) const LEAD_S: f64 = 14.0;
 
 /// Starts Overdue with the settings of a shop.
 pub(super) async fn start(stage: &Stage, environment: &[(&'static str, String)]) -> Result<Watched> {
-    stage.start_with(&["--report-every", "20ms"], 1, "consuming", environment).await
+    stage
+        .start_with(&["--report-every", "20ms"], 1, "consuming", environment)
+        .await
 }
 
 /// Waits until Overdue has found the orders and RabbitMQ has them. Fails if the first is due by then.
 pub(super) async fn found(stage: &Stage, orders: u32, deadline: OffsetDateTime) -> Result<()> {
-    stage.until("the orders are found", "select count(*) from orders", orders.into()).await;
-    stage.until("the outbox is empty", "select count(*) from outbox", 0).await;
+    stage
+        .until("the orders are found", "select count(*) from orders", orders.into())
+        .await;
+    stage
+        .until("the outbox is empty", "select count(*) from outbox", 0)
+        .await;
     stage.is_before(deadline).await
 }
 
@@ -38,7 +44,11 @@ pub(super) async fn close_burst(
     let done = stage.settled(&watched, WAITING.into()).await?;
 
     let rate = f64::from(WAITING) / (done - deadline).as_seconds_f64();
-    let mut run = Run { rate: Some(rate), cpu: Some(stage.used(&watched)?), ..Run::default() };
+    let mut run = Run {
+        rate: Some(rate),
+        cpu: Some(stage.used(&watched)?),
+        ..Run::default()
+    };
     run.lateness = Some(stage.lateness("").await?);
 
     stage.close(Some(watched)).await?;

@@ -26,7 +26,10 @@ pub(crate) async fn admit(State(service): State<Arc<OrderService>>, request: Req
         };
     };
     let presented = request.headers().get(AUTHORIZATION);
-    if presented.and_then(|value| bearer(value.as_bytes())).is_some_and(|presented| token.is(presented)) {
+    if presented
+        .and_then(|value| bearer(value.as_bytes()))
+        .is_some_and(|presented| token.is(presented))
+    {
         return next.run(request).await;
     }
     if presented.is_some() {
@@ -44,7 +47,11 @@ pub(crate) async fn admit(State(service): State<Arc<OrderService>>, request: Req
 /// requests for any web page. Such a request is recognised by its `Host`, which is not a local name, or by `Origin` and
 /// `Sec-Fetch-Site`, which show that the page belongs to another site.
 fn why_not_local(headers: &HeaderMap) -> Option<String> {
-    let text = |name: &str| headers.get(name).map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned());
+    let text = |name: &str| {
+        headers
+            .get(name)
+            .map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned())
+    };
     let host = text("host").unwrap_or_default();
     if !is_loopback(&host) {
         let host: String = host.chars().take(100).collect();
@@ -65,7 +72,10 @@ fn is_loopback(host: &str) -> bool {
         Some((name, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => name,
         _ => host,
     };
-    let address = name.strip_prefix('[').and_then(|name| name.strip_suffix(']')).unwrap_or(name);
+    let address = name
+        .strip_prefix('[')
+        .and_then(|name| name.strip_suffix(']'))
+        .unwrap_or(name);
     name.eq_ignore_ascii_case("localhost") || address.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
 }
 
@@ -91,7 +101,10 @@ mod tests {
     #[test]
     fn without_a_token_only_programs_of_this_machine_are_served() {
         let headers = |pairs: &[(&'static str, &'static str)]| -> HeaderMap {
-            pairs.iter().map(|(name, value)| (name.parse().unwrap(), HeaderValue::from_static(value))).collect()
+            pairs
+                .iter()
+                .map(|(name, value)| (name.parse().unwrap(), HeaderValue::from_static(value)))
+                .collect()
         };
         for ours in [
             &[("host", "127.0.0.1:8080")][..],
@@ -99,7 +112,11 @@ mod tests {
             &[("host", "[::1]:8080")],
             &[("host", "[::1]")],
             &[("host", "localhost"), ("sec-fetch-site", "none")],
-            &[("host", "127.9.9.9:1"), ("sec-fetch-site", "same-origin"), ("origin", "http://127.9.9.9:1")],
+            &[
+                ("host", "127.9.9.9:1"),
+                ("sec-fetch-site", "same-origin"),
+                ("origin", "http://127.9.9.9:1"),
+            ],
         ] {
             assert_eq!(why_not_local(&headers(ours)), None, "{ours:?}");
         }

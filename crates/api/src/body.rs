@@ -42,7 +42,10 @@ pub(crate) struct CreateOrder {
 /// Seconds from a reminder to the deadline, or from several.
 #[derive(Debug, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
-#[serde(untagged, expecting = "remind_before_s must be null, a number of seconds, or a list of such numbers")]
+#[serde(
+    untagged,
+    expecting = "remind_before_s must be null, a number of seconds, or a list of such numbers"
+)]
 pub(crate) enum RemindBefore {
     /// One reminder.
     Once(u64),
@@ -53,7 +56,9 @@ pub(crate) enum RemindBefore {
 /// Reads a null as an empty list, which means no reminders. It must differ from a missing field, which means the
 /// default reminders.
 fn present<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<RemindBefore>, D::Error> {
-    Ok(Some(Option::deserialize(deserializer)?.unwrap_or(RemindBefore::Several(Vec::new()))))
+    Ok(Some(
+        Option::deserialize(deserializer)?.unwrap_or(RemindBefore::Several(Vec::new())),
+    ))
 }
 
 /// Attempt to pay an order.

@@ -36,7 +36,9 @@ pub(crate) async fn create(
         if let Some(gateway) = &order.gateway {
             service.check_gateway(gateway, &id, id.as_str())?;
         }
-        let options = order.options().map_err(|why| Problem::new(ProblemKind::InvalidOrder, why))?;
+        let options = order
+            .options()
+            .map_err(|why| Problem::new(ProblemKind::InvalidOrder, why))?;
         let new = order.into_new(id);
         let create = async |connection: &mut PgConnection| Ok(shop::create_with_in(connection, &new, &options).await?);
         in_transaction(&service.pool, request.as_ref(), create).await?;
@@ -82,7 +84,11 @@ pub(crate) async fn pay(request: ChangeRequest) -> Result<Response, Problem> {
             "transaction_id must have 1 to {TRANSACTION_ID_BYTES_MAX} bytes and no control characters"
         )));
     }
-    request.apply("pay", async |connection| Ok(shop::pay_in(connection, id, transaction_id).await?)).await
+    request
+        .apply("pay", async |connection| {
+            Ok(shop::pay_in(connection, id, transaction_id).await?)
+        })
+        .await
 }
 
 /// Cancels an order and releases its stock.
@@ -90,7 +96,11 @@ pub(crate) async fn pay(request: ChangeRequest) -> Result<Response, Problem> {
     params(PathOrder, crate::parameters::KeyHeader<false>),
     responses((status = 200, description = "The order is cancelled", body = shop::OrderView))))]
 pub(crate) async fn cancel(request: ChangeRequest) -> Result<Response, Problem> {
-    request.apply("cancel", async |connection| Ok(shop::cancel_in(connection, &request.id).await?)).await
+    request
+        .apply("cancel", async |connection| {
+            Ok(shop::cancel_in(connection, &request.id).await?)
+        })
+        .await
 }
 
 /// Accepts a payment that needs an operator's decision, such as one with another amount. The order is then paid.
@@ -118,7 +128,9 @@ pub(crate) async fn accept_payment(request: ChangeRequest) -> Result<Response, P
     responses((status = 200, description = "The refund has begun", body = shop::OrderView))))]
 pub(crate) async fn return_payment(request: ChangeRequest) -> Result<Response, Problem> {
     let (decision, None) = decision(&request.body)? else {
-        return Err(invalid("amount_minor is only for accept-payment: a payment is refunded as a whole"));
+        return Err(invalid(
+            "amount_minor is only for accept-payment: a payment is refunded as a whole",
+        ));
     };
     let id = &request.id;
     // The response contains the order. It is loaded once before the refund, so that an order that cannot be loaded
@@ -131,9 +143,22 @@ pub(crate) async fn return_payment(request: ChangeRequest) -> Result<Response, P
 /// Parses the body of `accept-payment` or `return-payment`. Returns the operator's decision and `amount_minor`, which
 /// is the amount that is left of a payment after a partial refund at the gateway.
 fn decision(body: &[u8]) -> Result<(PaymentDecision, Option<i64>), Problem> {
-    let DecidePayment { payment, amount_minor, reason, operator_type, operator: name } = parse(body)?;
+    let DecidePayment {
+        payment,
+        amount_minor,
+        reason,
+        operator_type,
+        operator: name,
+    } = parse(body)?;
     let operator = operator(Some(operator_type), Some(name))?;
-    Ok((PaymentDecision { payment, reason: text("reason", reason)?, operator }, amount_minor))
+    Ok((
+        PaymentDecision {
+            payment,
+            reason: text("reason", reason)?,
+            operator,
+        },
+        amount_minor,
+    ))
 }
 
 /// Moves the payment deadline of an order to a later time.
@@ -146,7 +171,10 @@ pub(crate) async fn extend(request: ChangeRequest) -> Result<Response, Problem> 
     let extend = async |connection: &mut PgConnection| {
         let to: Deadline = body.payment_deadline.parse().map_err(invalid)?;
         let operator = operator(body.operator_type.clone(), body.operator.clone())?;
-        let reason = text("reason", body.reason.clone().unwrap_or_else(|| "no reason given".to_owned()))?;
+        let reason = text(
+            "reason",
+            body.reason.clone().unwrap_or_else(|| "no reason given".to_owned()),
+        )?;
         shop::extend_in(connection, &request.id, to, &reason, operator.as_ref()).await?;
         Ok(())
     };
@@ -162,33 +190,53 @@ pub(crate) async fn extend(request: ChangeRequest) -> Result<Response, Problem> 
     params(PathOrder, crate::parameters::KeyHeader<true>),
     responses((status = 200, description = "The order is closed, or was paid meanwhile", body = shop::OrderView),
               (status = 202, description = "The order is being closed", body = shop::OrderView))))]
-pub(crate) async fn close(ChangeRequest { service, id, headers, body }: ChangeRequest) -> Result<Response, Problem> {
+pub(crate) async fn close(
+    ChangeRequest {
+        service,
+        id,
+        headers,
+        body,
+    }: ChangeRequest,
+) -> Result<Response, Problem> {
     require_key(&headers)?;
     let close: Close = parse(&body)?;
-    once(&service.pool, &headers, &format!("POST /orders/{id}/close"), &body, async |request| {
-        let operator = operator(Some(close.operator_type), Some(close.operator))?;
-        let reason = text("reason", close.reason)?;
-        // A close has two steps: a transaction makes the order due, and then the order is settled like any other that
-        // is past its deadline (`worker::PassiveClose`).
-        let make_due = async |connection: &mut PgConnection| {
-            Ok(shop::make_due_in(connection, &id, &reason, operator.as_ref()).await?)
-        };
-        match in_transaction(&service.pool, request.as_ref(), make_due).await {
-            Ok(_) => {
-                let by = Actor { name: "api".to_owned(), reason, operator };
-                service.passive.settle_if_due(&id, Some(by), SETTLE_WAIT).await;
+    once(
+        &service.pool,
+        &headers,
+        &format!("POST /orders/{id}/close"),
+        &body,
+        async |request| {
+            let operator = operator(Some(close.operator_type), Some(close.operator))?;
+            let reason = text("reason", close.reason)?;
+            // A close has two steps: a transaction makes the order due, and then the order is settled like any other that
+            // is past its deadline (`worker::PassiveClose`).
+            let make_due = async |connection: &mut PgConnection| {
+                Ok(shop::make_due_in(connection, &id, &reason, operator.as_ref()).await?)
+            };
+            match in_transaction(&service.pool, request.as_ref(), make_due).await {
+                Ok(_) => {
+                    let by = Actor {
+                        name: "api".to_owned(),
+                        reason,
+                        operator,
+                    };
+                    service.passive.settle_if_due(&id, Some(by), SETTLE_WAIT).await;
+                }
+                // The order's status decides below: `closed` is a success for the client, and any other is a conflict.
+                Err(problem) if problem.kind == ProblemKind::OrderNotPending => {}
+                Err(problem) => return Err(problem),
             }
-            // The order's status decides below: `closed` is a success for the client, and any other is a conflict.
-            Err(problem) if problem.kind == ProblemKind::OrderNotPending => {}
-            Err(problem) => return Err(problem),
-        }
-        let view = load(&service, &id).await?;
-        match view.status.as_str() {
-            "closed" => Ok(JsonResponse::new(StatusCode::OK, &view)),
-            "pending" => Ok(JsonResponse::new(StatusCode::ACCEPTED, &view)),
-            status => Err(Problem::new(ProblemKind::OrderNotPending, format!("order {id} is already {status}"))),
-        }
-    })
+            let view = load(&service, &id).await?;
+            match view.status.as_str() {
+                "closed" => Ok(JsonResponse::new(StatusCode::OK, &view)),
+                "pending" => Ok(JsonResponse::new(StatusCode::ACCEPTED, &view)),
+                status => Err(Problem::new(
+                    ProblemKind::OrderNotPending,
+                    format!("order {id} is already {status}"),
+                )),
+            }
+        },
+    )
     .await
 }
 
@@ -207,7 +255,12 @@ impl FromRequest<Arc<OrderService>> for ChangeRequest {
     async fn from_request(request: Request, service: &Arc<OrderService>) -> Result<Self, Response> {
         let (PathOrder(id), headers, body) = <(PathOrder, HeaderMap, Bytes)>::from_request(request, service).await?;
         service.check_is_local().map_err(IntoResponse::into_response)?;
-        Ok(Self { service: Arc::clone(service), id, headers, body })
+        Ok(Self {
+            service: Arc::clone(service),
+            id,
+            headers,
+            body,
+        })
     }
 }
 
@@ -219,18 +272,29 @@ impl ChangeRequest {
         operation: &str,
         change: impl AsyncFnOnce(&mut PgConnection) -> Result<(), Problem> + Clone,
     ) -> Result<Response, Problem> {
-        let Self { service, id, headers, body } = self;
-        once(&service.pool, headers, &format!("POST /orders/{id}/{operation}"), body, async |request| {
-            if let Err(problem) = in_transaction(&service.pool, request.as_ref(), change).await {
-                if problem.kind == ProblemKind::OrderOverdue {
-                    // The change was rejected because the order is past its deadline. The order is now closed in the
-                    // background, while the client receives the error at once.
-                    service.passive.settle_if_due(id, None, Duration::ZERO).await;
+        let Self {
+            service,
+            id,
+            headers,
+            body,
+        } = self;
+        once(
+            &service.pool,
+            headers,
+            &format!("POST /orders/{id}/{operation}"),
+            body,
+            async |request| {
+                if let Err(problem) = in_transaction(&service.pool, request.as_ref(), change).await {
+                    if problem.kind == ProblemKind::OrderOverdue {
+                        // The change was rejected because the order is past its deadline. The order is now closed in the
+                        // background, while the client receives the error at once.
+                        service.passive.settle_if_due(id, None, Duration::ZERO).await;
+                    }
+                    return Err(problem);
                 }
-                return Err(problem);
-            }
-            Ok(JsonResponse::new(StatusCode::OK, &load(service, id).await?))
-        })
+                Ok(JsonResponse::new(StatusCode::OK, &load(service, id).await?))
+            },
+        )
         .await
     }
 }

@@ -67,7 +67,13 @@ impl Drop for ServedRequest {
 impl<S, F> ClientTimeout<S, F> {
     pub(crate) fn new(stream: S, requests: RequestState, limits: ClientLimits<F>) -> Self {
         let timer = Box::pin(sleep(limits.head));
-        Self { stream, requests, limits, wait: Wait::Head, timer }
+        Self {
+            stream,
+            requests,
+            limits,
+            wait: Wait::Head,
+            timer,
+        }
     }
 
     fn start(&mut self, wait: Wait, timeout: Duration) {
@@ -96,7 +102,10 @@ impl<S: AsyncRead + Unpin, F: Fn() -> Duration + Unpin> AsyncRead for ClientTime
             let timeout = (this.limits.idle)();
             this.start(Wait::Request, timeout);
         }
-        this.timer.as_mut().poll(context).map(|()| Err(io::ErrorKind::TimedOut.into()))
+        this.timer
+            .as_mut()
+            .poll(context)
+            .map(|()| Err(io::ErrorKind::TimedOut.into()))
     }
 }
 
@@ -140,7 +149,10 @@ mod tests {
     #[tokio::test]
     async fn further_bytes_of_a_head_do_not_extend_its_time() {
         let (mut client, server) = tokio::io::duplex(64);
-        let limits = ClientLimits { head: Duration::from_hours(1), idle: || Duration::from_hours(2) };
+        let limits = ClientLimits {
+            head: Duration::from_hours(1),
+            idle: || Duration::from_hours(2),
+        };
         let mut server = ClientTimeout::new(server, RequestState::default(), limits);
         let deadline = server.timer.deadline();
         for byte in *b"GET" {

@@ -46,7 +46,10 @@ struct Bearer;
 impl utoipa::Modify for Bearer {
     fn modify(&self, document: &mut utoipa::openapi::OpenApi) {
         let scheme = SecurityScheme::Http(HttpBuilder::new().scheme(HttpAuthScheme::Bearer).build());
-        document.components.get_or_insert_default().add_security_scheme("bearer", scheme);
+        document
+            .components
+            .get_or_insert_default()
+            .add_security_scheme("bearer", scheme);
     }
 }
 
@@ -55,14 +58,18 @@ struct Texts;
 
 impl utoipa::Modify for Texts {
     fn modify(&self, document: &mut utoipa::openapi::OpenApi) {
-        let Some(components) = &mut document.components else { return };
+        let Some(components) = &mut document.components else {
+            return;
+        };
         if let Some(RefOr::T(Schema::Object(order))) = components.schemas.get_mut("CreateOrder")
             && let Some(RefOr::T(Schema::Object(id))) = order.properties.get_mut("id")
         {
             id.pattern = Some(ID_PATTERN.to_owned());
         }
         for schema in ["Close", "Extend", "DecidePayment"].map(str::to_owned) {
-            let Some(RefOr::T(Schema::Object(body))) = components.schemas.get_mut(&schema) else { continue };
+            let Some(RefOr::T(Schema::Object(body))) = components.schemas.get_mut(&schema) else {
+                continue;
+            };
             for field in ["operator_type", "operator", "reason"] {
                 if let Some(RefOr::T(Schema::Object(text))) = body.properties.get_mut(field) {
                     text.max_length = Some(TEXT_CHARACTERS_MAX);
@@ -80,16 +87,24 @@ impl utoipa::Modify for Refusals {
     fn modify(&self, document: &mut utoipa::openapi::OpenApi) {
         let problem = || Content::new(Some(Ref::from_schema_name("Problem")));
         let refusal = |text: &str| {
-            let response = ResponseBuilder::new().description(text).content("application/problem+json", problem());
+            let response = ResponseBuilder::new()
+                .description(text)
+                .content("application/problem+json", problem());
             RefOr::T(response.build())
         };
         let paths = document.paths.paths.values_mut();
-        let operations = paths
-            .flat_map(|path| [&mut path.get, &mut path.put, &mut path.post, &mut path.delete].into_iter().flatten());
+        let operations = paths.flat_map(|path| {
+            [&mut path.get, &mut path.put, &mut path.post, &mut path.delete]
+                .into_iter()
+                .flatten()
+        });
         let is_health = |operation: &&mut Operation| operation.tags.iter().flatten().any(|tag| tag == "health");
         for operation in operations.filter(|operation| !is_health(operation)) {
             operation.responses.responses.extend([
-                ("4XX".to_owned(), refusal("The request was refused; `detail` has the reason")),
+                (
+                    "4XX".to_owned(),
+                    refusal("The request was refused; `detail` has the reason"),
+                ),
                 ("5XX".to_owned(), refusal("The request failed; it may succeed later")),
             ]);
         }
@@ -106,7 +121,10 @@ fn all_documents_are_valid() {
         include_str!("../../../docs/order-service.openapi.json"),
         include_str!("../../../docs/payment-service.openapi.json"),
     ];
-    for document in [Document::openapi().to_json().unwrap()].into_iter().chain(services.map(str::to_owned)) {
+    for document in [Document::openapi().to_json().unwrap()]
+        .into_iter()
+        .chain(services.map(str::to_owned))
+    {
         let document: Spec = serde_json::from_str(&document).unwrap();
         let checked = document.validate(Options::empty(), None);
         assert!(checked.is_ok(), "{}: {checked:?}", document.info.title);
@@ -117,8 +135,15 @@ fn all_documents_are_valid() {
 fn the_document_in_the_repository_is_of_this_code() {
     let made = Document::openapi().to_pretty_json().unwrap() + "\n";
     if std::env::var_os(WRITE).is_some() {
-        std::fs::write(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/api.openapi.json"), made).unwrap();
+        std::fs::write(
+            concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/api.openapi.json"),
+            made,
+        )
+        .unwrap();
     } else {
-        assert!(made == crate::openapi::DOCUMENT, "docs/api.openapi.json is old: run `make definitions`");
+        assert!(
+            made == crate::openapi::DOCUMENT,
+            "docs/api.openapi.json is old: run `make definitions`"
+        );
     }
 }

@@ -59,7 +59,10 @@ pub(crate) fn requires_current_state(headers: &HeaderMap) -> bool {
 
 /// Returns the elements of a header whose values are separated by commas.
 fn header_list(headers: &HeaderMap, name: HeaderName) -> impl Iterator<Item = &str> {
-    let values = headers.get_all(name).into_iter().filter_map(|value| value.to_str().ok());
+    let values = headers
+        .get_all(name)
+        .into_iter()
+        .filter_map(|value| value.to_str().ok());
     values.flat_map(|value| value.split(',')).map(str::trim)
 }
 
@@ -70,7 +73,10 @@ mod tests {
     #[test]
     fn a_change_is_wanted_of_what_the_client_has_seen_only() {
         let other = |wanted: Option<&str>, tag| {
-            fails_if_match(&HeaderMap::from_iter(wanted.map(|wanted| (IF_MATCH, wanted.parse().unwrap()))), tag)
+            fails_if_match(
+                &HeaderMap::from_iter(wanted.map(|wanted| (IF_MATCH, wanted.parse().unwrap()))),
+                tag,
+            )
         };
         assert!(!other(None, None) && !other(None, Some("\"7\"")), "any");
         assert!(!other(Some("\"7\""), Some("\"7\"")) && !other(Some("\"6\", \"7\""), Some("\"7\"")));

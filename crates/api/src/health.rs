@@ -48,14 +48,22 @@ impl Readiness {
     /// problems.
     #[must_use]
     pub fn of(database: Client, broker: Option<BrokerProbe>, checks: Vec<ReadinessCheck>) -> Self {
-        Self { database, server: None, checks, state: Mutex::new(ReadinessState { broker, last: None }) }
+        Self {
+            database,
+            server: None,
+            checks,
+            state: Mutex::new(ReadinessState { broker, last: None }),
+        }
     }
 
     /// Adds the check of a further server, such as the database with the shop's orders. `name` appears in the reason
     /// why the process is not ready.
     #[must_use]
     pub fn with_server(self, name: &'static str, check: ServerCheck) -> Self {
-        Self { server: Some((name, check)), ..self }
+        Self {
+            server: Some((name, check)),
+            ..self
+        }
     }
 
     async fn check(&self) -> Result<(), String> {
@@ -85,7 +93,9 @@ impl Readiness {
 
 /// Runs a query with a time limit. The error names the server.
 async fn probe<T>(server: &str, query: impl Future<Output = Result<T, impl Display>>) -> Result<T, String> {
-    let response = timeout(RESPONSE_TIMEOUT, query).await.map_err(|_| format!("the {server} does not respond"))?;
+    let response = timeout(RESPONSE_TIMEOUT, query)
+        .await
+        .map_err(|_| format!("the {server} does not respond"))?;
     response.map_err(|error| format!("{server}: {error}"))
 }
 
@@ -118,7 +128,10 @@ mod tests {
         let database = Client::new(&failing_database::start().await, &POOL).unwrap();
         let readiness = Readiness::of(database, None, Vec::new());
         // A time in the future stays recent however slow the machine is.
-        let (recent, old) = (Instant::now() + Duration::from_hours(1), Instant::now() - RESULT_VALID_FOR);
+        let (recent, old) = (
+            Instant::now() + Duration::from_hours(1),
+            Instant::now() - RESULT_VALID_FOR,
+        );
         for (checked_at, is_ready) in [(recent, true), (old, false)] {
             readiness.state.lock().await.last = Some((checked_at, Ok(())));
             assert_eq!(readiness.check().await.is_ok(), is_ready);

@@ -24,13 +24,20 @@ pub(crate) struct JsonResponse {
 
 impl JsonResponse {
     pub(crate) fn new(status: StatusCode, body: &impl Serialize) -> Self {
-        Self { status, body: serde_json::to_string(body).unwrap_or_default() }
+        Self {
+            status,
+            body: serde_json::to_string(body).unwrap_or_default(),
+        }
     }
 }
 
 impl IntoResponse for JsonResponse {
     fn into_response(self) -> Response {
-        let kind = if self.status.as_u16() < 400 { "application/json" } else { PROBLEM_JSON };
+        let kind = if self.status.as_u16() < 400 {
+            "application/json"
+        } else {
+            PROBLEM_JSON
+        };
         // The line end is for people who read the response in a terminal.
         (self.status, [(CONTENT_TYPE, kind)], self.body + "\n").into_response()
     }
@@ -54,7 +61,9 @@ pub(crate) async fn once<F: Future<Output = Result<JsonResponse, Problem>>>(
     body: &[u8],
     work: impl FnOnce(Option<Request>) -> F,
 ) -> Result<Response, Problem> {
-    let Some(key) = key(headers)? else { return Ok(work(None).await?.into_response()) };
+    let Some(key) = key(headers)? else {
+        return Ok(work(None).await?.into_response());
+    };
     let fingerprint = fingerprint(target, body);
     let claim = claim_request(&mut *pool.get().await?, &key, &fingerprint, LEASE).await?;
     let request = match claim {
@@ -82,25 +91,38 @@ pub(crate) async fn once<F: Future<Output = Result<JsonResponse, Problem>>>(
         Err(problem) => JsonResponse::new(problem.status(), &problem),
         Ok(response) => response,
     };
-    finish_request(&mut *pool.get().await?, &request, response.status.as_u16(), &response.body).await?;
+    finish_request(
+        &mut *pool.get().await?,
+        &request,
+        response.status.as_u16(),
+        &response.body,
+    )
+    .await?;
     Ok(response.into_response())
 }
 
 /// Returns an error if the request has no key, for requests that must not be repeated by accident.
 pub(crate) fn require_key(headers: &HeaderMap) -> Result<(), Problem> {
     let detail = "this request needs the header Idempotency-Key: a unique value for each new request, such as a UUID";
-    key(headers)?.map(drop).ok_or_else(|| Problem::new(ProblemKind::IdempotencyKeyMissing, detail))
+    key(headers)?
+        .map(drop)
+        .ok_or_else(|| Problem::new(ProblemKind::IdempotencyKeyMissing, detail))
 }
 
 /// Returns the key of a request. The draft requires quotes around it, but many clients omit them.
 fn key(headers: &HeaderMap) -> Result<Option<String>, Problem> {
-    let Some(value) = headers.get("idempotency-key") else { return Ok(None) };
+    let Some(value) = headers.get("idempotency-key") else {
+        return Ok(None);
+    };
     let bad = || {
         let detail = format!("the Idempotency-Key must be 1 to {KEY_BYTES_MAX} visible ASCII characters");
         Problem::new(ProblemKind::BadIdempotencyKey, detail)
     };
     let text = value.to_str().map_err(|_| bad())?.trim();
-    let key = text.strip_prefix('"').and_then(|text| text.strip_suffix('"')).unwrap_or(text);
+    let key = text
+        .strip_prefix('"')
+        .and_then(|text| text.strip_suffix('"'))
+        .unwrap_or(text);
     if key.is_empty() || key.len() > KEY_BYTES_MAX || !key.bytes().all(|byte| byte.is_ascii_graphic()) {
         return Err(bad());
     }
@@ -108,7 +130,13 @@ fn key(headers: &HeaderMap) -> Result<Option<String>, Problem> {
 }
 
 fn fingerprint(target: &str, body: &[u8]) -> String {
-    HEXLOWER.encode(&Sha256::new().chain_update(target).chain_update([0]).chain_update(body).finalize())
+    HEXLOWER.encode(
+        &Sha256::new()
+            .chain_update(target)
+            .chain_update([0])
+            .chain_update(body)
+            .finalize(),
+    )
 }
 
 #[cfg(test)]
@@ -135,8 +163,14 @@ mod tests {
 
     #[test]
     fn a_stored_error_has_the_media_type_of_problem_details() {
-        for (status, kind) in [(StatusCode::CREATED, "application/json"), (StatusCode::BAD_REQUEST, PROBLEM_JSON)] {
-            assert_eq!(JsonResponse::new(status, &()).into_response().headers()[CONTENT_TYPE], kind);
+        for (status, kind) in [
+            (StatusCode::CREATED, "application/json"),
+            (StatusCode::BAD_REQUEST, PROBLEM_JSON),
+        ] {
+            assert_eq!(
+                JsonResponse::new(status, &()).into_response().headers()[CONTENT_TYPE],
+                kind
+            );
         }
     }
 }

@@ -27,14 +27,20 @@ pub(crate) fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, Problem> {
 }
 
 pub(crate) fn parse_or_default<T: DeserializeOwned + Default>(body: &[u8]) -> Result<T, Problem> {
-    if body.trim_ascii().is_empty() { Ok(T::default()) } else { parse(body) }
+    if body.trim_ascii().is_empty() {
+        Ok(T::default())
+    } else {
+        parse(body)
+    }
 }
 
 /// Parses an order ID. `.` and `..` are rejected, because clients and proxies remove them from the path of a URL.
 pub(crate) fn order_id(text: &str) -> Result<OrderId, Problem> {
     let illegal = |detail: String| Problem::new(ProblemKind::IllegalOrderId, detail);
     if matches!(text, "." | "..") {
-        return Err(illegal(format!("{text:?} cannot be part of a URL: an order ID must not be one or two dots")));
+        return Err(illegal(format!(
+            "{text:?} cannot be part of a URL: an order ID must not be one or two dots"
+        )));
     }
     OrderId::new(text).map_err(|error| illegal(error.to_string()))
 }
@@ -82,16 +88,24 @@ impl<S: Send + Sync> FromRequestParts<S> for PathTimer {
         let Path((kind, subject)) =
             segments.map_err(|_| illegal("the path is not valid UTF-8".to_owned()).with_status_404())?;
         if matches!(subject.as_str(), "." | "..") {
-            return Err(illegal(format!("{subject:?} cannot be part of a URL: a subject must not be one or two dots")));
+            return Err(illegal(format!(
+                "{subject:?} cannot be part of a URL: a subject must not be one or two dots"
+            )));
         }
-        TimerId::new(&kind, &subject).map(Self).map_err(|error| illegal(error.to_string()))
+        TimerId::new(&kind, &subject)
+            .map(Self)
+            .map_err(|error| illegal(error.to_string()))
     }
 }
 
 /// Rejects a request whose body is not declared as JSON. A browser lets any web page send forms and plain text to
 /// another site, but JSON only after a CORS preflight, which this server does not grant.
 pub(crate) async fn require_json(request: Request, next: Next) -> Response {
-    let kind = request.headers().get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default();
+    let kind = request
+        .headers()
+        .get(CONTENT_TYPE)
+        .and_then(|kind| kind.to_str().ok())
+        .unwrap_or_default();
     let essence = kind.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
     let is_json = essence == "application/json" || (essence.starts_with("application/") && essence.ends_with("+json"));
     // An empty body needs no type. The size hint is exact, because `limits::buffer_body` has read the whole body.
@@ -106,9 +120,10 @@ pub(crate) async fn require_json(request: Request, next: Next) -> Response {
 pub(crate) fn operator(kind: Option<String>, name: Option<String>) -> Result<Option<Operator>, Problem> {
     match (kind, name) {
         (None, None) => Ok(None),
-        (Some(kind), Some(name)) => {
-            Ok(Some(Operator { kind: text("operator_type", kind)?, name: text("operator", name)? }))
-        }
+        (Some(kind), Some(name)) => Ok(Some(Operator {
+            kind: text("operator_type", kind)?,
+            name: text("operator", name)?,
+        })),
         _ => Err(invalid("give both operator_type and operator, or neither")),
     }
 }
@@ -117,7 +132,9 @@ pub(crate) fn operator(kind: Option<String>, name: Option<String>) -> Result<Opt
 pub(crate) fn text(name: &str, value: String) -> Result<String, Problem> {
     let length = value.chars().count();
     if value.trim().is_empty() || length > TEXT_CHARACTERS_MAX || value.chars().any(char::is_control) {
-        return Err(invalid(format!("{name} must have 1 to {TEXT_CHARACTERS_MAX} characters on one line")));
+        return Err(invalid(format!(
+            "{name} must have 1 to {TEXT_CHARACTERS_MAX} characters on one line"
+        )));
     }
     Ok(value)
 }
@@ -139,10 +156,18 @@ mod tests {
 
     /// Returns the status of a request that arms a timer.
     async fn status(subject: &str, kind: &str, body: &'static str) -> u16 {
-        let router =
-            Router::new().route("/{kind}/{subject}", put(async |_: PathTimer| ())).layer(from_fn(require_json));
-        let request = Request::put(format!("/sms/{subject}")).header(CONTENT_TYPE, kind).body(Body::from(body));
-        TowerToHyperService::new(router).call(request.unwrap()).await.unwrap().status().as_u16()
+        let router = Router::new()
+            .route("/{kind}/{subject}", put(async |_: PathTimer| ()))
+            .layer(from_fn(require_json));
+        let request = Request::put(format!("/sms/{subject}"))
+            .header(CONTENT_TYPE, kind)
+            .body(Body::from(body));
+        TowerToHyperService::new(router)
+            .call(request.unwrap())
+            .await
+            .unwrap()
+            .status()
+            .as_u16()
     }
 
     #[tokio::test]

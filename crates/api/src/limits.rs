@@ -38,7 +38,11 @@ const REQUEST_ID_BYTES_MAX: usize = 128;
 /// Gives each request an ID, the client's own or a new one. It is returned in the response and appears in all log lines
 /// about the request.
 pub(crate) async fn assign_request_id(mut request: Request, next: Next) -> Response {
-    let given = request.headers().get(REQUEST_ID).filter(|id| is_request_id(id.as_bytes())).cloned();
+    let given = request
+        .headers()
+        .get(REQUEST_ID)
+        .filter(|id| is_request_id(id.as_bytes()))
+        .cloned();
     let id = given.unwrap_or_else(|| {
         let new = HeaderValue::try_from(Uuid::now_v7().to_string());
         new.unwrap_or(HeaderValue::from_static("unnamed"))
@@ -71,8 +75,10 @@ pub(crate) fn trace_layer() -> Tracing {
 }
 
 fn trace_span(request: &Request) -> Span {
-    let parent: Option<TraceParent> =
-        request.headers().get(trace::HEADER).and_then(|value| value.to_str().ok()?.parse().ok());
+    let parent: Option<TraceParent> = request
+        .headers()
+        .get(trace::HEADER)
+        .and_then(|value| value.to_str().ok()?.parse().ok());
     let (method, path) = (request.method(), request.uri().path());
     let span = tracing::info_span!(target: trace::TARGET, "request", %method, path);
     trace::follow(&span, &[parent]);
@@ -80,7 +86,11 @@ fn trace_span(request: &Request) -> Span {
 }
 
 fn log_response(response: &Response, took: Duration, _: &Span) {
-    tracing::debug!(status = response.status().as_u16(), took_ms = took.as_millis(), "answered");
+    tracing::debug!(
+        status = response.status().as_u16(),
+        took_ms = took.as_millis(),
+        "answered"
+    );
 }
 
 /// Reads the whole body before the request is handled, within a time limit, because a client that sends a byte now and
@@ -106,7 +116,10 @@ pub(crate) async fn buffer_body(request: Request, next: Next) -> Response {
 pub(crate) async fn run_to_completion(request: Request, next: Next) -> Response {
     // A spawned task inherits no spans, so both are attached to it. The log span must enclose the current span, which
     // is that of the distributed trace, or else log lines lack the request's ID.
-    let span = request.extensions().get::<LogSpan>().map_or_else(Span::none, |span| span.0.clone());
+    let span = request
+        .extensions()
+        .get::<LogSpan>()
+        .map_or_else(Span::none, |span| span.0.clone());
     let task = tokio::spawn(next.run(request).in_current_span().instrument(span));
     match tokio::time::timeout(REQUEST_TIMEOUT, task).await {
         Ok(Ok(response)) => response,

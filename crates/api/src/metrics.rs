@@ -28,9 +28,14 @@ impl Metrics {
 pub(crate) async fn metrics(State(metrics): State<Arc<Metrics>>) -> Response {
     let mut page = String::new();
     match text::encode(&mut page, &metrics.0) {
-        Ok(()) => {
-            ([(CONTENT_TYPE, "application/openmetrics-text; version=1.0.0; charset=utf-8")], page).into_response()
-        }
+        Ok(()) => (
+            [(
+                CONTENT_TYPE,
+                "application/openmetrics-text; version=1.0.0; charset=utf-8",
+            )],
+            page,
+        )
+            .into_response(),
         Err(_) => Problem::new(ProblemKind::NoMetrics, "the metrics cannot be written").into_response(),
     }
 }

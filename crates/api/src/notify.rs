@@ -36,15 +36,25 @@ pub(crate) async fn notify(
             // The notification is valid, but the order did not change, perhaps because a trigger of the shop prevented
             // the update. The error status makes the gateway send the notification again.
             tracing::warn!(order = %id, gateway, "a payment could not be recorded for its order");
-            Err(Problem::new(ProblemKind::NotCredited, "the order could not be changed; send the notification again"))
+            Err(Problem::new(
+                ProblemKind::NotCredited,
+                "the order could not be changed; send the notification again",
+            ))
         }
         Ok(outcome) => {
             tracing::debug!(gateway, ?outcome, "a notification was accepted");
             let (status, body) = match service.notifications.acknowledgement(&gateway, &body) {
-                Some(expected) => (StatusCode::from_u16(expected.status).unwrap_or(StatusCode::OK), expected.body),
+                Some(expected) => (
+                    StatusCode::from_u16(expected.status).unwrap_or(StatusCode::OK),
+                    expected.body,
+                ),
                 None => (StatusCode::NO_CONTENT, ""),
             };
-            Ok(if body.is_empty() { status.into_response() } else { (status, body).into_response() })
+            Ok(if body.is_empty() {
+                status.into_response()
+            } else {
+                (status, body).into_response()
+            })
         }
         Err(error) => Err(problem(&service, &gateway, &error)),
     }
@@ -61,7 +71,10 @@ fn problem(service: &OrderService, gateway: &str, error: &NotificationError) -> 
             if let Some(more) = service.warnings.lets_through(gateway) {
                 tracing::warn!(gateway, %fault, more, "a notification was refused");
             }
-            Problem::new(ProblemKind::NotificationRefused, "the notification's signature or content is not valid")
+            Problem::new(
+                ProblemKind::NotificationRefused,
+                "the notification's signature or content is not valid",
+            )
         }
         NotificationError::NotSeenYet(_) => {
             tracing::info!(gateway, %error, "a notification cannot be handled yet; the gateway sends it again");
@@ -70,7 +83,10 @@ fn problem(service: &OrderService, gateway: &str, error: &NotificationError) -> 
         }
         NotificationError::Later(..) | NotificationError::RefundUnclear(_) | NotificationError::Store(_) => {
             tracing::error!(gateway, %error, "a notification cannot be recorded");
-            Problem::new(ProblemKind::NotTaken, "the notification cannot be recorded now; send it again")
+            Problem::new(
+                ProblemKind::NotTaken,
+                "the notification cannot be recorded now; send it again",
+            )
         }
     }
 }

@@ -27,7 +27,9 @@ pub(crate) async fn show(
     headers: HeaderMap,
     PathOrder(id): PathOrder,
 ) -> Result<Response, Problem> {
-    let replicated = service.read_replica(&headers, async |connection| shop::show(connection, &id).await).await;
+    let replicated = service
+        .read_replica(&headers, async |connection| shop::show(connection, &id).await)
+        .await;
     // An order that the replica shows as overdue is loaded again from the primary, because it may have to be settled.
     if let Some(view) = replicated.filter(|view| !view.overdue) {
         return Ok(tagged(&headers, &view));
@@ -52,7 +54,9 @@ pub(crate) async fn timeline(
     headers: HeaderMap,
     PathOrder(id): PathOrder,
 ) -> Result<Response, Problem> {
-    let replicated = service.read_replica(&headers, async |connection| shop::timeline(connection, &id).await).await;
+    let replicated = service
+        .read_replica(&headers, async |connection| shop::timeline(connection, &id).await)
+        .await;
     let entries = match replicated {
         Some(entries) => entries,
         None => {
@@ -60,7 +64,13 @@ pub(crate) async fn timeline(
             entries.map_err(|error| service.not_found(error))?
         }
     };
-    Ok(tagged(&headers, &Timeline { order_id: id.to_string(), entries }))
+    Ok(tagged(
+        &headers,
+        &Timeline {
+            order_id: id.to_string(),
+            entries,
+        },
+    ))
 }
 
 /// Returns the current state of an order from the primary database.

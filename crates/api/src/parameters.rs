@@ -23,7 +23,10 @@ impl IntoParams for PathOrder {
             .schema_type(Type::String)
             .pattern(Some(ID_PATTERN))
             .max_length(Some(OrderId::LENGTH_MAX));
-        let parameter = ParameterBuilder::new().name("id").parameter_in(ParameterIn::Path).required(Required::True);
+        let parameter = ParameterBuilder::new()
+            .name("id")
+            .parameter_in(ParameterIn::Path)
+            .required(Required::True);
         vec![parameter.description(Some("ID of the order")).schema(Some(id)).build()]
     }
 }
@@ -32,12 +35,19 @@ impl IntoParams for PathTimer {
     fn into_params(_: impl Fn() -> Option<ParameterIn>) -> Vec<Parameter> {
         let word = |name: &str, pattern: &str, description: &str| {
             let schema = ObjectBuilder::new().schema_type(Type::String).pattern(Some(pattern));
-            let parameter = ParameterBuilder::new().name(name).parameter_in(ParameterIn::Path).required(Required::True);
+            let parameter = ParameterBuilder::new()
+                .name(name)
+                .parameter_in(ParameterIn::Path)
+                .required(Required::True);
             parameter.description(Some(description)).schema(Some(schema)).build()
         };
         let kind = "Kind of the timer; not `payment`, `gateway`, `timer` or `webhook`, which are reserved";
         vec![
-            word("kind", "^(?!(?:payment|gateway|timer|webhook)$)[a-z][a-z0-9_]{0,15}$", kind),
+            word(
+                "kind",
+                "^(?!(?:payment|gateway|timer|webhook)$)[a-z][a-z0-9_]{0,15}$",
+                kind,
+            ),
             word("subject", ID_PATTERN, "Subject of the timer, such as an order ID"),
         ]
     }
@@ -52,8 +62,13 @@ impl<const REQUIRED: bool> IntoParams for KeyHeader<REQUIRED> {
             true => (Required::True, Type::String.into()),
             false => (Required::False, SchemaType::from_iter([Type::String, Type::Null])),
         };
-        let key = ObjectBuilder::new().schema_type(of_type).min_length(Some(1)).max_length(Some(KEY_BYTES_MAX));
-        let parameter = ParameterBuilder::new().name("Idempotency-Key").parameter_in(ParameterIn::Header);
+        let key = ObjectBuilder::new()
+            .schema_type(of_type)
+            .min_length(Some(1))
+            .max_length(Some(KEY_BYTES_MAX));
+        let parameter = ParameterBuilder::new()
+            .name("Idempotency-Key")
+            .parameter_in(ParameterIn::Header);
         let description = "Unique key for each new request, such as a UUID. A repeated request with the \
                            same key takes effect once, and returns the stored response";
         let parameter = parameter.required(required).description(Some(description));

@@ -14,14 +14,18 @@ const PAGES: &str = "/console";
 /// Returns a service for requests without a route. If the path contains the segment `/console`, the service removes
 /// everything before that segment and passes the request to `pages`. Otherwise it responds with 404.
 pub(crate) fn with_prefix(pages: Router) -> Router {
-    let pages = pages.fallback(problem::not_found).method_not_allowed_fallback(problem::method_not_allowed);
+    let pages = pages
+        .fallback(problem::not_found)
+        .method_not_allowed_fallback(problem::method_not_allowed);
     // A router's own middleware runs only after the route is chosen. The prefix must be removed earlier, so the
     // middleware belongs to an outer router.
     Router::new().fallback_service(pages).layer(from_fn(remove_prefix))
 }
 
 async fn remove_prefix(mut request: Request, next: Next) -> Response {
-    let Some(uri) = without_prefix(request.uri()) else { return problem::not_found().await.into_response() };
+    let Some(uri) = without_prefix(request.uri()) else {
+        return problem::not_found().await.into_response();
+    };
     *request.uri_mut() = uri;
     next.run(request).await
 }
@@ -43,8 +47,14 @@ mod tests {
         let path = |uri: &str| without_prefix(&uri.parse().unwrap()).map(|uri| uri.to_string());
         for (uri, expected) in [
             ("/overdue/console", Some("/console")),
-            ("/tools/overdue/console/orders?id=console", Some("/console/orders?id=console")),
-            ("/console-of/overdue/console/orders/console", Some("/console/orders/console")),
+            (
+                "/tools/overdue/console/orders?id=console",
+                Some("/console/orders?id=console"),
+            ),
+            (
+                "/console-of/overdue/console/orders/console",
+                Some("/console/orders/console"),
+            ),
             ("/overdue/consoles", None),
             ("/overdue", None),
         ] {

@@ -33,12 +33,21 @@ impl Problem {
     pub(crate) fn new(kind: ProblemKind, detail: impl Into<String>) -> Self {
         let (status, name) = kind.status_and_name();
         let (urn, title) = (format!("urn:overdue:problem:{name}"), name.replace('-', " "));
-        Self { kind, urn, title, status: status.as_u16(), detail: detail.into() }
+        Self {
+            kind,
+            urn,
+            title,
+            status: status.as_u16(),
+            detail: detail.into(),
+        }
     }
 
     /// Changes the status to 404, for an invalid name in a path.
     pub(crate) fn with_status_404(self) -> Self {
-        Self { status: StatusCode::NOT_FOUND.as_u16(), ..self }
+        Self {
+            status: StatusCode::NOT_FOUND.as_u16(),
+            ..self
+        }
     }
 
     pub(crate) fn status(&self) -> StatusCode {
@@ -107,7 +116,10 @@ impl From<SqlError> for Problem {
     /// Converts an error of the database. Its text goes into the log and not to the client, unless one of Overdue's own
     /// SQL functions has raised it.
     fn from(error: SqlError) -> Self {
-        let code = error.as_database_error().and_then(|error| error.code()).unwrap_or_default();
+        let code = error
+            .as_database_error()
+            .and_then(|error| error.code())
+            .unwrap_or_default();
         let message = error.as_database_error().map_or("", |error| error.message());
         // The first two characters of an SQLSTATE are its class.
         match code.get(..2) {
@@ -136,15 +148,24 @@ impl From<SqlError> for Problem {
 
 fn database_away(error: &dyn std::fmt::Display) -> Problem {
     tracing::error!(%error, "a request failed because the database cannot be used");
-    Problem::new(ProblemKind::DatabaseAway, "the database is not available now; try again")
+    Problem::new(
+        ProblemKind::DatabaseAway,
+        "the database is not available now; try again",
+    )
 }
 
 pub(crate) async fn not_found() -> Problem {
-    Problem::new(ProblemKind::NoSuchResource, "this path does not exist; see /openapi.json")
+    Problem::new(
+        ProblemKind::NoSuchResource,
+        "this path does not exist; see /openapi.json",
+    )
 }
 
 pub(crate) async fn method_not_allowed() -> Problem {
-    Problem::new(ProblemKind::MethodNotAllowed, "this path does not support the method; see /openapi.json")
+    Problem::new(
+        ProblemKind::MethodNotAllowed,
+        "this path does not support the method; see /openapi.json",
+    )
 }
 
 #[cfg(test)]

@@ -23,7 +23,10 @@ impl Replica {
     /// Creates a replica from a pool of connections to it.
     #[must_use]
     pub fn of(pool: SqlxPool) -> Self {
-        Self { pool, paused_until: Mutex::new(None) }
+        Self {
+            pool,
+            paused_until: Mutex::new(None),
+        }
     }
 
     /// Returns the replica's result. `None` means that the primary must be queried, because the replica has failed,
@@ -32,7 +35,12 @@ impl Replica {
         &self,
         read: impl AsyncFnOnce(&mut PgConnection) -> Result<T, OrderError>,
     ) -> Option<T> {
-        if self.paused_until.lock().unwrap_or_else(PoisonError::into_inner).is_some_and(|end| Instant::now() < end) {
+        if self
+            .paused_until
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .is_some_and(|end| Instant::now() < end)
+        {
             return None;
         }
         let end = tokio::time::Instant::now() + RESPONSE_TIMEOUT;
@@ -54,7 +62,10 @@ impl Replica {
     }
 
     fn pause<T>(&self, error: &str) -> Option<T> {
-        tracing::warn!(error, "the read replica cannot be queried; requests use the primary for a while");
+        tracing::warn!(
+            error,
+            "the read replica cannot be queried; requests use the primary for a while"
+        );
         *self.paused_until.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now() + PAUSE);
         None
     }
@@ -68,7 +79,10 @@ mod tests {
     #[tokio::test]
     async fn a_replica_that_has_failed_is_tried_again_only_after_its_pause() {
         let replica = Replica::of(SqlxPool::new(&failing_database::start().await, &POOL).unwrap());
-        for (end, is_tried) in [(Instant::now() + Duration::from_hours(1), false), (Instant::now(), true)] {
+        for (end, is_tried) in [
+            (Instant::now() + Duration::from_hours(1), false),
+            (Instant::now(), true),
+        ] {
             *replica.paused_until.lock().unwrap() = Some(end);
             assert_eq!(replica.query(async |_| Ok(())).await, None);
             // Each attempt fails, and so begins a new pause.

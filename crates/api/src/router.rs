@@ -21,7 +21,11 @@ pub fn router(monitoring: Monitoring, service: Option<OrderService>, pages: Opti
     let Monitoring { readiness, metrics } = monitoring;
     let mut router = Router::new()
         .route("/healthz", get(health::healthz))
-        .merge(Router::new().route("/readyz", get(health::readyz)).with_state(readiness))
+        .merge(
+            Router::new()
+                .route("/readyz", get(health::readyz))
+                .with_state(readiness),
+        )
         .merge(Router::new().route("/metrics", get(show_metrics)).with_state(metrics));
     if let Some(service) = service {
         router = router.merge(service_router(Arc::new(service)));
@@ -39,7 +43,10 @@ pub(crate) fn not_ready(reason: watch::Receiver<String>) -> Router {
     let refuse = |reason: String| async move { Problem::new(ProblemKind::NotReady, reason) };
     let readyz = move || refuse(reason.borrow().clone());
     let others = move || refuse("the process is not ready yet; /readyz gives the reason".to_owned());
-    let router = Router::new().route("/healthz", get(health::healthz)).route("/readyz", get(readyz)).fallback(others);
+    let router = Router::new()
+        .route("/healthz", get(health::healthz))
+        .route("/readyz", get(readyz))
+        .fallback(others);
     // Clients must not reuse the connection, because another server takes over once the process is ready.
     let closing = async |response: Response| ([(CONNECTION, "close")], response);
     with_limits(router.layer(map_response(closing)))
@@ -68,7 +75,10 @@ fn service_router(service: Arc<OrderService>) -> Router {
         .route("/orders/{id}/accept-payment", post(changes::accept_payment))
         .route("/orders/{id}/return-payment", post(changes::return_payment))
         .route("/timers", get(timers::list))
-        .route("/timers/{kind}/{subject}", get(timers::show).put(timers::arm).delete(timers::cancel))
+        .route(
+            "/timers/{kind}/{subject}",
+            get(timers::show).put(timers::arm).delete(timers::cancel),
+        )
         .route("/timers/{kind}/{subject}/fire", post(timers::fire))
         .layer(from_fn(input::require_json))
         .layer(from_fn_with_state(Arc::clone(&service), auth::admit));

@@ -108,7 +108,10 @@ async fn accept_until(listener: &Listener, router: &Router, shutdown: &Cancellat
         };
         let free = Arc::clone(&permits);
         let idle = move || idle_timeout(free.available_permits());
-        let limits = ClientLimits { head: HEADER_TIMEOUT, idle };
+        let limits = ClientLimits {
+            head: HEADER_TIMEOUT,
+            idle,
+        };
         let connection = graceful.watch(serve_connection(stream, peer, router.clone(), limits));
         tokio::spawn(async move {
             // Errors of a connection are the client's: it disconnected, or does not use HTTP.
@@ -121,7 +124,11 @@ async fn accept_until(listener: &Listener, router: &Router, shutdown: &Cancellat
 
 /// Returns the time for which an idle connection is kept while `free` further connections can be accepted.
 fn idle_timeout(free: usize) -> Duration {
-    if free < CONNECTIONS_MAX / 2 { IDLE_TIMEOUT_WHEN_CROWDED } else { IDLE_TIMEOUT }
+    if free < CONNECTIONS_MAX / 2 {
+        IDLE_TIMEOUT_WHEN_CROWDED
+    } else {
+        IDLE_TIMEOUT
+    }
 }
 
 /// Returns the future that serves HTTP/1.1 on one connection, within the client's time limits.
@@ -172,9 +179,13 @@ impl PeerPermits {
     fn try_acquire(&mut self, peer: IpAddr) -> Option<OwnedSemaphorePermit> {
         // Addresses without connections are removed now and then, so that the map stays small.
         if self.0.len() >= 2 * CONNECTIONS_MAX {
-            self.0.retain(|_, permits| permits.available_permits() < CONNECTIONS_PER_PEER_MAX);
+            self.0
+                .retain(|_, permits| permits.available_permits() < CONNECTIONS_PER_PEER_MAX);
         }
-        let permits = self.0.entry(peer).or_insert_with(|| Arc::new(Semaphore::new(CONNECTIONS_PER_PEER_MAX)));
+        let permits = self
+            .0
+            .entry(peer)
+            .or_insert_with(|| Arc::new(Semaphore::new(CONNECTIONS_PER_PEER_MAX)));
         Arc::clone(permits).try_acquire_owned().ok()
     }
 }
@@ -198,7 +209,10 @@ mod tests {
             "done"
         };
         let router = Router::new().route("/", get(slow));
-        let limits = ClientLimits { head, idle: move || idle };
+        let limits = ClientLimits {
+            head,
+            idle: move || idle,
+        };
         tokio::spawn(serve_connection(server, IpAddr::from([127, 0, 0, 1]), router, limits));
         client
     }
@@ -207,7 +221,11 @@ mod tests {
         client.write_all(b"GET / HTTP/1.1\r\nHost: x\r\n\r\n").await.unwrap();
         let mut response = Vec::new();
         while !response.ends_with(b"done") {
-            assert_ne!(client.read_buf(&mut response).await.unwrap(), 0, "the connection is closed");
+            assert_ne!(
+                client.read_buf(&mut response).await.unwrap(),
+                0,
+                "the connection is closed"
+            );
         }
     }
 
@@ -249,8 +267,16 @@ mod tests {
         for number in 1..2 * CONNECTIONS_MAX {
             drop(peers.try_acquire(peer(number)));
         }
-        assert_eq!(peers.0.len(), 2 * CONNECTIONS_MAX, "the map is not searched for each connection");
+        assert_eq!(
+            peers.0.len(),
+            2 * CONNECTIONS_MAX,
+            "the map is not searched for each connection"
+        );
         drop(peers.try_acquire(peer(1)));
-        assert!(peers.0.len() == 2 && peers.0.contains_key(&peer(0)), "{} are left", peers.0.len());
+        assert!(
+            peers.0.len() == 2 && peers.0.contains_key(&peer(0)),
+            "{} are left",
+            peers.0.len()
+        );
     }
 }

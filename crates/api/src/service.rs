@@ -70,7 +70,9 @@ impl OrderService {
     /// Returns an error if this API must not create or change orders: because they are in the shop's own database or
     /// service, or because the deployment only watches.
     pub(crate) fn check_is_local(&self) -> Result<(), Problem> {
-        let Some(place) = &self.remote_shop else { return self.check_is_closing() };
+        let Some(place) = &self.remote_shop else {
+            return self.check_is_closing();
+        };
         let detail = format!("orders are in {place}: create and change them there");
         Err(Problem::new(ProblemKind::OrdersRemote, detail))
     }
@@ -82,13 +84,21 @@ impl OrderService {
         headers: &HeaderMap,
         read: impl AsyncFnOnce(&mut PgConnection) -> Result<T, OrderError>,
     ) -> Option<T> {
-        self.replica.as_ref().filter(|_| !requires_current_state(headers))?.query(read).await
+        self.replica
+            .as_ref()
+            .filter(|_| !requires_current_state(headers))?
+            .query(read)
+            .await
     }
 
     /// Converts the error for an order that was not found. If the orders are in the shop's own database or service, the
     /// error says that Overdue has not seen the order, which may exist at the shop all the same.
     pub(crate) fn not_found(&self, error: OrderError) -> Problem {
-        if self.remote_shop.is_some() { error.for_remote_orders().into() } else { error.into() }
+        if self.remote_shop.is_some() {
+            error.for_remote_orders().into()
+        } else {
+            error.into()
+        }
     }
 
     /// Returns an error if the order cannot be paid under this trade number. `none` stands for no gateway.
@@ -99,7 +109,10 @@ impl OrderService {
         }
 
         self.gateways.check_trade_no(gateway, trade_no).map_err(|why| {
-            Problem::new(ProblemKind::InvalidOrder, format!("order {id} cannot be paid at {gateway}: {why}"))
+            Problem::new(
+                ProblemKind::InvalidOrder,
+                format!("order {id} cannot be paid at {gateway}: {why}"),
+            )
         })
     }
 }

@@ -14,7 +14,9 @@ pub async fn delete_old_responses(pool: SqlxPool, shutdown: CancellationToken) {
         if let Err(error) = delete_expired(&pool).await {
             tracing::warn!(error = error.to_string(), "expired responses cannot be deleted now");
         }
-        shutdown.run_until_cancelled(tokio::time::sleep(retry::varied(INTERVAL))).await;
+        shutdown
+            .run_until_cancelled(tokio::time::sleep(retry::varied(INTERVAL)))
+            .await;
     }
 }
 

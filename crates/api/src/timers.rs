@@ -63,7 +63,9 @@ pub(crate) async fn arm(
     check_is_expected(&service, &id)?;
     let arm = async |connection: &mut PgConnection| {
         let current_tag = outbox::lock_timer(connection, &id).await?.as_ref().map(tag);
-        let fails_if_none_match = current_tag.as_ref().is_some_and(|tag| matches_if_none_match(&headers, tag));
+        let fails_if_none_match = current_tag
+            .as_ref()
+            .is_some_and(|tag| matches_if_none_match(&headers, tag));
         if fails_if_match(&headers, current_tag.as_deref()) || fails_if_none_match {
             return Err(precondition_failed(&id, current_tag));
         }
@@ -111,7 +113,10 @@ pub(crate) async fn cancel(
         }
         match outbox::cancel_timer(connection, &id).await? {
             true => Ok(()),
-            false => Err(Problem::new(ProblemKind::TimerNotArmed, format!("timer {id} has fired already"))),
+            false => Err(Problem::new(
+                ProblemKind::TimerNotArmed,
+                format!("timer {id} has fired already"),
+            )),
         }
     };
     in_transaction(&service.pool, None, cancel).await?;
@@ -140,9 +145,10 @@ pub(crate) async fn fire(
     match timer.state {
         TimerState::Fired => Ok(timer_response(StatusCode::OK, timer)),
         TimerState::Armed => Ok(timer_response(StatusCode::ACCEPTED, timer)),
-        TimerState::Cancelled => {
-            Err(Problem::new(ProblemKind::TimerNotArmed, format!("timer {id} was cancelled; arm it again")))
-        }
+        TimerState::Cancelled => Err(Problem::new(
+            ProblemKind::TimerNotArmed,
+            format!("timer {id} was cancelled; arm it again"),
+        )),
     }
 }
 
@@ -158,17 +164,28 @@ pub(crate) async fn list(
 ) -> Result<Response, Problem> {
     let Query(TimerQuery { subject, kind, state }) = query.map_err(|error| invalid(error.body_text()))?;
     if subject.is_none() {
-        return Err(invalid("the parameter subject is missing: give it as in ?subject=842317"));
+        return Err(invalid(
+            "the parameter subject is missing: give it as in ?subject=842317",
+        ));
     }
     let state = state.map(|state| state.parse().map_err(invalid));
-    let filter = TimerFilter { subject, kind, state: state.transpose()? };
+    let filter = TimerFilter {
+        subject,
+        kind,
+        state: state.transpose()?,
+    };
     // PostgreSQL stores no texts with a null character, so no timer can match one.
     let is_text = |text: &Option<String>| text.as_ref().is_none_or(|text| !text.contains('\0'));
     let found = match is_text(&filter.subject) && is_text(&filter.kind) {
         true => outbox::timers(&mut *service.pool.get().await?, &filter, LIST_MAX).await?,
         false => Vec::new(),
     };
-    Ok(tagged(&headers, &TimerList { timers: found.into_iter().map(TimerView::from).collect() }))
+    Ok(tagged(
+        &headers,
+        &TimerList {
+            timers: found.into_iter().map(TimerView::from).collect(),
+        },
+    ))
 }
 
 /// Returns when the timer is to fire, from the request's `due_at` or `after_s`.
@@ -182,21 +199,32 @@ fn due(timer: &ArmTimer) -> Result<TimerDue, Problem> {
         (None, Some(after_s)) if (0.0..=AFTER_MAX_S).contains(&after_s) => {
             Ok(TimerDue::After(Duration::from_secs_f64(after_s)))
         }
-        (None, Some(_)) => {
-            Err(invalid("after_s must be 0 to 315619200 seconds (ten years); for later times give due_at"))
-        }
+        (None, Some(_)) => Err(invalid(
+            "after_s must be 0 to 315619200 seconds (ten years); for later times give due_at",
+        )),
         _ => Err(invalid("give either due_at or after_s")),
     }
 }
 
 /// Returns an error if no worker would fire timers of this kind.
 fn check_is_expected(service: &OrderService, id: &TimerId) -> Result<(), Problem> {
-    let detail = || format!("timers of the kind {} are not expected here: see OVERDUE_TIMER_KINDS", id.kind());
-    service.timers.is_expected(id).then_some(()).ok_or_else(|| Problem::new(ProblemKind::UnexpectedTimer, detail()))
+    let detail = || {
+        format!(
+            "timers of the kind {} are not expected here: see OVERDUE_TIMER_KINDS",
+            id.kind()
+        )
+    };
+    service
+        .timers
+        .is_expected(id)
+        .then_some(())
+        .ok_or_else(|| Problem::new(ProblemKind::UnexpectedTimer, detail()))
 }
 
 async fn load(service: &OrderService, id: &TimerId) -> Result<Timer, Problem> {
-    outbox::timer(&mut *service.pool.get().await?, id).await?.ok_or_else(|| unknown(id))
+    outbox::timer(&mut *service.pool.get().await?, id)
+        .await?
+        .ok_or_else(|| unknown(id))
 }
 
 fn unknown(id: &TimerId) -> Problem {

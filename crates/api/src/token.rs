@@ -40,8 +40,15 @@ impl Token {
     /// Creates a token from at least [`Token::BYTES_MIN`] visible ASCII characters.
     pub fn new(token: &SecretString) -> Result<Self, BadToken> {
         let first_read_at = Some(Instant::now());
-        let options = ReloadOptions { read_interval: READ_INTERVAL, first_read_at, ..ReloadOptions::default() };
-        Ok(Self { hash: Arc::new(Reloadable::with_options(hash(token.expose_secret())?, options)), file: None })
+        let options = ReloadOptions {
+            read_interval: READ_INTERVAL,
+            first_read_at,
+            ..ReloadOptions::default()
+        };
+        Ok(Self {
+            hash: Arc::new(Reloadable::with_options(hash(token.expose_secret())?, options)),
+            file: None,
+        })
     }
 
     /// Adds the file that contains the token. The file is read again when a client presents another token, because the
@@ -84,10 +91,16 @@ mod tests {
         assert!(token.is(b"correct-horse-battery"));
         assert!(!token.is(b"correct-horse-batterz") && !token.is(b"") && !token.is(b"correct-horse-battery "));
         assert_eq!(Token::new(&"short".into()).err(), Some(BadToken::TooShort));
-        for (text, place) in
-            [("correct horse battery", 8), ("correct-horse-battery\n", 22), ("kör-ect-horse-battery", 2)]
-        {
-            assert_eq!(Token::new(&text.into()).err(), Some(BadToken::Unsendable(place)), "{text:?}");
+        for (text, place) in [
+            ("correct horse battery", 8),
+            ("correct-horse-battery\n", 22),
+            ("kör-ect-horse-battery", 2),
+        ] {
+            assert_eq!(
+                Token::new(&text.into()).err(),
+                Some(BadToken::Unsendable(place)),
+                "{text:?}"
+            );
         }
     }
 
@@ -96,7 +109,10 @@ mod tests {
         let file = std::env::temp_dir().join(format!("overdue-token-{}", std::process::id()));
         std::fs::write(&file, "the-token-of-today\n").unwrap();
         let hash = Arc::new(Reloadable::new(hash("the-token-of-yesterday").unwrap()));
-        let token = Token { hash, file: Some(file.clone()) };
+        let token = Token {
+            hash,
+            file: Some(file.clone()),
+        };
         let accepted = [token.is(b"the-token-of-today"), token.is(b"the-token-of-yesterday")];
         std::fs::remove_file(file).unwrap();
         assert_eq!(accepted, [true, false]);

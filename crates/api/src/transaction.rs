@@ -41,7 +41,9 @@ async fn attempt<T>(
     change: impl AsyncFnOnce(&mut PgConnection) -> Result<T, Problem>,
 ) -> Result<Option<T>, Problem> {
     let mut connection = pool.get().await?;
-    let Some(mut transaction) = Change::begin(&mut connection, request).await? else { return Ok(None) };
+    let Some(mut transaction) = Change::begin(&mut connection, request).await? else {
+        return Ok(None);
+    };
     let result = change(transaction.connection()).await?;
     transaction.commit().await?;
     Ok(Some(result))

@@ -32,8 +32,12 @@ pub(crate) fn certificates(bytes: &[u8]) -> Result<Vec<Result<CertificateDer<'st
         return Err(NOT_FOUND.to_owned());
     }
     let parsed = |(place, (_, content)): (usize, (&str, Option<Vec<u8>>))| {
-        let certificate = content.and_then(anchor).ok_or_else(|| "is damaged or incomplete".to_owned());
-        certificate.and_then(authority).map_err(|reason| format!("certificate {} {reason}", place + 1))
+        let certificate = content
+            .and_then(anchor)
+            .ok_or_else(|| "is damaged or incomplete".to_owned());
+        certificate
+            .and_then(authority)
+            .map_err(|reason| format!("certificate {} {reason}", place + 1))
     };
     Ok(contents.into_iter().enumerate().map(parsed).collect())
 }
@@ -57,21 +61,31 @@ fn is_certificate(label: &str) -> bool {
 /// Returns the certificate if rustls accepts it as a trust anchor, and `None` if it is damaged.
 fn anchor(der: Vec<u8>) -> Option<CertificateDer<'static>> {
     let certificate = CertificateDer::from(der);
-    RootCertStore::empty().add(certificate.clone()).is_ok().then_some(certificate)
+    RootCertStore::empty()
+        .add(certificate.clone())
+        .is_ok()
+        .then_some(certificate)
 }
 
 /// Returns the certificate if it belongs to an authority or is self-signed. Any other certificate of a server or client
 /// is an error, because nothing can be verified with it.
 fn authority(certificate: CertificateDer<'static>) -> Result<CertificateDer<'static>, String> {
     // `x509_cert` is stricter than rustls. A certificate that it cannot parse is kept, because rustls has accepted it.
-    let Ok(Certificate { tbs_certificate: contents, .. }) = Certificate::from_der(&certificate) else {
+    let Ok(Certificate {
+        tbs_certificate: contents,
+        ..
+    }) = Certificate::from_der(&certificate)
+    else {
         return Ok(certificate);
     };
     let signs_others = matches!(contents.get::<BasicConstraints>(), Ok(Some((_, constraints))) if constraints.ca);
     if signs_others || contents.issuer == contents.subject {
         return Ok(certificate);
     }
-    Err(format!("({}) belongs to a server or client, not to an authority", contents.subject))
+    Err(format!(
+        "({}) belongs to a server or client, not to an authority",
+        contents.subject
+    ))
 }
 
 #[cfg(test)]

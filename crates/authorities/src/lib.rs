@@ -41,7 +41,10 @@ impl Authorities {
         if usable.is_empty() {
             return Err(unusable.join("; "));
         }
-        Ok(Self { certificates: usable, unusable })
+        Ok(Self {
+            certificates: usable,
+            unusable,
+        })
     }
 
     /// Returns the reason for each certificate of the file that cannot be used.
@@ -66,15 +69,22 @@ pub fn installed() -> &'static [CertificateDer<'static>] {
 /// on a minimal Debian, the client can still call `http://` URLs. Check `https://` URLs with [`check_url`]. `build` is
 /// a function, because a machine without authorities needs a second builder.
 pub fn http_client(build: impl Fn() -> ClientBuilder) -> Result<Client, Error> {
-    build().tls_certs_merge(for_http()).build().or_else(|error| match exist() {
-        true => Err(error),
-        false => build().tls_certs_only([]).build(),
-    })
+    build()
+        .tls_certs_merge(for_http())
+        .build()
+        .or_else(|error| match exist() {
+            true => Err(error),
+            false => build().tls_certs_only([]).build(),
+        })
 }
 
 /// Checks that there are authorities if calls to this URL need them.
 pub fn check_url(url: &Url) -> Result<(), NoAuthorities> {
-    if url.scheme() == "https" && !exist() { Err(NoAuthorities) } else { Ok(()) }
+    if url.scheme() == "https" && !exist() {
+        Err(NoAuthorities)
+    } else {
+        Ok(())
+    }
 }
 
 /// Neither the system nor a file names authorities that could vouch for a server.
@@ -93,5 +103,8 @@ pub fn exist() -> bool {
 /// Returns the certificates of the installed authorities for `tls_certs_merge` of an HTTP client.
 #[must_use]
 pub fn for_http() -> Vec<Certificate> {
-    installed().iter().filter_map(|certificate| Certificate::from_der(certificate).ok()).collect()
+    installed()
+        .iter()
+        .filter_map(|certificate| Certificate::from_der(certificate).ok())
+        .collect()
 }

@@ -71,16 +71,24 @@ impl Certificates {
                 Some(verifier.map_err(|error| self.unusable_root(&error.to_string()))?)
             }
         };
-        let verifier = ServerVerifier { verify, inner, provider: Arc::clone(&provider) };
+        let verifier = ServerVerifier {
+            verify,
+            inner,
+            provider: Arc::clone(&provider),
+        };
         let builder = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .expect("ring supports the default TLS versions")
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(verifier));
-        let Some((certificate, key)) = &self.identity else { return Ok(builder.with_no_client_auth()) };
+        let Some((certificate, key)) = &self.identity else {
+            return Ok(builder.with_no_client_auth());
+        };
         let chain = certificate.certificates()?;
         let private = PrivateKeyDer::from_pem_slice(&key.bytes).map_err(|error| key.bad(&error.to_string()))?;
-        builder.with_client_auth_cert(chain, private).map_err(|error| key.bad(&error.to_string()))
+        builder
+            .with_client_auth_cert(chain, private)
+            .map_err(|error| key.bad(&error.to_string()))
     }
 
     fn roots(&self) -> Result<RootCertStore, BadCertificates> {
@@ -109,14 +117,21 @@ impl Certificates {
 impl PemFile {
     fn read(path: &Path) -> Result<Self, BadCertificates> {
         let bytes = text::read_bytes(path).map_err(|error| bad(path, &error.to_string()))?;
-        Ok(Self { path: path.to_owned(), bytes })
+        Ok(Self {
+            path: path.to_owned(),
+            bytes,
+        })
     }
 
     /// Returns the certificates of the file, at least one.
     fn certificates(&self) -> Result<Vec<CertificateDer<'static>>, BadCertificates> {
         let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&self.bytes).collect();
         let certificates = certificates.map_err(|error| self.bad(&error.to_string()))?;
-        if certificates.is_empty() { Err(self.bad("the file contains no certificate")) } else { Ok(certificates) }
+        if certificates.is_empty() {
+            Err(self.bad("the file contains no certificate"))
+        } else {
+            Ok(certificates)
+        }
     }
 
     fn bad(&self, reason: &str) -> BadCertificates {
@@ -125,7 +140,10 @@ impl PemFile {
 }
 
 fn bad(path: &Path, reason: &str) -> BadCertificates {
-    BadCertificates { path: path.display().to_string(), reason: reason.to_owned() }
+    BadCertificates {
+        path: path.display().to_string(),
+        reason: reason.to_owned(),
+    }
 }
 
 /// Verifier of the server's certificate for all values of `sslmode`. The verifier of rustls alone always checks both
@@ -147,7 +165,9 @@ impl ServerCertVerifier for ServerVerifier {
         ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        let Some(inner) = &self.inner else { return Ok(ServerCertVerified::assertion()) };
+        let Some(inner) = &self.inner else {
+            return Ok(ServerCertVerified::assertion());
+        };
         match inner.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now) {
             Err(rustls::Error::InvalidCertificate(
                 CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },

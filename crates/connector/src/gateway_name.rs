@@ -25,7 +25,10 @@ impl GatewayName {
 
     /// Returns all gateways, without `none`.
     pub fn supported() -> impl Iterator<Item = Self> {
-        Self::value_variants().iter().copied().filter(|name| *name != Self::None)
+        Self::value_variants()
+            .iter()
+            .copied()
+            .filter(|name| *name != Self::None)
     }
 
     /// Returns true if the gateway creates the trade numbers. Code that has a client asks its capabilities instead.

@@ -72,12 +72,19 @@ impl Report {
     /// Returns an empty report about this file and database.
     #[must_use]
     pub fn new(file: &str, address: &str) -> Self {
-        Self { file: file.to_owned(), database: format!("the shop's database at {address}"), ..Self::default() }
+        Self {
+            file: file.to_owned(),
+            database: format!("the shop's database at {address}"),
+            ..Self::default()
+        }
     }
 
     /// Returns the findings because of which the file cannot be used as it is.
     pub fn faults(&self) -> impl Iterator<Item = &Finding> {
-        self.findings.iter().filter(|(severity, _)| *severity == Severity::Fault).map(|(_, finding)| finding)
+        self.findings
+            .iter()
+            .filter(|(severity, _)| *severity == Severity::Fault)
+            .map(|(_, finding)| finding)
     }
 
     /// Returns true if the file cannot be used as it is.
@@ -90,7 +97,11 @@ impl Report {
     #[must_use]
     pub fn evidence(&self) -> Evidence {
         let failed = self.faults().cloned().collect();
-        Evidence { verified: self.verified.clone(), failed, not_verified: self.not_verified.clone() }
+        Evidence {
+            verified: self.verified.clone(),
+            failed,
+            not_verified: self.not_verified.clone(),
+        }
     }
 
     /// Adds a mistake on this line. The same mistake is added once.
@@ -104,8 +115,13 @@ impl Report {
     }
 
     fn add(&mut self, severity: Severity, line: Option<usize>, problem: impl Display, advice: String) {
-        let place = line.map(|line| format!("{}, line {line}: ", self.file)).unwrap_or_default();
-        let finding = (severity, Finding::new(&self.database, format!("{place}{problem}"), advice));
+        let place = line
+            .map(|line| format!("{}, line {line}: ", self.file))
+            .unwrap_or_default();
+        let finding = (
+            severity,
+            Finding::new(&self.database, format!("{place}{problem}"), advice),
+        );
         if !self.findings.contains(&finding) {
             self.findings.push(finding);
         }

@@ -61,7 +61,10 @@ impl Access {
     /// Accepts these users, and all users that the proxy has authenticated.
     #[must_use]
     pub fn new(users: Users, proxy: Option<TrustedProxy>) -> Self {
-        Self { users: Reloadable::new(users), proxy }
+        Self {
+            users: Reloadable::new(users),
+            proxy,
+        }
     }
 
     /// Returns true if users or a proxy are configured. Otherwise the console must be reachable only from this machine.
@@ -81,7 +84,11 @@ impl Access {
         let address = peer.map(|peer| peer.to_string());
         if !self.identifies_users() {
             return match why_not_local(version, headers) {
-                None => Ok(Visitor { name: local_user(), role: Role::Act, address }),
+                None => Ok(Visitor {
+                    name: local_user(),
+                    role: Role::Act,
+                    address,
+                }),
                 Some(why) => Err(AccessError::Foreign(format!(
                     "{why}, and no users are configured (OVERDUE_CONSOLE_USERS_FILE)"
                 ))),
@@ -91,9 +98,13 @@ impl Access {
             let role = self.users.current().role_of(&name);
             return Ok(Visitor { name, role, address });
         }
-        let Some((name, password)) = headers.get(AUTHORIZATION).and_then(|value| basic_credentials(value.as_bytes()))
+        let Some((name, password)) = headers
+            .get(AUTHORIZATION)
+            .and_then(|value| basic_credentials(value.as_bytes()))
         else {
-            return Err(AccessError::LoginRequired { was_wrong: headers.contains_key(AUTHORIZATION) });
+            return Err(AccessError::LoginRequired {
+                was_wrong: headers.contains_key(AUTHORIZATION),
+            });
         };
         match self.log_in(&name, &password, peer).await {
             Ok(Some(role)) => Ok(Visitor { name, role, address }),
@@ -139,7 +150,9 @@ fn why_not_local(version: Version, headers: &HeaderMap) -> Option<String> {
     let (host, origin) = (header_text(headers, &HOST), header_text(headers, &ORIGIN));
     let short = |text: &str| text.chars().take(100).collect::<String>();
     if let Some(header) = PROXY_HEADERS.into_iter().find(|header| headers.contains_key(*header)) {
-        return Some(format!("the request comes through a proxy, because it has the header {header}"));
+        return Some(format!(
+            "the request comes through a proxy, because it has the header {header}"
+        ));
     }
     if version < Version::HTTP_11 {
         return Some("the request comes through a proxy, because it uses HTTP/1.0".to_owned());
@@ -155,7 +168,9 @@ fn why_not_local(version: Version, headers: &HeaderMap) -> Option<String> {
 }
 
 fn is_same_host(origin: &str, host: &str) -> bool {
-    origin.split_once("://").is_some_and(|(_, from)| from.eq_ignore_ascii_case(host))
+    origin
+        .split_once("://")
+        .is_some_and(|(_, from)| from.eq_ignore_ascii_case(host))
 }
 
 /// Returns the reason if a request that changes something was sent by another site's page.
@@ -180,7 +195,10 @@ pub(crate) fn foreign_origin(method: &Method, headers: &HeaderMap) -> Option<Str
 }
 
 fn header_text(headers: &HeaderMap, name: &HeaderName) -> String {
-    headers.get(name).map(|value| String::from_utf8_lossy(value.as_bytes()).trim().to_owned()).unwrap_or_default()
+    headers
+        .get(name)
+        .map(|value| String::from_utf8_lossy(value.as_bytes()).trim().to_owned())
+        .unwrap_or_default()
 }
 
 /// Parses user name and password of HTTP Basic (<https://www.rfc-editor.org/rfc/rfc7617>).
@@ -190,7 +208,9 @@ fn basic_credentials(value: &[u8]) -> Option<(String, String)> {
         return None;
     }
     let credentials = String::from_utf8(BASE64.decode(credentials.trim_ascii()).ok()?).ok()?;
-    credentials.split_once(':').map(|(name, password)| (name.to_owned(), password.to_owned()))
+    credentials
+        .split_once(':')
+        .map(|(name, password)| (name.to_owned(), password.to_owned()))
 }
 
 fn is_loopback(host: &str) -> bool {
@@ -201,13 +221,19 @@ fn is_loopback(host: &str) -> bool {
         Some((name, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => name,
         _ => host,
     };
-    let address = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(name);
+    let address = host
+        .strip_prefix('[')
+        .and_then(|rest| rest.strip_suffix(']'))
+        .unwrap_or(name);
     name.eq_ignore_ascii_case("localhost") || address.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
 }
 
 /// Returns the name under which a user of this machine is recorded: the account that runs the process.
 fn local_user() -> String {
-    std::env::var("USER").ok().filter(|name| !name.is_empty()).unwrap_or_else(|| "local".to_owned())
+    std::env::var("USER")
+        .ok()
+        .filter(|name| !name.is_empty())
+        .unwrap_or_else(|| "local".to_owned())
 }
 
 #[cfg(test)]
@@ -215,7 +241,10 @@ mod tests {
     use super::*;
 
     fn headers(pairs: &[(&'static str, &str)]) -> HeaderMap {
-        pairs.iter().map(|(name, value)| (name.parse().unwrap(), value.parse().unwrap())).collect()
+        pairs
+            .iter()
+            .map(|(name, value)| (name.parse().unwrap(), value.parse().unwrap()))
+            .collect()
     }
 
     fn refused(method: &Method, pairs: &[(&'static str, &str)]) -> bool {
@@ -226,7 +255,11 @@ mod tests {
     fn only_the_consoles_own_pages_change_anything() {
         let post = Method::POST;
         for ours in [
-            &[("sec-fetch-site", "same-origin"), ("origin", "https://elsewhere"), ("host", "inside")][..],
+            &[
+                ("sec-fetch-site", "same-origin"),
+                ("origin", "https://elsewhere"),
+                ("host", "inside"),
+            ][..],
             &[("origin", "http://console.shop:8080"), ("host", "console.shop:8080")],
             &[("origin", "https://Console.shop"), ("host", "console.shop")],
             &[("host", "console.shop")],
@@ -250,26 +283,43 @@ mod tests {
     async fn without_users_only_this_machine_has_access() {
         let access = Access::new(Users::none(), None);
         for host in ["127.0.0.1:8080", "localhost", "LOCALHOST:1", "[::1]:8080", "[::1]"] {
-            assert!(access.authenticate(Version::HTTP_11, &headers(&[("host", host)]), None).await.is_ok(), "{host}");
+            assert!(
+                access
+                    .authenticate(Version::HTTP_11, &headers(&[("host", host)]), None)
+                    .await
+                    .is_ok(),
+                "{host}"
+            );
         }
         let ours = headers(&[("host", "127.0.0.1:80"), ("origin", "http://127.0.0.1:80")]);
         assert!(access.authenticate(Version::HTTP_11, &ours, None).await.is_ok());
-        let page =
-            headers(&[("host", "127.0.0.1:80"), ("origin", "https://shop.example"), ("sec-fetch-site", "same-origin")]);
+        let page = headers(&[
+            ("host", "127.0.0.1:80"),
+            ("origin", "https://shop.example"),
+            ("sec-fetch-site", "same-origin"),
+        ]);
         assert!(
             access.authenticate(Version::HTTP_11, &page, None).await.is_err(),
             "a proxy that sends our host but another origin"
         );
-        let old = access.authenticate(Version::HTTP_10, &headers(&[("host", "127.0.0.1")]), None).await;
+        let old = access
+            .authenticate(Version::HTTP_10, &headers(&[("host", "127.0.0.1")]), None)
+            .await;
         assert!(matches!(old, Err(AccessError::Foreign(why)) if why.contains("HTTP/1.0")));
         for header in PROXY_HEADERS {
             let through = access
-                .authenticate(Version::HTTP_11, &headers(&[("host", "127.0.0.1"), (header, "10.0.0.9")]), None)
+                .authenticate(
+                    Version::HTTP_11,
+                    &headers(&[("host", "127.0.0.1"), (header, "10.0.0.9")]),
+                    None,
+                )
                 .await;
             assert!(matches!(through, Err(AccessError::Foreign(_))), "{header}");
         }
         for host in ["shop.example", "127.0.0.1.shop.example:1", "10.0.0.1"] {
-            let refusal = access.authenticate(Version::HTTP_11, &headers(&[("host", host)]), None).await;
+            let refusal = access
+                .authenticate(Version::HTTP_11, &headers(&[("host", host)]), None)
+                .await;
             assert!(matches!(refusal, Err(AccessError::Foreign(_))), "{host}");
         }
     }
@@ -284,14 +334,29 @@ mod tests {
         let access = Access::new(users, Some(proxy));
         let named = headers(&[("x-forwarded-user", "alice")]);
         let from = |address: &str| Some(address.parse().unwrap());
-        let visitor = access.authenticate(Version::HTTP_11, &named, from("10.0.0.5")).await.unwrap();
-        assert_eq!((visitor.name.as_str(), visitor.role), ("alice", Role::Act));
-        let other = access
-            .authenticate(Version::HTTP_11, &headers(&[("x-forwarded-user", "bob")]), from("::ffff:10.0.0.5"))
+        let visitor = access
+            .authenticate(Version::HTTP_11, &named, from("10.0.0.5"))
             .await
             .unwrap();
-        assert_eq!(other.role, Role::Look, "users who are not in the file have the role look");
-        for (headers, peer) in [(named.clone(), from("10.0.0.6")), (named, None), (headers(&[]), from("10.0.0.5"))] {
+        assert_eq!((visitor.name.as_str(), visitor.role), ("alice", Role::Act));
+        let other = access
+            .authenticate(
+                Version::HTTP_11,
+                &headers(&[("x-forwarded-user", "bob")]),
+                from("::ffff:10.0.0.5"),
+            )
+            .await
+            .unwrap();
+        assert_eq!(
+            other.role,
+            Role::Look,
+            "users who are not in the file have the role look"
+        );
+        for (headers, peer) in [
+            (named.clone(), from("10.0.0.6")),
+            (named, None),
+            (headers(&[]), from("10.0.0.5")),
+        ] {
             assert_eq!(
                 access.authenticate(Version::HTTP_11, &headers, peer).await,
                 Err(AccessError::LoginRequired { was_wrong: false })

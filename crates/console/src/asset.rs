@@ -13,15 +13,29 @@ use sha2::{Digest, Sha256};
 type Asset = (&'static str, &'static str, &'static [u8]);
 
 const ASSETS: [Asset; 4] = [
-    ("console.css", "text/css; charset=utf-8", include_bytes!("../assets/console.css")),
-    ("console.js", "text/javascript; charset=utf-8", include_bytes!("../assets/console.js")),
-    ("htmx.min.js", "text/javascript; charset=utf-8", include_bytes!("../assets/htmx.min.js")),
+    (
+        "console.css",
+        "text/css; charset=utf-8",
+        include_bytes!("../assets/console.css"),
+    ),
+    (
+        "console.js",
+        "text/javascript; charset=utf-8",
+        include_bytes!("../assets/console.js"),
+    ),
+    (
+        "htmx.min.js",
+        "text/javascript; charset=utf-8",
+        include_bytes!("../assets/htmx.min.js"),
+    ),
     ("icon.svg", "image/svg+xml", include_bytes!("../assets/icon.svg")),
 ];
 
 /// Part of each link to a file. It changes with the files, so that a new page never gets an old style sheet.
 pub(crate) static VERSION: LazyLock<String> = LazyLock::new(|| {
-    let digest = ASSETS.iter().fold(Sha256::new(), |digest, (_, _, bytes)| digest.chain_update(bytes));
+    let digest = ASSETS
+        .iter()
+        .fold(Sha256::new(), |digest, (_, _, bytes)| digest.chain_update(bytes));
     HEXLOWER.encode(&digest.finalize()[..4])
 });
 

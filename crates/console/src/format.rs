@@ -119,13 +119,20 @@ pub(crate) fn rate(per_second: f64, language: Language) -> String {
 /// Returns a number of things that are counted only up to a bound: `10,000 or more`.
 pub(crate) fn count(count: Count, t: &Texts) -> String {
     let counted = number(count.number);
-    if count.is_more { fill(t.or_more, &[&counted]) } else { counted }
+    if count.is_more {
+        fill(t.or_more, &[&counted])
+    } else {
+        counted
+    }
 }
 
 /// Converts the counted messages of one reason for parking into a `Count`. A number above `GROUP_MAX` only means "more
 /// than that", because the query stops counting there.
 pub(crate) fn group_size(counted: i64) -> Count {
-    Count { number: u64::try_from(counted.min(GROUP_MAX)).unwrap_or_default(), is_more: counted > GROUP_MAX }
+    Count {
+        number: u64::try_from(counted.min(GROUP_MAX)).unwrap_or_default(),
+        is_more: counted > GROUP_MAX,
+    }
 }
 
 /// Formats the number of parked messages of one reason, such as `12` or `1,000 or more`.
@@ -135,7 +142,11 @@ pub(crate) fn messages(counted: i64, t: &Texts) -> String {
 
 /// Returns an amount of money, given in the smallest unit of its currency.
 pub(crate) fn money(minor: i64, currency: &str) -> String {
-    Money { minor, currency: currency.to_owned() }.in_main_unit(number)
+    Money {
+        minor,
+        currency: currency.to_owned(),
+    }
+    .in_main_unit(number)
 }
 
 /// Encodes a segment of a path, or a value of a query.
@@ -147,7 +158,11 @@ pub(crate) fn encode(text: &str) -> String {
 /// browsers remove the segments `.` and `..` even if they are encoded, and some proxies decode an encoded slash.
 pub(crate) fn order_path(id: &str) -> String {
     let is_segment = !matches!(id, "" | "." | "..") && !id.contains('/');
-    format!("/console/orders{}{}", if is_segment { "/" } else { "?order=" }, encode(id))
+    format!(
+        "/console/orders{}{}",
+        if is_segment { "/" } else { "?order=" },
+        encode(id)
+    )
 }
 
 /// Makes an untrusted text, such as an order ID or a gateway's error, readable: control characters, invisible
@@ -165,7 +180,13 @@ pub(crate) fn plain(text: &str) -> String {
 pub(crate) fn hex_dump(bytes: &[u8]) -> String {
     let dump_line = |(place, line): (usize, &[u8])| {
         let hex: Vec<String> = line.iter().map(|byte| format!("{byte:02x}")).collect();
-        let visible = |byte: &u8| if (b' '..=b'~').contains(byte) { char::from(*byte) } else { '.' };
+        let visible = |byte: &u8| {
+            if (b' '..=b'~').contains(byte) {
+                char::from(*byte)
+            } else {
+                '.'
+            }
+        };
         let text: String = line.iter().map(visible).collect();
         format!("{:06x}  {:<47}  {text}\n", place * 16, hex.join(" "))
     };
@@ -179,9 +200,15 @@ mod tests {
     #[test]
     fn numbers_keep_every_digit() {
         assert_eq!(number(i64::MAX), "9,223,372,036,854,775,807");
-        assert_eq!([number(0), number(999), number(1_000), number(-12_345)], ["0", "999", "1,000", "-12,345"]);
+        assert_eq!(
+            [number(0), number(999), number(1_000), number(-12_345)],
+            ["0", "999", "1,000", "-12,345"]
+        );
         assert_eq!(money(i64::MAX, "CNY"), "92,233,720,368,547,758.07 CNY");
-        assert_eq!([money(5, "CNY"), money(-5, "EUR"), money(1_999, "JPY")], ["0.05 CNY", "-0.05 EUR", "1,999 JPY"]);
+        assert_eq!(
+            [money(5, "CNY"), money(-5, "EUR"), money(1_999, "JPY")],
+            ["0.05 CNY", "-0.05 EUR", "1,999 JPY"]
+        );
         assert_eq!(money(1_234_567, "KWD"), "1,234.567 KWD");
     }
 
@@ -189,9 +216,16 @@ mod tests {
     fn short_numbers_fit_into_thirteen_characters() {
         let english = [9_999_999, 12_345_678, 123_456_789, 1_234_567_890].map(|n| short_number(n, Language::English));
         assert_eq!(english, ["9,999,999", "12.3 M", "123 M", "1.2 B"]);
-        assert_eq!([12_345_678, 1_234_567_890].map(|n| short_number(n, Language::Chinese)), ["1,234 万", "12.3 亿"]);
+        assert_eq!(
+            [12_345_678, 1_234_567_890].map(|n| short_number(n, Language::Chinese)),
+            ["1,234 万", "12.3 亿"]
+        );
         for language in Language::ALL {
-            assert!(short_number(u64::MAX, language).chars().count() <= 13, "{}", short_number(u64::MAX, language));
+            assert!(
+                short_number(u64::MAX, language).chars().count() <= 13,
+                "{}",
+                short_number(u64::MAX, language)
+            );
         }
         let rates = [0.0, 0.008, 0.05, 12.34, 99.96, 1_234.5, 5e7].map(|rate_| rate(rate_, Language::English));
         assert_eq!(rates, ["0", "< 0.1", "0.1", "12.3", "100.0", "1,235", "50.0 M"]);
@@ -202,7 +236,10 @@ mod tests {
         assert_eq!(order_path("A-1"), "/console/orders/A-1");
         assert_eq!(order_path("SO/2024/001"), "/console/orders?order=SO%2F2024%2F001");
         assert_eq!(order_path("a.b:c"), "/console/orders/a.b%3Ac");
-        assert_eq!([order_path("."), order_path("..")], ["/console/orders?order=.", "/console/orders?order=.."]);
+        assert_eq!(
+            [order_path("."), order_path("..")],
+            ["/console/orders?order=.", "/console/orders?order=.."]
+        );
         assert_eq!(order_path("订单 1"), "/console/orders/%E8%AE%A2%E5%8D%95%201");
     }
 
@@ -224,7 +261,10 @@ mod tests {
 
     #[test]
     fn hex_dumps_have_offsets() {
-        assert_eq!(hex_dump(b"{\"v\":1}\x00"), "000000  7b 22 76 22 3a 31 7d 00                          {\"v\":1}.\n");
+        assert_eq!(
+            hex_dump(b"{\"v\":1}\x00"),
+            "000000  7b 22 76 22 3a 31 7d 00                          {\"v\":1}.\n"
+        );
         assert_eq!(hex_dump(&[0; 17]).lines().count(), 2);
         assert_eq!(plain("a\u{202e}b\u{0}c\nd"), "a\\u{202e}b\\u{0}c\nd");
     }

@@ -76,15 +76,31 @@ impl Layout {
     pub(crate) async fn new(console: &Console, request: PageRequest) -> Self {
         let snapshot = console.snapshots.latest().await;
         let (t, now) = (request.texts(), time_of(&snapshot));
-        let mut layout = Self { t, title: String::new(), snapshot, now, notice: None, refreshes: true, request };
-        layout.title = layout.menu().iter().find(|entry| entry.is_current).map_or("", |entry| entry.text).to_owned();
+        let mut layout = Self {
+            t,
+            title: String::new(),
+            snapshot,
+            now,
+            notice: None,
+            refreshes: true,
+            request,
+        };
+        layout.title = layout
+            .menu()
+            .iter()
+            .find(|entry| entry.is_current)
+            .map_or("", |entry| entry.text)
+            .to_owned();
         layout.notice = layout.load_notice(console).await;
         layout
     }
 
     /// Returns the frame of a page that does not refresh itself.
     pub(crate) fn without_refresh(self) -> Self {
-        Self { refreshes: false, ..self }
+        Self {
+            refreshes: false,
+            ..self
+        }
     }
 
     /// Returns the refresh interval in seconds; 0 means never.
@@ -103,7 +119,11 @@ impl Layout {
     pub(crate) fn notice(&self, row: &ActionRow) -> Notice {
         let (tone, state) = self.action_state(row);
         let action = &row.action;
-        let after = row.after.as_deref().map(|after| format!(": {after}")).unwrap_or_default();
+        let after = row
+            .after
+            .as_deref()
+            .map(|after| format!(": {after}"))
+            .unwrap_or_default();
         let has_stopped = row.state != "begun" || row.is_abandoned();
         let can_be_undone = action.action == "parked.drop" && has_stopped && row.handled > 0;
         Notice {
@@ -148,28 +168,46 @@ impl Layout {
         ];
         let path = self.request.path.trim_end_matches('/');
         let is_current = |page: &str| path == page || (page != "/console" && path.starts_with(&format!("{page}/")));
-        pages.map(|(page, text)| MenuEntry { href: self.request.link(page), text, is_current: is_current(page) }).into()
+        pages
+            .map(|(page, text)| MenuEntry {
+                href: self.request.link(page),
+                text,
+                is_current: is_current(page),
+            })
+            .into()
     }
 
     /// Returns each language with the link that chooses it, and true if it is the current one.
     pub(crate) fn languages(&self) -> Vec<(Language, String, bool)> {
         let back = encode(&self.request.path_with("done", ""));
-        let link =
-            |language: Language| self.request.link_to(&format!("/console/language?to={}&back={back}", language.code()));
-        Language::ALL.map(|language| (language, link(language), language == self.request.language)).into()
+        let link = |language: Language| {
+            self.request
+                .link_to(&format!("/console/language?to={}&back={back}", language.code()))
+        };
+        Language::ALL
+            .map(|language| (language, link(language), language == self.request.language))
+            .into()
     }
 
     /// Returns text and link of each refresh interval, and true if it is the current one.
     pub(crate) fn refresh_links(&self) -> Vec<(String, String, bool)> {
         let link = |every: u32| {
-            let text = if every == 0 { self.t.refresh_off.to_owned() } else { fill(self.t.seconds_short, &[&every]) };
+            let text = if every == 0 {
+                self.t.refresh_off.to_owned()
+            } else {
+                fill(self.t.seconds_short, &[&every])
+            };
             (text, self.request.here_every(every), every == self.request.every)
         };
         REFRESH_INTERVALS.into_iter().map(link).collect()
     }
 
     pub(crate) fn user_and_role(&self) -> String {
-        let may = if self.request.may_act() { self.t.may_act } else { self.t.may_look };
+        let may = if self.request.may_act() {
+            self.t.may_act
+        } else {
+            self.t.may_look
+        };
         fill(self.t.user_and_role, &[&self.request.visitor.name, &may])
     }
 
@@ -182,10 +220,23 @@ impl Layout {
         let outage = |title, outage: &Option<(OffsetDateTime, String)>, shown: Option<OffsetDateTime>| {
             let (since, error) = outage.clone()?;
             let shown = shown.map(|at| Moment::of(at, now));
-            Some(Outage { title, error: plain(&error), since: Moment::of(since, now), shown })
+            Some(Outage {
+                title,
+                error: plain(&error),
+                since: Moment::of(since, now),
+                shown,
+            })
         };
-        let of_database = outage(self.t.outage_database, &database.outage, database.last.as_ref().map(|(_, at)| *at));
-        let of_queues = outage(self.t.outage_broker, &queues.outage, queues.last.as_ref().map(|(_, at)| *at));
+        let of_database = outage(
+            self.t.outage_database,
+            &database.outage,
+            database.last.as_ref().map(|(_, at)| *at),
+        );
+        let of_queues = outage(
+            self.t.outage_broker,
+            &queues.outage,
+            queues.last.as_ref().map(|(_, at)| *at),
+        );
         let shop = database.value().and_then(|database| database.shop_outage.as_ref());
         let of_shop = shop.and_then(|shop| outage(self.t.outage_shop, &Some((shop.since, shop.problem.clone())), None));
         of_database.into_iter().chain(of_queues).chain(of_shop).collect()
@@ -193,17 +244,27 @@ impl Layout {
 
     /// Returns true if the deployment only watches.
     pub(crate) fn is_watching(&self) -> bool {
-        self.snapshot.database.value().is_some_and(|database| database.mode == Mode::Watching)
+        self.snapshot
+            .database
+            .value()
+            .is_some_and(|database| database.mode == Mode::Watching)
     }
 
     /// Returns the text for a list without entries: `nothing`, or "not known" if the database has not responded yet.
     pub(crate) fn empty<'a>(&self, nothing: &'a str) -> &'a str {
-        if self.snapshot.database.last.is_some() { nothing } else { self.t.not_known }
+        if self.snapshot.database.last.is_some() {
+            nothing
+        } else {
+            self.t.not_known
+        }
     }
 
     /// Returns true if a running process has the role; `None` means that the database has not responded yet.
     pub(crate) fn has_role(&self, role: &str) -> Option<bool> {
-        self.snapshot.database.value().map(|database| database.processes.iter().any(|process| process.serves(role)))
+        self.snapshot
+            .database
+            .value()
+            .map(|database| database.processes.iter().any(|process| process.serves(role)))
     }
 }
 

@@ -33,17 +33,32 @@ pub(crate) const LANGUAGE_COOKIE: &str = "overdue_language";
 impl PageRequest {
     pub(crate) fn new(visitor: Visitor, uri: &Uri, headers: &HeaderMap) -> Self {
         let query = Parameters::parse(uri.query().unwrap_or_default().as_bytes());
-        let chosen = query.get("every").parse().ok().filter(|every| REFRESH_INTERVALS.contains(every));
+        let chosen = query
+            .get("every")
+            .parse()
+            .ok()
+            .filter(|every| REFRESH_INTERVALS.contains(every));
         let every = chosen.unwrap_or(REFRESH_INTERVALS[0]);
         let path = uri.path().to_owned();
-        Self { visitor, language: language(headers), requested: path.clone(), path, query, every }
+        Self {
+            visitor,
+            language: language(headers),
+            requested: path.clone(),
+            path,
+            query,
+            every,
+        }
     }
 
     /// Makes the links to "this page" lead to `page`, a path that may have a query. Error pages use this, because the
     /// requested URL may be that of an action, which cannot be opened with GET.
     pub(crate) fn with_page(self, page: &str) -> Self {
         let (path, query) = page.split_once('?').unwrap_or((page, ""));
-        Self { path: path.to_owned(), query: Parameters::parse(query.as_bytes()), ..self }
+        Self {
+            path: path.to_owned(),
+            query: Parameters::parse(query.as_bytes()),
+            ..self
+        }
     }
 
     pub(crate) fn texts(&self) -> &'static Texts {
@@ -80,7 +95,11 @@ impl PageRequest {
 
     /// Returns the link to this page with a refresh interval. The default interval is left out.
     pub(crate) fn here_every(&self, every: u32) -> String {
-        let value = if every == REFRESH_INTERVALS[0] { String::new() } else { every.to_string() };
+        let value = if every == REFRESH_INTERVALS[0] {
+            String::new()
+        } else {
+            every.to_string()
+        };
         self.here_with("every", &value)
     }
 
@@ -97,17 +116,31 @@ impl PageRequest {
     /// Returns the absolute path of this page, which begins with `/console`, with another value in its query.
     pub(crate) fn path_with(&self, name: &str, value: &str) -> String {
         let query = self.query.with(name, value);
-        if query.is_empty() { self.path.clone() } else { format!("{}?{query}", self.path) }
+        if query.is_empty() {
+            self.path.clone()
+        } else {
+            format!("{}?{query}", self.path)
+        }
     }
 }
 
 /// Returns the language that the user has chosen, or else the one that the browser prefers.
 pub(crate) fn language(headers: &HeaderMap) -> Language {
-    let cookies =
-        headers.get_all(COOKIE).iter().filter_map(|value| value.to_str().ok()).flat_map(|value| value.split(';'));
+    let cookies = headers
+        .get_all(COOKIE)
+        .iter()
+        .filter_map(|value| value.to_str().ok())
+        .flat_map(|value| value.split(';'));
     let mut pairs = cookies.filter_map(|cookie| cookie.trim().split_once('='));
-    let chosen = pairs.find(|(name, _)| *name == LANGUAGE_COOKIE).and_then(|(_, code)| Language::parse(code));
-    let accepted = || headers.get(ACCEPT_LANGUAGE).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    let chosen = pairs
+        .find(|(name, _)| *name == LANGUAGE_COOKIE)
+        .and_then(|(_, code)| Language::parse(code));
+    let accepted = || {
+        headers
+            .get(ACCEPT_LANGUAGE)
+            .and_then(|value| value.to_str().ok())
+            .unwrap_or_default()
+    };
     chosen.unwrap_or_else(|| Language::preferred(accepted()))
 }
 
@@ -116,8 +149,15 @@ mod tests {
     use super::*;
 
     fn request(uri: &str, headers: &[(&'static str, &'static str)]) -> PageRequest {
-        let visitor = Visitor { name: "alice".to_owned(), role: Role::Act, address: None };
-        let headers = headers.iter().map(|(name, value)| (name.parse().unwrap(), value.parse().unwrap())).collect();
+        let visitor = Visitor {
+            name: "alice".to_owned(),
+            role: Role::Act,
+            address: None,
+        };
+        let headers = headers
+            .iter()
+            .map(|(name, value)| (name.parse().unwrap(), value.parse().unwrap()))
+            .collect();
         PageRequest::new(visitor, &uri.parse().unwrap(), &headers)
     }
 
@@ -133,7 +173,11 @@ mod tests {
         assert_eq!(slow.here(), "?reason=a+b&every=15");
         assert_eq!(slow.here_with("every", ""), "?reason=a+b");
         let failed = request("/console/act/parked-drop", &[]).with_page("/console/parked?reason=a");
-        assert_eq!(failed.here(), "../parked?reason=a", "the page of an action cannot be opened");
+        assert_eq!(
+            failed.here(),
+            "../parked?reason=a",
+            "the page of an action cannot be opened"
+        );
         assert_eq!(request("/console?every=1", &[]).every, 2, "other intervals are ignored");
     }
 
@@ -141,7 +185,13 @@ mod tests {
     fn the_chosen_language_has_precedence_over_the_browsers() {
         let chinese = ("accept-language", "zh-CN");
         assert_eq!(request("/console", &[chinese]).language, Language::Chinese);
-        assert_eq!(request("/console", &[chinese, ("cookie", "a=b; overdue_language=en")]).language, Language::English);
-        assert_eq!(request("/console", &[chinese, ("cookie", "overdue_language=xx")]).language, Language::Chinese);
+        assert_eq!(
+            request("/console", &[chinese, ("cookie", "a=b; overdue_language=en")]).language,
+            Language::English
+        );
+        assert_eq!(
+            request("/console", &[chinese, ("cookie", "overdue_language=xx")]).language,
+            Language::Chinese
+        );
     }
 }

@@ -10,7 +10,11 @@ impl Parameters {
     /// Parses a query or the body of a form. Zero bytes are removed, because PostgreSQL rejects texts that contain
     /// them.
     pub(crate) fn parse(text: &[u8]) -> Self {
-        Self(parse(text).map(|(name, value)| (name.into_owned(), value.replace('\0', ""))).collect())
+        Self(
+            parse(text)
+                .map(|(name, value)| (name.into_owned(), value.replace('\0', "")))
+                .collect(),
+        )
     }
 
     /// Returns the first value of this name without surrounding blanks, or an empty text.
@@ -30,19 +34,27 @@ impl Parameters {
 
     /// Returns all values of this name that are numbers.
     pub(crate) fn numbers(&self, name: &str) -> Vec<i64> {
-        self.values(name).filter_map(|value| value.trim().parse().ok()).collect()
+        self.values(name)
+            .filter_map(|value| value.trim().parse().ok())
+            .collect()
     }
 
     /// Returns a query in which this name has only the given value. An empty value removes the name.
     pub(crate) fn with(&self, name: &str, value: &str) -> String {
-        let others =
-            self.0.iter().filter(|(other, _)| other != name).map(|(name, value)| (name.as_str(), value.as_str()));
+        let others = self
+            .0
+            .iter()
+            .filter(|(other, _)| other != name)
+            .map(|(name, value)| (name.as_str(), value.as_str()));
         let all = others.chain(Some((name, value)).filter(|(_, value)| !value.is_empty()));
         Serializer::new(String::new()).extend_pairs(all).finish()
     }
 
     fn values(&self, name: &str) -> impl Iterator<Item = &str> {
-        self.0.iter().filter(move |(other, _)| other == name).map(|(_, value)| value.as_str())
+        self.0
+            .iter()
+            .filter(move |(other, _)| other == name)
+            .map(|(_, value)| value.as_str())
     }
 }
 
@@ -54,7 +66,11 @@ mod tests {
     fn parameters_are_parsed_and_written_again() {
         let parameters = Parameters::parse(b"id=1&id=2&id=x&note=+a%20%00b+&empty=");
         assert_eq!(
-            (parameters.numbers("id"), parameters.get("note"), parameters.optional("empty")),
+            (
+                parameters.numbers("id"),
+                parameters.get("note"),
+                parameters.optional("empty")
+            ),
             (vec![1, 2], "a b", None)
         );
         assert_eq!(parameters.exact("note"), Some(" a b "));

@@ -20,7 +20,11 @@ pub(crate) fn relative(requested: &str, path: &str) -> String {
     // Without `./`, an empty reference or a query alone would lead to the requested page, and `//host` or `scheme:` to
     // another site.
     let first_segment = reference.split(['/', '?']).next().unwrap_or_default();
-    if first_segment.is_empty() || first_segment.contains(':') { format!("./{reference}") } else { reference }
+    if first_segment.is_empty() || first_segment.contains(':') {
+        format!("./{reference}")
+    } else {
+        reference
+    }
 }
 
 #[cfg(test)]
@@ -31,15 +35,33 @@ mod tests {
 
     #[test]
     fn references_lead_to_their_pages_below_any_path() {
-        let paths =
-            ["/console/", "/console/lanes", "/console/orders/a.b%3Ac", "/console/orders?id=..", "/console/?every=5"];
-        for outside in ["http://127.0.0.1:8080", "https://tools.example/overdue", "https://tools.example/a/b"] {
-            for from in ["/console", "/console/", "/console/lanes", "/console/orders/A%2F1", "/console/act/parked-drop"]
-            {
+        let paths = [
+            "/console/",
+            "/console/lanes",
+            "/console/orders/a.b%3Ac",
+            "/console/orders?id=..",
+            "/console/?every=5",
+        ];
+        for outside in [
+            "http://127.0.0.1:8080",
+            "https://tools.example/overdue",
+            "https://tools.example/a/b",
+        ] {
+            for from in [
+                "/console",
+                "/console/",
+                "/console/lanes",
+                "/console/orders/A%2F1",
+                "/console/act/parked-drop",
+            ] {
                 let page: Url = format!("{outside}{from}").parse().unwrap();
                 for to in paths {
                     let reference = relative(from, to);
-                    assert_eq!(page.join(&reference).unwrap().as_str(), format!("{outside}{to}"), "{from} {reference}");
+                    assert_eq!(
+                        page.join(&reference).unwrap().as_str(),
+                        format!("{outside}{to}"),
+                        "{from} {reference}"
+                    );
                 }
                 let start = page.join(&relative(from, "/console")).unwrap();
                 assert_eq!(start.as_str(), format!("{outside}/console/"));
@@ -47,15 +69,27 @@ mod tests {
         }
         // The folder of the pages may have another name.
         let page: Url = "https://tools.example/ops/lanes".parse().unwrap();
-        assert_eq!(page.join(&relative("/console/lanes", "/console")).unwrap().path(), "/ops/");
+        assert_eq!(
+            page.join(&relative("/console/lanes", "/console")).unwrap().path(),
+            "/ops/"
+        );
     }
 
     #[test]
     fn no_path_leads_to_another_site() {
         let page: Url = "https://tools.example/console/language".parse().unwrap();
-        for to in ["/console/https://evil.example", "/console/javascript:x", "/console///evil.example", "/console//a"] {
+        for to in [
+            "/console/https://evil.example",
+            "/console/javascript:x",
+            "/console///evil.example",
+            "/console//a",
+        ] {
             let reference = relative("/console/language", to);
-            assert_eq!(page.join(&reference).unwrap().as_str(), format!("https://tools.example{to}"), "{reference}");
+            assert_eq!(
+                page.join(&reference).unwrap().as_str(),
+                format!("https://tools.example{to}"),
+                "{reference}"
+            );
         }
     }
 }

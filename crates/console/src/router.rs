@@ -79,28 +79,38 @@ pub fn router(context: Context) -> Router {
         .layer(from_fn_with_state(Arc::clone(&console), authenticate))
         .with_state(console);
     // Assets need no login, because the page that asks for the password loads them, too.
-    pages.route("/console/assets/{name}", get(asset::serve)).layer(from_fn(add_security_headers))
+    pages
+        .route("/console/assets/{name}", get(asset::serve))
+        .layer(from_fn(add_security_headers))
 }
 
 /// Adds the headers that every response has.
 async fn add_security_headers(request: Request, next: Next) -> Response {
     let mut response = next.run(request).await;
     let headers = response.headers_mut();
-    headers.insert("content-security-policy", HeaderValue::from_static(CONTENT_SECURITY_POLICY));
+    headers.insert(
+        "content-security-policy",
+        HeaderValue::from_static(CONTENT_SECURITY_POLICY),
+    );
     // With `no-referrer`, browsers would send `Origin: null` with the console's own forms, which `access.rs` refuses.
     headers.insert("referrer-policy", HeaderValue::from_static("same-origin"));
     headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     headers.insert("cross-origin-opener-policy", HeaderValue::from_static("same-origin"));
     headers.insert("cross-origin-resource-policy", HeaderValue::from_static("same-origin"));
     headers.insert(VARY, HeaderValue::from_static("Cookie, Accept-Language"));
-    headers.entry(CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
+    headers
+        .entry(CACHE_CONTROL)
+        .or_insert(HeaderValue::from_static("no-store"));
     response
 }
 
 /// Identifies the user, and adds the [`PageRequest`] that the handlers need.
 async fn authenticate(console: ConsoleState, mut request: Request, next: Next) -> Response {
     let peer = request.extensions().get::<IpAddr>().copied();
-    let original = request.extensions().get::<OriginalUri>().map(|OriginalUri(uri)| uri.path().to_owned());
+    let original = request
+        .extensions()
+        .get::<OriginalUri>()
+        .map(|OriginalUri(uri)| uri.path().to_owned());
     if original.is_some_and(|original| original != request.uri().path()) {
         // The request came with a path prefix, which `api/src/prefix.rs` has removed. The proxy may authenticate only
         // paths that begin with `/console`. On other paths a client could send the header with the user's name itself,
@@ -109,7 +119,12 @@ async fn authenticate(console: ConsoleState, mut request: Request, next: Next) -
     }
     let (path, language) = (request.uri().path().to_owned(), language(request.headers()));
     let no_access = |status, why: &str| failure::no_access(&path, status, language, why);
-    match console.context.access.authenticate(request.version(), request.headers(), peer).await {
+    match console
+        .context
+        .access
+        .authenticate(request.version(), request.headers(), peer)
+        .await
+    {
         Ok(visitor) => {
             let page_request = PageRequest::new(visitor, request.uri(), request.headers());
             request.extensions_mut().insert(page_request);
@@ -124,7 +139,11 @@ async fn authenticate(console: ConsoleState, mut request: Request, next: Next) -
                 tracing::warn!(?peer, more, "console login failed: wrong user name or password");
             }
             let challenge = [(WWW_AUTHENTICATE, "Basic realm=\"Overdue\", charset=\"UTF-8\"")];
-            (challenge, no_access(StatusCode::UNAUTHORIZED, language.texts().login_required)).into_response()
+            (
+                challenge,
+                no_access(StatusCode::UNAUTHORIZED, language.texts().login_required),
+            )
+                .into_response()
         }
     }
 }
@@ -149,13 +168,21 @@ async fn authorize(
 
 /// Records a refused action and responds with the reason. The action is refused even if it cannot be recorded.
 async fn refuse(console: &Console, page_request: &PageRequest, request: Request, why: &str) -> Response {
-    let action = request.uri().path().strip_prefix("/console/act/").and_then(|slug| slug.parse().ok());
+    let action = request
+        .uri()
+        .path()
+        .strip_prefix("/console/act/")
+        .and_then(|slug| slug.parse().ok());
     let body = to_bytes(request.into_body(), FORM_BYTES_MAX).await.unwrap_or_default();
     let refused = new_record(&page_request.visitor, action, &Parameters::parse(&body));
     if !console.refusal_limiter.allows(&refused.operator) {
         if let Some(more) = console.warnings.lets_through("refusals") {
             let operator = refused.operator;
-            tracing::warn!(operator, more, "too many refused actions of this operator; some are not recorded");
+            tracing::warn!(
+                operator,
+                more,
+                "too many refused actions of this operator; some are not recorded"
+            );
         }
     } else if let Err(error) = OperatorActions::new(console.client()).refused(&refused, why).await {
         tracing::warn!(%error, "cannot record a refused action");
@@ -169,8 +196,16 @@ async fn run_action(
     Path(slug): Path<String>,
     body: Bytes,
 ) -> Response {
-    let Ok(action) = slug.parse() else { return failure::not_found(&console, page).await };
-    crate::actions::run(ActionRequest { console, page, action, form: Parameters::parse(&body) }).await
+    let Ok(action) = slug.parse() else {
+        return failure::not_found(&console, page).await;
+    };
+    crate::actions::run(ActionRequest {
+        console,
+        page,
+        action,
+        form: Parameters::parse(&body),
+    })
+    .await
 }
 
 async fn not_found(console: ConsoleState, Extension(request): Extension<PageRequest>) -> Response {
@@ -179,11 +214,16 @@ async fn not_found(console: ConsoleState, Extension(request): Extension<PageRequ
 
 /// Stores the chosen language in a cookie for a year, and redirects back to the page.
 async fn choose_language(Extension(request): Extension<PageRequest>) -> Response {
-    let back = Some(request.query.get("back")).filter(|back| is_console_path(back)).unwrap_or("/console");
+    let back = Some(request.query.get("back"))
+        .filter(|back| is_console_path(back))
+        .unwrap_or("/console");
     let language = Language::parse(request.query.get("to")).unwrap_or(request.language);
     // The cookie has no `Path`, so the browser applies it to the folder of this URL. That is the console's root, also
     // if a proxy serves the console at another path.
-    let cookie = format!("{LANGUAGE_COOKIE}={}; Max-Age=31536000; SameSite=Lax; HttpOnly", language.code());
+    let cookie = format!(
+        "{LANGUAGE_COOKIE}={}; Max-Age=31536000; SameSite=Lax; HttpOnly",
+        language.code()
+    );
     ([(SET_COOKIE, cookie)], Redirect::to(&request.link_to(back))).into_response()
 }
 
@@ -203,9 +243,15 @@ mod tests {
         for path in ["/console", "/console/orders/A%2F1?every=5", "/console?every=5"] {
             assert!(is_console_path(path), "{path:?}");
         }
-        for path in
-            ["", "//evil", "/consoles", "https://evil/console/", "/console/\\evil", "/console/\r\nx: y", "/orders"]
-        {
+        for path in [
+            "",
+            "//evil",
+            "/consoles",
+            "https://evil/console/",
+            "/console/\\evil",
+            "/console/\r\nx: y",
+            "/orders",
+        ] {
             assert!(!is_console_path(path), "{path:?}");
         }
     }

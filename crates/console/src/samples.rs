@@ -23,7 +23,10 @@ pub(crate) fn now() -> OffsetDateTime {
 
 pub(crate) fn waiting(number: u64, age_s: u64) -> Waiting {
     let oldest = (number > 0).then(|| now() - Duration::from_secs(age_s));
-    Waiting { count: Count { number, is_more: false }, oldest }
+    Waiting {
+        count: Count { number, is_more: false },
+        oldest,
+    }
 }
 
 /// Returns a process with the roles that every deployment needs.
@@ -46,11 +49,19 @@ pub(crate) fn process() -> ProcessRow {
         fired: 0,
         rescued: 0,
     };
-    ProcessRow { heartbeat, seen_at: now(), silent_for: Duration::ZERO, up_for: Duration::from_secs(9_000) }
+    ProcessRow {
+        heartbeat,
+        seen_at: now(),
+        silent_for: Duration::ZERO,
+        up_for: Duration::from_secs(9_000),
+    }
 }
 
 pub(crate) fn database() -> DatabaseState {
-    let lateness = Lateness { counts: vec![0, 900, 180], max: Duration::from_millis(48) };
+    let lateness = Lateness {
+        counts: vec![0, 900, 180],
+        max: Duration::from_millis(48),
+    };
     let gateway = RegisteredGateway {
         name: "wechat".to_owned(),
         account: None,
@@ -66,8 +77,14 @@ pub(crate) fn database() -> DatabaseState {
         overview: Overview {
             now: now(),
             overdue: waiting(0, 0),
-            due_in_an_hour: Count { number: 10_000, is_more: true },
-            due_in_minutes: Count { number: 1_204, is_more: false },
+            due_in_an_hour: Count {
+                number: 10_000,
+                is_more: true,
+            },
+            due_in_minutes: Count {
+                number: 1_204,
+                is_more: false,
+            },
             timeouts: waiting(12, 1),
             events: waiting(3, 1),
             timers_overdue: waiting(0, 0),
@@ -77,7 +94,13 @@ pub(crate) fn database() -> DatabaseState {
             is_swept: true,
         },
         processes: vec![process()],
-        minutes: Arc::new(vec![Totals { at, lateness, paid: Some(3_713), parked_messages: None, outbox_rows: None }]),
+        minutes: Arc::new(vec![Totals {
+            at,
+            lateness,
+            paid: Some(3_713),
+            parked_messages: None,
+            outbox_rows: None,
+        }]),
         groups: Vec::new(),
         gateways: vec![gateway],
         stopped: Vec::new(),
@@ -94,17 +117,36 @@ pub(crate) fn queue(name: &str, messages: Option<u64>, consumers: u64) -> QueueS
 
 /// Returns lanes, one due queue and the queue of parked messages, in this order.
 pub(crate) fn queues() -> Vec<QueueState> {
-    let lanes = [("30s", 41), ("1m", 122), ("10m", 2_310), ("30m", 18_742), ("1h", 96), ("2d", 7)];
+    let lanes = [
+        ("30s", 41),
+        ("1m", 122),
+        ("10m", 2_310),
+        ("30m", 18_742),
+        ("1h", 96),
+        ("2d", 7),
+    ];
     let lanes = lanes.map(|(lane, messages)| queue(&format!("overdue.v1.delay.{lane}"), Some(messages), 0));
-    lanes.into_iter().chain([queue("overdue.v1.due.0", Some(4), 2), queue("overdue.v1.parked", Some(0), 1)]).collect()
+    lanes
+        .into_iter()
+        .chain([
+            queue("overdue.v1.due.0", Some(4), 2),
+            queue("overdue.v1.parked", Some(0), 1),
+        ])
+        .collect()
 }
 
 pub(crate) fn responding<T>(value: T) -> LastResponse<T> {
-    LastResponse { last: Some((Arc::new(value), now())), outage: None }
+    LastResponse {
+        last: Some((Arc::new(value), now())),
+        outage: None,
+    }
 }
 
 pub(crate) fn unreachable_server<T>() -> LastResponse<T> {
-    LastResponse { last: None, outage: Some((now(), "connection refused".to_owned())) }
+    LastResponse {
+        last: None,
+        outage: Some((now(), "connection refused".to_owned())),
+    }
 }
 
 pub(crate) fn layout(
@@ -112,10 +154,22 @@ pub(crate) fn layout(
     database: LastResponse<DatabaseState>,
     queues: LastResponse<Vec<QueueState>>,
 ) -> Layout {
-    let visitor = Visitor { name: "alice".to_owned(), role: Role::Act, address: None };
+    let visitor = Visitor {
+        name: "alice".to_owned(),
+        role: Role::Act,
+        address: None,
+    };
     let headers = HeaderMap::from_iter([("accept-language".parse().unwrap(), language.code().parse().unwrap())]);
     let request = PageRequest::new(visitor, &"/console".parse().unwrap(), &headers);
     let t = request.texts();
     let snapshot = Snapshot { database, queues };
-    Layout { request, t, title: t.now.to_owned(), snapshot, now: now(), notice: None, refreshes: true }
+    Layout {
+        request,
+        t,
+        title: t.now.to_owned(),
+        snapshot,
+        now: now(),
+        notice: None,
+        refreshes: true,
+    }
 }

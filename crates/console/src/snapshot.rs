@@ -95,13 +95,19 @@ const UNDER_WAY_MAX: i64 = 50;
 
 impl<T> Clone for LastResponse<T> {
     fn clone(&self) -> Self {
-        Self { last: self.last.clone(), outage: self.outage.clone() }
+        Self {
+            last: self.last.clone(),
+            outage: self.outage.clone(),
+        }
     }
 }
 
 impl<T> Default for LastResponse<T> {
     fn default() -> Self {
-        Self { last: None, outage: None }
+        Self {
+            last: None,
+            outage: None,
+        }
     }
 }
 
@@ -114,7 +120,10 @@ impl<T> LastResponse<T> {
         match response {
             Ok(value) => (self.last, self.outage) = (Some((Arc::new(value), OffsetDateTime::now_utc())), None),
             Err(error) => {
-                let since = self.outage.as_ref().map_or_else(OffsetDateTime::now_utc, |(since, _)| *since);
+                let since = self
+                    .outage
+                    .as_ref()
+                    .map_or_else(OffsetDateTime::now_utc, |(since, _)| *since);
                 self.outage = Some((since, error));
             }
         }
@@ -135,7 +144,12 @@ impl DatabaseState {
 
 impl Snapshots {
     pub(crate) fn new(client: Client, queues: Queues) -> Self {
-        Self { client, queues, state: Mutex::default(), refreshing: tokio::sync::Mutex::default() }
+        Self {
+            client,
+            queues,
+            state: Mutex::default(),
+            refreshing: tokio::sync::Mutex::default(),
+        }
     }
 
     /// Returns true if the process has access to RabbitMQ.
@@ -154,7 +168,11 @@ impl Snapshots {
         let refreshed_at = self.state().refreshed_at;
         if refreshed_at.is_none_or(|at| at.elapsed() >= FRESH_FOR) {
             let refresh = tokio::spawn(Arc::clone(self).refresh());
-            let wait = if refreshed_at.is_some() { WAIT } else { 2 * RESPONSE_TIMEOUT };
+            let wait = if refreshed_at.is_some() {
+                WAIT
+            } else {
+                2 * RESPONSE_TIMEOUT
+            };
             // A refresh that takes longer goes on in its task.
             let _ = timeout(wait, refresh).await;
         }
@@ -180,13 +198,21 @@ impl Snapshots {
         let (is_old, queues_are_old) = {
             let state = self.state();
             let is_old = state.refreshed_at.is_none_or(|at| at.elapsed() >= FRESH_FOR);
-            let queues_are_old = state.queues_refreshed_at.is_none_or(|at| at.elapsed() >= QUEUES_FRESH_FOR);
+            let queues_are_old = state
+                .queues_refreshed_at
+                .is_none_or(|at| at.elapsed() >= QUEUES_FRESH_FOR);
             (is_old, queues_are_old)
         };
         if !is_old {
             return;
         }
-        let queues = async { if queues_are_old { self.queues.query().await } else { None } };
+        let queues = async {
+            if queues_are_old {
+                self.queues.query().await
+            } else {
+                None
+            }
+        };
         let (database, queues) = tokio::join!(within_timeout(load_database_state(&self.client)), queues);
         let mut state = self.state();
         state.snapshot.database.update(database);
@@ -250,7 +276,10 @@ mod tests {
         response.update(Err("refused".to_owned()));
         let since = response.outage.clone().unwrap().0;
         response.update(Err("silent".to_owned()));
-        assert_eq!((response.value(), response.outage.clone().unwrap()), (Some(&1), (since, "silent".to_owned())));
+        assert_eq!(
+            (response.value(), response.outage.clone().unwrap()),
+            (Some(&1), (since, "silent".to_owned()))
+        );
         response.update(Ok(2));
         assert_eq!((response.value(), response.outage.clone()), (Some(&2), None));
     }

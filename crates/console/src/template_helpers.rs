@@ -82,7 +82,12 @@ impl Layout {
     }
 
     pub(crate) fn time_of(&self, moment: &Moment) -> String {
-        let Moment { machine, utc, distance, is_ahead } = moment;
+        let Moment {
+            machine,
+            utc,
+            distance,
+            is_ahead,
+        } = moment;
         let distance = duration_in(*distance, self.request.language);
         let distance = fill(if *is_ahead { self.t.in_time } else { self.t.ago }, &[&distance]);
         format!("<time datetime=\"{machine}\">{utc} UTC</time> <span class=\"ago\">{distance}</span>")
@@ -123,12 +128,20 @@ impl Layout {
     /// Returns the attribute that disables a button for users with the role `look`, or for everybody if there is
     /// a reason.
     pub(crate) fn disabled_if(&self, why_not: &Option<String>) -> &'static str {
-        if why_not.is_some() { " disabled" } else { self.disabled() }
+        if why_not.is_some() {
+            " disabled"
+        } else {
+            self.disabled()
+        }
     }
 
     /// Returns the help text below a button: the reason why the button is disabled, or `otherwise` if it is enabled.
     pub(crate) fn hint<'a>(&'a self, why_not: &'a Option<String>, otherwise: &'a str) -> &'a str {
-        if self.may_act() { why_not.as_deref().unwrap_or(otherwise) } else { self.t.why_disabled }
+        if self.may_act() {
+            why_not.as_deref().unwrap_or(otherwise)
+        } else {
+            self.t.why_disabled
+        }
     }
 
     /// As `hint`, for a button that only the user's role can disable.

@@ -66,7 +66,10 @@ impl Users {
         let bad = |reason: String| InvalidUsers(format!("{}: {reason}", file.display()));
         let text = text::read(file).map_err(|error| bad(error.to_string()))?;
         let users = Self::parse(&text).map_err(|InvalidUsers(reason)| bad(reason))?;
-        Ok(Self { source: Some(file.to_owned()), ..users })
+        Ok(Self {
+            source: Some(file.to_owned()),
+            ..users
+        })
     }
 
     /// Reads the file again, and returns its users if they or their passwords have changed.
@@ -77,7 +80,10 @@ impl Users {
 
     /// Parses the content of a file.
     pub fn parse(text: &str) -> Result<Self, InvalidUsers> {
-        Ok(Self { by_name: users_file::parse(text)?, ..Self::none() })
+        Ok(Self {
+            by_name: users_file::parse(text)?,
+            ..Self::none()
+        })
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -97,13 +103,20 @@ impl Users {
         from: Option<IpAddr>,
     ) -> Result<Option<Role>, TooManyAttempts> {
         let credentials = self.fingerprint(name, password);
-        let earlier = self.logins.lock().unwrap_or_else(PoisonError::into_inner).get(&credentials).cloned();
+        let earlier = self
+            .logins
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .get(&credentials)
+            .cloned();
         if let Some(user) = earlier {
             return Ok(user.map(|name| self.role_of(&name)));
         }
         self.attempts.retain_recent();
         let limited_name = name.chars().take(NAME_BYTES_MAX).collect();
-        self.attempts.check_key(&(from, limited_name)).map_err(|_| TooManyAttempts)?;
+        self.attempts
+            .check_key(&(from, limited_name))
+            .map_err(|_| TooManyAttempts)?;
         let user = self.is_password_of(name, password).await.then(|| name.to_owned());
         let role = user.as_deref().map(|name| self.role_of(name));
         let mut logins = self.logins.lock().unwrap_or_else(PoisonError::into_inner);
@@ -166,11 +179,22 @@ mod tests {
     #[tokio::test]
     async fn only_the_right_password_is_accepted() {
         let hash = hash_password("correct horse").unwrap();
-        let users =
-            Users::parse(&format!("[alice]\nrole = \"act\"\npassword = \"{hash}\"\n[bob]\nrole = \"look\"\n")).unwrap();
+        let users = Users::parse(&format!(
+            "[alice]\nrole = \"act\"\npassword = \"{hash}\"\n[bob]\nrole = \"look\"\n"
+        ))
+        .unwrap();
         assert_eq!(users.log_in("alice", "correct horse", None).await, Ok(Some(Role::Act)));
-        assert_eq!(users.log_in("alice", "correct horse", None).await, Ok(Some(Role::Act)), "from the stored result");
-        for (name, password) in [("alice", "Correct horse"), ("alice", ""), ("bob", ""), ("carol", "correct horse")] {
+        assert_eq!(
+            users.log_in("alice", "correct horse", None).await,
+            Ok(Some(Role::Act)),
+            "from the stored result"
+        );
+        for (name, password) in [
+            ("alice", "Correct horse"),
+            ("alice", ""),
+            ("bob", ""),
+            ("carol", "correct horse"),
+        ] {
             assert_eq!(users.log_in(name, password, None).await, Ok(None), "{name}");
         }
         assert_eq!(
@@ -182,8 +206,10 @@ mod tests {
     #[tokio::test]
     async fn guesses_are_limited_without_locking_out_others() {
         let hash = hash_password("correct horse").unwrap();
-        let users =
-            Users::parse(&format!("[alice]\nrole = \"act\"\n[bob]\nrole = \"look\"\npassword = \"{hash}\"")).unwrap();
+        let users = Users::parse(&format!(
+            "[alice]\nrole = \"act\"\n[bob]\nrole = \"look\"\npassword = \"{hash}\""
+        ))
+        .unwrap();
         let from = |address: &str| Some(address.parse().unwrap());
         let mut refused = 0;
         for guess in 0..25 {
@@ -191,7 +217,11 @@ mod tests {
                 usize::from(users.log_in("alice", &guess.to_string(), from("10.0.0.1")).await == Err(TooManyAttempts));
         }
         assert!(refused > 0);
-        assert_eq!(users.log_in("alice", "x", from("10.0.0.2")).await, Ok(None), "another address has its own limit");
+        assert_eq!(
+            users.log_in("alice", "x", from("10.0.0.2")).await,
+            Ok(None),
+            "another address has its own limit"
+        );
         // Behind a proxy, other users have the same address.
         let bob = async |password| users.log_in("bob", password, from("10.0.0.1")).await;
         for _ in 0..50 {
@@ -209,7 +239,11 @@ mod tests {
         let folder = std::env::temp_dir().join(format!("overdue-password-file-{}", std::process::id()));
         let (list, secret) = (folder.join("users.toml"), folder.join("secret"));
         std::fs::create_dir_all(&folder).unwrap();
-        std::fs::write(&list, format!("[alice]\nrole = \"act\"\npassword_file = '{}'", secret.display())).unwrap();
+        std::fs::write(
+            &list,
+            format!("[alice]\nrole = \"act\"\npassword_file = '{}'", secret.display()),
+        )
+        .unwrap();
         std::fs::write(&secret, "\u{feff}correct horse\r\n").unwrap();
         let users = Users::read(&list).unwrap();
         assert_eq!(users.log_in("alice", "correct horse", None).await, Ok(Some(Role::Act)));
@@ -230,15 +264,21 @@ mod tests {
 
     #[test]
     fn a_hash_counts_against_the_limit_after_its_client_has_left() {
-        let runtime =
-            tokio::runtime::Builder::new_current_thread().enable_time().max_blocking_threads(1).build().unwrap();
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_time()
+            .max_blocking_threads(1)
+            .build()
+            .unwrap();
         let users = Users::parse("[alice]\nrole = \"act\"").unwrap();
         // The only thread for hashes is kept busy, so that the hash cannot end.
         let (release, released) = std::sync::mpsc::channel::<()>();
         runtime.spawn_blocking(move || released.recv());
         let left = runtime
             .block_on(async { tokio::time::timeout(std::time::Duration::ZERO, users.verify(DECOY_HASH, "x")).await });
-        assert_eq!((left.is_err(), users.hashing.available_permits()), (true, HASHING_MAX - 1));
+        assert_eq!(
+            (left.is_err(), users.hashing.available_permits()),
+            (true, HASHING_MAX - 1)
+        );
         drop(release);
     }
 }

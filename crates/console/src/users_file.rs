@@ -79,9 +79,14 @@ pub(crate) fn parse(text: &str) -> Result<BTreeMap<String, User>, InvalidUsers> 
         InvalidUsers(format!("{place}{}", error.message()))
     })?;
     if entries.is_empty() {
-        return Err(InvalidUsers("the file lists no users; docs/console.md has an example".to_owned()));
+        return Err(InvalidUsers(
+            "the file lists no users; docs/console.md has an example".to_owned(),
+        ));
     }
-    entries.into_iter().map(|(name, entry)| user(&name, entry).map(|user| (name, user)).map_err(InvalidUsers)).collect()
+    entries
+        .into_iter()
+        .map(|(name, entry)| user(&name, entry).map(|user| (name, user)).map_err(InvalidUsers))
+        .collect()
 }
 
 fn user(name: &str, entry: Entry) -> Result<User, String> {
@@ -93,7 +98,9 @@ fn user(name: &str, entry: Entry) -> Result<User, String> {
     let password = match (entry.password, entry.password_file) {
         (Some(_), Some(_)) => return Err(format!("{name} has both `password` and `password_file`: remove one")),
         (Some(hash), None) if PasswordHash::new(&hash).is_err() => {
-            return Err(format!("the password of {name} is not a hash: create one with `overdue console-password`"));
+            return Err(format!(
+                "the password of {name} is not a hash: create one with `overdue console-password`"
+            ));
         }
         (Some(hash), None) => Some(Password::Argon2(hash)),
         (None, Some(file)) => Some(
@@ -102,7 +109,10 @@ fn user(name: &str, entry: Entry) -> Result<User, String> {
         ),
         (None, None) => None,
     };
-    Ok(User { role: entry.role, password })
+    Ok(User {
+        role: entry.role,
+        password,
+    })
 }
 
 fn read_password(file: &Path) -> Result<Password, String> {
@@ -113,7 +123,9 @@ fn read_password(file: &Path) -> Result<Password, String> {
     let text = text::read(file).map_err(|error| error.to_string())?;
     let password = text::without_line_end(&text);
     if password.contains('\n') || password.chars().count() < PASSWORD_CHARACTERS_MIN {
-        return Err(format!("it must contain one line of at least {PASSWORD_CHARACTERS_MIN} characters"));
+        return Err(format!(
+            "it must contain one line of at least {PASSWORD_CHARACTERS_MIN} characters"
+        ));
     }
     // Otherwise the hash itself would be the password, and hashes are not kept secret.
     if password.starts_with("$argon2") {
@@ -155,7 +167,10 @@ mod tests {
         ] {
             std::fs::write(&file, content).unwrap();
             let error = error_of(&users);
-            assert!(error.contains(cause) && error.contains("`password_file` of alice"), "{error}");
+            assert!(
+                error.contains(cause) && error.contains("`password_file` of alice"),
+                "{error}"
+            );
         }
         std::fs::remove_file(&file).unwrap();
     }

@@ -20,7 +20,12 @@ pub(crate) struct AttemptFailure {
 
 impl AttemptFailure {
     pub(crate) fn new(refused: bool, reason: String) -> Self {
-        Self { refused, is_lasting: false, reason, hidden_rows: None }
+        Self {
+            refused,
+            is_lasting: false,
+            reason,
+            hidden_rows: None,
+        }
     }
 
     /// Sets whether later attempts fail as well.

@@ -93,7 +93,10 @@ async fn log_in(
     stream.set_nodelay(true)?;
     let Ok(connector) = MakeTlsConnect::<TcpStream>::make_tls_connect(&mut tls.clone(), host);
     let captured = Arc::new(Mutex::new(None));
-    let capturing = CapturingConnector { connector, captured: Arc::clone(&captured) };
+    let capturing = CapturingConnector {
+        connector,
+        captured: Arc::clone(&captured),
+    };
     let (client, connection) = config.connect_raw(stream, capturing).await?;
     let version = connection.parameter("server_version").unwrap_or_default().to_owned();
     // The connection's future is dropped without being polled, so that it never sends the `Terminate` message that

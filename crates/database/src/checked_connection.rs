@@ -26,7 +26,12 @@ const FRESH_FOR: Duration = Duration::from_secs(1);
 impl<C> CheckedConnection<C> {
     /// Wraps a connection that was checked just now.
     pub(crate) fn now(connection: C, policies: PolicyVersion, relies_on_policies: bool) -> Self {
-        Self { connection, at: Instant::now(), policies, relies_on_policies }
+        Self {
+            connection,
+            at: Instant::now(),
+            policies,
+            relies_on_policies,
+        }
     }
 
     /// Returns true if the connection may be used without another check.

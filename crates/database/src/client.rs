@@ -46,7 +46,12 @@ impl Client {
     pub fn new(url: &DatabaseUrl, settings: &PoolSettings) -> Result<Self, DatabaseError> {
         let statement_timeout = settings.statement_timeout;
         let answer_timeout = answer_timeout(statement_timeout);
-        Ok(Self { pool: TokioPool::new(url, settings)?, statement_timeout, answer_timeout, keeps_plans: true })
+        Ok(Self {
+            pool: TokioPool::new(url, settings)?,
+            statement_timeout,
+            answer_timeout,
+            keeps_plans: true,
+        })
     }
 
     /// Replaces the time after which a silent connection counts as dead.
@@ -59,7 +64,10 @@ impl Client {
     /// small may scan the whole table, which is slow after the table has grown suddenly.
     #[must_use]
     pub fn replanning(&self) -> Self {
-        Self { keeps_plans: false, ..self.clone() }
+        Self {
+            keeps_plans: false,
+            ..self.clone()
+        }
     }
 
     /// Returns the maximum duration of a statement.
@@ -95,26 +103,41 @@ impl Client {
         // Behind a pooler that shares sessions, two open connections may report the same server process, or one
         // connection may report another process the second time.
         let sessions = [session(&first).await, session(&second).await, session(&first).await];
-        let [Ok(first), Ok(second), Ok(later)] = sessions else { return self.probe().await };
+        let [Ok(first), Ok(second), Ok(later)] = sessions else {
+            return self.probe().await;
+        };
         if first == second || first != later {
-            return Err(DatabaseError::SharedSessions { address: self.pool.address().to_owned() });
+            return Err(DatabaseError::SharedSessions {
+                address: self.pool.address().to_owned(),
+            });
         }
         Ok(())
     }
 
     /// Runs a statement and returns its rows.
     pub async fn query(&self, statement: &str, arguments: Arguments<'_>) -> Result<Vec<Row>, CallError> {
-        self.within(async |client| client.query(&self.prepare(client, statement).await?, arguments).await).await
+        self.within(async |client| client.query(&self.prepare(client, statement).await?, arguments).await)
+            .await
     }
 
     /// As [`Client::query`], with each row as a value whose fields have the names of the columns.
     pub async fn query_as<T: FromRow>(&self, statement: &str, arguments: Arguments<'_>) -> Result<Vec<T>, CallError> {
-        Ok(self.query(statement, arguments).await?.iter().map(T::try_from_row).collect::<Result<_, _>>()?)
+        Ok(self
+            .query(statement, arguments)
+            .await?
+            .iter()
+            .map(T::try_from_row)
+            .collect::<Result<_, _>>()?)
     }
 
     /// As [`Client::query`], for a statement that returns exactly one row.
     pub async fn query_one(&self, statement: &str, arguments: Arguments<'_>) -> Result<Row, CallError> {
-        self.within(async |client| client.query_one(&self.prepare(client, statement).await?, arguments).await).await
+        self.within(async |client| {
+            client
+                .query_one(&self.prepare(client, statement).await?, arguments)
+                .await
+        })
+        .await
     }
 
     /// As [`Client::query_one`], and returns the row's first column.
@@ -128,7 +151,8 @@ impl Client {
 
     /// Runs a statement and returns the number of rows that it has changed.
     pub async fn execute(&self, statement: &str, arguments: Arguments<'_>) -> Result<u64, CallError> {
-        self.within(async |client| client.execute(&self.prepare(client, statement).await?, arguments).await).await
+        self.within(async |client| client.execute(&self.prepare(client, statement).await?, arguments).await)
+            .await
     }
 
     /// Runs some work in a transaction, which is committed if the work succeeds.
@@ -153,7 +177,10 @@ impl Client {
             transaction.batch_execute("set local statement_timeout = 0").await?;
             work(transaction).await
         };
-        self.clone().answering_within(Duration::from_mins(10)).transaction(unlimited).await
+        self.clone()
+            .answering_within(Duration::from_mins(10))
+            .transaction(unlimited)
+            .await
     }
 
     /// Runs some work on one connection, within the time limit for a call. All queries above go through this function.
@@ -202,7 +229,11 @@ impl Client {
     }
 
     async fn prepare(&self, client: &ClientWrapper, statement: &str) -> Result<Statement, Error> {
-        if self.keeps_plans { client.prepare_cached(statement).await } else { client.prepare(statement).await }
+        if self.keeps_plans {
+            client.prepare_cached(statement).await
+        } else {
+            client.prepare(statement).await
+        }
     }
 }
 
@@ -221,9 +252,14 @@ fn is_connection_error(error: &Error) -> bool {
 #[must_use]
 pub fn is_conversion_error(error: &Error) -> bool {
     let text = error.to_string();
-    ["error serializing parameter", "error deserializing column", "invalid column", "expected "]
-        .iter()
-        .any(|start| text.starts_with(start))
+    [
+        "error serializing parameter",
+        "error deserializing column",
+        "invalid column",
+        "expected ",
+    ]
+    .iter()
+    .any(|start| text.starts_with(start))
 }
 
 /// Returns the process ID of the session's server process, without preparing a statement.

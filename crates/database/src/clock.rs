@@ -17,7 +17,10 @@ impl ServerTime {
     /// Starts from the server's current time.
     #[must_use]
     pub fn from(read: OffsetDateTime) -> Self {
-        Self { read, at: Instant::now() }
+        Self {
+            read,
+            at: Instant::now(),
+        }
     }
 
     /// Returns the server's current time.
@@ -29,5 +32,7 @@ impl ServerTime {
 
 /// Queries the server's current time.
 pub async fn read_clock(connection: &mut PgConnection) -> Result<OffsetDateTime, sqlx::Error> {
-    sqlx::query_scalar("select clock_timestamp()").fetch_one(connection).await
+    sqlx::query_scalar("select clock_timestamp()")
+        .fetch_one(connection)
+        .await
 }

@@ -88,7 +88,11 @@ impl Connector {
             }
             (of_purpose, of_url) => of_url.unwrap_or(of_purpose),
         };
-        let read_only = if purpose == Purpose::Replica { IN_RECOVERY } else { READ_ONLY };
+        let read_only = if purpose == Purpose::Replica {
+            IN_RECOVERY
+        } else {
+            READ_ONLY
+        };
         let state_query = format!("select {read_only}, {POLICY_VERSION}");
         Ok(Self {
             database: url.database.clone(),
@@ -98,7 +102,10 @@ impl Connector {
             binding: url.binding,
             target,
             is_external: false,
-            greeting: greeting(&session::settings(&url.settings, purpose, statement_timeout), &state_query),
+            greeting: greeting(
+                &session::settings(&url.settings, purpose, statement_timeout),
+                &state_query,
+            ),
             state_query,
             attempts: Arc::new(Reloadable::new(attempts(url))),
             url: url.clone(),
@@ -112,7 +119,12 @@ impl Connector {
         let state_query = format!("select {READ_ONLY}");
         let own = Self::new(url, Purpose::Shop, Duration::ZERO)?;
 
-        Ok(Self { is_external: true, greeting: state_query.clone(), state_query, ..own })
+        Ok(Self {
+            is_external: true,
+            greeting: state_query.clone(),
+            state_query,
+            ..own
+        })
     }
 
     /// Returns the attempts in their order.
@@ -123,13 +135,18 @@ impl Connector {
     /// Opens a connection. If all attempts fail and the URL's file contains another login now, that is tried as well.
     pub(crate) async fn connect<D: Driver>(&self, driver: &D) -> Result<D::Connection, DatabaseError> {
         let connect = |attempts| self.try_all(driver, attempts);
-        self.attempts.call(connect, Verdict::of_result, |tried| self.read_again(tried)).await
+        self.attempts
+            .call(connect, Verdict::of_result, |tried| self.read_again(tried))
+            .await
     }
 
     /// Returns the attempts for the current content of the URL's file and the password file. Returns `None` if they
     /// equal `tried`, or if the TLS settings or the database have changed, because those are read only at the start.
     fn read_again(&self, tried: &Attempts) -> Option<Attempts> {
-        let url = self.url.read_again().filter(|url| url.ssl == self.url.ssl && url.database == self.url.database)?;
+        let url = self
+            .url
+            .read_again()
+            .filter(|url| url.ssl == self.url.ssl && url.database == self.url.database)?;
         let read = attempts(&url);
         let is_same = read.iter().map(Attempt::key).eq(tried.iter().map(Attempt::key));
         (!is_same).then_some(read)
@@ -150,10 +167,15 @@ impl Connector {
         &self,
         connection: &mut CheckedConnection<C>,
     ) -> RecycleResult<DatabaseError> {
-        let rows = connection.texts(&self.state_query).await.map_err(|failed| RecycleError::message(failed.reason))?;
+        let rows = connection
+            .texts(&self.state_query)
+            .await
+            .map_err(|failed| RecycleError::message(failed.reason))?;
         let (read_only, policies) = read_state(rows);
         if !self.target.is(read_only) {
-            return Err(RecycleError::message("the server has switched between read-write and read-only"));
+            return Err(RecycleError::message(
+                "the server has switched between read-write and read-only",
+            ));
         }
         if &policies != connection.policies() {
             return Err(RecycleError::message("row security was changed"));
@@ -167,7 +189,11 @@ impl Connector {
         let (mut refused, mut is_lasting) = (false, true);
         let server = (self.address.clone(), self.target);
         let last = || LAST.lock().unwrap_or_else(PoisonError::into_inner);
-        let first = last().get(&server).copied().filter(|first| *first < attempts.len()).unwrap_or(0);
+        let first = last()
+            .get(&server)
+            .copied()
+            .filter(|first| *first < attempts.len())
+            .unwrap_or(0);
         for index in (first..attempts.len()).chain(0..first) {
             let attempt = &attempts[index];
             if attempt.only_if_refused && !refused {
@@ -180,7 +206,10 @@ impl Connector {
                     last().insert(server, index - usize::from(attempt.only_if_refused));
                     return Ok(connection);
                 }
-                Err(AttemptFailure { hidden_rows: Some(hidden), .. }) => return Err(DatabaseError::HiddenRows(hidden)),
+                Err(AttemptFailure {
+                    hidden_rows: Some(hidden),
+                    ..
+                }) => return Err(DatabaseError::HiddenRows(hidden)),
                 Err(failure) => {
                     refused = failure.refused;
                     is_lasting &= failure.is_lasting;
@@ -203,7 +232,10 @@ impl Connector {
 /// Reads the last row of an answer: whether the server rejects writes, and the version of the policies.
 fn read_state(mut answer: Vec<TextRow>) -> (bool, PolicyVersion) {
     let mut row = answer.pop().unwrap_or_default().into_iter().flatten();
-    (row.next().is_some_and(|read_only| read_only == "on"), PolicyVersion(row.next().unwrap_or_default()))
+    (
+        row.next().is_some_and(|read_only| read_only == "on"),
+        PolicyVersion(row.next().unwrap_or_default()),
+    )
 }
 
 fn greeting(settings: &[(String, String)], state: &str) -> String {
@@ -218,12 +250,19 @@ fn greeting(settings: &[(String, String)], state: &str) -> String {
 impl Attempt {
     /// Returns the properties that distinguish an attempt from others.
     fn key(&self) -> (&str, &str, Option<&str>) {
-        (&self.user, &self.address, self.password.as_ref().map(ExposeSecret::expose_secret))
+        (
+            &self.user,
+            &self.address,
+            self.password.as_ref().map(ExposeSecret::expose_secret),
+        )
     }
 }
 
 fn attempts(url: &DatabaseUrl) -> Attempts {
-    url.hosts.iter().flat_map(|host| attempts_at(host, &url.user, url.ssl.mode)).collect()
+    url.hosts
+        .iter()
+        .flat_map(|host| attempts_at(host, &url.user, url.ssl.mode))
+        .collect()
 }
 
 /// Returns the attempts for a host in libpq's order: `prefer` tries TLS first, `allow` last.
@@ -274,14 +313,21 @@ mod tests {
         type Connection = ();
 
         async fn open(&self, attempt: &Attempt) -> Result<(), AttemptFailure> {
-            self.seen.lock().unwrap().push((attempt.address.clone(), attempt.tls.is_some()));
+            self.seen
+                .lock()
+                .unwrap()
+                .push((attempt.address.clone(), attempt.tls.is_some()));
             let is_lasting = attempt.address == self.refuses_for_good;
             Err(AttemptFailure::new(self.refused, "no".to_owned()).lasting(is_lasting))
         }
     }
 
     fn tried(url: &str, refused: bool) -> (Vec<(String, bool)>, String) {
-        let never = Never { refused, refuses_for_good: "", seen: Mutex::default() };
+        let never = Never {
+            refused,
+            refuses_for_good: "",
+            seen: Mutex::default(),
+        };
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
         let error = runtime.block_on(connector(url).connect(&never)).unwrap_err();
         (never.seen.into_inner().unwrap(), error.to_string())
@@ -297,12 +343,22 @@ mod tests {
     #[test]
     fn a_refusal_lasts_only_if_no_other_server_may_accept() {
         let error = |url: &str| {
-            let never = Never { refused: false, refuses_for_good: "a:1", seen: Mutex::default() };
+            let never = Never {
+                refused: false,
+                refuses_for_good: "a:1",
+                seen: Mutex::default(),
+            };
             let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
             runtime.block_on(connector(url).connect(&never)).unwrap_err()
         };
-        assert!(matches!(error("postgres://u:p@a:1/d?sslmode=disable"), DatabaseError::Refused { .. }));
-        assert!(matches!(error("postgres://u:p@a:1,b:2/d?sslmode=disable"), DatabaseError::Unreachable { .. }));
+        assert!(matches!(
+            error("postgres://u:p@a:1/d?sslmode=disable"),
+            DatabaseError::Refused { .. }
+        ));
+        assert!(matches!(
+            error("postgres://u:p@a:1,b:2/d?sslmode=disable"),
+            DatabaseError::Unreachable { .. }
+        ));
     }
 
     /// Driver that connects to a single server, without TLS.
@@ -312,9 +368,16 @@ mod tests {
         type Connection = ();
 
         async fn open(&self, attempt: &Attempt) -> Result<(), AttemptFailure> {
-            self.1.lock().unwrap().push((attempt.address.clone(), attempt.tls.is_some()));
+            self.1
+                .lock()
+                .unwrap()
+                .push((attempt.address.clone(), attempt.tls.is_some()));
             let refused = AttemptFailure::new(true, "no".to_owned());
-            if attempt.address == self.0 && attempt.tls.is_none() { Ok(()) } else { Err(refused) }
+            if attempt.address == self.0 && attempt.tls.is_none() {
+                Ok(())
+            } else {
+                Err(refused)
+            }
         }
     }
 
@@ -323,7 +386,9 @@ mod tests {
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
         let tried = |server: &'static str| {
             let only = Only(server, Mutex::default());
-            runtime.block_on(connector("postgres://u:p@old:1,new:2/d").connect(&only)).unwrap();
+            runtime
+                .block_on(connector("postgres://u:p@old:1,new:2/d").connect(&only))
+                .unwrap();
             only.1.into_inner().unwrap()
         };
         let ways = |server: &str| [true, false].map(|tls| (server.to_owned(), tls));

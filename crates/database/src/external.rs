@@ -19,7 +19,11 @@ impl ExternalDatabase {
     /// Reads the URL's certificates, without connecting.
     pub fn new(url: DatabaseUrl) -> Result<Self, DatabaseError> {
         let connector = Connector::external(&url)?;
-        Ok(Self { url, manager: SqlxManager::new(connector.clone())?, connector })
+        Ok(Self {
+            url,
+            manager: SqlxManager::new(connector.clone())?,
+            connector,
+        })
     }
 
     /// Returns hosts, ports and database, for messages.
@@ -44,11 +48,17 @@ impl ExternalDatabase {
 
     /// Returns the time zone that new sessions get. It needs the other driver, because sqlx logs in with UTC.
     pub async fn default_time_zone(&self) -> Result<String, DatabaseError> {
-        let mut connection = self.connector.connect(&TokioManager::new(self.connector.clone())?).await?;
+        let mut connection = self
+            .connector
+            .connect(&TokioManager::new(self.connector.clone())?)
+            .await?;
 
         match connection.texts("show timezone").await {
             Ok(rows) => Ok(rows.into_iter().flatten().flatten().collect()),
-            Err(failure) => Err(DatabaseError::Unreachable { address: self.url.address(), reason: failure.reason }),
+            Err(failure) => Err(DatabaseError::Unreachable {
+                address: self.url.address(),
+                reason: failure.reason,
+            }),
         }
     }
 }

@@ -21,9 +21,15 @@ impl HiddenRows {
     pub(crate) fn by_user(rows: &[Vec<Option<String>>]) -> Vec<Self> {
         let mut found: Vec<Self> = Vec::new();
         for row in rows {
-            let [Some(user), Some(table), Some(repair)] = &row[..] else { continue };
+            let [Some(user), Some(table), Some(repair)] = &row[..] else {
+                continue;
+            };
             if found.last().is_none_or(|last| last.user != *user) {
-                found.push(Self { user: user.clone(), tables: Vec::new(), repairs: Vec::new() });
+                found.push(Self {
+                    user: user.clone(),
+                    tables: Vec::new(),
+                    repairs: Vec::new(),
+                });
             }
             if let Some(last) = found.last_mut() {
                 last.tables.push(table.clone());
@@ -77,7 +83,9 @@ mod tests {
         let mut rows = vec![row([Some("u"), None, None]), row([None, None, None])];
         assert_eq!(HiddenRows::by_user(&rows), [], "policies show all rows");
         rows.extend(["a", "b"].map(|table| row([Some("u"), Some(table), Some(&format!("alter {table}"))])));
-        let [hidden] = &HiddenRows::by_user(&rows)[..] else { panic!("one user") };
+        let [hidden] = &HiddenRows::by_user(&rows)[..] else {
+            panic!("one user")
+        };
         assert_eq!(
             hidden.to_string(),
             "row security hides rows of a, b from the user u: run `alter a; alter b`, or `alter role u bypassrls`, or \
@@ -88,7 +96,9 @@ mod tests {
         let users = HiddenRows::by_user(&rows);
         assert_eq!((users.len(), users[1].user.as_str()), (2, "v"));
         assert!(
-            users[0].to_string().starts_with("row security hides rows of a, b, c and 2 other tables from the user u: ")
+            users[0]
+                .to_string()
+                .starts_with("row security hides rows of a, b, c and 2 other tables from the user u: ")
         );
     }
 }

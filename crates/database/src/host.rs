@@ -40,7 +40,11 @@ pub(crate) fn hosts(named: &[String], ports: Option<&str>) -> Result<Vec<Host>, 
         return Err(format!("there are {} hosts and {} ports", named.len(), ports.len()));
     }
     let host = |(place, name): (usize, &String)| {
-        let port = ports.get(place).or(ports.first()).copied().filter(|port| !port.is_empty());
+        let port = ports
+            .get(place)
+            .or(ports.first())
+            .copied()
+            .filter(|port| !port.is_empty());
         // The value is not quoted in the error, because it may be part of a password.
         let not_a_port = |_| "a port is not a number from 0 to 65535".to_owned();
         let port = port.map_or(Ok(5432), |port| port.parse().map_err(not_a_port))?;
@@ -50,7 +54,11 @@ pub(crate) fn hosts(named: &[String], ports: Option<&str>) -> Result<Vec<Host>, 
             name if name.starts_with('@') => return Err(format!("{name}: abstract sockets are not supported")),
             name => HostName::Tcp(name.to_owned()),
         };
-        Ok(Host { name, port, password: None })
+        Ok(Host {
+            name,
+            port,
+            password: None,
+        })
     };
     named.iter().enumerate().map(host).collect()
 }

@@ -18,14 +18,20 @@ pub(crate) fn password_for(
 ) -> Result<Option<SecretString>, String> {
     let file = match named {
         Some(file) => PathBuf::from(file),
-        None => match variable("HOME").map(|home| Path::new(&home).join(".pgpass")).filter(|file| file.is_file()) {
+        None => match variable("HOME")
+            .map(|home| Path::new(&home).join(".pgpass"))
+            .filter(|file| file.is_file())
+        {
             Some(file) => file,
             None => return Ok(None),
         },
     };
     let metadata = std::fs::metadata(&file).map_err(|error| format!("passfile {}: {error}", file.display()))?;
     if metadata.mode() & 0o077 != 0 {
-        return Err(format!("passfile {}: other users can read it; run `chmod 600`", file.display()));
+        return Err(format!(
+            "passfile {}: other users can read it; run `chmod 600`",
+            file.display()
+        ));
     }
     let text = text::read(&file).map_err(|error| format!("passfile {}: {error}", file.display()))?;
     let name = match &host.name {
@@ -35,7 +41,9 @@ pub(crate) fn password_for(
         HostName::Unix(directory) => directory.display().to_string(),
     };
     let port = host.port.to_string();
-    let found = text.lines().find_map(|line| password_of_line(line, [&name, &port, database, user]));
+    let found = text
+        .lines()
+        .find_map(|line| password_of_line(line, [&name, &port, database, user]));
     Ok(found.map(Into::into))
 }
 
@@ -57,7 +65,10 @@ fn password_of_line(line: &str, wanted: [&str; 4]) -> Option<String> {
         }
     }
     let password = (fields.len() > wanted.len()).then(|| fields.pop()).flatten()?;
-    let fits = fields.iter().zip(wanted).all(|(field, wanted)| field == "*" || field == wanted);
+    let fits = fields
+        .iter()
+        .zip(wanted)
+        .all(|(field, wanted)| field == "*" || field == wanted);
     fits.then_some(password)
 }
 
@@ -68,10 +79,19 @@ mod tests {
     #[test]
     fn a_line_fits_by_its_four_fields() {
         let wanted = ["db", "5432", "shop", "u"];
-        assert_eq!(password_of_line("db:5432:shop:u:secret", wanted).as_deref(), Some("secret"));
-        assert_eq!(password_of_line("*:*:shop:*:p\\:w\\\\d:x", wanted).as_deref(), Some("p:w\\d:x"));
+        assert_eq!(
+            password_of_line("db:5432:shop:u:secret", wanted).as_deref(),
+            Some("secret")
+        );
+        assert_eq!(
+            password_of_line("*:*:shop:*:p\\:w\\\\d:x", wanted).as_deref(),
+            Some("p:w\\d:x")
+        );
         assert_eq!(password_of_line("::1:5432:shop:u:secret", wanted), None);
-        assert_eq!(password_of_line("\\:\\:1:*:*:*:secret", ["::1", "1", "d", "u"]).as_deref(), Some("secret"));
+        assert_eq!(
+            password_of_line("\\:\\:1:*:*:*:secret", ["::1", "1", "d", "u"]).as_deref(),
+            Some("secret")
+        );
         for line in ["", "# db:5432:shop:u:secret", "db:5432:shop:u", "db:5433:shop:u:secret"] {
             assert_eq!(password_of_line(line, wanted), None, "{line}");
         }

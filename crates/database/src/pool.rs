@@ -91,7 +91,12 @@ impl SqlxPool {
     /// Creates a pool for the servers in the URL.
     pub fn new(url: &DatabaseUrl, settings: &PoolSettings) -> Result<Self, DatabaseError> {
         let connector = Connector::new(url, settings.purpose, settings.statement_timeout)?;
-        Ok(Self(Bounded::new(SqlxManager::new(connector.clone())?, &connector, url, settings)?))
+        Ok(Self(Bounded::new(
+            SqlxManager::new(connector.clone())?,
+            &connector,
+            url,
+            settings,
+        )?))
     }
 
     /// Returns a connection as soon as one is free.
@@ -159,7 +164,12 @@ impl DerefMut for SqlxConnection {
 impl TokioPool {
     pub(crate) fn new(url: &DatabaseUrl, settings: &PoolSettings) -> Result<Self, DatabaseError> {
         let connector = Connector::new(url, settings.purpose, settings.statement_timeout)?;
-        Ok(Self(Bounded::new(TokioManager::new(connector.clone())?, &connector, url, settings)?))
+        Ok(Self(Bounded::new(
+            TokioManager::new(connector.clone())?,
+            &connector,
+            url,
+            settings,
+        )?))
     }
 
     pub(crate) async fn get(&self) -> Result<Object<TokioManager>, DatabaseError> {
@@ -212,14 +222,22 @@ impl<M: Manager<Error = DatabaseError>> Bounded<M> {
             .recycle_timeout(Some(connector.connect_timeout))
             .build()
             .map_err(|error| DatabaseError::BadUrl(error.to_string()))?;
-        Ok(Self { pool, address: url.address(), last_idle_check: Arc::new(Mutex::new(Instant::now())) })
+        Ok(Self {
+            pool,
+            address: url.address(),
+            last_idle_check: Arc::new(Mutex::new(Instant::now())),
+        })
     }
 
     async fn get(&self) -> Result<Object<M>, DatabaseError> {
         self.close_idle();
         // Boxing the future keeps the code for opening connections out of all callers, which saves seconds of compile
         // time.
-        self.pool.get().boxed().await.map_err(|error| unreachable(&self.address, &error))
+        self.pool
+            .get()
+            .boxed()
+            .await
+            .map_err(|error| unreachable(&self.address, &error))
     }
 
     fn close_idle(&self) {
@@ -232,14 +250,27 @@ impl<M: Manager<Error = DatabaseError>> Bounded<M> {
 
     fn state(&self) -> PoolState {
         let status = self.pool.status();
-        PoolState { open: status.size, idle: status.available, max: status.max_size, waiting: status.waiting }
+        PoolState {
+            open: status.size,
+            idle: status.available,
+            max: status.max_size,
+            waiting: status.waiting,
+        }
     }
 }
 
 impl<M: Manager> Clone for Bounded<M> {
     fn clone(&self) -> Self {
-        let Self { pool, address, last_idle_check } = self;
-        Self { pool: pool.clone(), address: address.clone(), last_idle_check: Arc::clone(last_idle_check) }
+        let Self {
+            pool,
+            address,
+            last_idle_check,
+        } = self;
+        Self {
+            pool: pool.clone(),
+            address: address.clone(),
+            last_idle_check: Arc::clone(last_idle_check),
+        }
     }
 }
 
@@ -250,6 +281,9 @@ fn unreachable(address: &str, error: &PoolError<DatabaseError>) -> DatabaseError
             address: address.to_owned(),
             reason: "all connections of this pool are in use".to_owned(),
         },
-        other => DatabaseError::Unreachable { address: address.to_owned(), reason: causes(other) },
+        other => DatabaseError::Unreachable {
+            address: address.to_owned(),
+            reason: causes(other),
+        },
     }
 }

@@ -33,7 +33,10 @@ impl PolicyVersion {
 
 /// Query for the users that row security affects, with the tables that it hides from them.
 static AFFECTED_USERS: LazyLock<String> = LazyLock::new(|| {
-    let names = format!("with recursive named (name) as (select unnest('{{{}}}'::text[])),", TABLES.join(","));
+    let names = format!(
+        "with recursive named (name) as (select unnest('{{{}}}'::text[])),",
+        TABLES.join(",")
+    );
     format!("{names}\n{}", include_str!("row_security.sql"))
 });
 
@@ -43,7 +46,10 @@ pub(crate) async fn admit(connection: &mut impl TextQuery) -> Result<bool, Attem
     let users = connection.texts(&AFFECTED_USERS).await?;
     if let Some(hidden) = HiddenRows::by_user(&users).pop() {
         let failure = AttemptFailure::new(false, hidden.to_string());
-        return Err(AttemptFailure { hidden_rows: Some(hidden), ..failure });
+        return Err(AttemptFailure {
+            hidden_rows: Some(hidden),
+            ..failure
+        });
     }
     // No row is hidden, so any rows of the result stand for policies that show everything or for triggers of the shop.
     // Statements would fail in both cases with `row_security = off`.
@@ -55,8 +61,14 @@ pub(crate) async fn admit(connection: &mut impl TextQuery) -> Result<bool, Attem
 
 /// Returns the tables that hide rows from the user of this session.
 pub(crate) async fn hidden_from_user(connection: &mut impl TextQuery) -> Result<Option<HiddenRows>, AttemptFailure> {
-    let is_used = connection.texts("select from pg_class where relrowsecurity limit 1").await?;
-    let users = if is_used.is_empty() { Vec::new() } else { connection.texts(&AFFECTED_USERS).await? };
+    let is_used = connection
+        .texts("select from pg_class where relrowsecurity limit 1")
+        .await?;
+    let users = if is_used.is_empty() {
+        Vec::new()
+    } else {
+        connection.texts(&AFFECTED_USERS).await?
+    };
     Ok(HiddenRows::by_user(&users).pop())
 }
 

@@ -72,7 +72,10 @@ impl Purpose {
                 ("lock_timeout", "300"),
             ],
             Self::Relay => &[("plan_cache_mode", "force_custom_plan"), ("enable_seqscan", "off")],
-            Self::Replica => &[("default_transaction_read_only", "on"), ("plan_cache_mode", "force_generic_plan")],
+            Self::Replica => &[
+                ("default_transaction_read_only", "on"),
+                ("plan_cache_mode", "force_generic_plan"),
+            ],
             Self::Clients => &[("lock_timeout", "100"), ("plan_cache_mode", "force_generic_plan")],
             Self::Shop => &[],
         }
@@ -100,16 +103,25 @@ const RELIED_ON: [(&str, &str); 5] = [
 
 /// Settings by which the server detects a dead client within half a minute. With the server's defaults, a dead process
 /// would keep its locks for hours, including the one that makes it the leader of the sweep.
-const SERVER_KEEPALIVES: [(&str, &str); 3] =
-    [("tcp_keepalives_idle", "15"), ("tcp_keepalives_interval", "5"), ("tcp_keepalives_count", "3")];
+const SERVER_KEEPALIVES: [(&str, &str); 3] = [
+    ("tcp_keepalives_idle", "15"),
+    ("tcp_keepalives_interval", "5"),
+    ("tcp_keepalives_count", "3"),
+];
 
 /// Returns true if the URL's `options` must not contain this setting, because Overdue sets it for some or all purposes.
 /// The settings of `RELIED_ON` are not included: they are accepted and then overridden.
 pub(crate) fn is_set_by_overdue(name: &str) -> bool {
-    let all =
-        [Purpose::Settle, Purpose::Relay, Purpose::Clients, Purpose::Replica].into_iter().flat_map(Purpose::settings);
-    let fixed =
-        ["TimeZone", "DateStyle", "application_name", "statement_timeout", "idle_in_transaction_session_timeout"];
+    let all = [Purpose::Settle, Purpose::Relay, Purpose::Clients, Purpose::Replica]
+        .into_iter()
+        .flat_map(Purpose::settings);
+    let fixed = [
+        "TimeZone",
+        "DateStyle",
+        "application_name",
+        "statement_timeout",
+        "idle_in_transaction_session_timeout",
+    ];
     let ours = all.chain(&SERVER_KEEPALIVES).map(|(name, _)| *name).chain(fixed);
     ours.into_iter().any(|ours| ours.eq_ignore_ascii_case(name))
 }
@@ -129,6 +141,15 @@ pub(crate) fn settings(
         ("idle_in_transaction_session_timeout", timeout_ms.as_str()),
     ];
     let owned = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
-    let ours = fixed.iter().chain(&SERVER_KEEPALIVES).chain(&RELIED_ON).chain(purpose.settings());
-    DEFAULTS.iter().map(owned).chain(from_url.iter().cloned()).chain(ours.map(owned)).collect()
+    let ours = fixed
+        .iter()
+        .chain(&SERVER_KEEPALIVES)
+        .chain(&RELIED_ON)
+        .chain(purpose.settings());
+    DEFAULTS
+        .iter()
+        .map(owned)
+        .chain(from_url.iter().cloned())
+        .chain(ours.map(owned))
+        .collect()
 }

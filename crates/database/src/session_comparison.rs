@@ -49,10 +49,19 @@ pub async fn session_properties(
     url: &DatabaseUrl,
     statement_timeout: Duration,
 ) -> Result<(SessionProperties, SessionProperties), DatabaseError> {
-    let settings = PoolSettings { connections_max: 1, statement_timeout, purpose: Purpose::Settle };
-    let unreachable = |reason: String| DatabaseError::Unreachable { address: url.address(), reason };
+    let settings = PoolSettings {
+        connections_max: 1,
+        statement_timeout,
+        purpose: Purpose::Settle,
+    };
+    let unreachable = |reason: String| DatabaseError::Unreachable {
+        address: url.address(),
+        reason,
+    };
     let mut connection = SqlxPool::new(url, &settings)?.get().await?;
-    let by_sqlx = query(&mut connection).await.map_err(|error| unreachable(trace::causes(&error)))?;
+    let by_sqlx = query(&mut connection)
+        .await
+        .map_err(|error| unreachable(trace::causes(&error)))?;
     let client = Client::new(url, &settings)?;
     let row = client.query_one(PROPERTIES_QUERY, &[]).await;
     let row = row.map_err(|error| match error {
@@ -83,7 +92,11 @@ fn properties(fields: &[String]) -> SessionProperties {
 /// Returns the properties that differ.
 #[must_use]
 pub fn differences(sqlx: &SessionProperties, tokio: &SessionProperties) -> Vec<Difference> {
-    let pairs = sqlx.facts.iter().zip(&tokio.facts).filter(|(ours, theirs)| ours.1 != theirs.1);
+    let pairs = sqlx
+        .facts
+        .iter()
+        .zip(&tokio.facts)
+        .filter(|(ours, theirs)| ours.1 != theirs.1);
     let difference = |((what, sqlx), (_, tokio)): (&(&'static str, String), &(&'static str, String))| Difference {
         what,
         sqlx: sqlx.clone(),
@@ -99,11 +112,27 @@ mod tests {
     #[test]
     fn each_difference_is_named() {
         let of = |database: &str| {
-            let texts = ["127.0.0.1 port 5432", database, "u", "public", "none", "false", "off", "force_generic_plan"];
+            let texts = [
+                "127.0.0.1 port 5432",
+                database,
+                "u",
+                "public",
+                "none",
+                "false",
+                "off",
+                "force_generic_plan",
+            ];
             properties(&texts.map(str::to_owned))
         };
         assert_eq!(differences(&of("shop"), &of("shop")), []);
         let found = differences(&of("shop"), &of("stock"));
-        assert_eq!(found, [Difference { what: "database", sqlx: "shop".to_owned(), tokio: "stock".to_owned() }]);
+        assert_eq!(
+            found,
+            [Difference {
+                what: "database",
+                sqlx: "shop".to_owned(),
+                tokio: "stock".to_owned()
+            }]
+        );
     }
 }

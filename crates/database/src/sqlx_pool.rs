@@ -36,16 +36,24 @@ impl SqlxManager {
         for verify in connector.attempts().iter().filter_map(|attempt| attempt.tls) {
             connector.certificates.client_config(verify)?;
         }
-        let binding =
-            (connector.binding == Binding::Require).then(|| TokioManager::new(connector.clone())).transpose()?;
+        let binding = (connector.binding == Binding::Require)
+            .then(|| TokioManager::new(connector.clone()))
+            .transpose()?;
         Ok(Self { connector, binding })
     }
 
     fn options(&self, attempt: &Attempt) -> PgConnectOptions {
-        let Connector { database, application_name, certificates, .. } = &self.connector;
+        let Connector {
+            database,
+            application_name,
+            certificates,
+            ..
+        } = &self.connector;
         // The options begin with values from the environment, so everything relevant is set explicitly.
-        let options =
-            PgConnectOptions::new_without_pgpass().port(attempt.port).username(&attempt.user).database(database);
+        let options = PgConnectOptions::new_without_pgpass()
+            .port(attempt.port)
+            .username(&attempt.user)
+            .database(database);
         let options = match &attempt.name {
             HostName::Tcp(name) => options.host(name),
             HostName::Unix(directory) => options.socket(directory),
@@ -60,33 +68,43 @@ impl SqlxManager {
             Some(Verify::Authority) => PgSslMode::VerifyCa,
             Some(Verify::AuthorityAndName) => PgSslMode::VerifyFull,
         });
-        let root = certificates.root.as_ref().map_or_else(Vec::new, |root| root.bytes.clone());
+        let root = certificates
+            .root
+            .as_ref()
+            .map_or_else(Vec::new, |root| root.bytes.clone());
         let options = options.ssl_root_cert_from_pem(root);
         // PgBouncer rejects this parameter, and it has no effect since PostgreSQL 12.
         let options = options.extra_float_digits(None);
         // Statements for an external database contain its data.
-        let options = if self.connector.is_external { options.disable_statement_logging() } else { options };
+        let options = if self.connector.is_external {
+            options.disable_statement_logging()
+        } else {
+            options
+        };
         match &certificates.identity {
-            Some((certificate, key)) => {
-                options.ssl_client_cert_from_pem(&certificate.bytes).ssl_client_key_from_pem(&key.bytes)
-            }
+            Some((certificate, key)) => options
+                .ssl_client_cert_from_pem(&certificate.bytes)
+                .ssl_client_key_from_pem(&key.bytes),
             None => options,
         }
     }
 
     async fn connect(&self, attempt: &Attempt) -> Result<PgConnection, AttemptFailure> {
         let options = self.options(attempt);
-        let by_binding = self.binding.as_ref().and_then(|binding| Some((binding, binding.tls_connector(attempt)?)));
+        let by_binding = self
+            .binding
+            .as_ref()
+            .and_then(|binding| Some((binding, binding.tls_connector(attempt)?)));
         match (by_binding, &attempt.name) {
             (Some((binding, tls)), HostName::Tcp(host)) => {
                 let config = binding.config(attempt, tokio_postgres::config::SslMode::Require);
-                channel_binding::connect(&config, tls, host, attempt.port, options).await.map_err(|failure| {
-                    match failure {
+                channel_binding::connect(&config, tls, host, attempt.port, options)
+                    .await
+                    .map_err(|failure| match failure {
                         BindingError::Login(error) => tokio_pool::attempt_failure(&error),
                         BindingError::Socket(error) => AttemptFailure::new(false, error.to_string()),
                         BindingError::Sqlx(error) => attempt_failure(&error),
-                    }
-                })
+                    })
             }
             _ => options.connect().await.map_err(|error| attempt_failure(&error)),
         }
@@ -95,7 +113,9 @@ impl SqlxManager {
 
 impl TextQuery for PgConnection {
     async fn texts(&mut self, statements: &str) -> Result<Vec<TextRow>, AttemptFailure> {
-        let rows = sqlx::raw_sql(AssertSqlSafe(statements.to_owned())).fetch_all(self).await;
+        let rows = sqlx::raw_sql(AssertSqlSafe(statements.to_owned()))
+            .fetch_all(self)
+            .await;
         let text_row = |row: &PgRow| (0..row.len()).map(|column| row.try_get_unchecked(column)).collect();
         let texts = rows.and_then(|rows| rows.iter().map(text_row).collect::<Result<Vec<TextRow>, sqlx::Error>>());
         texts.map_err(|error| attempt_failure(&error))
@@ -108,7 +128,9 @@ impl Driver for SqlxManager {
     async fn open(&self, attempt: &Attempt) -> Result<Self::Connection, AttemptFailure> {
         let limit = self.connector.connect_timeout;
         let connecting = async { self.connector.set_up(self.connect(attempt).await?).await };
-        tokio::time::timeout(limit, connecting).await.unwrap_or_else(|_| Err(AttemptFailure::timed_out(limit)))
+        tokio::time::timeout(limit, connecting)
+            .await
+            .unwrap_or_else(|_| Err(AttemptFailure::timed_out(limit)))
     }
 }
 
@@ -125,7 +147,11 @@ impl Manager for SqlxManager {
         connection: &mut CheckedConnection<PgConnection>,
         _: &Metrics,
     ) -> RecycleResult<DatabaseError> {
-        if connection.is_fresh() { Ok(()) } else { self.connector.check_again(connection).await }
+        if connection.is_fresh() {
+            Ok(())
+        } else {
+            self.connector.check_again(connection).await
+        }
     }
 }
 
@@ -143,7 +169,9 @@ fn attempt_failure(error: &sqlx::Error) -> AttemptFailure {
         _ => false,
     };
     // The message of the server is used alone, because sqlx adds a line number of PostgreSQL's source code.
-    let reason = error.as_database_error().map_or_else(|| causes(error), |refusal| refusal.message().to_owned());
+    let reason = error
+        .as_database_error()
+        .map_or_else(|| causes(error), |refusal| refusal.message().to_owned());
     let is_lasting = match error {
         sqlx::Error::Tls(_) => true,
         sqlx::Error::Io(io) => io.kind() == ErrorKind::InvalidData,

@@ -36,7 +36,10 @@ impl TokioManager {
         let mut tls: Vec<(Verify, MakeRustlsConnect)> = Vec::new();
         for verify in connector.attempts().iter().filter_map(|attempt| attempt.tls) {
             if tls.iter().all(|(known, _)| *known != verify) {
-                tls.push((verify, MakeRustlsConnect::new(connector.certificates.client_config(verify)?)));
+                tls.push((
+                    verify,
+                    MakeRustlsConnect::new(connector.certificates.client_config(verify)?),
+                ));
             }
         }
         Ok(Self { connector, tls })
@@ -45,7 +48,10 @@ impl TokioManager {
     /// Returns the TLS connector for an attempt, or `None` for a connection without TLS.
     pub(crate) fn tls_connector(&self, attempt: &Attempt) -> Option<&MakeRustlsConnect> {
         let wanted = attempt.tls?;
-        self.tls.iter().find(|(verify, _)| *verify == wanted).map(|(_, tls)| tls)
+        self.tls
+            .iter()
+            .find(|(verify, _)| *verify == wanted)
+            .map(|(_, tls)| tls)
     }
 
     pub(crate) fn config(&self, attempt: &Attempt, ssl_mode: SslMode) -> Config {
@@ -54,7 +60,11 @@ impl TokioManager {
             HostName::Tcp(name) => config.host(name),
             HostName::Unix(directory) => config.host_path(directory),
         };
-        config.port(attempt.port).user(&attempt.user).dbname(&self.connector.database).ssl_mode(ssl_mode);
+        config
+            .port(attempt.port)
+            .user(&attempt.user)
+            .dbname(&self.connector.database)
+            .ssl_mode(ssl_mode);
         config.channel_binding(match self.connector.binding {
             Binding::Disable => ChannelBinding::Disable,
             Binding::Prefer => ChannelBinding::Prefer,
@@ -76,11 +86,16 @@ impl TokioManager {
 
 impl TextQuery for ClientWrapper {
     async fn texts(&mut self, statements: &str) -> Result<Vec<TextRow>, AttemptFailure> {
-        let answer = self.simple_query(statements).await.map_err(|error| attempt_failure(&error))?;
+        let answer = self
+            .simple_query(statements)
+            .await
+            .map_err(|error| attempt_failure(&error))?;
         let texts = |message: &SimpleQueryMessage| match message {
-            SimpleQueryMessage::Row(row) => {
-                Some((0..row.len()).map(|column| row.get(column).map(str::to_owned)).collect())
-            }
+            SimpleQueryMessage::Row(row) => Some(
+                (0..row.len())
+                    .map(|column| row.get(column).map(str::to_owned))
+                    .collect(),
+            ),
             _ => None,
         };
         Ok(answer.iter().filter_map(texts).collect())
@@ -102,10 +117,14 @@ impl Driver for TokioManager {
                 Some(tls) => open(&self.config(attempt, SslMode::Require), tls.clone()).await,
                 None => open(&self.config(attempt, SslMode::Disable), NoTls).await,
             };
-            self.connector.set_up(client.map_err(|error| attempt_failure(&error))?).await
+            self.connector
+                .set_up(client.map_err(|error| attempt_failure(&error))?)
+                .await
         };
         let limit = self.connector.connect_timeout;
-        tokio::time::timeout(limit, connecting).await.unwrap_or_else(|_| Err(AttemptFailure::timed_out(limit)))
+        tokio::time::timeout(limit, connecting)
+            .await
+            .unwrap_or_else(|_| Err(AttemptFailure::timed_out(limit)))
     }
 }
 
@@ -122,7 +141,11 @@ impl Manager for TokioManager {
         client: &mut CheckedConnection<ClientWrapper>,
         _: &Metrics,
     ) -> RecycleResult<DatabaseError> {
-        if client.is_fresh() && !client.is_closed() { Ok(()) } else { self.connector.check_again(client).await }
+        if client.is_fresh() && !client.is_closed() {
+            Ok(())
+        } else {
+            self.connector.check_again(client).await
+        }
     }
 }
 
@@ -151,7 +174,9 @@ pub(crate) fn attempt_failure(error: &Error) -> AttemptFailure {
         .is_some_and(|io| io.kind() == ErrorKind::InvalidData);
     let text = error.to_string();
     let by_tls = by_alert || text.starts_with("error performing TLS handshake");
-    let reason = error.as_db_error().map_or_else(|| causes(error), |refusal| refusal.message().to_owned());
+    let reason = error
+        .as_db_error()
+        .map_or_else(|| causes(error), |refusal| refusal.message().to_owned());
     let is_lasting = match error.code() {
         Some(code) => is_lasting(code.code()),
         // The driver itself gives up if the password is missing, or if channel binding is required and unavailable.

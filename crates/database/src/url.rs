@@ -108,7 +108,10 @@ impl DatabaseUrl {
             return Err("the URL has several lines; keep one".to_owned());
         }
         // sqlx also reads these variables, and would take an empty value for the name of a file.
-        if let Some(name) = ["PGSSLCERT", "PGSSLKEY"].into_iter().find(|name| variable(name).as_deref() == Some("")) {
+        if let Some(name) = ["PGSSLCERT", "PGSSLKEY"]
+            .into_iter()
+            .find(|name| variable(name).as_deref() == Some(""))
+        {
             return Err(format!("the variable {name} is empty; unset it"));
         }
         let variable = |name: &str| variable(name).filter(|value| !value.is_empty());
@@ -130,7 +133,12 @@ impl DatabaseUrl {
             };
         }
         let binding = binding(parts.channel_binding.as_deref())?;
-        let mut ssl = ssl(parts.sslmode.as_deref(), parts.sslrootcert.as_deref(), parts.sslcert, parts.sslkey)?;
+        let mut ssl = ssl(
+            parts.sslmode.as_deref(),
+            parts.sslrootcert.as_deref(),
+            parts.sslcert,
+            parts.sslkey,
+        )?;
         if binding == Binding::Require {
             if hosts.iter().any(|host| matches!(host.name, HostName::Unix(_))) {
                 return Err("channel_binding=require needs TLS, which a Unix-domain socket does not have".to_owned());
@@ -204,7 +212,9 @@ fn binding(value: Option<&str>) -> Result<Binding, String> {
         None | Some("prefer") => Ok(Binding::Prefer),
         Some("disable") => Ok(Binding::Disable),
         Some("require") => Ok(Binding::Require),
-        Some(other) => Err(format!("channel_binding={other} is not one of disable, prefer, require")),
+        Some(other) => Err(format!(
+            "channel_binding={other} is not one of disable, prefer, require"
+        )),
     }
 }
 
@@ -248,7 +258,11 @@ fn ssl(
         (Some(certificate), Some(key)) => Some((certificate.into(), key.into())),
         _ => return Err("sslcert and sslkey must be given together".to_owned()),
     };
-    Ok(SslSettings { mode: chosen, root: root.filter(|_| !system).map(PathBuf::from), identity })
+    Ok(SslSettings {
+        mode: chosen,
+        root: root.filter(|_| !system).map(PathBuf::from),
+        identity,
+    })
 }
 
 /// Reads a number of seconds. As in libpq, 1 means 2; libpq's 0 (no limit) is not supported.
@@ -256,7 +270,9 @@ fn connect_timeout(value: Option<&str>) -> Result<Duration, String> {
     let Some(text) = value else { return Ok(CONNECT_TIMEOUT) };
     match text.parse::<u64>() {
         Ok(seconds @ 1..=86_400) => Ok(Duration::from_secs(seconds.max(2))),
-        _ => Err(format!("connect_timeout={text} is not a number of seconds from 1 to 86400")),
+        _ => Err(format!(
+            "connect_timeout={text} is not a number of seconds from 1 to 86400"
+        )),
     }
 }
 
@@ -265,9 +281,9 @@ fn target(text: &str) -> Result<Target, String> {
         "any" => Ok(Target::Any),
         "read-write" | "primary" => Ok(Target::Primary),
         "read-only" | "standby" => Ok(Target::Standby),
-        other => {
-            Err(format!("target_session_attrs={other} is not one of any, read-write, primary, read-only, standby"))
-        }
+        other => Err(format!(
+            "target_session_attrs={other} is not one of any, read-write, primary, read-only, standby"
+        )),
     }
 }
 
@@ -299,7 +315,10 @@ mod tests {
             ("postgres://u@:6432/shop?host=/tmp", vec!["/tmp/.s.PGSQL.6432"]),
             ("postgres://u@a:6432/shop?host=b", vec!["b:6432"]),
             ("postgres://u@/shop?host=a,b&port=1,2", vec!["a:1", "b:2"]),
-            ("postgres://u@%2Fvar%2Frun%2Fpostgresql/shop", vec!["/var/run/postgresql/.s.PGSQL.5432"]),
+            (
+                "postgres://u@%2Fvar%2Frun%2Fpostgresql/shop",
+                vec!["/var/run/postgresql/.s.PGSQL.5432"],
+            ),
             ("postgres://u@/shop?host=/tmp&port=5433", vec!["/tmp/.s.PGSQL.5433"]),
         ] {
             assert_eq!(addresses(url), expected, "{url}");
@@ -319,12 +338,22 @@ mod tests {
     #[test]
     fn user_password_and_database_are_decoded() {
         let url = parsed("postgres://a%40b:p%40ss%2F@db/sh%20op?application_name=x");
-        let password = url.hosts[0].password.as_ref().map(|password| password.expose_secret().to_owned());
-        assert_eq!((url.user.as_str(), password.as_deref(), url.database.as_str()), ("a@b", Some("p@ss/"), "sh op"));
+        let password = url.hosts[0]
+            .password
+            .as_ref()
+            .map(|password| password.expose_secret().to_owned());
+        assert_eq!(
+            (url.user.as_str(), password.as_deref(), url.database.as_str()),
+            ("a@b", Some("p@ss/"), "sh op")
+        );
         assert_eq!(url.application_name, "x");
         assert_eq!(parsed("postgres://u@db").database, "u", "as in libpq");
         let odd = parsed("postgres://u:p?w@db/shop").hosts[0].password.clone();
-        assert_eq!(odd.map(|password| password.expose_secret().to_owned()).as_deref(), Some("p?w"), "as in libpq");
+        assert_eq!(
+            odd.map(|password| password.expose_secret().to_owned()).as_deref(),
+            Some("p?w"),
+            "as in libpq"
+        );
         assert!(refused("postgres://u:100%@db/shop").contains("%25"));
         for url in [
             "postgres://u:aB/cD@db/shop",
@@ -357,7 +386,10 @@ mod tests {
             let url = parsed(&format!("postgres://u@db/shop?{parameters}"));
             (url.binding, url.ssl.mode)
         };
-        assert_eq!(read("sslmode=require&channel_binding=require"), (Binding::Require, SslMode::Require));
+        assert_eq!(
+            read("sslmode=require&channel_binding=require"),
+            (Binding::Require, SslMode::Require)
+        );
         assert_eq!(read("channel_binding=require"), (Binding::Require, SslMode::Require));
         assert_eq!(read("channel_binding=disable"), (Binding::Disable, SslMode::Prefer));
         assert_eq!(read(""), (Binding::Prefer, SslMode::Prefer));
@@ -370,13 +402,26 @@ mod tests {
         let pair = |name: &str, value: &str| (name.to_owned(), value.to_owned());
         assert_eq!(
             settings(r"-c search_path=shop+a,\ b -cgeqo=off --work-mem=5MB"),
-            [pair("search_path", "shop+a, b"), pair("geqo", "off"), pair("work_mem", "5MB")]
+            [
+                pair("search_path", "shop+a, b"),
+                pair("geqo", "off"),
+                pair("work_mem", "5MB")
+            ]
         );
         let url = parsed("postgres://u@db/shop?options=-c%20work_mem%3D1MB&search_path=shop");
         assert_eq!(url.settings, [pair("work_mem", "1MB"), pair("search_path", "shop")]);
         assert!(refused("postgres://u@db/shop?options=-d%205").contains("-d"));
-        for name in ["statement_timeout", "--statement-timeout", "timezone", "plan_cache_mode", "tcp_keepalives_idle"] {
-            let url = format!("postgres://u@db/shop?options=-c%20{}%3D5", name.trim_start_matches("--"));
+        for name in [
+            "statement_timeout",
+            "--statement-timeout",
+            "timezone",
+            "plan_cache_mode",
+            "tcp_keepalives_idle",
+        ] {
+            let url = format!(
+                "postgres://u@db/shop?options=-c%20{}%3D5",
+                name.trim_start_matches("--")
+            );
             assert!(refused(&url).contains("set by Overdue itself"), "{name}");
         }
         let last = parsed("postgres://u@db/shop?options=-c%20geqo%3Don&options=-c%20work_mem%3D1MB");
@@ -391,7 +436,10 @@ mod tests {
             ("postgres://u@db/shop?colour=red", "colour"),
             ("postgres://u@db/shop?hostaddr=192.0.2.7", "hostaddr"),
             ("postgres://u@db/shop?channel_binding=always", "channel_binding=always"),
-            ("postgres://u@db/shop?sslmode=disable&channel_binding=require", "sslmode=disable"),
+            (
+                "postgres://u@db/shop?sslmode=disable&channel_binding=require",
+                "sslmode=disable",
+            ),
             ("postgres://u@db/shop?channel_binding=", "channel_binding"),
             ("postgres://u@db/shop?sslmode", "sslmode"),
             ("postgres://u@db/shop?sslmode=", "sslmode"),
@@ -427,14 +475,31 @@ mod tests {
             Some(value.to_owned())
         };
         let url = DatabaseUrl::parse_in("postgres://", variables).unwrap();
-        assert_eq!(url.hosts.iter().map(Host::address).collect::<Vec<_>>(), ["a:1", "/tmp/.s.PGSQL.2"]);
+        assert_eq!(
+            url.hosts.iter().map(Host::address).collect::<Vec<_>>(),
+            ["a:1", "/tmp/.s.PGSQL.2"]
+        );
         assert!(url.hosts[0].password.is_some());
-        assert_eq!((url.user.as_str(), url.database.as_str(), url.ssl.mode), ("shopkeeper", "shop", SslMode::Disable));
-        assert_eq!((url.connect_timeout, url.target), (Duration::from_secs(7), Some(Target::Primary)));
+        assert_eq!(
+            (url.user.as_str(), url.database.as_str(), url.ssl.mode),
+            ("shopkeeper", "shop", SslMode::Disable)
+        );
+        assert_eq!(
+            (url.connect_timeout, url.target),
+            (Duration::from_secs(7), Some(Target::Primary))
+        );
         let url = DatabaseUrl::parse_in("postgres://u@db:7/d?options=-c%20search_path%3Db", variables).unwrap();
-        assert_eq!(url.settings.len(), 1, "as in libpq, PGOPTIONS only where the URL has none");
+        assert_eq!(
+            url.settings.len(),
+            1,
+            "as in libpq, PGOPTIONS only where the URL has none"
+        );
         assert_eq!((url.address().as_str(), url.user.as_str()), ("db:7", "u"));
-        assert_eq!(url.settings.last().map(|(_, value)| value.as_str()), Some("b"), "the URL's");
+        assert_eq!(
+            url.settings.last().map(|(_, value)| value.as_str()),
+            Some("b"),
+            "the URL's"
+        );
     }
 
     #[test]

@@ -30,7 +30,9 @@ pub(crate) struct UrlParts {
 impl UrlParts {
     pub(crate) fn split(url: &str) -> Result<Self, String> {
         let mut parts = Self::default();
-        let rest = url.strip_prefix("postgres://").or_else(|| url.strip_prefix("postgresql://"));
+        let rest = url
+            .strip_prefix("postgres://")
+            .or_else(|| url.strip_prefix("postgresql://"));
         let rest = rest.ok_or_else(|| match url.split_once("://") {
             Some((scheme, _)) => format!("the scheme is {scheme} instead of postgres"),
             None => "the URL does not begin with postgres://".to_owned(),
@@ -44,10 +46,14 @@ impl UrlParts {
         }
         let (hosts, path) = rest.split_once('/').unwrap_or((rest, ""));
         if let Some(login) = login {
-            let (user, password) =
-                login.split_once(':').map_or((login, None), |(user, password)| (user, Some(password)));
+            let (user, password) = login
+                .split_once(':')
+                .map_or((login, None), |(user, password)| (user, Some(password)));
             parts.user = non_empty(decoded(user, "user")?);
-            parts.password = password.map(|password| decoded(password, "password")).transpose()?.and_then(non_empty);
+            parts.password = password
+                .map(|password| decoded(password, "password"))
+                .transpose()?
+                .and_then(non_empty);
         }
         let mut ports = Vec::new();
         for host in hosts.split(',') {
@@ -63,10 +69,16 @@ impl UrlParts {
         for pair in query.split('&').filter(|pair| !pair.is_empty()) {
             // An @ in the query suggests that the "query" is the rest of a password with an unescaped question mark.
             // Errors then leave out the parameter's name, so that they reveal no part of the password.
-            let shown =
-                |name: &str| if query.contains('@') { "after the question mark".to_owned() } else { name.to_owned() };
-            let (name, value) =
-                pair.split_once('=').ok_or_else(|| format!("the parameter {} has no value", shown(pair)))?;
+            let shown = |name: &str| {
+                if query.contains('@') {
+                    "after the question mark".to_owned()
+                } else {
+                    name.to_owned()
+                }
+            };
+            let (name, value) = pair
+                .split_once('=')
+                .ok_or_else(|| format!("the parameter {} has no value", shown(pair)))?;
             let name = decoded(name, "name of a parameter")?;
             let value = decoded(value, &shown(&name))?;
             if !parts.set(&name, value)? {
@@ -141,11 +153,16 @@ impl UrlParts {
 /// password.
 fn decoded(text: &str, part: &str) -> Result<String, String> {
     let is_code = |code: &str| code.len() == 2 && code.bytes().all(|byte| byte.is_ascii_hexdigit()) && code != "00";
-    if text.split('%').skip(1).any(|after| !after.get(..2).is_some_and(is_code)) {
+    if text
+        .split('%')
+        .skip(1)
+        .any(|after| !after.get(..2).is_some_and(is_code))
+    {
         return Err(format!("write a percent sign in the {part} as %25"));
     }
     let text = percent_decode_str(text).decode_utf8();
-    text.map(|text| text.into_owned()).map_err(|_| format!("the {part} is not UTF-8"))
+    text.map(|text| text.into_owned())
+        .map_err(|_| format!("the {part} is not UTF-8"))
 }
 
 fn non_empty(text: String) -> Option<String> {
@@ -155,8 +172,9 @@ fn non_empty(text: String) -> Option<String> {
 /// Splits `host`, `host:port`, `[::1]`, `[::1]:port`, or a percent-encoded directory.
 fn host_and_port(text: &str) -> Result<(&str, Option<&str>), String> {
     if let Some(rest) = text.strip_prefix('[') {
-        let (address, rest) =
-            rest.split_once(']').ok_or_else(|| "the closing bracket of a host is missing".to_owned())?;
+        let (address, rest) = rest
+            .split_once(']')
+            .ok_or_else(|| "the closing bracket of a host is missing".to_owned())?;
         return match rest.strip_prefix(':') {
             Some(port) => Ok((address, Some(port))),
             None if rest.is_empty() => Ok((address, None)),
@@ -179,7 +197,10 @@ pub(crate) fn session_settings(options: &str) -> Result<Vec<(String, String)>, S
     let mut characters = options.chars();
     while let Some(character) = characters.next() {
         match character {
-            '\\' => words.last_mut().into_iter().for_each(|word| word.extend(characters.next())),
+            '\\' => words
+                .last_mut()
+                .into_iter()
+                .for_each(|word| word.extend(characters.next())),
             blank if blank.is_whitespace() => words.push(String::new()),
             other => words.last_mut().into_iter().for_each(|word| word.push(other)),
         }
@@ -190,7 +211,9 @@ pub(crate) fn session_settings(options: &str) -> Result<Vec<(String, String)>, S
         let setting = if word == "-c" {
             words.next()
         } else {
-            word.strip_prefix("--").or_else(|| word.strip_prefix("-c")).map(str::to_owned)
+            word.strip_prefix("--")
+                .or_else(|| word.strip_prefix("-c"))
+                .map(str::to_owned)
         };
         let setting = setting.as_deref().and_then(|setting| setting.split_once('='));
         let (name, value) =

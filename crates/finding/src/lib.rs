@@ -57,7 +57,8 @@ impl Diagnosis {
     pub fn merge(&mut self, evidence: Evidence) {
         self.verified.extend(evidence.verified);
         self.findings.extend(evidence.failed);
-        self.unchecked.extend(evidence.not_verified.iter().map(Finding::to_string));
+        self.unchecked
+            .extend(evidence.not_verified.iter().map(Finding::to_string));
     }
 }
 
@@ -67,7 +68,11 @@ const NAMED_MAX: usize = 3;
 impl Finding {
     /// Creates a finding.
     pub fn new(object: impl Into<String>, problem: impl Into<String>, advice: impl Into<String>) -> Self {
-        Self { object: object.into(), problem: problem.into(), advice: advice.into() }
+        Self {
+            object: object.into(),
+            problem: problem.into(),
+            advice: advice.into(),
+        }
     }
 
     /// Shortens a list for operators: if many objects have the same fault, only the first one is named.
@@ -86,7 +91,10 @@ impl Finding {
             ..=NAMED_MAX => group.into_iter().cloned().collect(),
             count => {
                 let object = format!("{}, and {} others", group[0].object, count - 1);
-                vec![Self { object, ..group[0].clone() }]
+                vec![Self {
+                    object,
+                    ..group[0].clone()
+                }]
             }
         };
         groups.into_iter().flat_map(one_or_all).collect()
@@ -109,7 +117,10 @@ mod tests {
         let mut findings = vec![Finding::new("queue 0", "is full", "make room")];
         findings.extend((1..=NAMED_MAX).map(|number| missing(format!("queue {number}"))));
         let objects = |findings: &[Finding]| {
-            Finding::summarize(findings).into_iter().map(|finding| finding.object).collect::<Vec<_>>()
+            Finding::summarize(findings)
+                .into_iter()
+                .map(|finding| finding.object)
+                .collect::<Vec<_>>()
         };
         assert_eq!(objects(&findings), ["queue 0", "queue 1", "queue 2", "queue 3"]);
         findings.push(missing("binding".to_owned()));

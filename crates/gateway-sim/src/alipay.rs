@@ -49,7 +49,10 @@ pub(crate) async fn answer(state: &Shared, request: &SimRequest) -> Option<Reply
         return Some(reply(state, &form, &refused("40002", sub_code), &[]));
     }
 
-    let content: Value = form.get("biz_content").and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
+    let content: Value = form
+        .get("biz_content")
+        .and_then(|text| serde_json::from_str(text).ok())
+        .unwrap_or_default();
     let text = |name: &str| content[name].as_str().unwrap_or_default().to_owned();
     let trade_no = text("out_trade_no");
 
@@ -87,7 +90,13 @@ pub(crate) async fn answer(state: &Shared, request: &SimRequest) -> Option<Reply
     let node = match method.as_str() {
         "alipay.trade.query" => query(state, &trade_no, &mishaps),
         "alipay.trade.close" => close(state, &trade_no, &mishaps),
-        "alipay.trade.refund" => refund(state, &trade_no, &text("out_request_no"), &content["refund_amount"], &mishaps),
+        "alipay.trade.refund" => refund(
+            state,
+            &trade_no,
+            &text("out_request_no"),
+            &content["refund_amount"],
+            &mishaps,
+        ),
         _ => query_refund(state, &trade_no, &text("out_request_no")),
     };
     if mishaps.contains(&Mishap::PayAfter) {
@@ -108,7 +117,13 @@ fn create(state: &Shared, form: &Form, content: &Value) -> Value {
     };
 
     let recipient = Recipient::at(parameter(form, "notify_url"), Format::Alipay);
-    let new = NewTrade { amount_minor, currency: "CNY", application: None, only_version: None, recipient };
+    let new = NewTrade {
+        amount_minor,
+        currency: "CNY",
+        application: None,
+        only_version: None,
+        recipient,
+    };
     let trade = state.ledger.create(trade_no, new);
 
     let (name, value) = match parameter(form, "method") {
@@ -124,16 +139,28 @@ fn create(state: &Shared, form: &Form, content: &Value) -> Value {
 }
 
 fn download_certificate(state: &Shared, sn: &str) -> Value {
-    let Some(identity) = state.alipay_certificates.find(sn) else { return refused("40004", "CERT_NOT_EXIST") };
+    let Some(identity) = state.alipay_certificates.find(sn) else {
+        return refused("40004", "CERT_NOT_EXIST");
+    };
 
     json!({ "code": "10000", "msg": "Success", "alipay_cert_content": BASE64.encode(&identity.chain_pem) })
 }
 
 fn query(state: &Shared, trade_no: &str, mishaps: &[Mishap]) -> Value {
-    let trade = state.ledger.trade(trade_no).filter(|_| !mishaps.contains(&Mishap::NotExist));
-    let Some(mut trade) = trade else { return refused("40004", "ACQ.TRADE_NOT_EXIST") };
+    let trade = state
+        .ledger
+        .trade(trade_no)
+        .filter(|_| !mishaps.contains(&Mishap::NotExist));
+    let Some(mut trade) = trade else {
+        return refused("40004", "ACQ.TRADE_NOT_EXIST");
+    };
     if mishaps.contains(&Mishap::StaleRead) {
-        trade = TradeEntry { state: State::NotPaid, transaction_id: None, paid_at: None, ..trade };
+        trade = TradeEntry {
+            state: State::NotPaid,
+            transaction_id: None,
+            paid_at: None,
+            ..trade
+        };
     }
     let mut node = json!({
         "code": "10000", "msg": "Success", "out_trade_no": trade_no, "trade_status": status(trade.state),
@@ -231,7 +258,14 @@ pub(crate) fn notification(state: &Shared, trade_no: &str, encoding: Encoding) -
         put("gmt_payment", trade.paid_at.map(beijing).unwrap_or_default());
         if trade.state == State::Refunded || trade.returned_minor > 0 {
             let is_whole = trade.state == State::Refunded;
-            put("refund_fee", yuan(if is_whole { trade.amount_minor } else { trade.returned_minor }));
+            put(
+                "refund_fee",
+                yuan(if is_whole {
+                    trade.amount_minor
+                } else {
+                    trade.returned_minor
+                }),
+            );
         }
     }
     if encoding == Encoding::Utf8 {
@@ -239,8 +273,18 @@ pub(crate) fn notification(state: &Shared, trade_no: &str, encoding: Encoding) -
     }
 
     let signed_text = text_to_sign(&form);
-    let written = |text: &str| if in_gbk { in_gbk_bytes(text) } else { text.as_bytes().to_vec() };
-    let with_empty = form.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join("&");
+    let written = |text: &str| {
+        if in_gbk {
+            in_gbk_bytes(text)
+        } else {
+            text.as_bytes().to_vec()
+        }
+    };
+    let with_empty = form
+        .iter()
+        .map(|(name, value)| format!("{name}={value}"))
+        .collect::<Vec<_>>()
+        .join("&");
     let signed = written(if in_gbk { &with_empty } else { &signed_text });
     let identity = state.alipay_certificates.current(state.knobs().alipay_mode);
     let signature = sign(&identity.key, &signed);
@@ -251,14 +295,23 @@ pub(crate) fn notification(state: &Shared, trade_no: &str, encoding: Encoding) -
     let kind = HeaderValue::from_static("application/x-www-form-urlencoded; charset=utf-8");
     headers.insert(HeaderName::from_static("content-type"), kind);
     let pairs = form.iter().map(|(name, value)| {
-        format!("{name}={}", percent_encoding::percent_encode(&written(value), percent_encoding::NON_ALPHANUMERIC))
+        format!(
+            "{name}={}",
+            percent_encoding::percent_encode(&written(value), percent_encoding::NON_ALPHANUMERIC)
+        )
     });
     (headers, pairs.collect::<Vec<_>>().join("&").into_bytes())
 }
 
 /// Encodes a text as GBK. The simulator's texts contain a single character that is not ASCII.
 fn in_gbk_bytes(text: &str) -> Vec<u8> {
-    let bytes = |letter: char| if letter == '\u{8336}' { vec![0xb2, 0xe8] } else { letter.to_string().into_bytes() };
+    let bytes = |letter: char| {
+        if letter == '\u{8336}' {
+            vec![0xb2, 0xe8]
+        } else {
+            letter.to_string().into_bytes()
+        }
+    };
     text.chars().flat_map(bytes).collect()
 }
 
@@ -283,7 +336,10 @@ fn reply(state: &Shared, request: &Form, node: &Value, mishaps: &[Mishap]) -> Re
         signed.push('!');
     }
 
-    let mut members = vec![format!(r#""{}_response":{node}"#, parameter(request, "method").replace('.', "_"))];
+    let mut members = vec![format!(
+        r#""{}_response":{node}"#,
+        parameter(request, "method").replace('.', "_")
+    )];
     if !mishaps.contains(&Mishap::Unsigned) {
         if request.contains_key("app_cert_sn") {
             members.push(format!(r#""alipay_cert_sn":"{}""#, identity.sn));
@@ -301,7 +357,11 @@ fn check(state: &Shared, form: &Form) -> Result<(), &'static str> {
     if get("app_id") != ALIPAY_APP_ID {
         return Err("isv.invalid-app-id");
     }
-    state.alipay_certificates.check(state.knobs().alipay_mode, get("app_cert_sn"), get("alipay_root_cert_sn"))?;
+    state.alipay_certificates.check(
+        state.knobs().alipay_mode,
+        get("app_cert_sn"),
+        get("alipay_root_cert_sn"),
+    )?;
 
     let is_json = get("format").is_empty() || get("format").eq_ignore_ascii_case("json");
     if (get("version"), get("sign_type")) != ("1.0", "RSA2")
@@ -312,13 +372,19 @@ fn check(state: &Shared, form: &Form) -> Result<(), &'static str> {
     }
 
     let sent = PrimitiveDateTime::parse(get("timestamp"), TIME).map(|local| local.assume_offset(offset!(+8)));
-    if sent.map_or(true, |at| (OffsetDateTime::now_utc() - at).abs() > time::Duration::minutes(10)) {
+    if sent.map_or(true, |at| {
+        (OffsetDateTime::now_utc() - at).abs() > time::Duration::minutes(10)
+    }) {
         return Err("isv.invalid-timestamp");
     }
 
     let mut unsigned = form.clone();
     let signature = unsigned.remove("sign").unwrap_or_default();
-    if is_signed_by(&state.merchant_public_key, text_to_sign(&unsigned).as_bytes(), &signature) {
+    if is_signed_by(
+        &state.merchant_public_key,
+        text_to_sign(&unsigned).as_bytes(),
+        &signature,
+    ) {
         Ok(())
     } else {
         Err("isv.invalid-signature")
@@ -328,13 +394,25 @@ fn check(state: &Shared, form: &Form) -> Result<(), &'static str> {
 /// Returns the text that a signature covers: `name=value` for each parameter with a value except `sign`, sorted by name
 /// and joined with `&`.
 fn text_to_sign(form: &Form) -> String {
-    let signed = form.iter().filter(|(name, value)| !value.is_empty() && !matches!(name.as_str(), "sign"));
-    signed.map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join("&")
+    let signed = form
+        .iter()
+        .filter(|(name, value)| !value.is_empty() && !matches!(name.as_str(), "sign"));
+    signed
+        .map(|(name, value)| format!("{name}={value}"))
+        .collect::<Vec<_>>()
+        .join("&")
 }
 
 fn parse_form(query: &str) -> Form {
-    let decoded = |text: &str| percent_decode_str(&text.replace('+', " ")).decode_utf8_lossy().into_owned();
-    let pair = |pair: &str| pair.split_once('=').map(|(name, value)| (decoded(name), decoded(value)));
+    let decoded = |text: &str| {
+        percent_decode_str(&text.replace('+', " "))
+            .decode_utf8_lossy()
+            .into_owned()
+    };
+    let pair = |pair: &str| {
+        pair.split_once('=')
+            .map(|(name, value)| (decoded(name), decoded(value)))
+    };
     query.split('&').filter_map(pair).collect()
 }
 
@@ -347,7 +425,10 @@ fn parse_yuan(amount: &Value) -> Option<i64> {
     let text = amount.as_str().map_or_else(|| amount.to_string(), str::to_owned);
     let (whole, decimals) = text.split_once('.').unwrap_or((&text, ""));
 
-    format!("{whole}{decimals:0<2}").parse().ok().filter(|_| decimals.len() <= 2)
+    format!("{whole}{decimals:0<2}")
+        .parse()
+        .ok()
+        .filter(|_| decimals.len() <= 2)
 }
 
 fn yuan(minor: i64) -> String {

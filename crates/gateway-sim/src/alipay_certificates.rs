@@ -51,8 +51,13 @@ impl Certificates {
             }
         }
 
-        let identity =
-            |name, key| anyhow::Ok(Identity { sn: leaf_sn(keys, name)?, chain_pem: keys.read(name, "crt")?, key });
+        let identity = |name, key| {
+            anyhow::Ok(Identity {
+                sn: leaf_sn(keys, name)?,
+                chain_pem: keys.read(name, "crt")?,
+                key,
+            })
+        };
         Ok(Self {
             app_sn: leaf_sn(keys, "alipay-app")?,
             root_sn: root_sns.join("_"),
@@ -76,18 +81,26 @@ impl Certificates {
 
     /// Returns the certificate whose key signs in a mode.
     pub(crate) fn current(&self, mode: Mode) -> &Identity {
-        if mode == Mode::RenewedCertificate { &self.renewed } else { &self.first }
+        if mode == Mode::RenewedCertificate {
+            &self.renewed
+        } else {
+            &self.first
+        }
     }
 
     /// Returns the certificate with this SN.
     pub(crate) fn find(&self, sn: &str) -> Option<&Identity> {
-        [&self.first, &self.renewed, &self.untrusted].into_iter().find(|identity| identity.sn == sn)
+        [&self.first, &self.renewed, &self.untrusted]
+            .into_iter()
+            .find(|identity| identity.sn == sn)
     }
 }
 
 fn leaf_sn(keys: &Keys, name: &str) -> anyhow::Result<String> {
     let chain = keys.certificates(name)?;
-    let leaf = chain.first().with_context(|| format!("{name}.crt contains no certificate"))?;
+    let leaf = chain
+        .first()
+        .with_context(|| format!("{name}.crt contains no certificate"))?;
 
     sn(&Certificate::from_der(leaf)?)
 }

@@ -64,7 +64,12 @@ pub(crate) async fn answer(state: &Shared, request: &SimRequest, path: &[&str]) 
         (Method::GET, ["notifications"]) => Ok(json!(*state.deliveries())),
         (Method::GET, ["hooks"]) => Ok(json!(state.hooks.counts())),
         (Method::GET, ["statistics"]) => Ok(json!(state.statistics())),
-        _ => return Reply::json(404, &json!({ "error": "no such call; see `overdue-gateway-sim --help`" })),
+        _ => {
+            return Reply::json(
+                404,
+                &json!({ "error": "no such call; see `overdue-gateway-sim --help`" }),
+            );
+        }
     };
 
     match done {
@@ -74,7 +79,14 @@ pub(crate) async fn answer(state: &Shared, request: &SimRequest, path: &[&str]) 
 }
 
 async fn notify(state: &Shared, request: &SimRequest, subject: Subject) -> anyhow::Result<Value> {
-    notifier::send(state, Notification { subject, recipient: read(request)? }).await
+    notifier::send(
+        state,
+        Notification {
+            subject,
+            recipient: read(request)?,
+        },
+    )
+    .await
 }
 
 fn read<'a, T: Deserialize<'a>>(request: &'a SimRequest) -> anyhow::Result<T> {

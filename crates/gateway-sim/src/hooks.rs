@@ -88,8 +88,14 @@ fn verified(request: &SimRequest, now: i64) -> Option<String> {
     let mut content = format!("{id}.{timestamp}.").into_bytes();
     content.extend_from_slice(&request.body);
     let is_ours = |signature: &str| {
-        let tag = signature.strip_prefix("v1,").and_then(|base64| BASE64.decode(base64.as_bytes()).ok());
+        let tag = signature
+            .strip_prefix("v1,")
+            .and_then(|base64| BASE64.decode(base64.as_bytes()).ok());
         tag.is_some_and(|tag| hmac::verify(&key, &content, &tag).is_ok())
     };
-    request.header("webhook-signature")?.split(' ').any(is_ours).then(|| id.to_owned())
+    request
+        .header("webhook-signature")?
+        .split(' ')
+        .any(is_ours)
+        .then(|| id.to_owned())
 }

@@ -51,10 +51,22 @@ type BuiltInKey = (&'static str, &'static [u8], Option<&'static [u8]>);
 
 const BUILT_IN_KEYS: [BuiltInKey; 5] = [
     ("merchant", include_bytes!("../keys/merchant.der"), None),
-    ("platform-1", include_bytes!("../keys/platform-1.der"), Some(include_bytes!("../keys/platform-1.crt.der"))),
-    ("platform-2", include_bytes!("../keys/platform-2.der"), Some(include_bytes!("../keys/platform-2.crt.der"))),
+    (
+        "platform-1",
+        include_bytes!("../keys/platform-1.der"),
+        Some(include_bytes!("../keys/platform-1.crt.der")),
+    ),
+    (
+        "platform-2",
+        include_bytes!("../keys/platform-2.der"),
+        Some(include_bytes!("../keys/platform-2.crt.der")),
+    ),
     ("platform-public", include_bytes!("../keys/platform-public.der"), None),
-    ("unknown", include_bytes!("../keys/unknown.der"), Some(include_bytes!("../keys/unknown.crt.der"))),
+    (
+        "unknown",
+        include_bytes!("../keys/unknown.der"),
+        Some(include_bytes!("../keys/unknown.crt.der")),
+    ),
 ];
 
 /// Files of the folder `certificates/`: name, extension and content.
@@ -63,13 +75,29 @@ const BUILT_IN_FILES: [(&str, &str, &[u8]); 11] = [
     ("server", "crt", include_bytes!("../certificates/server.crt")),
     ("server", "der", include_bytes!("../certificates/server.der")),
     ("merchant", "crt", include_bytes!("../certificates/merchant.crt")),
-    ("apiclient_cert", "p12", include_bytes!("../certificates/apiclient_cert.p12")),
+    (
+        "apiclient_cert",
+        "p12",
+        include_bytes!("../certificates/apiclient_cert.p12"),
+    ),
     ("alipay-app", "crt", include_bytes!("../certificates/alipay-app.crt")),
     ("alipay-root", "crt", include_bytes!("../certificates/alipay-root.crt")),
     ("alipay", "crt", include_bytes!("../certificates/alipay.crt")),
-    ("alipay-renewed", "crt", include_bytes!("../certificates/alipay-renewed.crt")),
-    ("alipay-renewed", "der", include_bytes!("../certificates/alipay-renewed.der")),
-    ("alipay-untrusted", "crt", include_bytes!("../certificates/alipay-untrusted.crt")),
+    (
+        "alipay-renewed",
+        "crt",
+        include_bytes!("../certificates/alipay-renewed.crt"),
+    ),
+    (
+        "alipay-renewed",
+        "der",
+        include_bytes!("../certificates/alipay-renewed.der"),
+    ),
+    (
+        "alipay-untrusted",
+        "crt",
+        include_bytes!("../certificates/alipay-untrusted.crt"),
+    ),
 ];
 
 /// Bytes before an `RSAPublicKey` of 2048 bits that turn it into a `SubjectPublicKeyInfo`, the content of `PUBLIC KEY`
@@ -88,7 +116,9 @@ impl Keys {
         let lock = std::fs::File::create(directory.join("lock")).with_context(cannot_create)?;
         lock.lock().with_context(cannot_create)?;
 
-        let keys = Self { directory: directory.to_owned() };
+        let keys = Self {
+            directory: directory.to_owned(),
+        };
         for key in BUILT_IN_KEYS {
             keys.write_missing(key)?;
         }
@@ -248,7 +278,9 @@ pub(crate) fn sign(key: &RsaKeyPair, message: &[u8]) -> String {
 
 pub(crate) fn is_signed_by(public_key: &[u8], message: &[u8], signature: &str) -> bool {
     BASE64.decode(signature.as_bytes()).is_ok_and(|signature| {
-        UnparsedPublicKey::new(&RSA_PKCS1_2048_8192_SHA256, public_key).verify(message, &signature).is_ok()
+        UnparsedPublicKey::new(&RSA_PKCS1_2048_8192_SHA256, public_key)
+            .verify(message, &signature)
+            .is_ok()
     })
 }
 
@@ -262,6 +294,10 @@ fn key_pair(name: &str, private_key: &[u8]) -> anyhow::Result<RsaKeyPair> {
 /// Converts a key or certificate to PEM (<https://www.rfc-editor.org/rfc/rfc7468>).
 fn pem(label: &str, der: &[u8]) -> String {
     let text = BASE64.encode(der);
-    let lines: Vec<&str> = text.as_bytes().chunks(64).filter_map(|line| std::str::from_utf8(line).ok()).collect();
+    let lines: Vec<&str> = text
+        .as_bytes()
+        .chunks(64)
+        .filter_map(|line| std::str::from_utf8(line).ok())
+        .collect();
     format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", lines.join("\n"))
 }

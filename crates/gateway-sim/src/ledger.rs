@@ -113,13 +113,20 @@ impl TradeEntry {
 
     /// Returns the amount that was refunded, by hand or through the API.
     pub(crate) fn refunded_minor(&self) -> i64 {
-        if self.state == State::Refunded { self.amount_minor } else { self.returned_minor + self.stripe.refunded_minor }
+        if self.state == State::Refunded {
+            self.amount_minor
+        } else {
+            self.returned_minor + self.stripe.refunded_minor
+        }
     }
 
     pub(crate) fn set_paid(&mut self, trade_no: &str) {
         self.state = State::Paid;
-        self.transaction_id =
-            Some(if is_stripe(trade_no) { stripe_intent_id(trade_no) } else { next_transaction_id() });
+        self.transaction_id = Some(if is_stripe(trade_no) {
+            stripe_intent_id(trade_no)
+        } else {
+            next_transaction_id()
+        });
         self.paid_at = Some(OffsetDateTime::now_utc());
     }
 
@@ -129,14 +136,22 @@ impl TradeEntry {
 
         self.stripe.refunded_minor += amount_minor;
         self.returned_minor = total_minor - self.stripe.refunded_minor;
-        self.state = if total_minor < self.amount_minor { State::Paid } else { State::Refunded };
+        self.state = if total_minor < self.amount_minor {
+            State::Paid
+        } else {
+            State::Refunded
+        };
     }
 }
 
 impl RefundEntry {
     /// Returns the amount of the refund, or 0 if it has failed or was cancelled.
     pub(crate) fn effective_minor(&self) -> i64 {
-        if matches!(self.status.as_str(), "ABNORMAL" | "CLOSED") { 0 } else { self.amount_minor }
+        if matches!(self.status.as_str(), "ABNORMAL" | "CLOSED") {
+            0
+        } else {
+            self.amount_minor
+        }
     }
 }
 
@@ -151,7 +166,13 @@ impl Ledger {
     /// Opens a trade that waits for its payment. An existing trade stays unchanged. A number that begins with `pi_` or
     /// `cs_` makes it a PaymentIntent or a Checkout Session of Stripe.
     pub fn open(&self, trade_no: &str, amount_minor: i64, currency: &str) {
-        let new = NewTrade { amount_minor, currency, application: None, only_version: None, recipient: None };
+        let new = NewTrade {
+            amount_minor,
+            currency,
+            application: None,
+            only_version: None,
+            recipient: None,
+        };
         self.create(trade_no, new);
     }
 
@@ -172,7 +193,11 @@ impl Ledger {
             recipient: new.recipient,
         };
 
-        self.entries().trades.entry(trade_no.to_owned()).or_insert(trade).clone()
+        self.entries()
+            .trades
+            .entry(trade_no.to_owned())
+            .or_insert(trade)
+            .clone()
     }
 
     /// Hides a trade from WeChat Pay v3, as if v2 had created it.
@@ -224,7 +249,9 @@ impl Ledger {
 
     /// Pays a trade as its customer, or all trades of a combined payment. Returns true if they were still unpaid.
     pub fn pay(&self, trade_no: &str) -> bool {
-        let combined = trade_no.strip_prefix("combined:").and_then(|parts| parts.split(':').next());
+        let combined = trade_no
+            .strip_prefix("combined:")
+            .and_then(|parts| parts.split(':').next());
         match combined {
             // Each trade has a transaction of its own.
             Some(combined) => self.parts_of(combined).keys().all(|part| self.pay_one(part)),
@@ -234,7 +261,11 @@ impl Ledger {
 
     fn pay_one(&self, trade_no: &str) -> bool {
         let mut entries = self.entries();
-        let Some(trade) = entries.trades.get_mut(trade_no).filter(|trade| trade.state == State::NotPaid) else {
+        let Some(trade) = entries
+            .trades
+            .get_mut(trade_no)
+            .filter(|trade| trade.state == State::NotPaid)
+        else {
             return false;
         };
 
@@ -250,7 +281,10 @@ impl Ledger {
     /// nothing changes, unless the trade is paid and more than this amount is left.
     pub fn return_part(&self, trade_no: &str, amount_minor: i64) -> bool {
         let mut entries = self.entries();
-        let trade = entries.trades.get_mut(trade_no).filter(|trade| trade.state == State::Paid);
+        let trade = entries
+            .trades
+            .get_mut(trade_no)
+            .filter(|trade| trade.state == State::Paid);
         let Some(trade) = trade.filter(|trade| trade.refunded_minor() + amount_minor < trade.amount_minor) else {
             return false;
         };
@@ -260,7 +294,12 @@ impl Ledger {
 
     /// Refunds a whole payment, as a merchant does by hand in the gateway's console.
     pub fn return_whole(&self, trade_no: &str) {
-        if let Some(trade) = self.entries().trades.get_mut(trade_no).filter(|trade| trade.state == State::Paid) {
+        if let Some(trade) = self
+            .entries()
+            .trades
+            .get_mut(trade_no)
+            .filter(|trade| trade.state == State::Paid)
+        {
             trade.state = State::Refunded;
         }
     }
@@ -298,7 +337,9 @@ impl Ledger {
     /// such as `Call::Query`, whose argument is the number of the call.
     pub(crate) fn called(&self, trade_no: &str, kind: fn(u32) -> Call) -> Vec<Mishap> {
         let mut entries = self.entries();
-        let Some(trade) = entries.trades.get_mut(trade_no) else { return Vec::new() };
+        let Some(trade) = entries.trades.get_mut(trade_no) else {
+            return Vec::new();
+        };
         let place = match kind(0) {
             Call::Query(_) => 0,
             Call::Close(_) => 1,
@@ -307,7 +348,12 @@ impl Ledger {
         };
         trade.calls[place] += 1;
         let call = kind(trade.calls[place]);
-        trade.plan.iter().filter(|(planned, _)| *planned == call).map(|(_, mishap)| mishap.clone()).collect()
+        trade
+            .plan
+            .iter()
+            .filter(|(planned, _)| *planned == call)
+            .map(|(_, mishap)| mishap.clone())
+            .collect()
     }
 
     /// Closes an unpaid trade. Returns the state before, or `None` if the trade does not exist.
@@ -324,18 +370,27 @@ impl Ledger {
 
     /// Returns the number of the trade that a refund belongs to.
     pub(crate) fn trade_of(&self, refund_no: &str) -> Option<String> {
-        self.entries().refunds.get(refund_no).map(|refund| refund.trade_no.clone())
+        self.entries()
+            .refunds
+            .get(refund_no)
+            .map(|refund| refund.trade_no.clone())
     }
 
     /// Sets the state of a refund, as when a bank returns the money after the refund had succeeded.
     pub fn set_refund_status(&self, refund_no: &str, status: &str) {
         let entries = &mut *self.entries();
-        let Some(refund) = entries.refunds.get_mut(refund_no) else { return };
+        let Some(refund) = entries.refunds.get_mut(refund_no) else {
+            return;
+        };
 
         let before_minor = refund.effective_minor();
         status.clone_into(&mut refund.status);
 
-        if let Some(trade) = entries.trades.get_mut(&refund.trade_no).filter(|_| is_stripe(&refund.trade_no)) {
+        if let Some(trade) = entries
+            .trades
+            .get_mut(&refund.trade_no)
+            .filter(|_| is_stripe(&refund.trade_no))
+        {
             trade.add_stripe_refund(refund.effective_minor() - before_minor);
         }
     }
@@ -344,7 +399,9 @@ impl Ledger {
     pub(crate) fn trade_with(&self, transaction_id: &str) -> Option<String> {
         let entries = self.entries();
         let mut trades = entries.trades.iter();
-        trades.find(|(_, trade)| trade.transaction_id.as_deref() == Some(transaction_id)).map(|(no, _)| no.clone())
+        trades
+            .find(|(_, trade)| trade.transaction_id.as_deref() == Some(transaction_id))
+            .map(|(no, _)| no.clone())
     }
 
     /// Refunds a paid trade once. A repeated request with the same number returns the same refund. The error is a
@@ -361,11 +418,18 @@ impl Ledger {
         if let Some(refund) = entries.refunds.get_mut(refund_no) {
             refund.requests += 1;
             let same = refund.trade_no == trade_no && refund.amount_minor == amount_minor;
-            return if same { Ok(refund.clone()) } else { Err("the number belongs to another refund".to_owned()) };
+            return if same {
+                Ok(refund.clone())
+            } else {
+                Err("the number belongs to another refund".to_owned())
+            };
         }
         let trade = entries.trades.get_mut(trade_no).ok_or("there is no such trade")?;
         if trade.state != State::Paid || trade.amount_minor - trade.returned_minor != amount_minor {
-            return Err(format!("a trade that is {:?} cannot be refunded like this", trade.state));
+            return Err(format!(
+                "a trade that is {:?} cannot be refunded like this",
+                trade.state
+            ));
         }
         trade.state = State::Refunded;
         let refund = RefundEntry {

@@ -64,7 +64,10 @@ pub(crate) enum Format {
 impl Recipient {
     /// Converts the `notify_url` of a request, which is empty if the merchant wants no notification.
     pub(crate) fn at(url: &str, format: Format) -> Option<Self> {
-        (!url.is_empty()).then(|| Self { url: url.to_owned(), format })
+        (!url.is_empty()).then(|| Self {
+            url: url.to_owned(),
+            format,
+        })
     }
 }
 
@@ -82,7 +85,12 @@ impl Reply {
 
     pub(crate) fn new(status: u16, body: Vec<u8>) -> Self {
         let status = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        Self { status, headers: Vec::new(), body, drip: None }
+        Self {
+            status,
+            headers: Vec::new(),
+            body,
+            drip: None,
+        }
     }
 
     pub(crate) fn with(mut self, name: &'static str, value: impl Into<String>) -> Self {

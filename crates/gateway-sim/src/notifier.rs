@@ -31,7 +31,9 @@ pub(crate) async fn run(mut queue: UnboundedReceiver<Notification>, state: Arc<S
     let notifications = futures_util::stream::poll_fn(|context| queue.poll_recv(context));
 
     // `send` records failures for `GET /sim/notifications`.
-    notifications.for_each_concurrent(None, |notification| async { drop(send(&state, notification).await) }).await;
+    notifications
+        .for_each_concurrent(None, |notification| async { drop(send(&state, notification).await) })
+        .await;
 }
 
 /// Sends a notification and records the outcome. Returns the status and body of the shop's response.
@@ -54,17 +56,26 @@ async fn post(state: &Shared, notification: &Notification) -> anyhow::Result<Val
     let addresses = loopback_addresses(&url).context("the URL must have http:// and a loopback address")?;
 
     let (headers, body) = encode(state, notification)?;
-    let path = url.query().map_or_else(|| url.path().to_owned(), |query| format!("{}?{query}", url.path()));
+    let path = url
+        .query()
+        .map_or_else(|| url.path().to_owned(), |query| format!("{}?{query}", url.path()));
     let host = url.authority().map_or("", |authority| authority.as_str());
-    let mut request = Request::post(path).header("host", host).body(Full::new(Bytes::from(body)))?;
+    let mut request = Request::post(path)
+        .header("host", host)
+        .body(Full::new(Bytes::from(body)))?;
     request.headers_mut().extend(headers);
 
-    let stream = TcpStream::connect(addresses.as_slice()).await.context("cannot connect to the shop")?;
+    let stream = TcpStream::connect(addresses.as_slice())
+        .await
+        .context("cannot connect to the shop")?;
     let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
     tokio::spawn(connection);
 
     let (head, body) = sender.send_request(request).await?.into_parts();
-    let body = Limited::new(body, RESPONSE_BYTES_MAX).collect().await.map_err(anyhow::Error::from_boxed)?;
+    let body = Limited::new(body, RESPONSE_BYTES_MAX)
+        .collect()
+        .await
+        .map_err(anyhow::Error::from_boxed)?;
 
     Ok(json!({ "status": head.status.as_u16(), "body": String::from_utf8_lossy(&body.to_bytes()) }))
 }
@@ -76,7 +87,10 @@ fn loopback_addresses(url: &Uri) -> Option<Vec<SocketAddr>> {
     let port = url.port_u16().unwrap_or(80);
 
     if host == "localhost" {
-        return Some(vec![(Ipv4Addr::LOCALHOST, port).into(), (Ipv6Addr::LOCALHOST, port).into()]);
+        return Some(vec![
+            (Ipv4Addr::LOCALHOST, port).into(),
+            (Ipv6Addr::LOCALHOST, port).into(),
+        ]);
     }
 
     let address: IpAddr = host.trim_matches(['[', ']']).parse().ok()?;
@@ -88,12 +102,18 @@ fn encode(state: &Shared, notification: &Notification) -> anyhow::Result<(Header
 
     match &notification.subject {
         Subject::Trade(trade_no) => {
-            ensure!(state.ledger.trade(&trade_no_of(trade_no)).is_some(), "there is no such trade");
+            ensure!(
+                state.ledger.trade(&trade_no_of(trade_no)).is_some(),
+                "there is no such trade"
+            );
             Ok(encode_trade(state, trade_no, format))
         }
         Subject::Refund(refund_no) => {
             // Gateways notify only of finished refunds, and the query finishes a refund in progress.
-            let refund = state.ledger.query_refund(refund_no).context("there is no such refund")?;
+            let refund = state
+                .ledger
+                .query_refund(refund_no)
+                .context("there is no such refund")?;
             Ok(match format {
                 Format::WechatV2 | Format::WechatV2Hmac => v2::refund_notification(state, refund_no),
                 Format::WechatV3 => v3::refund_notification(state, refund_no),
@@ -123,7 +143,11 @@ mod tests {
 
     #[test]
     fn only_http_urls_on_this_machine_are_accepted() {
-        for url in ["http://127.0.0.1:8080/notify", "http://localhost/notify", "http://[::1]:8080"] {
+        for url in [
+            "http://127.0.0.1:8080/notify",
+            "http://localhost/notify",
+            "http://[::1]:8080",
+        ] {
             assert!(loopback_addresses(&Uri::from_static(url)).is_some(), "{url}");
         }
 

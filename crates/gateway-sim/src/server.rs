@@ -50,7 +50,9 @@ async fn connection(stream: TcpStream, acceptor: TlsAcceptor, state: Arc<Shared>
 
 async fn serve_http(stream: impl AsyncRead + AsyncWrite + Unpin, has_client_certificate: bool, state: Arc<Shared>) {
     let service = service_fn(move |request| answer(request, has_client_certificate, Arc::clone(&state)));
-    let _ = http1::Builder::new().serve_connection(TokioIo::new(stream), service).await;
+    let _ = http1::Builder::new()
+        .serve_connection(TokioIo::new(stream), service)
+        .await;
 }
 
 /// Handles a request. An error makes hyper close the connection without a response.
@@ -61,9 +63,19 @@ async fn answer(
 ) -> Result<Response<UnsyncBoxBody<Bytes, Infallible>>, std::io::Error> {
     let hung_up = || std::io::Error::from(std::io::ErrorKind::ConnectionReset);
     let (parts, body) = request.into_parts();
-    let body = Limited::new(body, REQUEST_BYTES_MAX).collect().await.map_err(|_| hung_up())?.to_bytes().to_vec();
-    let request =
-        SimRequest { method: parts.method, uri: parts.uri, headers: parts.headers, body, has_client_certificate };
+    let body = Limited::new(body, REQUEST_BYTES_MAX)
+        .collect()
+        .await
+        .map_err(|_| hung_up())?
+        .to_bytes()
+        .to_vec();
+    let request = SimRequest {
+        method: parts.method,
+        uri: parts.uri,
+        headers: parts.headers,
+        body,
+        has_client_certificate,
+    };
 
     let path: Vec<String> = request
         .uri

@@ -40,9 +40,19 @@ pub(crate) async fn answer(state: &Shared, request: &SimRequest, path: &[&str]) 
             let text = |name: &str| body[name].as_str().unwrap_or_default().to_owned();
             let (refund_no, trade_no) = (text("refund_no"), text("trade_no"));
             let amount = body["amount_minor"].as_i64().unwrap_or(0);
-            let forgets = state.ledger.called(&trade_no, Call::Refund).contains(&Mishap::ForgetRefund);
-            let number = if forgets { uuid::Uuid::now_v7().to_string() } else { refund_no.clone() };
-            match state.ledger.refund(&number, &trade_no, amount, "PROCESSING", &text("reason")) {
+            let forgets = state
+                .ledger
+                .called(&trade_no, Call::Refund)
+                .contains(&Mishap::ForgetRefund);
+            let number = if forgets {
+                uuid::Uuid::now_v7().to_string()
+            } else {
+                refund_no.clone()
+            };
+            match state
+                .ledger
+                .refund(&number, &trade_no, amount, "PROCESSING", &text("reason"))
+            {
                 Ok(_) => (202, refund(&refund_no, "processing")),
                 Err(message) => (409, json!({ "code": "refund_refused", "message": message })),
             }
@@ -117,7 +127,9 @@ fn close(state: &Shared, trade_no: &str, mishaps: &[Mishap]) -> (u16, Value) {
 }
 
 fn trade(state: &Shared, trade_no: &str) -> (u16, Value) {
-    let Some(trade) = state.ledger.trade(trade_no) else { return (404, json!({ "code": "trade_not_found" })) };
+    let Some(trade) = state.ledger.trade(trade_no) else {
+        return (404, json!({ "code": "trade_not_found" }));
+    };
     let body = json!({
         "trade_no": trade_no,
         "state": trade.state,
@@ -135,7 +147,9 @@ fn refund(refund_no: &str, state: &str) -> Value {
 }
 
 pub(crate) fn notification(state: &Shared, trade_no: &str) -> (HeaderMap, Vec<u8>) {
-    let body = json!({ "event": "trade", "data": trade(state, trade_no).1 }).to_string().into_bytes();
+    let body = json!({ "event": "trade", "data": trade(state, trade_no).1 })
+        .to_string()
+        .into_bytes();
     (header_map(&signature_headers("NOTIFICATION", &body)), body)
 }
 
@@ -143,7 +157,9 @@ pub(crate) fn notification(state: &Shared, trade_no: &str) -> (HeaderMap, Vec<u8
 fn signed(request: &SimRequest, status: u16, body: &Value) -> Reply {
     let nonce = request.header("overdue-nonce").unwrap_or_default();
     let mut reply = Reply::json(status, body);
-    reply.headers.extend(signature_headers(&format!("{status} {nonce}"), &reply.body));
+    reply
+        .headers
+        .extend(signature_headers(&format!("{status} {nonce}"), &reply.body));
     reply
 }
 
@@ -151,7 +167,11 @@ fn signature_headers(first_line: &str, body: &[u8]) -> [(&'static str, String); 
     let timestamp = OffsetDateTime::now_utc().unix_timestamp().to_string();
     let nonce = uuid::Uuid::now_v7().simple().to_string();
     let signature = BASE64.encode(hmac::sign(&key(), &message(first_line, &timestamp, &nonce, body)).as_ref());
-    [("overdue-timestamp", timestamp), ("overdue-nonce", nonce), ("overdue-signature", signature)]
+    [
+        ("overdue-timestamp", timestamp),
+        ("overdue-nonce", nonce),
+        ("overdue-signature", signature),
+    ]
 }
 
 fn is_signed(request: &SimRequest) -> bool {
@@ -161,8 +181,15 @@ fn is_signed(request: &SimRequest) -> bool {
         return false;
     }
     let method_and_path = format!("{} {}", request.method, request.uri.path());
-    let message = message(&method_and_path, header("overdue-timestamp"), header("overdue-nonce"), &request.body);
-    let signature = BASE64.decode(header("overdue-signature").as_bytes()).unwrap_or_default();
+    let message = message(
+        &method_and_path,
+        header("overdue-timestamp"),
+        header("overdue-nonce"),
+        &request.body,
+    );
+    let signature = BASE64
+        .decode(header("overdue-signature").as_bytes())
+        .unwrap_or_default();
     header("overdue-key-id") == SERVICE_KEY.0 && hmac::verify(&key(), &message, &signature).is_ok()
 }
 
@@ -173,5 +200,15 @@ fn key() -> hmac::Key {
 /// Returns the bytes that are signed. `first_line` is `METHOD /path` for a request, the status and the request's nonce
 /// for a response, and `NOTIFICATION` for a notification.
 fn message(first_line: &str, timestamp: &str, nonce: &str, body: &[u8]) -> Vec<u8> {
-    [first_line.as_bytes(), b"\n", timestamp.as_bytes(), b"\n", nonce.as_bytes(), b"\n", body, b"\n"].concat()
+    [
+        first_line.as_bytes(),
+        b"\n",
+        timestamp.as_bytes(),
+        b"\n",
+        nonce.as_bytes(),
+        b"\n",
+        body,
+        b"\n",
+    ]
+    .concat()
 }

@@ -66,7 +66,12 @@ pub(crate) struct Knobs {
 impl Shared {
     pub(crate) fn new(keys: Keys) -> anyhow::Result<Self> {
         let mut signers = HashMap::new();
-        for signer in [Signer::Certificate1, Signer::Certificate2, Signer::PublicKey, Signer::Unknown] {
+        for signer in [
+            Signer::Certificate1,
+            Signer::Certificate2,
+            Signer::PublicKey,
+            Signer::Unknown,
+        ] {
             signers.insert(signer, (keys.serial(signer)?, keys.signing_key(signer)?));
         }
         Ok(Self {
@@ -98,7 +103,10 @@ impl Shared {
 
     /// Returns true if a nonce is used for the first time.
     pub(crate) fn is_first(&self, nonce: &str) -> bool {
-        self.nonces.lock().unwrap_or_else(PoisonError::into_inner).insert(nonce.to_owned())
+        self.nonces
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .insert(nonce.to_owned())
     }
 
     pub(crate) fn last_replies(&self) -> MutexGuard<'_, HashMap<(Version, &'static str), Reply>> {

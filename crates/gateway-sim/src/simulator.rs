@@ -36,7 +36,9 @@ impl Simulator {
     pub async fn start(port: u16, keys: Keys) -> anyhow::Result<Self> {
         let acceptor = tls::acceptor(&keys)?;
         let shared = Arc::new(Shared::new(keys)?);
-        let listener = TcpListener::bind(("127.0.0.1", port)).await.with_context(|| format!("port {port}"))?;
+        let listener = TcpListener::bind(("127.0.0.1", port))
+            .await
+            .with_context(|| format!("port {port}"))?;
         let address = listener.local_addr()?;
 
         let (outbox, queue) = unbounded_channel();
@@ -45,7 +47,12 @@ impl Simulator {
             tokio::spawn(notifier::run(queue, Arc::clone(&shared))),
         ];
 
-        Ok(Self { address, shared, outbox, tasks })
+        Ok(Self {
+            address,
+            shared,
+            outbox,
+            tasks,
+        })
     }
 
     /// Returns the URL of WeChat Pay's and Stripe's APIs.
@@ -75,7 +82,12 @@ impl Simulator {
     /// Returns the settings with which `overdue` uses all gateways but Stripe, as environment variables.
     #[must_use]
     pub fn settings(&self) -> Vec<(&'static str, String)> {
-        [self.wechat_v3_settings(), self.alipay_key_settings(), self.service_settings()].concat()
+        [
+            self.wechat_v3_settings(),
+            self.alipay_key_settings(),
+            self.service_settings(),
+        ]
+        .concat()
     }
 
     /// Returns the settings for WeChat Pay v3.
@@ -89,7 +101,10 @@ impl Simulator {
             ("OVERDUE_WECHAT_SERIAL_NO", MERCHANT_SERIAL.to_owned()),
             ("OVERDUE_WECHAT_PRIVATE_KEY_FILE", file(keys.merchant_key_file())),
             ("OVERDUE_WECHAT_API_V3_KEY", API_V3_KEY.to_owned()),
-            ("OVERDUE_WECHAT_CERTIFICATE_FILES", file(keys.certificate_file(Signer::Certificate1))),
+            (
+                "OVERDUE_WECHAT_CERTIFICATE_FILES",
+                file(keys.certificate_file(Signer::Certificate1)),
+            ),
             ("OVERDUE_WECHAT_MIN_CLOSE_AGE", "0s".to_owned()),
         ]
     }
@@ -104,7 +119,10 @@ impl Simulator {
             ("OVERDUE_WECHAT_MCHID", MCHID.to_owned()),
             ("OVERDUE_WECHAT_APPID", APPID.to_owned()),
             ("OVERDUE_WECHAT_API_V2_KEY", API_V2_KEY.to_owned()),
-            ("OVERDUE_WECHAT_MERCHANT_CERTIFICATE_FILE", file(keys.merchant_p12_file())),
+            (
+                "OVERDUE_WECHAT_MERCHANT_CERTIFICATE_FILE",
+                file(keys.merchant_p12_file()),
+            ),
             ("OVERDUE_WECHAT_MIN_CLOSE_AGE", "0s".to_owned()),
         ]
     }
@@ -116,7 +134,10 @@ impl Simulator {
         vec![
             ("OVERDUE_ALIPAY_APP_ID", ALIPAY_APP_ID.to_owned()),
             ("OVERDUE_ALIPAY_PRIVATE_KEY_FILE", file(keys.merchant_key_file())),
-            ("OVERDUE_ALIPAY_PUBLIC_KEY_FILE", file(keys.public_key_file(Signer::PublicKey))),
+            (
+                "OVERDUE_ALIPAY_PUBLIC_KEY_FILE",
+                file(keys.public_key_file(Signer::PublicKey)),
+            ),
             ("OVERDUE_ALIPAY_BASE_URL", self.alipay_url()),
         ]
     }
@@ -128,9 +149,15 @@ impl Simulator {
         vec![
             ("OVERDUE_ALIPAY_APP_ID", ALIPAY_APP_ID.to_owned()),
             ("OVERDUE_ALIPAY_PRIVATE_KEY_FILE", file(keys.merchant_key_file())),
-            ("OVERDUE_ALIPAY_APP_CERTIFICATE_FILE", file(keys.alipay_app_certificate_file())),
+            (
+                "OVERDUE_ALIPAY_APP_CERTIFICATE_FILE",
+                file(keys.alipay_app_certificate_file()),
+            ),
             ("OVERDUE_ALIPAY_CERTIFICATE_FILE", file(keys.alipay_certificate_file())),
-            ("OVERDUE_ALIPAY_ROOT_CERTIFICATE_FILE", file(keys.alipay_root_certificate_file())),
+            (
+                "OVERDUE_ALIPAY_ROOT_CERTIFICATE_FILE",
+                file(keys.alipay_root_certificate_file()),
+            ),
             ("OVERDUE_ALIPAY_BASE_URL", self.alipay_url()),
         ]
     }

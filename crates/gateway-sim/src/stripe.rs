@@ -65,7 +65,10 @@ fn handle(request: &ApiRequest<'_>, path: &[&str]) -> Result<Value, ApiError> {
         ("POST", ["checkout", "sessions", id, "expire"]) => sessions::expire(request, id),
         ("POST", ["refunds"]) => refunds::create(request),
         ("GET", ["refunds"]) => refunds::list(request),
-        (method, _) => Err(ApiError::new(404, format!("Unrecognized request URL ({method}: /v1/{}).", path.join("/")))),
+        (method, _) => Err(ApiError::new(
+            404,
+            format!("Unrecognized request URL ({method}: /v1/{}).", path.join("/")),
+        )),
     }?;
 
     objects::collapse(&mut object, &request.form.expansions());

@@ -86,7 +86,9 @@ impl StripeEntry {
 /// Returns the ID of a trade's PaymentIntent, which for `pi_…` is the trade number itself.
 #[must_use]
 pub fn stripe_intent_id(trade_no: &str) -> String {
-    trade_no.strip_prefix("cs_").map_or_else(|| trade_no.to_owned(), |rest| format!("{SESSION_INTENT_PREFIX}{rest}"))
+    trade_no
+        .strip_prefix("cs_")
+        .map_or_else(|| trade_no.to_owned(), |rest| format!("{SESSION_INTENT_PREFIX}{rest}"))
 }
 
 /// Returns the ID of a trade's charge.
@@ -97,7 +99,8 @@ pub fn stripe_charge_id(trade_no: &str) -> String {
 
 /// Returns the trade number for the ID of a session or a PaymentIntent.
 pub(crate) fn trade_no_of(id: &str) -> String {
-    id.strip_prefix(SESSION_INTENT_PREFIX).map_or_else(|| id.to_owned(), |rest| format!("cs_{rest}"))
+    id.strip_prefix(SESSION_INTENT_PREFIX)
+        .map_or_else(|| id.to_owned(), |rest| format!("cs_{rest}"))
 }
 
 /// Returns true if a trade number is the ID of a PaymentIntent or a session.

@@ -19,22 +19,45 @@ struct RefundRequest<'a> {
 
 /// Returns a trade as a query with these mishaps finds it.
 fn queried_trade(state: &Shared, trade_no: &str, mishaps: &[Mishap]) -> Option<TradeEntry> {
-    let trade = state.ledger.trade(trade_no).filter(|_| !mishaps.contains(&Mishap::NotExist))?;
+    let trade = state
+        .ledger
+        .trade(trade_no)
+        .filter(|_| !mishaps.contains(&Mishap::NotExist))?;
 
     if mishaps.contains(&Mishap::StaleRead) {
-        return Some(TradeEntry { state: State::NotPaid, transaction_id: None, paid_at: None, ..trade });
+        return Some(TradeEntry {
+            state: State::NotPaid,
+            transaction_id: None,
+            paid_at: None,
+            ..trade
+        });
     }
     Some(trade)
 }
 
 /// Records a refund, and queues its notification unless the request is repeated. Returns `None` if it is rejected.
 fn start_refund(state: &Shared, request: &RefundRequest<'_>, mishaps: &[Mishap]) -> Option<RefundEntry> {
-    let RefundRequest { refund_no, trade_no, amount_minor, reason, .. } = *request;
-    let status = if mishaps.contains(&Mishap::Abnormal) { "ABNORMAL" } else { "PROCESSING" };
-    let refund = state.ledger.refund(refund_no, trade_no, amount_minor, status, reason).ok()?;
+    let RefundRequest {
+        refund_no,
+        trade_no,
+        amount_minor,
+        reason,
+        ..
+    } = *request;
+    let status = if mishaps.contains(&Mishap::Abnormal) {
+        "ABNORMAL"
+    } else {
+        "PROCESSING"
+    };
+    let refund = state
+        .ledger
+        .refund(refund_no, trade_no, amount_minor, status, reason)
+        .ok()?;
 
     if refund.requests == 1 {
-        state.ledger.notify(Subject::Refund(refund_no.to_owned()), request.recipient.clone());
+        state
+            .ledger
+            .notify(Subject::Refund(refund_no.to_owned()), request.recipient.clone());
     }
     Some(refund)
 }

@@ -23,7 +23,11 @@ pub(crate) enum Account {
     /// The user of this process.
     Current,
     /// `postgres` or `nobody`, in place of root.
-    Unprivileged { user: u32, group: u32, needs_capability: bool },
+    Unprivileged {
+        user: u32,
+        group: u32,
+        needs_capability: bool,
+    },
 }
 
 impl Account {
@@ -33,12 +37,23 @@ impl Account {
             return Ok(Self::Current);
         }
 
-        let id = |flag, name| process::output(Command::new("id").args([flag, name])).ok()?.parse().ok();
-        let ids = ["postgres", "nobody"].into_iter().find_map(|name| id("-u", name).zip(id("-g", name)));
+        let id = |flag, name| {
+            process::output(Command::new("id").args([flag, name]))
+                .ok()?
+                .parse()
+                .ok()
+        };
+        let ids = ["postgres", "nobody"]
+            .into_iter()
+            .find_map(|name| id("-u", name).zip(id("-g", name)));
         let (user, group) = ids.context("PostgreSQL does not run as root: run this command as another user")?;
 
         for needs_capability in [false, true] {
-            let account = Self::Unprivileged { user, group, needs_capability };
+            let account = Self::Unprivileged {
+                user,
+                group,
+                needs_capability,
+            };
             account.own(directory)?;
             if process::output(account.command(Path::new("ls")).arg(directory).arg(programs)).is_ok() {
                 return Ok(account);
@@ -54,7 +69,9 @@ impl Account {
 
     /// Makes the account the owner of a file.
     pub(crate) fn own(&self, path: &Path) -> Result<()> {
-        let Self::Unprivileged { user, group, .. } = *self else { return Ok(()) };
+        let Self::Unprivileged { user, group, .. } = *self else {
+            return Ok(());
+        };
         lchown(path, Some(user), Some(group)).with_context(|| format!("cannot change the owner of {}", path.display()))
     }
 
@@ -63,10 +80,18 @@ impl Account {
         let mut command = process::command(program);
         match *self {
             Self::Current => {}
-            Self::Unprivileged { user, group, needs_capability: false } => {
+            Self::Unprivileged {
+                user,
+                group,
+                needs_capability: false,
+            } => {
                 command.uid(user).gid(group);
             }
-            Self::Unprivileged { user, group, needs_capability: true } => {
+            Self::Unprivileged {
+                user,
+                group,
+                needs_capability: true,
+            } => {
                 command = process::command("setpriv");
                 command.args([format!("--reuid={user}"), format!("--regid={group}")]);
                 command.args(SEARCH_CAPABILITY).arg(program);

@@ -17,7 +17,10 @@ pub(crate) fn create(directory: &Path) -> Result<()> {
     files::remove_dir(&draft)?;
     std::fs::create_dir(&draft)?;
 
-    openssl(&draft, "req -x509 -newkey rsa:2048 -nodes -days 3650 -subj /CN=overdue-tests -keyout ca.key -out ca.pem")?;
+    openssl(
+        &draft,
+        "req -x509 -newkey rsa:2048 -nodes -days 3650 -subj /CN=overdue-tests -keyout ca.key -out ca.pem",
+    )?;
     issue(&draft, "server", "localhost", "serverAuth")?;
     issue(&draft, "client", "overdue-client", "clientAuth")?;
 
@@ -37,16 +40,26 @@ pub(crate) fn copy_for_server(directory: &Path, folder: &Path) -> Result<Vec<Pat
 }
 
 fn issue(directory: &Path, file: &str, name: &str, usage: &str) -> Result<()> {
-    openssl(directory, &format!("req -newkey rsa:2048 -nodes -subj /CN={name} -keyout {file}.key -out {file}.csr"))?;
+    openssl(
+        directory,
+        &format!("req -newkey rsa:2048 -nodes -subj /CN={name} -keyout {file}.key -out {file}.csr"),
+    )?;
 
     let extensions = format!("subjectAltName=DNS:{name}\nbasicConstraints=CA:FALSE\nextendedKeyUsage={usage}\n");
     files::write_private(&directory.join(format!("{file}.ext")), extensions)?;
 
     let sign = "x509 -req -sha256 -days 3650 -CA ca.pem -CAkey ca.key -CAcreateserial";
-    openssl(directory, &format!("{sign} -in {file}.csr -extfile {file}.ext -out {file}.pem"))
+    openssl(
+        directory,
+        &format!("{sign} -in {file}.csr -extfile {file}.ext -out {file}.pem"),
+    )
 }
 
 fn openssl(directory: &Path, arguments: &str) -> Result<()> {
-    let output = process::output(Command::new("openssl").args(arguments.split(' ')).current_dir(directory));
+    let output = process::output(
+        Command::new("openssl")
+            .args(arguments.split(' '))
+            .current_dir(directory),
+    );
     output.map(drop).context("cannot create the certificates for tests")
 }

@@ -48,7 +48,11 @@ pub(crate) fn remove_dir(path: &Path) -> Result<()> {
 
 /// Opens a file for appending, and creates it if necessary.
 pub(crate) fn append(path: &Path) -> Result<File> {
-    File::options().create(true).append(true).open(path).with_context(|| format!("cannot open {}", path.display()))
+    File::options()
+        .create(true)
+        .append(true)
+        .open(path)
+        .with_context(|| format!("cannot open {}", path.display()))
 }
 
 /// Returns the path and the last lines of a log, for an error message.
@@ -57,7 +61,11 @@ pub(crate) fn log_tail(path: &Path) -> String {
     let text = String::from_utf8_lossy(&bytes);
     let lines: Vec<&str> = text.lines().filter(|line| !line.trim().is_empty()).collect();
 
-    format!("{} ends with:\n{}", path.display(), lines[lines.len().saturating_sub(QUOTED_LINES)..].join("\n"))
+    format!(
+        "{} ends with:\n{}",
+        path.display(),
+        lines[lines.len().saturating_sub(QUOTED_LINES)..].join("\n")
+    )
 }
 
 #[cfg(test)]

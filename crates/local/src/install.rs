@@ -32,7 +32,10 @@ fn native_command(platform: &str, servers: &[Server]) -> Option<String> {
         Server::RabbitMq => rabbitmq,
     };
 
-    Some(format!("{command} {}", servers.iter().map(package).collect::<Vec<_>>().join(" ")))
+    Some(format!(
+        "{command} {}",
+        servers.iter().map(package).collect::<Vec<_>>().join(" ")
+    ))
 }
 
 #[cfg(test)]
@@ -41,9 +44,18 @@ mod tests {
 
     #[test]
     fn the_command_fits_the_platform_and_names_only_missing_servers() {
-        assert_eq!(native_command("ubuntu", &Server::ALL).unwrap(), "sudo apt-get install postgresql rabbitmq-server");
-        assert_eq!(native_command("fedora", &[Server::Postgres]).unwrap(), "sudo dnf install postgresql-server");
-        assert_eq!(native_command("macos", &[Server::RabbitMq]).unwrap(), "brew install rabbitmq");
+        assert_eq!(
+            native_command("ubuntu", &Server::ALL).unwrap(),
+            "sudo apt-get install postgresql rabbitmq-server"
+        );
+        assert_eq!(
+            native_command("fedora", &[Server::Postgres]).unwrap(),
+            "sudo dnf install postgresql-server"
+        );
+        assert_eq!(
+            native_command("macos", &[Server::RabbitMq]).unwrap(),
+            "brew install rabbitmq"
+        );
         assert_eq!(native_command("nixos", &Server::ALL), None);
     }
 }

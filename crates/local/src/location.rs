@@ -54,16 +54,27 @@ pub(crate) fn remove_link(folder: &Path) {
 fn read(folder: &Path) -> Option<Location> {
     let text = fs::read_to_string(folder.join(RECORD)).ok()?;
     let (alias, folder) = text.split_once('\n')?;
-    Some(Location { alias: alias.into(), folder: folder.into() })
+    Some(Location {
+        alias: alias.into(),
+        folder: folder.into(),
+    })
 }
 
 fn choose(folder: &Path) -> Result<PathBuf> {
-    let path = folder.to_str().with_context(|| format!("{} is not UTF-8: use another directory", folder.display()))?;
-    let is_plain = path.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/._-".contains(&byte));
+    let path = folder
+        .to_str()
+        .with_context(|| format!("{} is not UTF-8: use another directory", folder.display()))?;
+    let is_plain = path
+        .bytes()
+        .all(|byte| byte.is_ascii_alphanumeric() || b"/._-".contains(&byte));
 
     // Existing data has stored the real path. The link is not in TMPDIR, which may have special characters too.
     let keeps_path = is_plain || folder.join("data").exists();
-    let alias = if keeps_path { path.to_owned() } else { format!("/tmp/overdue-{}", random_word()?) };
+    let alias = if keeps_path {
+        path.to_owned()
+    } else {
+        format!("/tmp/overdue-{}", random_word()?)
+    };
 
     files::write_private(&folder.join(RECORD), format!("{alias}\n{path}"))?;
     Ok(alias.into())
@@ -113,6 +124,10 @@ mod tests {
         remove_link(&moved);
 
         assert!(!moved.join("data").exists());
-        assert!(fs::read_dir(moved).unwrap().any(|entry| entry.unwrap().path().join("queue").exists()));
+        assert!(
+            fs::read_dir(moved)
+                .unwrap()
+                .any(|entry| entry.unwrap().path().join("queue").exists())
+        );
     }
 }

@@ -21,10 +21,20 @@ fn main() -> ExitCode {
 }
 
 fn run(arguments: &[&str]) -> Result<ExitCode> {
-    let [directory, command @ ..] = arguments else { bail!("run this program through scripts/local") };
+    let [directory, command @ ..] = arguments else {
+        bail!("run this program through scripts/local")
+    };
     let servers = Servers::at(Path::new(directory), Profile::Tests)?;
-    let named = |variable| std::env::var_os(variable).filter(|folder| !folder.is_empty()).map(PathBuf::from);
-    let search = Search::new(servers.directory(), named("OVERDUE_PG_BIN"), named("OVERDUE_RABBITMQ_BIN"));
+    let named = |variable| {
+        std::env::var_os(variable)
+            .filter(|folder| !folder.is_empty())
+            .map(PathBuf::from)
+    };
+    let search = Search::new(
+        servers.directory(),
+        named("OVERDUE_PG_BIN"),
+        named("OVERDUE_RABBITMQ_BIN"),
+    );
 
     match command {
         ["status"] => return print_status(&servers),
@@ -33,7 +43,10 @@ fn run(arguments: &[&str]) -> Result<ExitCode> {
         ["rabbitmq-bin"] => println!("{}", search.programs()?.rabbitmq.display()),
         ["sql", statement] => servers.execute(&search.programs()?, &state(&servers)?, statement)?,
         ["rabbitmqctl", arguments @ ..] => {
-            let error = servers.rabbitmqctl(&search.programs()?, &state(&servers)?)?.args(arguments).exec();
+            let error = servers
+                .rabbitmqctl(&search.programs()?, &state(&servers)?)?
+                .args(arguments)
+                .exec();
             bail!("cannot run rabbitmqctl: {error}");
         }
         _ => start_or_stop(&servers, &search, command)?,
@@ -43,8 +56,9 @@ fn run(arguments: &[&str]) -> Result<ExitCode> {
 
 fn start_or_stop(servers: &Servers, search: &Search, command: &[&str]) -> Result<()> {
     let _lock = servers.lock()?;
-    let (running, stopped): (Vec<_>, Vec<_>) =
-        Server::ALL.into_iter().partition(|&server| servers.process_id(server).is_some());
+    let (running, stopped): (Vec<_>, Vec<_>) = Server::ALL
+        .into_iter()
+        .partition(|&server| servers.process_id(server).is_some());
 
     match command {
         ["up"] => {
@@ -68,15 +82,26 @@ fn start_or_stop(servers: &Servers, search: &Search, command: &[&str]) -> Result
 }
 
 fn state(servers: &Servers) -> Result<State> {
-    servers.state()?.context("the servers are not created yet; make up creates and starts them")
+    servers
+        .state()?
+        .context("the servers are not created yet; make up creates and starts them")
 }
 
 /// Prints the state of each server. The exit code is 1 if one of them is down.
 fn print_status(servers: &Servers) -> Result<ExitCode> {
-    let Ports { postgres, amqp, amqps, management, .. } = state(servers)?.ports;
+    let Ports {
+        postgres,
+        amqp,
+        amqps,
+        management,
+        ..
+    } = state(servers)?.ports;
     let addresses = [
         (Server::Postgres, format!("127.0.0.1:{postgres}")),
-        (Server::RabbitMq, format!("127.0.0.1:{amqp}, TLS {amqps}, management http://127.0.0.1:{management}")),
+        (
+            Server::RabbitMq,
+            format!("127.0.0.1:{amqp}, TLS {amqps}, management http://127.0.0.1:{management}"),
+        ),
     ];
 
     let mut code = ExitCode::SUCCESS;
@@ -105,15 +130,25 @@ fn print_missing_packages(search: &Search) -> Result<()> {
 
 /// Writes the file `env`, with the variables that Overdue and its tests need to connect.
 fn write_env(directory: &Path, state: &State) -> Result<()> {
-    let State { ports: Ports { postgres, amqps, .. }, pg_password, mq_password } = state;
+    let State {
+        ports: Ports { postgres, amqps, .. },
+        pg_password,
+        mq_password,
+    } = state;
     let tls = directory.join("tls").display().to_string();
     let database = format!("postgres://overdue:{pg_password}@localhost:{postgres}/overdue");
     let variables = [
         ("OVERDUE_DATABASE_URL", state.database_url()),
         ("OVERDUE_AMQP_URL", state.amqp_url()),
         ("OVERDUE_MANAGEMENT_URL", state.management_url()),
-        ("OVERDUE_TEST_TLS_DATABASE_URL", format!("{database}?sslmode=verify-full&sslrootcert={tls}/ca.pem")),
-        ("OVERDUE_TEST_TLS_AMQP_URL", format!("amqps://overdue:{mq_password}@localhost:{amqps}/overdue")),
+        (
+            "OVERDUE_TEST_TLS_DATABASE_URL",
+            format!("{database}?sslmode=verify-full&sslrootcert={tls}/ca.pem"),
+        ),
+        (
+            "OVERDUE_TEST_TLS_AMQP_URL",
+            format!("amqps://overdue:{mq_password}@localhost:{amqps}/overdue"),
+        ),
         ("OVERDUE_TEST_TLS_CA_FILE", format!("{tls}/ca.pem")),
         ("OVERDUE_TEST_TLS_CLIENT_CERT_FILE", format!("{tls}/client.pem")),
         ("OVERDUE_TEST_TLS_CLIENT_KEY_FILE", format!("{tls}/client.key")),

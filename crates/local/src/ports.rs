@@ -27,7 +27,10 @@ pub(crate) struct PortReservation {
 
 impl PortReservation {
     pub(crate) fn new(previous: Ports) -> Self {
-        Self { previous, locks: Vec::new() }
+        Self {
+            previous,
+            locks: Vec::new(),
+        }
     }
 
     /// Reserves the port of a stopped server, or a free one if it has none or another program has taken it.
@@ -46,7 +49,14 @@ impl PortReservation {
 
     /// Reserves a random free port.
     pub(crate) fn any(&mut self) -> Result<u16> {
-        let Ports { postgres, amqp, amqps, management, distribution, epmd } = self.previous;
+        let Ports {
+            postgres,
+            amqp,
+            amqps,
+            management,
+            distribution,
+            epmd,
+        } = self.previous;
         let previous = [postgres, amqp, amqps, management, distribution, epmd];
 
         for _ in PORTS {
@@ -55,12 +65,18 @@ impl PortReservation {
                 return Ok(port);
             }
         }
-        bail!("found no free port on 127.0.0.1 between {} and {}", PORTS.start, PORTS.end)
+        bail!(
+            "found no free port on 127.0.0.1 between {} and {}",
+            PORTS.start,
+            PORTS.end
+        )
     }
 
     fn try_reserve(&mut self, port: u16) -> bool {
         // The lock comes first, because its last holder releases it only after the server has opened the port.
-        let Ok(lock) = UdpSocket::bind((Ipv4Addr::LOCALHOST, port)) else { return false };
+        let Ok(lock) = UdpSocket::bind((Ipv4Addr::LOCALHOST, port)) else {
+            return false;
+        };
         if is_open(port) {
             return false;
         }
@@ -98,7 +114,10 @@ mod tests {
     fn a_stopped_server_keeps_its_port() {
         let port = PortReservation::new(Ports::default()).any().unwrap();
 
-        let mut restart = PortReservation::new(Ports { postgres: port, ..Ports::default() });
+        let mut restart = PortReservation::new(Ports {
+            postgres: port,
+            ..Ports::default()
+        });
 
         assert_eq!(restart.keep_or_replace(port).unwrap(), port);
     }

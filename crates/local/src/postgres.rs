@@ -48,7 +48,11 @@ impl Postgres {
     pub(crate) fn start(&self, settings: &Settings<'_>) -> Result<()> {
         // A running server may be in the middle of its start or its shutdown.
         let has_settled = process::wait_until(START_MAX, || self.process_id().is_none() || settings.is_ready());
-        ensure!(has_settled, "PostgreSQL runs, but accepts no connection; {}", files::log_tail(&self.log()));
+        ensure!(
+            has_settled,
+            "PostgreSQL runs, but accepts no connection; {}",
+            files::log_tail(&self.log())
+        );
 
         if self.process_id().is_none() {
             let account = self.account(settings)?;
@@ -58,7 +62,10 @@ impl Postgres {
             self.launch(settings, &account)?;
         }
 
-        if settings.query("select 1 from pg_database where datname = 'overdue'")?.is_empty() {
+        if settings
+            .query("select 1 from pg_database where datname = 'overdue'")?
+            .is_empty()
+        {
             settings.query("create database overdue")?;
         }
         Ok(())
@@ -70,7 +77,14 @@ impl Postgres {
         let account = self.account(primary)?;
 
         let mut backup = account.command(&primary.programs.join("pg_basebackup"));
-        backup.args(["--write-recovery-conf", "--wal-method=stream", "--checkpoint=fast", "-D"]).arg(self.data());
+        backup
+            .args([
+                "--write-recovery-conf",
+                "--wal-method=stream",
+                "--checkpoint=fast",
+                "-D",
+            ])
+            .arg(self.data());
         process::output(primary.log_in(&mut backup))?;
 
         self.launch(&Settings { port, ..*primary }, &account)
@@ -81,7 +95,11 @@ impl Postgres {
         let Some(id) = self.process_id() else { return Ok(()) };
 
         let has_stopped = process::stop(id, Signal::Interrupt);
-        ensure!(has_stopped, "PostgreSQL (process {id}) does not stop; {}", files::log_tail(&self.log()));
+        ensure!(
+            has_stopped,
+            "PostgreSQL (process {id}) does not stop; {}",
+            files::log_tail(&self.log())
+        );
         Ok(())
     }
 
@@ -105,14 +123,26 @@ impl Postgres {
         files::remove_dir(&draft)?;
 
         let password_file = self.folder.join("password");
-        files::write_private(&password_file, scram::verifier(settings.password, random_word()?.as_bytes()))?;
+        files::write_private(
+            &password_file,
+            scram::verifier(settings.password, random_word()?.as_bytes()),
+        )?;
         account.own(&password_file)?;
 
         let mut initdb = account.command(&settings.programs.join("initdb"));
-        initdb.args(["--username=overdue", "--auth=scram-sha-256", "--encoding=UTF8", "--no-locale"]);
+        initdb.args([
+            "--username=overdue",
+            "--auth=scram-sha-256",
+            "--encoding=UTF8",
+            "--no-locale",
+        ]);
         initdb.arg("--pwfile").arg(&password_file).arg("-D").arg(&draft);
         let status = process::spawn(&mut initdb, log)?.wait()?;
-        ensure!(status.success(), "cannot create PostgreSQL's data; {}", files::log_tail(&self.log()));
+        ensure!(
+            status.success(),
+            "cannot create PostgreSQL's data; {}",
+            files::log_tail(&self.log())
+        );
 
         std::fs::remove_file(password_file)?;
         Ok(std::fs::rename(draft, self.data())?)
@@ -163,7 +193,15 @@ impl Settings<'_> {
     /// Runs a statement as the superuser, and returns its rows.
     pub(crate) fn query(&self, statement: &str) -> Result<String> {
         let mut psql = process::command(self.programs.join("psql"));
-        psql.args(["--no-psqlrc", "--quiet", "--no-align", "--tuples-only", "--dbname=postgres", "-c", statement]);
+        psql.args([
+            "--no-psqlrc",
+            "--quiet",
+            "--no-align",
+            "--tuples-only",
+            "--dbname=postgres",
+            "-c",
+            statement,
+        ]);
         process::output(self.log_in(&mut psql))
     }
 
@@ -172,7 +210,16 @@ impl Settings<'_> {
     }
 
     fn log_in<'c>(&self, client: &'c mut Command) -> &'c mut Command {
-        client.args(["--host=127.0.0.1", "--username=overdue", "--no-password", &format!("--port={}", self.port)]);
-        client.envs([("PGPASSWORD", self.password), ("PGSSLMODE", "disable"), ("PGCONNECT_TIMEOUT", "30")])
+        client.args([
+            "--host=127.0.0.1",
+            "--username=overdue",
+            "--no-password",
+            &format!("--port={}", self.port),
+        ]);
+        client.envs([
+            ("PGPASSWORD", self.password),
+            ("PGSSLMODE", "disable"),
+            ("PGCONNECT_TIMEOUT", "30"),
+        ])
     }
 }

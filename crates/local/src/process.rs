@@ -27,7 +27,11 @@ const INHERITED: [&str; 5] = ["PATH", "TMPDIR", "LANG", "LC_ALL", "LD_LIBRARY_PA
 pub(crate) fn command(program: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new(program);
     command.env_clear();
-    command.envs(INHERITED.into_iter().filter_map(|name| Some((name, std::env::var_os(name)?))));
+    command.envs(
+        INHERITED
+            .into_iter()
+            .filter_map(|name| Some((name, std::env::var_os(name)?))),
+    );
     command
 }
 
@@ -36,14 +40,24 @@ pub(crate) fn output(command: &mut Command) -> Result<String> {
     let program = command.get_program().display().to_string();
     let output = command.output().with_context(|| format!("cannot run {program}"))?;
 
-    ensure!(output.status.success(), "{program} failed: {}", String::from_utf8_lossy(&output.stderr).trim_end());
+    ensure!(
+        output.status.success(),
+        "{program} failed: {}",
+        String::from_utf8_lossy(&output.stderr).trim_end()
+    );
     Ok(String::from_utf8_lossy(&output.stdout).trim_end().to_owned())
 }
 
 /// Starts a command in a process group of its own, so that Ctrl-C in the terminal does not reach it.
 pub(crate) fn spawn(command: &mut Command, log: File) -> Result<Child> {
-    command.process_group(0).stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
-    command.spawn().with_context(|| format!("cannot run {}", command.get_program().display()))
+    command
+        .process_group(0)
+        .stdin(Stdio::null())
+        .stdout(log.try_clone()?)
+        .stderr(log);
+    command
+        .spawn()
+        .with_context(|| format!("cannot run {}", command.get_program().display()))
 }
 
 /// Waits until a new server is ready. Returns false if it exits first, or is killed because it takes too long.
@@ -101,32 +115,48 @@ pub(crate) fn kill_with_children(id: u32) {
     let system = snapshot(ProcessesToUpdate::All);
 
     // The parent is first, because it would restart its children.
-    let children = system.processes().values().filter(|process| process.parent() == Some(id));
+    let children = system
+        .processes()
+        .values()
+        .filter(|process| process.parent() == Some(id));
     kill(&system.process(id).into_iter().chain(children).collect::<Vec<_>>());
 }
 
 /// Kills the daemon with this name that was started with `home` as its home directory.
 pub(crate) fn kill_daemon(name: &str, home: &Path) {
     let mut system = snapshot(ProcessesToUpdate::All);
-    let ids: Vec<Pid> = system.processes_by_exact_name(name.as_ref()).map(Process::pid).collect();
-    let environment = ProcessRefreshKind::nothing().without_tasks().with_environ(UpdateKind::Always);
+    let ids: Vec<Pid> = system
+        .processes_by_exact_name(name.as_ref())
+        .map(Process::pid)
+        .collect();
+    let environment = ProcessRefreshKind::nothing()
+        .without_tasks()
+        .with_environ(UpdateKind::Always);
     system.refresh_processes_specifics(ProcessesToUpdate::Some(&ids), true, environment);
 
     let variable = format!("HOME={}", home.display()).into();
     let daemons = ids.into_iter().filter_map(|id| system.process(id));
-    kill(&daemons.filter(|daemon| daemon.environ().contains(&variable)).collect::<Vec<_>>());
+    kill(
+        &daemons
+            .filter(|daemon| daemon.environ().contains(&variable))
+            .collect::<Vec<_>>(),
+    );
 }
 
 fn kill(processes: &[&Process]) {
     for process in processes {
         process.kill();
     }
-    wait_until(STOP_MAX, || !processes.iter().any(|process| is_running(process.pid().as_u32())));
+    wait_until(STOP_MAX, || {
+        !processes.iter().any(|process| is_running(process.pid().as_u32()))
+    });
 }
 
 /// Returns the ID of the user that this process runs as.
 pub fn user_id() -> Option<u32> {
-    inspect(std::process::id(), |process| process.effective_user_id().map(|user| **user))?
+    inspect(std::process::id(), |process| {
+        process.effective_user_id().map(|user| **user)
+    })?
 }
 
 fn inspect<T>(id: u32, read: impl FnOnce(&Process) -> T) -> Option<T> {
@@ -151,7 +181,12 @@ mod tests {
     fn a_process_id_counts_only_while_the_process_runs_in_this_directory() {
         let (ours, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
         let mut shell = Command::new("sh");
-        let mut server = shell.args(["-c", "read line"]).arg(ours.path()).stdin(Stdio::piped()).spawn().unwrap();
+        let mut server = shell
+            .args(["-c", "read line"])
+            .arg(ours.path())
+            .stdin(Stdio::piped())
+            .spawn()
+            .unwrap();
         let pid_file = ours.path().join("pid");
         std::fs::write(&pid_file, format!("{}\nmore lines\n", server.id())).unwrap();
 

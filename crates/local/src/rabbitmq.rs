@@ -15,7 +15,10 @@ use crate::{certificates, files, location};
 
 /// Files from the repository, with their names in the node's folder. `conf.d` is read in the order of names.
 const RECOMMENDED: [(&str, &str); 3] = [
-    ("conf.d/10-project.conf", include_str!("../../../rabbitmq/rabbitmq.conf")),
+    (
+        "conf.d/10-project.conf",
+        include_str!("../../../rabbitmq/rabbitmq.conf"),
+    ),
     ("advanced.config", include_str!("../../../rabbitmq/advanced.config")),
     ("enabled_plugins", include_str!("../../../rabbitmq/enabled_plugins")),
 ];
@@ -57,7 +60,11 @@ impl RabbitMq {
     pub(crate) fn start(&self, settings: &Settings<'_>) -> Result<()> {
         // A running server may be in the middle of its start or its shutdown.
         let has_settled = process::wait_until(START_MAX, || self.process_id().is_none() || settings.is_ready());
-        ensure!(has_settled, "RabbitMQ runs, but accepts no connection; {}", files::log_tail(&self.log()));
+        ensure!(
+            has_settled,
+            "RabbitMQ runs, but accepts no connection; {}",
+            files::log_tail(&self.log())
+        );
 
         // An interrupted first start may leave data that RabbitMQ cannot open, and that no client has used.
         let first_start = self.folder.join("first-start");
@@ -120,11 +127,17 @@ impl RabbitMq {
         command.envs(LOCATIONS.map(|(variable, name)| (variable, alias.join(name))));
         command.env("RABBITMQ_NODENAME", self.node_name());
         command.env("RABBITMQ_DIST_PORT", settings.ports.distribution.to_string());
-        command.env("RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS", "-kernel inet_dist_use_interface {127,0,0,1}");
+        command.env(
+            "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS",
+            "-kernel inet_dist_use_interface {127,0,0,1}",
+        );
 
         // The variable makes the start script become the server, so that both have one process ID. The argument has no
         // effect except that `process_id` recognizes it.
-        command.env("RUNNING_UNDER_SYSTEMD", "1").arg("-overdue").arg(self.home());
+        command
+            .env("RUNNING_UNDER_SYSTEMD", "1")
+            .arg("-overdue")
+            .arg(self.home());
 
         let server = process::spawn(&mut command, File::create(self.log())?)?;
         std::fs::write(self.folder.join("pid"), format!("{}\n", server.id()))?;
@@ -147,7 +160,9 @@ impl RabbitMq {
     fn node_name(&self) -> String {
         let entries = std::fs::read_dir(self.data()).into_iter().flatten().flatten();
         let mut names = entries.filter_map(|entry| entry.file_name().into_string().ok());
-        names.find(|name| name.ends_with("@localhost")).unwrap_or_else(|| NODE.to_owned())
+        names
+            .find(|name| name.ends_with("@localhost"))
+            .unwrap_or_else(|| NODE.to_owned())
     }
 
     fn data(&self) -> PathBuf {
@@ -165,7 +180,12 @@ impl RabbitMq {
 
 impl Settings<'_> {
     fn configuration(&self, folder: &Path) -> String {
-        let Ports { amqp, amqps, management, .. } = self.ports;
+        let Ports {
+            amqp,
+            amqps,
+            management,
+            ..
+        } = self.ports;
         let folder = folder.display();
         let common = format!(
             "listeners.tcp.local = 127.0.0.1:{amqp}\n\
@@ -192,7 +212,12 @@ impl Settings<'_> {
     }
 
     fn is_ready(&self) -> bool {
-        let Ports { amqp, amqps, management, .. } = self.ports;
+        let Ports {
+            amqp,
+            amqps,
+            management,
+            ..
+        } = self.ports;
         is_open(amqp) && is_open(management) && (self.certificates.is_none() || is_open(amqps))
     }
 }

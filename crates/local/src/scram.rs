@@ -11,5 +11,10 @@ pub(crate) fn verifier(password: &str, salt: &[u8]) -> String {
     let stored_key = Hash::hash(&HMAC::mac("Client Key", salted));
     let server_key = HMAC::mac("Server Key", salted);
 
-    format!("SCRAM-SHA-256$1:{}${}:{}", BASE64.encode(salt), BASE64.encode(&stored_key), BASE64.encode(&server_key))
+    format!(
+        "SCRAM-SHA-256$1:{}${}:{}",
+        BASE64.encode(salt),
+        BASE64.encode(&stored_key),
+        BASE64.encode(&server_key)
+    )
 }

@@ -61,12 +61,25 @@ impl Search {
 
         // A development build also finds the servers that `make` has installed into its clone.
         #[cfg(debug_assertions)]
-        let clone = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(2).map(Path::to_owned);
+        let clone = Path::new(env!("CARGO_MANIFEST_DIR"))
+            .ancestors()
+            .nth(2)
+            .map(Path::to_owned);
         #[cfg(not(debug_assertions))]
         let clone = None;
-        folders.extend(clone.into_iter().chain(std::env::home_dir()).map(|base| base.join(CONDA_PREFIX).join("bin")));
+        folders.extend(
+            clone
+                .into_iter()
+                .chain(std::env::home_dir())
+                .map(|base| base.join(CONDA_PREFIX).join("bin")),
+        );
 
-        Self { directory: directory.to_owned(), named_postgres: postgres, named_rabbitmq: rabbitmq, folders }
+        Self {
+            directory: directory.to_owned(),
+            named_postgres: postgres,
+            named_rabbitmq: rabbitmq,
+            folders,
+        }
     }
 
     /// Returns the folders of both servers.
@@ -78,7 +91,10 @@ impl Search {
             (Some(postgres), Some(rabbitmq)) => return Ok(Programs { postgres, rabbitmq }),
             (None, Some(_)) => (&[Server::Postgres], format!("PostgreSQL {POSTGRES_MIN} or later is")),
             (Some(_), None) => (&[Server::RabbitMq], "RabbitMQ is".to_owned()),
-            (None, None) => (&Server::ALL, format!("PostgreSQL {POSTGRES_MIN} or later and RabbitMQ are")),
+            (None, None) => (
+                &Server::ALL,
+                format!("PostgreSQL {POSTGRES_MIN} or later and RabbitMQ are"),
+            ),
         };
 
         bail!(
@@ -107,7 +123,9 @@ impl Search {
             Some(named) => vec![std::path::absolute(named)?],
             None => self.candidates(Server::Postgres),
         };
-        let found = candidates.into_iter().find(|folder| postgres_version(folder).is_some_and(fits));
+        let found = candidates
+            .into_iter()
+            .find(|folder| postgres_version(folder).is_some_and(fits));
 
         match (found, data_version, &self.named_postgres) {
             (None, Some(version), _) => bail!(
@@ -127,7 +145,10 @@ impl Search {
 
     fn find_rabbitmq(&self) -> Result<Option<PathBuf>> {
         let Some(named) = &self.named_rabbitmq else {
-            return Ok(self.candidates(Server::RabbitMq).iter().find_map(|folder| rabbitmq_folder(folder)));
+            return Ok(self
+                .candidates(Server::RabbitMq)
+                .iter()
+                .find_map(|folder| rabbitmq_folder(folder)));
         };
 
         let found = rabbitmq_folder(&std::path::absolute(named)?);
@@ -142,7 +163,9 @@ impl Search {
 
     fn candidates(&self, server: Server) -> Vec<PathBuf> {
         let last_used = std::fs::read_to_string(self.directory.join(LAST_USED)).unwrap_or_default();
-        let last_used = last_used.lines().find_map(|line| line.strip_prefix(&format!("{server}=")));
+        let last_used = last_used
+            .lines()
+            .find_map(|line| line.strip_prefix(&format!("{server}=")));
 
         let folders = last_used.map(PathBuf::from).into_iter().chain(self.folders.clone());
         folders.filter(|folder| folder.is_absolute()).collect()
@@ -179,13 +202,18 @@ fn newest_first(pattern: &str) -> Vec<PathBuf> {
 
 /// Returns the major version of the server in this folder. Folders with only the client have none.
 fn postgres_version(folder: &Path) -> Option<u32> {
-    if !["postgres", "initdb", "psql"].iter().all(|program| folder.join(program).is_file()) {
+    if !["postgres", "initdb", "psql"]
+        .iter()
+        .all(|program| folder.join(program).is_file())
+    {
         return None;
     }
 
     // For example "postgres (PostgreSQL) 15.18 (Debian 15.18-0+deb12u1)".
     let output = process::output(Command::new(folder.join("postgres")).arg("--version")).ok()?;
-    output.split(|character: char| !character.is_ascii_digit()).find_map(|number| number.parse().ok())
+    output
+        .split(|character: char| !character.is_ascii_digit())
+        .find_map(|number| number.parse().ok())
 }
 
 /// Returns the folder with RabbitMQ's start script, if this one has the command. In `/usr/sbin`, Debian and Fedora have
@@ -194,7 +222,13 @@ fn rabbitmq_folder(folder: &Path) -> Option<PathBuf> {
     let has_command = |folder: &Path| folder.join("rabbitmq-server").is_file();
     let behind_wrapper = folder.with_file_name("lib/rabbitmq/bin");
 
-    has_command(folder).then(|| if has_command(&behind_wrapper) { behind_wrapper } else { folder.to_owned() })
+    has_command(folder).then(|| {
+        if has_command(&behind_wrapper) {
+            behind_wrapper
+        } else {
+            folder.to_owned()
+        }
+    })
 }
 
 #[cfg(test)]

@@ -34,9 +34,15 @@ impl Servers {
 
         Ok(Self {
             certificates: (profile == Profile::Tests).then(|| directory.join("tls")),
-            postgres: Postgres { folder: directory.join("postgres") },
-            standby: Postgres { folder: directory.join("standby") },
-            rabbitmq: RabbitMq { folder: directory.join("rabbitmq") },
+            postgres: Postgres {
+                folder: directory.join("postgres"),
+            },
+            standby: Postgres {
+                folder: directory.join("standby"),
+            },
+            rabbitmq: RabbitMq {
+                folder: directory.join("rabbitmq"),
+            },
             directory,
         })
     }
@@ -52,7 +58,8 @@ impl Servers {
     /// If the directory does not exist or cannot be written.
     pub fn lock(&self) -> Result<File> {
         let file = files::append(&self.directory.join("lock"))?;
-        file.lock().with_context(|| format!("cannot lock {}", self.directory.display()))?;
+        file.lock()
+            .with_context(|| format!("cannot lock {}", self.directory.display()))?;
         Ok(file)
     }
 
@@ -138,7 +145,8 @@ impl Servers {
         let mut reservation = PortReservation::new(state.ports);
         let port = reservation.any()?;
 
-        self.standby.start_standby(&self.postgres_settings(programs, state), port)?;
+        self.standby
+            .start_standby(&self.postgres_settings(programs, state), port)?;
         Ok(port)
     }
 

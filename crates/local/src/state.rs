@@ -39,7 +39,11 @@ pub struct Ports {
 impl State {
     /// Returns new passwords, and no ports yet.
     pub(crate) fn new() -> Result<Self> {
-        Ok(Self { ports: Ports::default(), pg_password: random_word()?, mq_password: random_word()? })
+        Ok(Self {
+            ports: Ports::default(),
+            pg_password: random_word()?,
+            mq_password: random_word()?,
+        })
     }
 
     /// Reads the file, or returns `None` if it does not exist.
@@ -49,7 +53,12 @@ impl State {
             text => text.with_context(|| format!("cannot read {}", path.display()))?,
         };
 
-        let damaged = || format!("{} is damaged: restore it, or delete its directory to start again", path.display());
+        let damaged = || {
+            format!(
+                "{} is damaged: restore it, or delete its directory to start again",
+                path.display()
+            )
+        };
         Self::parse(&text).with_context(damaged).map(Some)
     }
 
@@ -66,12 +75,27 @@ impl State {
             distribution: port("dist_port")?,
             epmd: port("epmd_port")?,
         };
-        Some(Self { ports, pg_password: value("pg_password")?, mq_password: value("mq_password")? })
+        Some(Self {
+            ports,
+            pg_password: value("pg_password")?,
+            mq_password: value("mq_password")?,
+        })
     }
 
     pub(crate) fn write(&self, path: &Path) -> Result<()> {
-        let Self { ports, pg_password, mq_password } = self;
-        let Ports { postgres, amqp, amqps, management, distribution, epmd } = ports;
+        let Self {
+            ports,
+            pg_password,
+            mq_password,
+        } = self;
+        let Ports {
+            postgres,
+            amqp,
+            amqps,
+            management,
+            distribution,
+            epmd,
+        } = ports;
         let text = format!(
             "pg_port={postgres}\npg_password={pg_password}\namqp_port={amqp}\namqps_port={amqps}\n\
              management_port={management}\ndist_port={distribution}\nepmd_port={epmd}\nmq_password={mq_password}\n"
@@ -82,17 +106,26 @@ impl State {
 
     /// Returns the URL of the database.
     pub fn database_url(&self) -> String {
-        format!("postgres://overdue:{}@127.0.0.1:{}/overdue?sslmode=disable", self.pg_password, self.ports.postgres)
+        format!(
+            "postgres://overdue:{}@127.0.0.1:{}/overdue?sslmode=disable",
+            self.pg_password, self.ports.postgres
+        )
     }
 
     /// Returns the URL of the virtual host.
     pub fn amqp_url(&self) -> String {
-        format!("amqp://overdue:{}@127.0.0.1:{}/overdue", self.mq_password, self.ports.amqp)
+        format!(
+            "amqp://overdue:{}@127.0.0.1:{}/overdue",
+            self.mq_password, self.ports.amqp
+        )
     }
 
     /// Returns the URL of RabbitMQ's management API.
     pub fn management_url(&self) -> String {
-        format!("http://overdue:{}@127.0.0.1:{}", self.mq_password, self.ports.management)
+        format!(
+            "http://overdue:{}@127.0.0.1:{}",
+            self.mq_password, self.ports.management
+        )
     }
 }
 

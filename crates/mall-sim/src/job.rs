@@ -35,7 +35,10 @@ impl Mall {
     pub async fn run_job(&self, waited_s: u32) -> Result<Vec<u64>, sqlx::Error> {
         let find = "select cast(id as unsigned) from oms_order
                     where status = 0 and order_type = 0 and create_time <= now() - interval ? second";
-        let due: Vec<u64> = sqlx::query_scalar(find).bind(i64::from(waited_s)).fetch_all(&self.pool).await?;
+        let due: Vec<u64> = sqlx::query_scalar(find)
+            .bind(i64::from(waited_s))
+            .fetch_all(&self.pool)
+            .await?;
         let mut closed = Vec::new();
         for id in due {
             if self.cancel(id).await? {
@@ -69,7 +72,13 @@ impl Mall {
                 1 => OrderState::Paid,
                 _ => OrderState::Closed,
             };
-            StoredOrder { id, number, state, deadline_s, is_modified: is_modified != 0 }
+            StoredOrder {
+                id,
+                number,
+                state,
+                deadline_s,
+                is_modified: is_modified != 0,
+            }
         };
         Ok(rows.into_iter().map(order).collect())
     }

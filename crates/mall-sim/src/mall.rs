@@ -47,8 +47,12 @@ impl Mall {
     /// Connects to the database of the shop.
     pub async fn connect(options: MySqlConnectOptions) -> Result<Self, sqlx::Error> {
         let options = options.timezone(Some("+08:00".to_owned())).disable_statement_logging();
-        let pool = MySqlPoolOptions::new().max_connections(CONNECTIONS).acquire_timeout(CONNECT_MAX);
-        Ok(Self { pool: pool.connect_with(options).await? })
+        let pool = MySqlPoolOptions::new()
+            .max_connections(CONNECTIONS)
+            .acquire_timeout(CONNECT_MAX);
+        Ok(Self {
+            pool: pool.connect_with(options).await?,
+        })
     }
 
     /// Closes the connections of all clones. A connection that outlives its server would cause a warning in the log.
@@ -67,10 +71,19 @@ impl Mall {
 
     /// Creates the tables, and fills them with the members, stock and coupons that the shop has before its first order.
     pub async fn open(&self, opening: &Opening) -> Result<(), sqlx::Error> {
-        let Opening { skus, pieces, coupons, last_id } = opening;
+        let Opening {
+            skus,
+            pieces,
+            coupons,
+            last_id,
+        } = opening;
         let values = |rows: Vec<String>| rows.join(", ");
         let members = values(MEMBERS.map(|id| format!("({id}, 'member-{id}', {POINTS})")).collect());
-        let stock = values((1..=*skus).map(|id| format!("({id}, {id}, 'sku-{id}', {pieces}, 0)")).collect());
+        let stock = values(
+            (1..=*skus)
+                .map(|id| format!("({id}, {id}, 'sku-{id}', {pieces}, 0)"))
+                .collect(),
+        );
         let coupons = MEMBERS.flat_map(|member| (0..*coupons).map(move |_| format!("({COUPON}, {member}, 0)")));
         let coupons = values(coupons.collect());
         // The last insert adds an order that is marked as deleted, so that `auto_increment` continues after `last_id`.
@@ -84,7 +97,10 @@ impl Mall {
              insert into oms_order (id, member_id, order_sn, create_time, pay_amount, status, delete_status)
              values ({last_id}, 1, '{last_id}', now(), 0, 4, 1)"
         );
-        sqlx::raw_sql(AssertSqlSafe(statements)).execute(&self.pool).await.map(drop)
+        sqlx::raw_sql(AssertSqlSafe(statements))
+            .execute(&self.pool)
+            .await
+            .map(drop)
     }
 
     /// Deletes the tables.
@@ -97,7 +113,9 @@ impl Mall {
 
 /// Returns the names of the tables.
 fn tables() -> impl Iterator<Item = &'static str> {
-    TABLES.lines().filter_map(|line| line.strip_prefix("create table ")?.split(' ').next())
+    TABLES
+        .lines()
+        .filter_map(|line| line.strip_prefix("create table ")?.split(' ').next())
 }
 
 #[cfg(test)]

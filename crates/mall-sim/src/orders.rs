@@ -78,19 +78,32 @@ impl Mall {
         for Line { sku, quantity } in &order.lines {
             let reserve =
                 "update pms_sku_stock set lock_stock = lock_stock + ? where id = ? and lock_stock + ? <= stock";
-            must(&mut transaction, sqlx::query(reserve).bind(quantity).bind(sku).bind(quantity)).await?;
+            must(
+                &mut transaction,
+                sqlx::query(reserve).bind(quantity).bind(sku).bind(quantity),
+            )
+            .await?;
         }
         let insert = "insert into oms_order (member_id, coupon_id, order_sn, create_time, pay_amount, pay_type, status,
                           order_type, use_integration)
                       values (?, ?, ?, now(), ? / 100, 1, 0, ?, ?)";
         let coupon = order.has_coupon.then_some(COUPON);
-        let insert = sqlx::query(insert).bind(member).bind(coupon).bind(&order.number).bind(order.amount_minor);
+        let insert = sqlx::query(insert)
+            .bind(member)
+            .bind(coupon)
+            .bind(&order.number)
+            .bind(order.amount_minor);
         let insert = insert.bind(order.is_flash_sale).bind(order.points);
         let id = insert.execute(&mut *transaction).await?.last_insert_id();
         for Line { sku, quantity } in &order.lines {
             let line = "insert into oms_order_item (order_id, order_sn, product_id, product_sku_id, product_quantity)
                         values (?, ?, ?, ?, ?)";
-            let line = sqlx::query(line).bind(id).bind(&order.number).bind(sku).bind(sku).bind(quantity);
+            let line = sqlx::query(line)
+                .bind(id)
+                .bind(&order.number)
+                .bind(sku)
+                .bind(sku)
+                .bind(quantity);
             line.execute(&mut *transaction).await?;
         }
         if let Some(coupon) = coupon {
@@ -98,7 +111,11 @@ impl Mall {
         }
         if order.points > 0 {
             let pay = "update ums_member set integration = integration - ? where id = ? and integration >= ?";
-            must(&mut transaction, sqlx::query(pay).bind(order.points).bind(member).bind(order.points)).await?;
+            must(
+                &mut transaction,
+                sqlx::query(pay).bind(order.points).bind(member).bind(order.points),
+            )
+            .await?;
         }
         transaction.commit().await?;
         Ok(id)
@@ -106,13 +123,19 @@ impl Mall {
 
     async fn try_to_record_payment(&self, id: u64) -> Result<bool, sqlx::Error> {
         let mut transaction = self.pool.begin().await?;
-        let Some(order) = lock(&mut transaction, id).await? else { return Ok(false) };
+        let Some(order) = lock(&mut transaction, id).await? else {
+            return Ok(false);
+        };
         let pay = "update oms_order set status = 1, payment_time = now(), pay_type = 1 where id = ?";
         must(&mut transaction, sqlx::query(pay).bind(id)).await?;
         for Line { sku, quantity } in order.lines {
             let sell = "update pms_sku_stock set lock_stock = lock_stock - ?, stock = stock - ?
                         where id = ? and lock_stock >= ?";
-            must(&mut transaction, sqlx::query(sell).bind(quantity).bind(quantity).bind(sku).bind(quantity)).await?;
+            must(
+                &mut transaction,
+                sqlx::query(sell).bind(quantity).bind(quantity).bind(sku).bind(quantity),
+            )
+            .await?;
         }
         transaction.commit().await?;
         Ok(true)
@@ -120,18 +143,32 @@ impl Mall {
 
     async fn try_to_cancel(&self, id: u64) -> Result<bool, sqlx::Error> {
         let mut transaction = self.pool.begin().await?;
-        let Some(order) = lock(&mut transaction, id).await? else { return Ok(false) };
-        must(&mut transaction, sqlx::query("update oms_order set status = 4 where id = ?").bind(id)).await?;
+        let Some(order) = lock(&mut transaction, id).await? else {
+            return Ok(false);
+        };
+        must(
+            &mut transaction,
+            sqlx::query("update oms_order set status = 4 where id = ?").bind(id),
+        )
+        .await?;
         for Line { sku, quantity } in order.lines {
             let release = "update pms_sku_stock set lock_stock = lock_stock - ? where id = ? and lock_stock >= ?";
-            must(&mut transaction, sqlx::query(release).bind(quantity).bind(sku).bind(quantity)).await?;
+            must(
+                &mut transaction,
+                sqlx::query(release).bind(quantity).bind(sku).bind(quantity),
+            )
+            .await?;
         }
         if let Some(coupon) = order.coupon {
             change_coupon(&mut transaction, order.member, coupon, [1, 0]).await?;
         }
         if order.points > 0 {
             let give_back = "update ums_member set integration = integration + ? where id = ?";
-            must(&mut transaction, sqlx::query(give_back).bind(order.points).bind(order.member)).await?;
+            must(
+                &mut transaction,
+                sqlx::query(give_back).bind(order.points).bind(order.member),
+            )
+            .await?;
         }
         transaction.commit().await?;
         Ok(true)
@@ -143,14 +180,27 @@ async fn lock(shop: &mut MySqlConnection, id: u64) -> Result<Option<WaitingOrder
     let select = "select cast(member_id as unsigned), cast(coupon_id as unsigned), cast(use_integration as unsigned)
                   from oms_order where id = ? and status = 0 for update";
     let order: Option<(u64, Option<u64>, u64)> = sqlx::query_as(select).bind(id).fetch_optional(&mut *shop).await?;
-    let Some((member, coupon, points)) = order else { return Ok(None) };
+    let Some((member, coupon, points)) = order else {
+        return Ok(None);
+    };
     // Reading without a lock is enough, because nobody changes the lines.
     let select = "select cast(product_sku_id as unsigned), cast(product_quantity as unsigned)
                   from oms_order_item where order_id = ? order by product_sku_id";
     let lines: Vec<(u64, u64)> = sqlx::query_as(select).bind(id).fetch_all(shop).await?;
     let small = |number: u64| u32::try_from(number).unwrap_or(u32::MAX);
-    let lines = lines.into_iter().map(|(sku, quantity)| Line { sku: small(sku), quantity: small(quantity) }).collect();
-    Ok(Some(WaitingOrder { member, coupon, points: small(points), lines }))
+    let lines = lines
+        .into_iter()
+        .map(|(sku, quantity)| Line {
+            sku: small(sku),
+            quantity: small(quantity),
+        })
+        .collect();
+    Ok(Some(WaitingOrder {
+        member,
+        coupon,
+        points: small(points),
+        lines,
+    }))
 }
 
 /// Changes `use_status` from `from` to `to` for one of the member's coupons of this kind. Any such coupon will do,

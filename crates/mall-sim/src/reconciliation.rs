@@ -66,13 +66,20 @@ impl Mall {
         )
         .fetch_one(&self.pool)
         .await?;
-        Ok(Counts { waiting, paid, cancelled, closed })
+        Ok(Counts {
+            waiting,
+            paid,
+            cancelled,
+            closed,
+        })
     }
 
     /// Compares stock, points and coupons with the paid orders. No order may be waiting, because its reserved stock,
     /// points and coupon would count as wrong.
     pub async fn reconcile(&self, opening: &Opening, timeouts: Timeouts) -> Result<Reconciliation, sqlx::Error> {
-        let paid = sqlx::query_scalar("select order_sn from oms_order where status = 1").fetch_all(&self.pool).await?;
+        let paid = sqlx::query_scalar("select order_sn from oms_order where status = 1")
+            .fetch_all(&self.pool)
+            .await?;
         let (earliest, latest): (Option<i64>, Option<i64>) = sqlx::query_as(
             "select cast(min(late) as signed), cast(max(late) as signed)
              from (select timestampdiff(second, create_time, modify_time) - if(order_type = 1, ?, ?) as late

@@ -25,7 +25,9 @@ pub(crate) async fn repeated<T, F: Future<Output = Result<T, sqlx::Error>>>(
 }
 
 fn is_conflict(error: &sqlx::Error) -> bool {
-    let error = error.as_database_error().and_then(|error| error.try_downcast_ref::<MySqlDatabaseError>());
+    let error = error
+        .as_database_error()
+        .and_then(|error| error.try_downcast_ref::<MySqlDatabaseError>());
     error.is_some_and(|error| CONFLICTS.contains(&error.number()))
 }
 

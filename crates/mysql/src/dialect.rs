@@ -62,7 +62,9 @@ impl Dialect for MySqlDialect {
 
     fn add_local_time(&self, time: OffsetDateTime, query: &mut Query) {
         let utc = time.to_utc().truncate_to_second();
-        query.text("cast(convert_tz(").values(&[Value::DateTime(PrimitiveDateTime::new(utc.date(), utc.time()))]);
+        query
+            .text("cast(convert_tz(")
+            .values(&[Value::DateTime(PrimitiveDateTime::new(utc.date(), utc.time()))]);
         query.text(", '+00:00', @@session.time_zone) as datetime)");
     }
 
@@ -80,12 +82,17 @@ impl Dialect for MySqlDialect {
     fn hash(&self, columns: &[&Column]) -> String {
         let part = |column: &&Column| {
             let name = quoted(&column.name);
-            let is_long = ["text", "blob", "json"].iter().any(|kind| column.type_name.contains(kind));
+            let is_long = ["text", "blob", "json"]
+                .iter()
+                .any(|kind| column.type_name.contains(kind));
             let value = if is_long { format!("crc32({name})") } else { name };
             format!("ifnull(cast({value} as binary), x'00')")
         };
 
-        format!("crc32(concat_ws(x'1f', {}))", columns.iter().map(part).collect::<Vec<_>>().join(", "))
+        format!(
+            "crc32(concat_ws(x'1f', {}))",
+            columns.iter().map(part).collect::<Vec<_>>().join(", ")
+        )
     }
 
     /// Names the tables, because MySQL 8 requires a write privilege on each table that a query locks.
@@ -106,11 +113,19 @@ impl Dialect for MySqlDialect {
     }
 
     fn create_index(&self, table: &TableName, column: &Column) -> String {
-        let name: String = format!("{}_{}", table.table, column.name).chars().take(NAME_MAX).collect();
+        let name: String = format!("{}_{}", table.table, column.name)
+            .chars()
+            .take(NAME_MAX)
+            .collect();
         let needs_prefix = column.type_name.contains("text") || column.type_name.contains("blob");
         let length = if needs_prefix { "(64)" } else { "" };
 
-        format!("create index {} on {} ({}{length});", quoted(&name), table.quoted(Syntax::MySql), quoted(&column.name))
+        format!(
+            "create index {} on {} ({}{length});",
+            quoted(&name),
+            table.quoted(Syntax::MySql),
+            quoted(&column.name)
+        )
     }
 }
 

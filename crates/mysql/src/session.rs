@@ -63,7 +63,12 @@ impl Session for MySqlSession {
     }
 
     async fn warnings(&mut self) -> Result<Vec<String>, SqlError> {
-        Ok(self.run("show warnings").await?.iter().map(|warning| warning.at(2).to_string()).collect())
+        Ok(self
+            .run("show warnings")
+            .await?
+            .iter()
+            .map(|warning| warning.at(2).to_string())
+            .collect())
     }
 
     async fn begin(&mut self) -> Result<(), SqlError> {
@@ -73,7 +78,8 @@ impl Session for MySqlSession {
     async fn begin_snapshot(&mut self) -> Result<(), SqlError> {
         // One session of a comparison is idle while the other scans a table.
         self.run("set wait_timeout = 120").await?;
-        self.run("set session transaction isolation level repeatable read").await?;
+        self.run("set session transaction isolation level repeatable read")
+            .await?;
 
         self.run("start transaction with consistent snapshot").await?;
         self.run("savepoint overdue_snapshot").await.map(drop)
@@ -88,15 +94,24 @@ impl Session for MySqlSession {
     }
 
     async fn commit(&mut self) -> Result<(), SqlError> {
-        raw_text("COMMIT", &mut self.connection).await.map(drop).map_err(commit_error)
+        raw_text("COMMIT", &mut self.connection)
+            .await
+            .map(drop)
+            .map_err(commit_error)
     }
 
     async fn rollback(&mut self) -> Result<Rollback, SqlError> {
         self.run("ROLLBACK").await?;
 
         let warnings = self.run("show warnings").await?;
-        let is_incomplete = warnings.iter().any(|warning| warning.at(1).integer() == Some(INCOMPLETE_ROLLBACK));
-        Ok(if is_incomplete { Rollback::Incomplete } else { Rollback::Complete })
+        let is_incomplete = warnings
+            .iter()
+            .any(|warning| warning.at(1).integer() == Some(INCOMPLETE_ROLLBACK));
+        Ok(if is_incomplete {
+            Rollback::Incomplete
+        } else {
+            Rollback::Complete
+        })
     }
 
     async fn lock_closes(&mut self) -> Result<(), SqlError> {
@@ -121,7 +136,9 @@ impl Session for MySqlSession {
     }
 
     async fn full_reads(&mut self, query: &Query) -> Result<Vec<FullRead>, SqlError> {
-        let plan = self.run(&format!("explain format = traditional {}", query.render(literal))).await?;
+        let plan = self
+            .run(&format!("explain format = traditional {}", query.render(literal)))
+            .await?;
         Ok(plan.iter().filter_map(catalog::full_read).collect())
     }
 
@@ -145,7 +162,11 @@ impl Session for MySqlSession {
         let account = self.account().await?;
         let table = table.within(&account.database).quoted(Syntax::MySql);
 
-        Ok(vec![format!("grant {} on {table} to {};", privileges.join(", "), grantee(&account))])
+        Ok(vec![format!(
+            "grant {} on {table} to {};",
+            privileges.join(", "),
+            grantee(&account)
+        )])
     }
 
     async fn transaction_problems(&mut self, name: &TableName) -> Result<Vec<Finding>, SqlError> {
@@ -153,8 +174,14 @@ impl Session for MySqlSession {
     }
 
     async fn server(&mut self) -> Result<ServerInfo, SqlError> {
-        let Server { version, is_read_only, .. } = Server::read(&mut self.connection).await?;
-        Ok(ServerInfo { version, is_read_only, search_path: None })
+        let Server {
+            version, is_read_only, ..
+        } = Server::read(&mut self.connection).await?;
+        Ok(ServerInfo {
+            version,
+            is_read_only,
+            search_path: None,
+        })
     }
 
     async fn account(&mut self) -> Result<Account, SqlError> {

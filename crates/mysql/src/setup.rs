@@ -53,7 +53,9 @@ impl Server {
     }
 
     pub(crate) fn no_wait(&self) -> NoWait {
-        let is_old = ["5.", "10.1.", "10.2."].iter().any(|version| self.version.starts_with(version));
+        let is_old = ["5.", "10.1.", "10.2."]
+            .iter()
+            .any(|version| self.version.starts_with(version));
         match self.is_mariadb() {
             _ if is_old => NoWait::Unsupported,
             true => NoWait::AllStatements,
@@ -73,16 +75,32 @@ impl Server {
 /// `sql_select_limit` gets its largest value, so that no result loses rows. `wait_timeout` is short, because the
 /// locks of a process that vanishes during a close remain until the server ends its idle connection.
 pub(crate) async fn set_up(time_zone: Option<&TimeZone>, connection: &mut MySqlConnection) -> Result<Server, SqlError> {
-    run_text("set sql_mode = 'STRICT_TRANS_TABLES', sql_select_limit = 18446744073709551615", connection).await?;
+    run_text(
+        "set sql_mode = 'STRICT_TRANS_TABLES', sql_select_limit = 18446744073709551615",
+        connection,
+    )
+    .await?;
     if let Some(zone) = time_zone {
         set_time_zone(zone, connection).await?;
     }
 
     let server = Server::read(connection).await?;
-    let isolation = if server.logs_statements { "repeatable read" } else { "read committed" };
-    run_text(&format!("set session transaction isolation level {isolation}"), connection).await?;
+    let isolation = if server.logs_statements {
+        "repeatable read"
+    } else {
+        "read committed"
+    };
+    run_text(
+        &format!("set session transaction isolation level {isolation}"),
+        connection,
+    )
+    .await?;
 
-    let statement_limit = if server.is_mariadb() { "max_statement_time = 30" } else { "max_execution_time = 30000" };
+    let statement_limit = if server.is_mariadb() {
+        "max_statement_time = 30"
+    } else {
+        "max_execution_time = 30000"
+    };
     let limits = format!(
         "set autocommit = 1, innodb_lock_wait_timeout = {LOCK_WAIT_S}, lock_wait_timeout = {LOCK_WAIT_S}, \
          wait_timeout = 30, {statement_limit}"

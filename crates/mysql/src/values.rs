@@ -85,7 +85,12 @@ pub(crate) fn literal(value: &Value) -> String {
         // Older servers have no such cast, and get the same number as a double.
         Value::Single(number) => {
             let since_cast = |sql| format!("/*!80017 {sql} */ /*M!100405 {sql} */");
-            format!("{} ({:e}) {}", since_cast("cast("), f64::from(*number), since_cast("as float)"))
+            format!(
+                "{} ({:e}) {}",
+                since_cast("cast("),
+                f64::from(*number),
+                since_cast("as float)")
+            )
         }
         Value::Text(text) => format!("_utf8mb4 x'{}'", HEXLOWER.encode(text.as_bytes())),
         Value::Bytes(bytes) => format!("_binary x'{}'", HEXLOWER.encode(bytes)),
@@ -96,7 +101,10 @@ pub(crate) fn literal(value: &Value) -> String {
             let fraction = format!(".{:06}", time.microsecond());
             let fraction = fraction.trim_end_matches("000").trim_end_matches('.');
             let (hour, minute, second) = time.as_hms();
-            format!("timestamp '{} {hour:02}:{minute:02}:{second:02}{fraction}'", time.date())
+            format!(
+                "timestamp '{} {hour:02}:{minute:02}:{second:02}{fraction}'",
+                time.date()
+            )
         }
     };
     format!(" {sql} ")

@@ -22,8 +22,11 @@ pub(crate) async fn fetch(query: &Query, connection: &mut MySqlConnection) -> Re
     let mut arguments = MySqlArguments::default();
     let sql = query.render(|value| bind(value, &mut arguments));
 
-    let rows = sqlx::query_with(AssertSqlSafe(sql), arguments).fetch_all(connection).await;
-    rows.and_then(|rows| rows.iter().map(read_row).collect()).map_err(sql_error)
+    let rows = sqlx::query_with(AssertSqlSafe(sql), arguments)
+        .fetch_all(connection)
+        .await;
+    rows.and_then(|rows| rows.iter().map(read_row).collect())
+        .map_err(sql_error)
 }
 
 /// Runs a statement without preparing it. Proxies prepare only queries and changes of rows.
@@ -33,7 +36,12 @@ pub(crate) async fn run_text(sql: &str, connection: &mut MySqlConnection) -> Res
 
 /// Does the same, and returns the driver's error.
 pub(crate) async fn raw_text(sql: &str, connection: &mut MySqlConnection) -> Result<Vec<Row>, sqlx::Error> {
-    sqlx::raw_sql(AssertSqlSafe(sql)).fetch_all(connection).await?.iter().map(read_row).collect()
+    sqlx::raw_sql(AssertSqlSafe(sql))
+        .fetch_all(connection)
+        .await?
+        .iter()
+        .map(read_row)
+        .collect()
 }
 
 /// Runs statements, each with `prefix` before it. Returns their results up to the first error.
@@ -67,7 +75,11 @@ async fn send_packet(statements: &[String], connection: &mut MySqlConnection) ->
         match response {
             Ok(done) => {
                 let first_id = Some(done.last_insert_id()).filter(|id| *id > 0);
-                results.push(Ok(Executed { matched: done.rows_affected(), first_id, returned: Vec::new() }));
+                results.push(Ok(Executed {
+                    matched: done.rows_affected(),
+                    first_id,
+                    returned: Vec::new(),
+                }));
             }
             Err(error) => {
                 // An error after the last result counts for the last statement.

@@ -34,7 +34,8 @@ impl Attempts {
         let at = Deadline::at(at);
         let why: String = why.to_string().chars().take(Self::RESULT_CHARACTERS_MAX).collect();
         self.history.push(format!("{at} {why}"));
-        self.history.drain(..self.history.len().saturating_sub(Self::HISTORY_MAX));
+        self.history
+            .drain(..self.history.len().saturating_sub(Self::HISTORY_MAX));
         self
     }
 
@@ -69,11 +70,23 @@ mod tests {
             attempts = attempts.plus(now, &RetryReason::Unclear(format!("{number} {}", "x".repeat(500))));
         }
         assert_eq!((attempts.made, attempts.history.len()), (20, Attempts::HISTORY_MAX));
-        assert!(attempts.history[0].starts_with("2026-11-22T08:30:00Z 5 xxx"), "{}", attempts.history[0]);
+        assert!(
+            attempts.history[0].starts_with("2026-11-22T08:30:00Z 5 xxx"),
+            "{}",
+            attempts.history[0]
+        );
         assert_eq!(
             (attempts.first_at(), attempts.last_at()),
-            (Some(now - Duration::from_millis(750)), Some(now - Duration::from_millis(750)))
+            (
+                Some(now - Duration::from_millis(750)),
+                Some(now - Duration::from_millis(750))
+            )
         );
-        assert!(attempts.history.iter().all(|line| line.len() == "2026-11-22T08:30:00Z ".len() + 200));
+        assert!(
+            attempts
+                .history
+                .iter()
+                .all(|line| line.len() == "2026-11-22T08:30:00Z ".len() + 200)
+        );
     }
 }

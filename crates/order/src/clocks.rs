@@ -50,11 +50,26 @@ mod tests {
     #[test]
     fn clocks_agree_up_to_five_minutes_in_both_directions() {
         let now = OffsetDateTime::UNIX_EPOCH + Duration::milliseconds(1_700_000_000_500);
-        for (off_s, agree) in [(0, true), (300, true), (-300, true), (301, false), (-301, false), (7200, false)] {
-            assert_eq!(compare_clocks(now + Duration::seconds(off_s), now).is_ok(), agree, "{off_s} s");
+        for (off_s, agree) in [
+            (0, true),
+            (300, true),
+            (-300, true),
+            (301, false),
+            (-301, false),
+            (7200, false),
+        ] {
+            assert_eq!(
+                compare_clocks(now + Duration::seconds(off_s), now).is_ok(),
+                agree,
+                "{off_s} s"
+            );
         }
         let text = compare_clocks(now + Duration::hours(2), now).unwrap_err().to_string();
-        for part in ["database's clock shows 2023-11-15T00:13:20Z", "this process 2023-11-14T22:13:20Z", "NTP"] {
+        for part in [
+            "database's clock shows 2023-11-15T00:13:20Z",
+            "this process 2023-11-14T22:13:20Z",
+            "NTP",
+        ] {
             assert!(text.contains(part), "{text}");
         }
     }

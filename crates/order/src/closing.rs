@@ -85,7 +85,11 @@ impl Verdict {
     /// Returns a verdict that needs an operator but involves no money.
     #[must_use]
     pub fn needs_operator(reason: ParkReason, detail: String) -> Self {
-        Self::Person { reason, detail, money: None }
+        Self::Person {
+            reason,
+            detail,
+            money: None,
+        }
     }
 
     /// Alias of `needs_operator`, kept because the code of shops may use it.
@@ -148,7 +152,10 @@ pub fn next_step(payment: &PaymentFacts, rules: &CloseRules, answer: &GatewayAns
                 Step::Conclude(if *queried_at >= at {
                     Verdict::Unpaid
                 } else {
-                    Verdict::Later { at, why: RetryReason::NotClosable }
+                    Verdict::Later {
+                        at,
+                        why: RetryReason::NotClosable,
+                    }
                 })
             }
             CloseOutcome::NotFound => unclear("the gateway found the trade for the query, but not for the close"),
@@ -178,16 +185,20 @@ fn after_query(
             "the trade was paid, and some or all of it was refunded, but not by Overdue".to_owned(),
         ),
         TradeState::UserPaying => Step::Conclude(user_paying(rules, now)),
-        TradeState::Authorized => {
-            Step::Conclude(Verdict::Later { at: now + rules.user_paying_wait, why: RetryReason::Authorized })
-        }
+        TradeState::Authorized => Step::Conclude(Verdict::Later {
+            at: now + rules.user_paying_wait,
+            why: RetryReason::Authorized,
+        }),
         TradeState::NotPaid | TradeState::Failed if after_close => {
             unclear("the gateway still reports the trade as unpaid after it was asked to close it")
         }
         TradeState::NotPaid | TradeState::Failed => {
             let at = payment.created_at + rules.min_close_age;
             if now < at {
-                return Step::Conclude(Verdict::Later { at, why: RetryReason::TooEarly });
+                return Step::Conclude(Verdict::Later {
+                    at,
+                    why: RetryReason::TooEarly,
+                });
             }
             Step::Close
         }
@@ -199,22 +210,42 @@ fn after_query(
 
 fn paid(payment: &PaymentFacts, trade: &Trade) -> Step {
     let (Some(transaction_id), Some(amount)) = (&trade.transaction_id, &trade.amount) else {
-        return mismatch(trade, "the trade was paid, but the gateway gave no transaction ID or no amount".to_owned());
+        return mismatch(
+            trade,
+            "the trade was paid, but the gateway gave no transaction ID or no amount".to_owned(),
+        );
     };
     if !is_transaction_id(transaction_id) {
         let bytes = transaction_id.len();
-        return mismatch(trade, format!("the trade was paid, but its transaction ID is invalid ({bytes} bytes)"));
+        return mismatch(
+            trade,
+            format!("the trade was paid, but its transaction ID is invalid ({bytes} bytes)"),
+        );
     }
     if trade.refunded_minor > 0 {
-        let refunded = Money { minor: trade.refunded_minor, currency: amount.currency.clone() }.readable();
+        let refunded = Money {
+            minor: trade.refunded_minor,
+            currency: amount.currency.clone(),
+        }
+        .readable();
         let detail = format!("the trade was paid, and {refunded} of it was refunded, but not by Overdue");
         return uncredited(trade, ParkReason::RefundedAtGateway, detail);
     }
     if payment.amount.currency.is_empty() {
-        return mismatch(trade, format!("{} was paid for an order that was deleted", amount.readable()));
+        return mismatch(
+            trade,
+            format!("{} was paid for an order that was deleted", amount.readable()),
+        );
     }
     if *amount != payment.amount {
-        return mismatch(trade, format!("{} was paid instead of {}", amount.readable(), payment.amount.readable()));
+        return mismatch(
+            trade,
+            format!(
+                "{} was paid instead of {}",
+                amount.readable(),
+                payment.amount.readable()
+            ),
+        );
     }
     Step::Conclude(Verdict::Paid(Receipt {
         transaction_id: transaction_id.clone(),
@@ -230,7 +261,11 @@ fn mismatch(trade: &Trade, detail: String) -> Step {
 
 /// Returns a verdict for an operator about money that was received and cannot be credited to the order.
 fn uncredited(trade: &Trade, reason: ParkReason, detail: String) -> Step {
-    Step::Conclude(Verdict::Person { reason, detail, money: Some(Box::new(trade.money())) })
+    Step::Conclude(Verdict::Person {
+        reason,
+        detail,
+        money: Some(Box::new(trade.money())),
+    })
 }
 
 /// Decides if "no such trade" counts as proof. That depends on the shop's own record: it may never have called the
@@ -251,11 +286,16 @@ fn not_found(payment: &PaymentFacts, rules: &CloseRules, now: OffsetDateTime) ->
 }
 
 fn payable_until(payment: &PaymentFacts, rules: &CloseRules) -> OffsetDateTime {
-    payment.payable_until.unwrap_or_else(|| payment.created_at + rules.payable_for)
+    payment
+        .payable_until
+        .unwrap_or_else(|| payment.created_at + rules.payable_for)
 }
 
 fn user_paying(rules: &CloseRules, now: OffsetDateTime) -> Verdict {
-    Verdict::Later { at: now + rules.user_paying_wait, why: RetryReason::UserPaying }
+    Verdict::Later {
+        at: now + rules.user_paying_wait,
+        why: RetryReason::UserPaying,
+    }
 }
 
 fn unclear(why: &str) -> Step {

@@ -40,12 +40,21 @@ mod tests {
     fn groups(due_in_ms: impl IntoIterator<Item = i64>) -> Vec<Vec<i64>> {
         let now = "2026-11-22T08:00:00Z".parse::<Deadline>().unwrap().instant();
         let due = |ms: &i64| Deadline::at(now + time::Duration::milliseconds(*ms));
-        coalesce(due_in_ms.into_iter().collect(), due, now, Duration::from_millis(50), 256)
+        coalesce(
+            due_in_ms.into_iter().collect(),
+            due,
+            now,
+            Duration::from_millis(50),
+            256,
+        )
     }
 
     #[test]
     fn items_due_within_the_window_share_a_group() {
-        assert_eq!(groups([1_000, 5_000, 1_050, 1_051, 1_020]), [vec![1_000, 1_020, 1_050], vec![1_051], vec![5_000]]);
+        assert_eq!(
+            groups([1_000, 5_000, 1_050, 1_051, 1_020]),
+            [vec![1_000, 1_020, 1_050], vec![1_051], vec![5_000]]
+        );
     }
 
     #[test]
@@ -55,6 +64,9 @@ mod tests {
 
     #[test]
     fn a_group_has_its_maximum() {
-        assert_eq!(groups([1_000; 600]).iter().map(Vec::len).collect::<Vec<_>>(), [256, 256, 88]);
+        assert_eq!(
+            groups([1_000; 600]).iter().map(Vec::len).collect::<Vec<_>>(),
+            [256, 256, 88]
+        );
     }
 }

@@ -54,7 +54,9 @@ impl FromStr for Deadline {
     type Err = BadDeadline;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        OffsetDateTime::parse(text, &Rfc3339).map(Self::at).map_err(|_| BadDeadline(text.to_owned()))
+        OffsetDateTime::parse(text, &Rfc3339)
+            .map(Self::at)
+            .map_err(|_| BadDeadline(text.to_owned()))
     }
 }
 
@@ -82,7 +84,10 @@ mod tests {
     fn remaining_time_ends_at_zero() {
         let deadline: Deadline = "2026-11-22T08:30:00.5Z".parse().unwrap();
         let now = deadline.instant();
-        assert_eq!(deadline.remaining(now - Duration::from_millis(1500)), Duration::from_millis(1500));
+        assert_eq!(
+            deadline.remaining(now - Duration::from_millis(1500)),
+            Duration::from_millis(1500)
+        );
         assert_eq!(deadline.remaining(now), Duration::ZERO);
         assert_eq!(deadline.remaining(now + Duration::from_hours(1)), Duration::ZERO);
         assert!(deadline.is_past(now));

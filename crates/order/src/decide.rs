@@ -103,7 +103,10 @@ pub fn decide<'a>(order: Option<&'a OrderFacts>, reports: &[GatewayReport<'a>], 
         // An order that costs nothing cannot be paid, so "not paid" is no reason to close it.
         OrderStatus::Pending if order.payments.iter().any(|payment| payment.amount.minor <= 0) => {
             let detail = "the order is to be paid at a gateway, but its amount is 0 or less".to_owned();
-            Decision::Park { reason: ParkReason::NothingToPay, detail }
+            Decision::Park {
+                reason: ParkReason::NothingToPay,
+                detail,
+            }
         }
         OrderStatus::Pending => Decision::Close(order.deadline),
         status => Decision::Nothing(status),
@@ -125,7 +128,10 @@ fn unsettled<'a>(reports: &[GatewayReport<'a>], pending: bool) -> Option<Decisio
     for GatewayReport { verdict, .. } in reports {
         let next = match verdict {
             Verdict::Person { reason, detail, .. } if pending => {
-                return Some(Decision::Park { reason: *reason, detail: detail.clone() });
+                return Some(Decision::Park {
+                    reason: *reason,
+                    detail: detail.clone(),
+                });
             }
             // An order that has ended does not wait for an operator: money that was received is on record in `refunds`.
             Verdict::Person { .. } | Verdict::Unpaid | Verdict::Absent { .. } | Verdict::Paid(_) => continue,
@@ -133,9 +139,21 @@ fn unsettled<'a>(reports: &[GatewayReport<'a>], pending: bool) -> Option<Decisio
                 hold = hold.or(Some(Decision::Hold(why)));
                 continue;
             }
-            Verdict::NotFoundYet(at) => Retry { at: Some(*at), counts: true, why: RetryReason::NotFoundYet },
-            Verdict::Later { at, why } => Retry { at: Some(*at), counts: false, why: why.clone() },
-            Verdict::Unclear(why) => Retry { at: None, counts: true, why: RetryReason::Unclear(why.clone()) },
+            Verdict::NotFoundYet(at) => Retry {
+                at: Some(*at),
+                counts: true,
+                why: RetryReason::NotFoundYet,
+            },
+            Verdict::Later { at, why } => Retry {
+                at: Some(*at),
+                counts: false,
+                why: why.clone(),
+            },
+            Verdict::Unclear(why) => Retry {
+                at: None,
+                counts: true,
+                why: RetryReason::Unclear(why.clone()),
+            },
         };
         // If several payments need a retry, the latest time wins, and the usual back-off (`at: None`) wins over any
         // time.
@@ -161,14 +179,21 @@ mod tests {
     }
 
     fn order(status: OrderStatus) -> OrderFacts {
-        OrderFacts { status, deadline: deadline(), payments: Vec::new() }
+        OrderFacts {
+            status,
+            deadline: deadline(),
+            payments: Vec::new(),
+        }
     }
 
     fn payment(trade_no: &str, state: PaymentState) -> PaymentFacts {
         PaymentFacts {
             gateway: "wechat".to_owned(),
             trade_no: trade_no.to_owned(),
-            amount: Money { minor: 1999, currency: "CNY".to_owned() },
+            amount: Money {
+                minor: 1999,
+                currency: "CNY".to_owned(),
+            },
             prepay: Prepay::Created,
             created_at: deadline().instant() - Duration::from_mins(30),
             not_found_at: None,
@@ -178,16 +203,29 @@ mod tests {
     }
 
     fn with_payment(status: OrderStatus, state: PaymentState) -> OrderFacts {
-        OrderFacts { payments: vec![payment("842317", state)], ..order(status) }
+        OrderFacts {
+            payments: vec![payment("842317", state)],
+            ..order(status)
+        }
     }
 
     fn paid() -> Verdict {
-        let amount = Money { minor: 1999, currency: "CNY".to_owned() };
-        Verdict::Paid(Receipt { transaction_id: "4200".to_owned(), paid_at: None, amount, combined: false })
+        let amount = Money {
+            minor: 1999,
+            currency: "CNY".to_owned(),
+        };
+        Verdict::Paid(Receipt {
+            transaction_id: "4200".to_owned(),
+            paid_at: None,
+            amount,
+            combined: false,
+        })
     }
 
     fn absent() -> Verdict {
-        Verdict::Absent { payable_until: deadline().instant() + Duration::from_hours(24) }
+        Verdict::Absent {
+            payable_until: deadline().instant() + Duration::from_hours(24),
+        }
     }
 
     /// Returns every verdict that does not prove that the trade is closed for good.
@@ -195,7 +233,10 @@ mod tests {
         let at = deadline().instant() + Duration::from_mins(1);
         vec![
             Verdict::NotFoundYet(at),
-            Verdict::Later { at, why: RetryReason::UserPaying },
+            Verdict::Later {
+                at,
+                why: RetryReason::UserPaying,
+            },
             Verdict::Held("wrong key".to_owned()),
             Verdict::Unclear("timeout".to_owned()),
             Verdict::needs_operator(ParkReason::PaymentMismatch, String::new()),
@@ -204,8 +245,12 @@ mod tests {
 
     /// Returns the decision just after the deadline, with one verdict per payment of the order.
     fn decided<'a>(order: &'a OrderFacts, verdicts: &'a [Verdict]) -> Decision<'a> {
-        let reports: Vec<GatewayReport<'a>> =
-            order.payments.iter().zip(verdicts).map(|(payment, verdict)| GatewayReport { payment, verdict }).collect();
+        let reports: Vec<GatewayReport<'a>> = order
+            .payments
+            .iter()
+            .zip(verdicts)
+            .map(|(payment, verdict)| GatewayReport { payment, verdict })
+            .collect();
         decide(Some(order), &reports, deadline().instant())
     }
 
@@ -215,7 +260,10 @@ mod tests {
         let before = deadline.instant() - Duration::from_micros(1);
         let pending = order(OrderStatus::Pending);
         assert_eq!(decide(Some(&pending), &[], before), Decision::Wait(deadline));
-        assert_eq!(decide(Some(&pending), &[], deadline.instant()), Decision::Close(deadline));
+        assert_eq!(
+            decide(Some(&pending), &[], deadline.instant()),
+            Decision::Close(deadline)
+        );
         for status in [OrderStatus::Paid, OrderStatus::Cancelled, OrderStatus::Closed] {
             for now in [before, deadline.instant() + Duration::from_hours(1)] {
                 assert_eq!(decide(Some(&order(status)), &[], now), Decision::Nothing(status));
@@ -234,19 +282,32 @@ mod tests {
             for verdict in inconclusive().into_iter().chain([paid()]) {
                 let verdicts = [verdict];
                 let decision = decided(&pending, &verdicts);
-                assert!(!matches!(decision, Decision::Close(_) | Decision::Nothing(_)), "{verdicts:?}: {decision:?}");
+                assert!(
+                    !matches!(decision, Decision::Close(_) | Decision::Nothing(_)),
+                    "{verdicts:?}: {decision:?}"
+                );
             }
         }
         let gone = with_payment(OrderStatus::Pending, PaymentState::Closed);
-        assert_eq!(decided(&gone, &[]), Decision::Close(deadline()), "its gateway has reported that before");
+        assert_eq!(
+            decided(&gone, &[]),
+            Decision::Close(deadline()),
+            "its gateway has reported that before"
+        );
     }
 
     #[test]
     fn an_order_closes_only_when_each_of_its_payments_is_gone() {
         let (first, second) = (payment("1", PaymentState::Open), payment("2", PaymentState::Open));
-        let at_other_gateway = PaymentFacts { gateway: "http".to_owned(), ..payment("1", PaymentState::Open) };
+        let at_other_gateway = PaymentFacts {
+            gateway: "http".to_owned(),
+            ..payment("1", PaymentState::Open)
+        };
         let payments = vec![first, second, at_other_gateway];
-        let several = OrderFacts { payments, ..order(OrderStatus::Pending) };
+        let several = OrderFacts {
+            payments,
+            ..order(OrderStatus::Pending)
+        };
         assert_eq!(decided(&several, &[]), Decision::Ask(several.payments.iter().collect()));
         let some = [Verdict::Unpaid, absent()];
         assert_eq!(
@@ -254,13 +315,19 @@ mod tests {
             Decision::Ask(vec![&several.payments[2]]),
             "the same number at another gateway"
         );
-        assert_eq!(decided(&several, &[Verdict::Unpaid, absent(), Verdict::Unpaid]), Decision::Close(deadline()));
+        assert_eq!(
+            decided(&several, &[Verdict::Unpaid, absent(), Verdict::Unpaid]),
+            Decision::Close(deadline())
+        );
         for verdict in inconclusive() {
             for place in 0..3 {
                 let mut verdicts = [Verdict::Unpaid, absent(), Verdict::Unpaid];
                 verdicts[place] = verdict.clone();
                 let decision = decided(&several, &verdicts);
-                assert!(!matches!(decision, Decision::Close(_) | Decision::Pay(..)), "{verdicts:?}: {decision:?}");
+                assert!(
+                    !matches!(decision, Decision::Close(_) | Decision::Pay(..)),
+                    "{verdicts:?}: {decision:?}"
+                );
                 verdicts[(place + 1) % 3] = paid();
                 let decision = decided(&several, &verdicts);
                 assert!(matches!(decision, Decision::Pay(..)), "{verdicts:?}: {decision:?}");
@@ -271,10 +338,18 @@ mod tests {
     #[test]
     fn the_last_of_several_times_counts() {
         let payments = vec![payment("1", PaymentState::Open), payment("2", PaymentState::Open)];
-        let several = OrderFacts { payments, ..order(OrderStatus::Pending) };
-        let (soon, late) =
-            (deadline().instant() + Duration::from_secs(5), deadline().instant() + Duration::from_secs(30));
-        let paying = Verdict::Later { at: soon, why: RetryReason::UserPaying };
+        let several = OrderFacts {
+            payments,
+            ..order(OrderStatus::Pending)
+        };
+        let (soon, late) = (
+            deadline().instant() + Duration::from_secs(5),
+            deadline().instant() + Duration::from_secs(30),
+        );
+        let paying = Verdict::Later {
+            at: soon,
+            why: RetryReason::UserPaying,
+        };
         let missing = Verdict::NotFoundYet(late);
         let unclear = Verdict::Unclear("timeout".to_owned());
         let at = |verdicts: &[Verdict]| match decided(&several, verdicts) {
@@ -290,7 +365,11 @@ mod tests {
             };
             assert_eq!(at(&ordered([paying.clone(), missing.clone()])), (Some(late), true));
             assert_eq!(at(&ordered([paying.clone(), Verdict::Unpaid])), (Some(soon), false));
-            assert_eq!(at(&ordered([unclear.clone(), missing.clone()])), (None, true), "by the back-off");
+            assert_eq!(
+                at(&ordered([unclear.clone(), missing.clone()])),
+                (None, true),
+                "by the back-off"
+            );
         }
     }
 
@@ -298,13 +377,21 @@ mod tests {
     fn an_extension_that_came_while_the_gateway_was_asked_holds() {
         let before = deadline().instant() - Duration::from_secs(1);
         let pending = with_payment(OrderStatus::Pending, PaymentState::Open);
-        let reports = [GatewayReport { payment: &pending.payments[0], verdict: &Verdict::Unpaid }];
+        let reports = [GatewayReport {
+            payment: &pending.payments[0],
+            verdict: &Verdict::Unpaid,
+        }];
         assert_eq!(decide(Some(&pending), &reports, before), Decision::Wait(deadline()));
     }
 
     #[test]
     fn money_is_never_ignored() {
-        for status in [OrderStatus::Pending, OrderStatus::Paid, OrderStatus::Cancelled, OrderStatus::Closed] {
+        for status in [
+            OrderStatus::Pending,
+            OrderStatus::Paid,
+            OrderStatus::Cancelled,
+            OrderStatus::Closed,
+        ] {
             let (order, verdicts) = (with_payment(status, PaymentState::Closed), [paid()]);
             let decision = decided(&order, &verdicts);
             assert!(matches!(decision, Decision::Pay(..)), "{status}: {decision:?}");
@@ -318,7 +405,11 @@ mod tests {
             assert_eq!(decided(&open, &[]), Decision::Ask(vec![&open.payments[0]]));
             let early = deadline().instant() - Duration::from_hours(1);
             assert_eq!(decide(Some(&open), &[], early), Decision::Ask(vec![&open.payments[0]]));
-            for gone in [Verdict::Unpaid, absent(), Verdict::needs_operator(ParkReason::TradeMissing, String::new())] {
+            for gone in [
+                Verdict::Unpaid,
+                absent(),
+                Verdict::needs_operator(ParkReason::TradeMissing, String::new()),
+            ] {
                 assert_eq!(decided(&open, &[gone]), Decision::Nothing(status));
             }
             for state in [PaymentState::Paid, PaymentState::Closed] {
@@ -332,8 +423,15 @@ mod tests {
         let mut free = with_payment(OrderStatus::Pending, PaymentState::Open);
         free.payments[0].amount.minor = 0;
         assert_eq!(decided(&free, &[]), Decision::Ask(vec![&free.payments[0]]));
-        let nothing_to_pay =
-            |decision: &Decision<'_>| matches!(decision, Decision::Park { reason: ParkReason::NothingToPay, .. });
+        let nothing_to_pay = |decision: &Decision<'_>| {
+            matches!(
+                decision,
+                Decision::Park {
+                    reason: ParkReason::NothingToPay,
+                    ..
+                }
+            )
+        };
         for gone in [Verdict::Unpaid, absent()] {
             assert!(nothing_to_pay(&decided(&free, &[gone])));
         }

@@ -60,7 +60,11 @@ impl OrderId {
     /// the same in capitals. Returns nothing for any other ID.
     #[must_use]
     pub fn other_spellings(&self) -> Vec<Self> {
-        let text = self.0.strip_prefix('{').and_then(|text| text.strip_suffix('}')).unwrap_or(&self.0);
+        let text = self
+            .0
+            .strip_prefix('{')
+            .and_then(|text| text.strip_suffix('}'))
+            .unwrap_or(&self.0);
         let parts: Vec<&str> = text.split('-').collect();
         let lengths: Vec<usize> = parts.iter().map(|part| part.len()).collect();
         let digits = parts.concat().to_ascii_lowercase();
@@ -69,10 +73,21 @@ impl OrderId {
         {
             return Vec::new();
         }
-        let groups = [&digits[..8], &digits[8..12], &digits[12..16], &digits[16..20], &digits[20..]];
+        let groups = [
+            &digits[..8],
+            &digits[8..12],
+            &digits[12..16],
+            &digits[16..20],
+            &digits[20..],
+        ];
         let spelled = groups.join("-");
         let others = [spelled.to_ascii_uppercase(), spelled];
-        others.into_iter().rev().filter(|other| **other != *self.0).map(|other| Self(other.into())).collect()
+        others
+            .into_iter()
+            .rev()
+            .filter(|other| **other != *self.0)
+            .map(|other| Self(other.into()))
+            .collect()
     }
 }
 
@@ -172,7 +187,11 @@ mod tests {
             ("a\u{3000}", '\u{3000}', 1),
             ("\0", '\0', 0),
         ] {
-            assert_eq!(OrderId::new(text), Err(BadOrderId::IllegalCharacter { character, position }), "{text:?}");
+            assert_eq!(
+                OrderId::new(text),
+                Err(BadOrderId::IllegalCharacter { character, position }),
+                "{text:?}"
+            );
         }
     }
 }

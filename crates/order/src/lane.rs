@@ -25,7 +25,13 @@ pub(crate) fn round_up_to_ms(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX)
 }
 
-const UNITS: [(&str, u64); 5] = [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1)];
+const UNITS: [(&str, u64); 5] = [
+    ("d", 86_400_000),
+    ("h", 3_600_000),
+    ("m", 60_000),
+    ("s", 1_000),
+    ("ms", 1),
+];
 
 impl Lane {
     /// Maximum TTL of a lane: a year, well below RabbitMQ's own limit.
@@ -39,7 +45,9 @@ impl Lane {
         if ttl < Duration::from_millis(1) || ttl > Self::TTL_MAX {
             return Err(BadLane::OutOfRange(format!("{ttl:?}")));
         }
-        Ok(Self { ttl_ms: round_up_to_ms(ttl) })
+        Ok(Self {
+            ttl_ms: round_up_to_ms(ttl),
+        })
     }
 
     /// Returns the maximum time that a message waits in the lane.
@@ -64,7 +72,9 @@ impl FromStr for Lane {
         let (number, unit) = text.split_at(digits);
         let number: u64 = number.parse().map_err(|_| bad())?;
         let &(_, unit_ms) = UNITS.iter().find(|(name, _)| *name == unit).ok_or_else(bad)?;
-        let ttl_ms = number.checked_mul(unit_ms).ok_or_else(|| BadLane::OutOfRange(text.to_owned()))?;
+        let ttl_ms = number
+            .checked_mul(unit_ms)
+            .ok_or_else(|| BadLane::OutOfRange(text.to_owned()))?;
         Self::new(Duration::from_millis(ttl_ms)).map_err(|_| BadLane::OutOfRange(text.to_owned()))
     }
 }
@@ -72,8 +82,10 @@ impl FromStr for Lane {
 impl fmt::Display for Lane {
     /// Writes the TTL in the largest unit that divides it: 90 s is `90s`, 120 s is `2m`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (name, unit_ms) =
-            UNITS.into_iter().find(|(_, unit_ms)| self.ttl_ms.is_multiple_of(*unit_ms)).unwrap_or(("ms", 1));
+        let (name, unit_ms) = UNITS
+            .into_iter()
+            .find(|(_, unit_ms)| self.ttl_ms.is_multiple_of(*unit_ms))
+            .unwrap_or(("ms", 1));
         write!(f, "{}{name}", self.ttl_ms / unit_ms)
     }
 }
@@ -94,9 +106,12 @@ mod tests {
 
     #[test]
     fn names_are_ttls_in_the_largest_unit() {
-        for (text, name, ms) in
-            [("90s", "90s", 90_000), ("120s", "2m", 120_000), ("24h", "1d", 86_400_000), ("1500ms", "1500ms", 1_500)]
-        {
+        for (text, name, ms) in [
+            ("90s", "90s", 90_000),
+            ("120s", "2m", 120_000),
+            ("24h", "1d", 86_400_000),
+            ("1500ms", "1500ms", 1_500),
+        ] {
             assert_eq!((lane(text).to_string().as_str(), lane(text).ttl_ms()), (name, ms));
         }
         for text in ["", "s", "5", "5 s", "-5s", "1.5s", "5w"] {

@@ -109,7 +109,10 @@ impl Lanes {
     /// Replaces the lanes of Overdue's own messages.
     #[must_use]
     pub fn with_ours(self, ours: impl IntoIterator<Item = Lane>) -> Self {
-        Self { ours: sorted(ours), ..self }
+        Self {
+            ours: sorted(ours),
+            ..self
+        }
     }
 
     /// Replaces the margin.
@@ -174,7 +177,10 @@ impl Lanes {
     pub fn at_least(&self, wait: Duration) -> Hop {
         let wait_ms = round_up_to_ms(wait);
         let fits = self.ours.iter().find(|lane| wait_max_ms(**lane) >= wait_ms);
-        fits.or(self.ours.last()).map_or(Hop::Now, |&lane| Hop::Lane { lane, wait_ms: wait_ms.min(wait_max_ms(lane)) })
+        fits.or(self.ours.last()).map_or(Hop::Now, |&lane| Hop::Lane {
+            lane,
+            wait_ms: wait_ms.min(wait_max_ms(lane)),
+        })
     }
 }
 
@@ -225,7 +231,11 @@ mod tests {
     fn a_configured_timeout_is_one_hop_and_comes_a_second_early() {
         let lanes = Lanes::standard(&[lane("45m")]);
         assert_eq!(hop(&lanes, "45m"), ("45m".into(), Some(2_699_000)));
-        assert_eq!(hop(&lanes, "2699950ms"), ("45m".into(), Some(2_698_950)), "the relay took a moment");
+        assert_eq!(
+            hop(&lanes, "2699950ms"),
+            ("45m".into(), Some(2_698_950)),
+            "the relay took a moment"
+        );
         assert_eq!(hop(&lanes, "2707s"), ("45m".into(), Some(2_699_000)));
         assert_eq!(hop(&lanes, "30m"), ("30m".into(), Some(1_799_000)));
     }
@@ -237,16 +247,40 @@ mod tests {
         assert_eq!(lanes.choose(Duration::ZERO), Hop::Now);
         assert_eq!(hop(&lanes, "10001ms"), ("10s".into(), Some(9_000)));
         let tight = lanes.choose_within(Duration::from_secs(9), Duration::from_secs(2));
-        assert_eq!(tight, Hop::Lane { lane: lane("10s"), wait_ms: 8_000 });
+        assert_eq!(
+            tight,
+            Hop::Lane {
+                lane: lane("10s"),
+                wait_ms: 8_000
+            }
+        );
     }
 
     #[test]
     fn a_retry_waits_in_the_shortest_lane_that_lasts_as_long() {
         let lanes = Lanes::standard(&[]);
         let wait = |text: &str| lanes.at_least(lane(text).ttl());
-        assert_eq!(wait("700ms"), Hop::Lane { lane: lane("1s"), wait_ms: 700 });
-        assert_eq!(wait("950ms"), Hop::Lane { lane: lane("2s"), wait_ms: 950 });
-        assert_eq!(wait("365d"), Hop::Lane { lane: lane("32d"), wait_ms: 32 * 86_400_000 - 1_000 });
+        assert_eq!(
+            wait("700ms"),
+            Hop::Lane {
+                lane: lane("1s"),
+                wait_ms: 700
+            }
+        );
+        assert_eq!(
+            wait("950ms"),
+            Hop::Lane {
+                lane: lane("2s"),
+                wait_ms: 950
+            }
+        );
+        assert_eq!(
+            wait("365d"),
+            Hop::Lane {
+                lane: lane("32d"),
+                wait_ms: 32 * 86_400_000 - 1_000
+            }
+        );
     }
 
     proptest! {

@@ -32,7 +32,10 @@ impl FromStr for LatePayments {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let is_named = |value: &Self| text.trim().eq_ignore_ascii_case(value.as_str());
-        [Self::Refund, Self::Accept].into_iter().find(is_named).ok_or_else(|| BadLatePayments(text.to_owned()))
+        [Self::Refund, Self::Accept]
+            .into_iter()
+            .find(is_named)
+            .ok_or_else(|| BadLatePayments(text.to_owned()))
     }
 }
 

@@ -173,7 +173,10 @@ impl FromStr for ParkReason {
     type Err = UnknownReason;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        Self::ALL.into_iter().find(|reason| reason.code() == text).ok_or_else(|| UnknownReason(text.to_owned()))
+        Self::ALL
+            .into_iter()
+            .find(|reason| reason.code() == text)
+            .ok_or_else(|| UnknownReason(text.to_owned()))
     }
 }
 

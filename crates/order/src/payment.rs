@@ -36,7 +36,11 @@ impl Money {
         let whole = format(whole);
         match digits {
             0 => format!("{whole} {}", self.currency),
-            digits => format!("{sign}{whole}.{rest:0width$} {}", self.currency, width = digits as usize),
+            digits => format!(
+                "{sign}{whole}.{rest:0width$} {}",
+                self.currency,
+                width = digits as usize
+            ),
         }
     }
 }
@@ -162,7 +166,10 @@ impl Trade {
     /// after the refunds that the gateway has reported.
     #[must_use]
     pub fn money(&self) -> ReportedPayment {
-        let left = |paid: &Money| Money { minor: paid.minor - self.refunded_minor, currency: paid.currency.clone() };
+        let left = |paid: &Money| Money {
+            minor: paid.minor - self.refunded_minor,
+            currency: paid.currency.clone(),
+        };
         ReportedPayment {
             transaction_id: self.transaction_id.clone(),
             paid_at: self.paid_at,
@@ -255,12 +262,20 @@ mod tests {
     use super::*;
 
     fn cny(minor: i64) -> Money {
-        Money { minor, currency: "CNY".to_owned() }
+        Money {
+            minor,
+            currency: "CNY".to_owned(),
+        }
     }
 
     #[test]
     fn only_negative_amounts_have_a_minus_sign() {
-        for (minor, text) in [(8850, "88.50 CNY"), (50, "0.50 CNY"), (-50, "-0.50 CNY"), (-8850, "-88.50 CNY")] {
+        for (minor, text) in [
+            (8850, "88.50 CNY"),
+            (50, "0.50 CNY"),
+            (-50, "-0.50 CNY"),
+            (-8850, "-88.50 CNY"),
+        ] {
             assert_eq!(cny(minor).in_main_unit(|whole| whole.to_string()), text);
         }
     }
@@ -275,7 +290,12 @@ mod tests {
 
     #[test]
     fn a_payment_is_returned_only_if_nothing_is_left_of_it() {
-        let left = |amount| ReportedPayment { transaction_id: None, paid_at: None, amount, said: Vec::new() };
+        let left = |amount| ReportedPayment {
+            transaction_id: None,
+            paid_at: None,
+            amount,
+            said: Vec::new(),
+        };
         assert!(left(Some(cny(0))).is_returned());
         assert!(!left(Some(cny(1))).is_returned());
         assert!(!left(None).is_returned());

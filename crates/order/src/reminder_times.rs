@@ -26,13 +26,21 @@ impl ReminderTimes {
     /// [`BadReminderTimes`] names the limit that they exceed.
     pub fn new(times: impl IntoIterator<Item = Duration>) -> Result<Self, BadReminderTimes> {
         let whole_seconds = |time: Duration| {
-            let seconds = i32::try_from(time.as_secs()).ok().filter(|seconds| (1..=SECONDS_MAX).contains(seconds));
-            seconds.filter(|_| time.subsec_nanos() == 0).ok_or(BadReminderTimes::OutOfRange)
+            let seconds = i32::try_from(time.as_secs())
+                .ok()
+                .filter(|seconds| (1..=SECONDS_MAX).contains(seconds));
+            seconds
+                .filter(|_| time.subsec_nanos() == 0)
+                .ok_or(BadReminderTimes::OutOfRange)
         };
         let mut seconds = times.into_iter().map(whole_seconds).collect::<Result<Vec<i32>, _>>()?;
         seconds.sort_unstable();
         seconds.dedup();
-        if seconds.len() > TIMES_MAX { Err(BadReminderTimes::TooMany) } else { Ok(Self(seconds)) }
+        if seconds.len() > TIMES_MAX {
+            Err(BadReminderTimes::TooMany)
+        } else {
+            Ok(Self(seconds))
+        }
     }
 
     /// Returns the times in seconds, beginning with the one nearest to the deadline.
@@ -44,7 +52,9 @@ impl ReminderTimes {
     /// Returns how long before the deadline the first reminder comes, or `None` if there are no reminders.
     #[must_use]
     pub fn longest(&self) -> Option<Duration> {
-        self.0.last().map(|seconds| Duration::from_secs(seconds.unsigned_abs().into()))
+        self.0
+            .last()
+            .map(|seconds| Duration::from_secs(seconds.unsigned_abs().into()))
     }
 }
 

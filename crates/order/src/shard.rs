@@ -30,7 +30,10 @@ impl Shards {
     /// # Errors
     /// [`BadShards`] for 0 and for more than [`Shards::MAX`].
     pub fn new(count: u16) -> Result<Self, BadShards> {
-        NonZeroU16::new(count).filter(|count| count.get() <= Self::MAX).map(Self).ok_or(BadShards)
+        NonZeroU16::new(count)
+            .filter(|count| count.get() <= Self::MAX)
+            .map(Self)
+            .ok_or(BadShards)
     }
 
     /// Returns the number of shards.
@@ -90,7 +93,11 @@ mod tests {
 
     #[test]
     fn the_first_has_the_plain_names() {
-        let names: Vec<String> = Shards::new(3).unwrap().iter().map(|shard| format!("x{shard}")).collect();
+        let names: Vec<String> = Shards::new(3)
+            .unwrap()
+            .iter()
+            .map(|shard| format!("x{shard}"))
+            .collect();
         assert_eq!(names, ["x", "x.1", "x.2"]);
         assert_eq!((Shard::named("2"), Shard::named("x")), (Shard(2), Shard::FIRST));
         assert_eq!((Shards::new(0), Shards::new(65)), (Err(BadShards), Err(BadShards)));

@@ -21,7 +21,9 @@ pub struct BadStatus(String);
 
 /// Returns the end of the error message, which suggests the correct spelling, or an empty text if no status is similar.
 fn advice(text: &str) -> String {
-    OrderStatus::like(text).map_or_else(String::new, |status| format!(": write {status:?}", status = status.as_str()))
+    OrderStatus::like(text).map_or_else(String::new, |status| {
+        format!(": write {status:?}", status = status.as_str())
+    })
 }
 
 impl OrderStatus {

@@ -57,7 +57,11 @@ pub struct BadTimerDue(Deadline);
 /// # Errors
 /// [`BadTimerDue`] if the time is not between the years 2000 and 9000.
 pub fn check_timer_due(due: Deadline) -> Result<(), BadTimerDue> {
-    if (2000..9000).contains(&due.instant().year()) { Ok(()) } else { Err(BadTimerDue(due)) }
+    if (2000..9000).contains(&due.instant().year()) {
+        Ok(())
+    } else {
+        Err(BadTimerDue(due))
+    }
 }
 
 /// Returns the action that a timer needs now. `facts` is `None` if the database has no such timer, and `now` is the
@@ -91,7 +95,10 @@ impl FromStr for TimerState {
     type Err = BadTimerState;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        Self::ALL.into_iter().find(|state| state.as_str() == text).ok_or_else(|| BadTimerState(text.to_owned()))
+        Self::ALL
+            .into_iter()
+            .find(|state| state.as_str() == text)
+            .ok_or_else(|| BadTimerState(text.to_owned()))
     }
 }
 
@@ -111,7 +118,11 @@ mod tests {
     fn only_timers_that_are_armed_and_due_fire() {
         let due: Deadline = "2026-11-22T08:30:00Z".parse().unwrap();
         let (at, tick) = (due.instant(), Duration::from_micros(1));
-        let facts = |state| TimerFacts { state, due, revision: 1 };
+        let facts = |state| TimerFacts {
+            state,
+            due,
+            revision: 1,
+        };
         assert_eq!(decide_timer(None, at), TimerDecision::Unknown);
         let armed = facts(TimerState::Armed);
         assert_eq!(decide_timer(Some(&armed), at - tick), TimerDecision::Wait(due));

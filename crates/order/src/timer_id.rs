@@ -72,7 +72,10 @@ impl TimerId {
         check_kind(kind)?;
         check_subject(subject)?;
         // The conversion is safe, because a kind has at most 16 characters.
-        Ok(Self { name: format!("{kind}:{subject}").into(), kind_length: kind.len() as u8 })
+        Ok(Self {
+            name: format!("{kind}:{subject}").into(),
+            kind_length: kind.len() as u8,
+        })
     }
 
     /// Returns the kind: the part before the first colon.
@@ -99,7 +102,9 @@ impl TimerId {
 /// # Errors
 /// [`BadTimerId::BadSubject`] names the rule that is broken.
 pub fn check_subject(subject: &str) -> Result<(), BadTimerId> {
-    OrderId::new(subject).map(drop).map_err(|error| BadTimerId::BadSubject(error.into()))
+    OrderId::new(subject)
+        .map(drop)
+        .map_err(|error| BadTimerId::BadSubject(error.into()))
 }
 
 /// Checks that a word can be the kind of a timer.
@@ -169,8 +174,14 @@ mod tests {
             assert_eq!(bad(&format!("{kind}:1")), BadTimerId::ReservedKind(kind.to_owned()));
         }
         assert_eq!(bad("receipt:"), BadTimerId::BadSubject(BadSubject::Empty));
-        assert_eq!(bad(&format!("receipt:{}", "9".repeat(129))), BadTimerId::BadSubject(BadSubject::TooLong(129)));
-        let blank = BadSubject::IllegalCharacter { character: ' ', position: 1 };
+        assert_eq!(
+            bad(&format!("receipt:{}", "9".repeat(129))),
+            BadTimerId::BadSubject(BadSubject::TooLong(129))
+        );
+        let blank = BadSubject::IllegalCharacter {
+            character: ' ',
+            position: 1,
+        };
         assert_eq!(bad("receipt:a "), BadTimerId::BadSubject(blank));
     }
 }

@@ -119,7 +119,9 @@ pub async fn arm_timer(
 /// # Errors
 /// Errors of the database. The transaction must be rolled back after one.
 pub async fn cancel_timer(transaction: &mut PgConnection, id: &TimerId) -> Result<bool, sqlx::Error> {
-    let cancel = sqlx::query_scalar("select overdue_cancel($1, $2)").bind(id.kind()).bind(id.subject());
+    let cancel = sqlx::query_scalar("select overdue_cancel($1, $2)")
+        .bind(id.kind())
+        .bind(id.subject());
     cancel.fetch_one(transaction).await
 }
 
@@ -132,7 +134,11 @@ pub async fn make_timer_due(transaction: &mut PgConnection, id: &TimerId) -> Res
         "update timers set due_at = least(due_at, clock_timestamp())
          where kind = $1 and subject = $2 and state = 'armed' returning {COLUMNS}"
     );
-    sqlx::query_as(sqlx::AssertSqlSafe(statement)).bind(id.kind()).bind(id.subject()).fetch_optional(transaction).await
+    sqlx::query_as(sqlx::AssertSqlSafe(statement))
+        .bind(id.kind())
+        .bind(id.subject())
+        .fetch_optional(transaction)
+        .await
 }
 
 /// Returns the timer with this name, or `None` if it does not exist.
@@ -153,7 +159,11 @@ pub async fn lock_timer(transaction: &mut PgConnection, id: &TimerId) -> Result<
 
 async fn find(connection: &mut PgConnection, id: &TimerId, lock: &str) -> Result<Option<Timer>, sqlx::Error> {
     let statement = format!("select {COLUMNS} from timers where kind = $1 and subject = $2 {lock}");
-    sqlx::query_as(sqlx::AssertSqlSafe(statement)).bind(id.kind()).bind(id.subject()).fetch_optional(connection).await
+    sqlx::query_as(sqlx::AssertSqlSafe(statement))
+        .bind(id.kind())
+        .bind(id.subject())
+        .fetch_optional(connection)
+        .await
 }
 
 /// Returns at most `count_max` timers that match the filter, earliest due time first.
@@ -166,7 +176,11 @@ pub async fn timers(
     count_max: usize,
 ) -> Result<Vec<Timer>, sqlx::Error> {
     let TimerFilter { subject, kind, state } = filter;
-    let wanted = [("subject", subject.as_deref()), ("kind", kind.as_deref()), ("state", state.map(TimerState::as_str))];
+    let wanted = [
+        ("subject", subject.as_deref()),
+        ("kind", kind.as_deref()),
+        ("state", state.map(TimerState::as_str)),
+    ];
     // Unused conditions are left out of the statement, because a generic plan with optional conditions could not use an
     // index.
     let mut conditions = QueryBuilder::<Postgres>::new(format!("select {COLUMNS} from timers where true"));
@@ -176,6 +190,8 @@ pub async fn timers(
         }
     }
     let count_max = i64::try_from(count_max).unwrap_or(i64::MAX);
-    conditions.push(" order by timers.due_at, kind, subject limit ").push_bind(count_max);
+    conditions
+        .push(" order by timers.due_at, kind, subject limit ")
+        .push_bind(count_max);
     conditions.build_query_as().fetch_all(connection).await
 }

@@ -132,7 +132,10 @@ impl Command {
     /// deployment, `setup` and `settings` read the files themselves, and `notify` leaves that to its checks.
     pub(crate) fn uses_installed_settings(&self) -> bool {
         self.uses_servers()
-            && !matches!(self, Self::Dev(_) | Self::Demo(_) | Self::Setup(_) | Self::Settings(_) | Self::Notify(_))
+            && !matches!(
+                self,
+                Self::Dev(_) | Self::Demo(_) | Self::Setup(_) | Self::Settings(_) | Self::Notify(_)
+            )
     }
 
     /// Returns the shop file that the command has as a positional argument.

@@ -15,7 +15,9 @@ pub(crate) async fn register_services(
     services: &[(&str, &str)],
 ) -> Result<(), Failure> {
     let foreign = store::register_services(client, kind, services).await?;
-    let Some((_, owner)) = foreign.first() else { return Ok(()) };
+    let Some((_, owner)) = foreign.first() else {
+        return Ok(());
+    };
     let names: Vec<&str> = foreign.iter().map(|(name, _)| name.as_str()).collect();
     let what = match kind {
         ServiceKind::Webhook => "webhook endpoints",

@@ -34,39 +34,74 @@ struct Setting {
 /// Prints the settings. `program` is the definition of the whole command line.
 pub(crate) fn run(args: &Args, invocation: &Invocation, program: Command) -> Result<(), Failure> {
     let program = <run::Args as clap::Args>::augment_args(program);
-    let arguments: Vec<(&str, &Arg)> = program.get_arguments().filter_map(|it| Some((env::name_of(it)?, it))).collect();
+    let arguments: Vec<(&str, &Arg)> = program
+        .get_arguments()
+        .filter_map(|it| Some((env::name_of(it)?, it)))
+        .collect();
 
     let installed = invocation.defaults();
     let sources = [
         ("flag", &invocation.flags),
         ("variable", &env::current()),
         (&invocation.folder.display().to_string(), &installed),
-        ("default", &if args.all { default_values(&arguments) } else { Variables::new() }),
+        (
+            "default",
+            &if args.all {
+                default_values(&arguments)
+            } else {
+                Variables::new()
+            },
+        ),
     ];
 
     let mut settings = Vec::new();
     for (name, argument) in &arguments {
-        if let Some((source, value)) = sources.iter().find_map(|(source, values)| Some((source, values.get(*name)?))) {
+        if let Some((source, value)) = sources
+            .iter()
+            .find_map(|(source, values)| Some((source, values.get(*name)?)))
+        {
             let value = without_secrets(argument, text::bare(value));
-            settings.push(Setting { name: name.to_string(), value, source: source.to_string() });
+            settings.push(Setting {
+                name: name.to_string(),
+                value,
+                source: source.to_string(),
+            });
         }
     }
     settings.sort_by(|a, b| a.name.cmp(&b.name));
 
-    let rows = settings.iter().map(|setting| [&setting.name, &setting.value, &setting.source].map(|text| escape(text)));
-    let if_empty = format!("nothing is set, and this user can read no settings in {}", invocation.folder.display());
-    print_list(&settings, args.json, &if_empty, plain_table(&["setting", "value", "source"], rows))?;
+    let rows = settings
+        .iter()
+        .map(|setting| [&setting.name, &setting.value, &setting.source].map(|text| escape(text)));
+    let if_empty = format!(
+        "nothing is set, and this user can read no settings in {}",
+        invocation.folder.display()
+    );
+    print_list(
+        &settings,
+        args.json,
+        &if_empty,
+        plain_table(&["setting", "value", "source"], rows),
+    )?;
 
     let is_known = |name: &str| arguments.iter().any(|(known, _)| *known == name);
-    for name in installed.keys().filter(|name| name.starts_with(env::PREFIX) && !is_known(name)) {
-        print_to_stderr(format_args!("note: {name} is installed, but has no effect; check its spelling"));
+    for name in installed
+        .keys()
+        .filter(|name| name.starts_with(env::PREFIX) && !is_known(name))
+    {
+        print_to_stderr(format_args!(
+            "note: {name} is installed, but has no effect; check its spelling"
+        ));
     }
     Ok(())
 }
 
 fn default_values(arguments: &[(&str, &Arg)]) -> Variables {
     let default = |(name, argument): &(&str, &Arg)| {
-        let value = argument.get_default_values().first().filter(|_| !argument.is_hide_set())?;
+        let value = argument
+            .get_default_values()
+            .first()
+            .filter(|_| !argument.is_hide_set())?;
         Some((name.to_string(), value.to_string_lossy().into_owned()))
     };
     arguments.iter().filter_map(default).collect()

@@ -54,7 +54,11 @@ pub(crate) const EXIT_CODES: &str = "Exit codes:
 
 impl Failure {
     pub(crate) fn new(kind: Kind, message: impl Display) -> Self {
-        Self { kind, is_outage: false, message: message.to_string() }
+        Self {
+            kind,
+            is_outage: false,
+            message: message.to_string(),
+        }
     }
 
     pub(crate) fn negative(message: impl Display) -> Self {
@@ -71,7 +75,10 @@ impl Failure {
 
     /// Creates the failure of a server that is unavailable for a while.
     pub(crate) fn outage(message: impl Display) -> Self {
-        Self { is_outage: true, ..Self::new(Kind::Unreachable, message) }
+        Self {
+            is_outage: true,
+            ..Self::new(Kind::Unreachable, message)
+        }
     }
 
     /// Creates the failure of a process that received a signal to stop while it was still starting.
@@ -81,7 +88,10 @@ impl Failure {
 
     /// Adds a line with advice to the message.
     pub(crate) fn with_advice(self, advice: &str) -> Self {
-        Self { message: format!("{self}\n{advice}"), ..self }
+        Self {
+            message: format!("{self}\n{advice}"),
+            ..self
+        }
     }
 
     /// Returns true if a server cannot be reached, or refused access.
@@ -131,13 +141,20 @@ impl From<BrokerError> for Failure {
             | BrokerError::AccessRefused(_) => Kind::Unreachable,
             BrokerError::Protocol(_) => Kind::Other,
         };
-        Self { is_outage: error.is_outage(), ..Self::new(kind, error) }
+        Self {
+            is_outage: error.is_outage(),
+            ..Self::new(kind, error)
+        }
     }
 }
 
 impl From<ManagementError> for Failure {
     fn from(error: ManagementError) -> Self {
-        let kind = if matches!(error, ManagementError::BadUrl(_)) { Kind::Settings } else { Kind::Unreachable };
+        let kind = if matches!(error, ManagementError::BadUrl(_)) {
+            Kind::Settings
+        } else {
+            Kind::Unreachable
+        };
         Self::new(kind, error)
     }
 }
@@ -157,9 +174,10 @@ impl From<PublishError> for Failure {
 impl From<SchemaError> for Failure {
     fn from(error: SchemaError) -> Self {
         match &error {
-            SchemaError::Database(cause) => {
-                Self { is_outage: is_outage(cause), ..Self::new(Kind::Unreachable, &error) }
-            }
+            SchemaError::Database(cause) => Self {
+                is_outage: is_outage(cause),
+                ..Self::new(Kind::Unreachable, &error)
+            },
             _ => Self::new(Kind::Mismatch, error),
         }
     }
@@ -178,7 +196,10 @@ impl From<SqlError> for Failure {
     fn from(error: SqlError) -> Self {
         let is_outage = is_outage(&error);
         let Some(refusal) = error.as_database_error() else {
-            return Self { is_outage, ..Self::new(Kind::Unreachable, format!("database: {error}")) };
+            return Self {
+                is_outage,
+                ..Self::new(Kind::Unreachable, format!("database: {error}"))
+            };
         };
         // Only the message is used, because sqlx's own text adds the line of PostgreSQL's source code that raised the
         // error.
@@ -190,7 +211,10 @@ impl From<SqlError> for Failure {
         match refusal.code().as_deref() {
             Some("42501") => Self::new(Kind::Unreachable, format!("database: {message}; {advice}")),
             Some("OV004" | "OV006" | "OV007" | "OV008") => Self::negative(message),
-            _ => Self { is_outage, ..Self::other(format!("database: {message}")) },
+            _ => Self {
+                is_outage,
+                ..Self::other(format!("database: {message}"))
+            },
         }
     }
 }
@@ -199,7 +223,10 @@ impl From<SqlError> for Failure {
 fn is_outage(error: &SqlError) -> bool {
     match error.as_database_error() {
         Some(refusal) => refusal.code().is_some_and(|code| means_busy(&code)),
-        None => matches!(error, SqlError::Io(_) | SqlError::PoolTimedOut | SqlError::WorkerCrashed),
+        None => matches!(
+            error,
+            SqlError::Io(_) | SqlError::PoolTimedOut | SqlError::WorkerCrashed
+        ),
     }
 }
 

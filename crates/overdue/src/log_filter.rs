@@ -20,13 +20,19 @@ const MODULES: [(&str, &str); 10] = [
     ("overdue::commands::book", "overdue::commands::shop_service"),
     ("overdue::run::books", "overdue::run::stores"),
     ("overdue_book", "overdue_store"),
-    ("overdue_store::orders::order_book", "overdue_store::orders::order_store"),
+    (
+        "overdue_store::orders::order_book",
+        "overdue_store::orders::order_store",
+    ),
     ("overdue_payment::wechat::client", "overdue_payment::wechat::v3::client"),
     ("overdue_remote::remote_book", "overdue_remote::remote_store"),
     ("overdue_watch::watching_book", "overdue_watch::watching_store"),
     ("overdue_worker::settle", "overdue_worker::resolve"),
     ("overdue_worker::resolve::settler", "overdue_worker::resolve::resolver"),
-    ("overdue_worker::resolve::shared_book", "overdue_worker::resolve::shared_store"),
+    (
+        "overdue_worker::resolve::shared_book",
+        "overdue_worker::resolve::shared_store",
+    ),
 ];
 
 /// Returns the filter, and the parts of the text that are ignored because they are invalid.
@@ -39,7 +45,10 @@ pub(crate) fn log_filter(text: &str) -> (EnvFilter, Vec<String>) {
     let mut has_level = false;
     for part in text.split([',', ';']).map(str::trim).filter(|part| !part.is_empty()) {
         let lower_case = part.to_ascii_lowercase();
-        let part = LEVELS.iter().find(|(other, _)| *other == lower_case).map_or(part, |(_, level)| level);
+        let part = LEVELS
+            .iter()
+            .find(|(other, _)| *other == lower_case)
+            .map_or(part, |(_, level)| level);
         let is_module = |name: &str| name.replace("::", "").chars().all(|c| c.is_alphanumeric() || c == '_');
         let is_level = part.parse::<LevelFilter>().is_ok();
         has_level |= is_level;
@@ -61,15 +70,19 @@ pub(crate) fn log_filter(text: &str) -> (EnvFilter, Vec<String>) {
     if directives.is_empty() {
         directives.push(tracing::Level::INFO.into());
     }
-    let filter = directives.into_iter().fold(EnvFilter::new("off"), EnvFilter::add_directive);
+    let filter = directives
+        .into_iter()
+        .fold(EnvFilter::new("off"), EnvFilter::add_directive);
     (filter, ignored)
 }
 
 /// Replaces an alias at the beginning of a directive with the name of its module.
 fn with_present_names(directive: &str) -> String {
-    MODULES.iter().fold(directive.to_owned(), |directive, (alias, name)| match directive.strip_prefix(alias) {
-        Some(rest) if rest.is_empty() || rest.starts_with([':', '[', '=']) => format!("{name}{rest}"),
-        _ => directive,
+    MODULES.iter().fold(directive.to_owned(), |directive, (alias, name)| {
+        match directive.strip_prefix(alias) {
+            Some(rest) if rest.is_empty() || rest.starts_with([':', '[', '=']) => format!("{name}{rest}"),
+            _ => directive,
+        }
     })
 }
 
@@ -106,16 +119,35 @@ mod tests {
             ("overdue_book", "overdue_store"),
             ("warn, overdue_book=debug", "warn,overdue_store=debug"),
             ("overdue_book[call{id=7}]=debug", "overdue_store[call{id=7}]=debug"),
-            ("overdue_book::orders::order_book::page=off", "overdue_store::orders::order_store::page=off"),
-            ("overdue_worker::settle::plan=debug", "overdue_worker::resolve::plan=debug"),
-            ("overdue_worker::settle::settler=debug", "overdue_worker::resolve::resolver=debug"),
-            ("overdue_worker::settle::shared_book", "overdue_worker::resolve::shared_store"),
+            (
+                "overdue_book::orders::order_book::page=off",
+                "overdue_store::orders::order_store::page=off",
+            ),
+            (
+                "overdue_worker::settle::plan=debug",
+                "overdue_worker::resolve::plan=debug",
+            ),
+            (
+                "overdue_worker::settle::settler=debug",
+                "overdue_worker::resolve::resolver=debug",
+            ),
+            (
+                "overdue_worker::settle::shared_book",
+                "overdue_worker::resolve::shared_store",
+            ),
             ("overdue_remote::remote_book=info", "overdue_remote::remote_store=info"),
-            ("overdue_watch::watching_book=info", "overdue_watch::watching_store=info"),
+            (
+                "overdue_watch::watching_book=info",
+                "overdue_watch::watching_store=info",
+            ),
             ("overdue::run::books=info", "overdue::run::stores=info"),
         ] {
             let (filter, ignored) = log_filter(second);
-            assert_eq!((filter.to_string(), ignored), (log_filter(present).0.to_string(), Vec::new()), "{second}");
+            assert_eq!(
+                (filter.to_string(), ignored),
+                (log_filter(present).0.to_string(), Vec::new()),
+                "{second}"
+            );
         }
         for other in ["overdue_bookings=info", "overdue_store::orders::postgres::settle=info"] {
             assert_eq!(with_present_names(other), other);

@@ -39,7 +39,12 @@ async fn main() -> ExitCode {
 }
 
 async fn execute() -> Result<(), Failure> {
-    let CommandLine { settings: cli, exposed_flags, definition, matches } = settings::parse_command_line::<Cli>();
+    let CommandLine {
+        settings: cli,
+        exposed_flags,
+        definition,
+        matches,
+    } = settings::parse_command_line::<Cli>();
     if cli.log.format == LogFormat::Json {
         output::print_json_lines();
     }
@@ -53,14 +58,24 @@ async fn execute() -> Result<(), Failure> {
     let _ = rustls::crypto::ring::default_provider().install_default();
     // The company's certificate authorities are installed before telemetry, because an HTTP client reads them when it
     // is created, and telemetry creates the first client. `ignored` has a reason for each unusable certificate.
-    let ignored = if cli.command.uses_servers() { cli.authorities.install()? } else { Vec::new() };
+    let ignored = if cli.command.uses_servers() {
+        cli.authorities.install()?
+    } else {
+        Vec::new()
+    };
     let telemetry = telemetry::init(&cli.log, matches!(cli.command, Command::Demo(_) | Command::Dev(_)))?;
     for flag in exposed_flags {
         let advice = "set its variable, or name a file that holds it";
-        tracing::warn!(flag, "a secret on the command line can be read by every user of this machine: {advice}");
+        tracing::warn!(
+            flag,
+            "a secret on the command line can be read by every user of this machine: {advice}"
+        );
     }
     for reason in ignored {
-        tracing::warn!(reason, "a certificate in the file of authorities (--ca-file, OVERDUE_CA_FILE) is ignored");
+        tracing::warn!(
+            reason,
+            "a certificate in the file of authorities (--ca-file, OVERDUE_CA_FILE) is ignored"
+        );
     }
     let outcome = cli.command.run(&invocation).await;
     telemetry.finish();

@@ -126,7 +126,8 @@ impl OrderLocation {
     /// Returns a description for error messages, such as "the shop's service at HOST", or `None` if the orders are in
     /// Overdue's database.
     pub(crate) fn shop(&self) -> Option<String> {
-        self.shop_address().map(|(place, address)| format!("{place} at {address}"))
+        self.shop_address()
+            .map(|(place, address)| format!("{place} at {address}"))
     }
 
     /// Returns the kind of the place that has the orders, and the address under which it is registered.
@@ -145,11 +146,17 @@ fn shop_service(
     settings: &ShopSettings,
     read: impl Fn(&ShopSettings) -> Result<Option<ShopServiceSettings>, Failure> + Send + Sync + 'static,
 ) -> Result<Option<Arc<ShopService>>, Failure> {
-    let Some(service) = read(settings)? else { return Ok(None) };
+    let Some(service) = read(settings)? else {
+        return Ok(None);
+    };
     let environment = Environment::system(service.call_timeout).map_err(Failure::settings)?;
     let service = ShopService::new(&service, environment).map_err(Failure::settings)?;
     let settings = settings.clone();
-    let reread = move || read(&settings).ok()?.map(|service| (service.secret, service.old_secret));
+    let reread = move || {
+        read(&settings)
+            .ok()?
+            .map(|service| (service.secret, service.old_secret))
+    };
     Ok(Some(Arc::new(service.rereading(reread))))
 }
 
@@ -167,5 +174,7 @@ pub(crate) fn check_late_payments(location: &store::OrderLocation, treatment: La
 /// Returns true if processes have registered that the shop has the orders.
 pub(crate) async fn are_remote(database: &DatabaseSettings) -> Result<bool, Failure> {
     let client = servers::single_client(database)?;
-    Ok(store::order_location_conflict(&client, store::OrderLocation::Database).await?.is_some())
+    Ok(store::order_location_conflict(&client, store::OrderLocation::Database)
+        .await?
+        .is_some())
 }

@@ -29,7 +29,13 @@ pub(crate) fn print(line: impl Display) {
 /// Escapes control characters and invisible characters, so that a text from outside cannot control the terminal or be
 /// shown out of order.
 pub(crate) fn escape(text: &str) -> String {
-    let escaped = |c: char| if text::is_unprintable(c) { c.escape_unicode().to_string() } else { c.to_string() };
+    let escaped = |c: char| {
+        if text::is_unprintable(c) {
+            c.escape_unicode().to_string()
+        } else {
+            c.to_string()
+        }
+    };
     text.chars().map(escaped).collect()
 }
 
@@ -52,7 +58,10 @@ pub(crate) fn print_list(list: &[impl Serialize], json: bool, if_empty: &str, ta
 /// Returns a table with a line between its rows.
 pub(crate) fn table(header: &[&str], rows: impl IntoIterator<Item: Into<Row>>) -> Table {
     let mut table = Table::new();
-    table.load_preset(presets::UTF8_HORIZONTAL_ONLY).set_header(header).add_rows(rows);
+    table
+        .load_preset(presets::UTF8_HORIZONTAL_ONLY)
+        .set_header(header)
+        .add_rows(rows);
     table
 }
 

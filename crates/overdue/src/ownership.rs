@@ -26,7 +26,9 @@ pub(crate) enum Ownership {
 pub(crate) async fn ownership(client: &Client, broker: &Broker) -> Result<Ownership, Failure> {
     let places = store::table_places(client).await?;
     let Some(ours) = places.first() else {
-        return Ok(Ownership::Unknown("PostgreSQL does not report its system identifier".to_owned()));
+        return Ok(Ownership::Unknown(
+            "PostgreSQL does not report its system identifier".to_owned(),
+        ));
     };
     let owners = match broker::compare_owner(broker, &[identity(ours)]).await {
         // The mark names this server, but another database or schema. It is compared with all others on the server, to
@@ -101,7 +103,11 @@ pub(crate) async fn claim(client: &Client, broker: &Broker) -> Result<Option<()>
 }
 
 fn identity(place: &TablePlace) -> DatabaseIdentity {
-    DatabaseIdentity { server: place.server.clone(), database: place.database, schema: place.schema }
+    DatabaseIdentity {
+        server: place.server.clone(),
+        database: place.database,
+        schema: place.schema,
+    }
 }
 
 /// Fails if another deployment owns the virtual host. Otherwise returns the owner.
@@ -118,10 +124,18 @@ pub(crate) fn warn(owner: &Ownership, vhost: &str) {
         Ownership::Ours | Ownership::Foreign(_) => {}
         Ownership::Free => {
             let advice = "run `overdue topology declare` with this database's URL";
-            tracing::warn!(vhost, advice, "the virtual host has no owner: another deployment could use it as well");
+            tracing::warn!(
+                vhost,
+                advice,
+                "the virtual host has no owner: another deployment could use it as well"
+            );
         }
         Ownership::Unknown(why) => {
-            tracing::warn!(vhost, why, "cannot find out whether another deployment uses the virtual host as well");
+            tracing::warn!(
+                vhost,
+                why,
+                "cannot find out whether another deployment uses the virtual host as well"
+            );
         }
     }
 }
@@ -147,27 +161,50 @@ mod tests {
             schema,
             name: name.to_owned(),
         };
-        let places = [at(1, 10, "this database"), at(1, 11, "the schema b"), at(2, 0, "the database shop")];
+        let places = [
+            at(1, 10, "this database"),
+            at(1, 11, "the schema b"),
+            at(2, 0, "the database shop"),
+        ];
         let of = |owners: [VhostOwner; 3]| judge(&places, &owners);
-        assert_eq!(of([VhostOwner::Same, VhostOwner::OtherSchema, VhostOwner::OtherDatabase]), Ownership::Ours);
+        assert_eq!(
+            of([VhostOwner::Same, VhostOwner::OtherSchema, VhostOwner::OtherDatabase]),
+            Ownership::Ours
+        );
         assert_eq!(of([VhostOwner::Nobody; 3]), Ownership::Free);
         assert_eq!(
-            of([VhostOwner::OtherSchema, VhostOwner::OtherSchema, VhostOwner::OtherDatabase]),
+            of([
+                VhostOwner::OtherSchema,
+                VhostOwner::OtherSchema,
+                VhostOwner::OtherDatabase
+            ]),
             Ownership::Free,
             "that schema is gone"
         );
-        assert_eq!(of([VhostOwner::OtherDatabase; 3]), Ownership::Free, "that database is gone");
+        assert_eq!(
+            of([VhostOwner::OtherDatabase; 3]),
+            Ownership::Free,
+            "that database is gone"
+        );
         let foreign = |ownership| match ownership {
             Ownership::Foreign(whose) => whose,
             other => panic!("{other:?}"),
         };
         assert!(
-            foreign(of([VhostOwner::OtherSchema, VhostOwner::Same, VhostOwner::OtherDatabase]))
-                .contains("the schema b")
+            foreign(of([
+                VhostOwner::OtherSchema,
+                VhostOwner::Same,
+                VhostOwner::OtherDatabase
+            ]))
+            .contains("the schema b")
         );
         assert!(
-            foreign(of([VhostOwner::OtherDatabase, VhostOwner::OtherDatabase, VhostOwner::OtherSchema]))
-                .contains("the database shop")
+            foreign(of([
+                VhostOwner::OtherDatabase,
+                VhostOwner::OtherDatabase,
+                VhostOwner::OtherSchema
+            ]))
+            .contains("the database shop")
         );
         assert!(foreign(of([VhostOwner::OtherServer; 3])).contains("another server"));
     }

@@ -49,8 +49,18 @@ impl RenewedGateway {
             returns_first_refusal: true,
             on_change: Some(|| tracing::info!("the changed keys of a payment gateway are in use")),
         };
-        let keys = Reloadable::with_options(Keys { gateway, contents: read_files(&files) }, options);
-        Self { files, keys, build: Box::new(build) }
+        let keys = Reloadable::with_options(
+            Keys {
+                gateway,
+                contents: read_files(&files),
+            },
+            options,
+        );
+        Self {
+            files,
+            keys,
+            build: Box::new(build),
+        }
     }
 
     fn current(&self) -> Gateway {
@@ -61,16 +71,27 @@ impl RenewedGateway {
     async fn call<T, F: Future<Output = Result<T, GatewayFault>>>(&self, send: impl Fn(Gateway) -> F) -> F::Output {
         let read = |refused: &Keys| {
             let contents = Some(read_files(&self.files)).filter(|contents| *contents != refused.contents)?;
-            Some(Keys { gateway: (self.build)()?, contents })
+            Some(Keys {
+                gateway: (self.build)()?,
+                contents,
+            })
         };
-        self.keys.call(|keys| send(Arc::clone(&keys.gateway)), verdict, read).await
+        self.keys
+            .call(|keys| send(Arc::clone(&keys.gateway)), verdict, read)
+            .await
     }
 }
 
 /// Returns the contents of each file. Those of an unreadable or irregular file are empty, which is harmless because the
 /// contents are only compared to detect a change.
 fn read_files(files: &[PathBuf]) -> Vec<Vec<u8>> {
-    let read = |file: &PathBuf| if file.is_file() { std::fs::read(file).unwrap_or_default() } else { Vec::new() };
+    let read = |file: &PathBuf| {
+        if file.is_file() {
+            std::fs::read(file).unwrap_or_default()
+        } else {
+            Vec::new()
+        }
+    };
     files.iter().map(read).collect()
 }
 
@@ -138,7 +159,8 @@ impl PaymentGateway for RenewedGateway {
     }
 
     async fn report(&self, trade_no: &str, last: LastRequest) -> Result<TradeReport, GatewayFault> {
-        self.call(|gateway| async move { gateway.report(trade_no, last).await }).await
+        self.call(|gateway| async move { gateway.report(trade_no, last).await })
+            .await
     }
 
     async fn close(&self, trade_no: &str) -> Result<CloseOutcome, GatewayFault> {
@@ -146,7 +168,8 @@ impl PaymentGateway for RenewedGateway {
     }
 
     async fn release(&self, transaction_id: &str) -> Result<CloseOutcome, GatewayFault> {
-        self.call(|gateway| async move { gateway.release(transaction_id).await }).await
+        self.call(|gateway| async move { gateway.release(transaction_id).await })
+            .await
     }
 
     async fn refund(&self, request: &RefundRequest) -> Result<Refund, GatewayFault> {
@@ -154,7 +177,8 @@ impl PaymentGateway for RenewedGateway {
     }
 
     async fn query_refund(&self, request: &RefundRequest) -> Result<Refund, GatewayFault> {
-        self.call(|gateway| async move { gateway.query_refund(request).await }).await
+        self.call(|gateway| async move { gateway.query_refund(request).await })
+            .await
     }
 
     async fn check_other_credentials(&self) -> Evidence {
@@ -166,7 +190,8 @@ impl PaymentGateway for RenewedGateway {
     }
 
     async fn parse_notification(&self, headers: &HeaderMap, body: &[u8]) -> Result<Notification, GatewayFault> {
-        self.call(|gateway| async move { gateway.parse_notification(headers, body).await }).await
+        self.call(|gateway| async move { gateway.parse_notification(headers, body).await })
+            .await
     }
 }
 
@@ -223,17 +248,26 @@ mod tests {
         std::fs::write(&file, "one").unwrap();
         let (path, shared) = (file.clone(), Arc::clone(&right));
         let build = move || -> Option<Gateway> {
-            Some(Arc::new(Keyed { key: std::fs::read(&path).unwrap(), right: Arc::clone(&shared) }))
+            Some(Arc::new(Keyed {
+                key: std::fs::read(&path).unwrap(),
+                right: Arc::clone(&shared),
+            }))
         };
         let gateway = RenewedGateway::new(build().unwrap(), vec![file.clone()], build);
         std::fs::write(&file, "half").unwrap();
         is("nobody's");
         assert!(gateway.query("1").await.is_err());
         is("one");
-        assert!(gateway.query("1").await.is_ok(), "a key that the gateway refuses does not replace the old one");
+        assert!(
+            gateway.query("1").await.is_ok(),
+            "a key that the gateway refuses does not replace the old one"
+        );
         std::fs::write(&file, "two").unwrap();
         is("two");
-        assert!(gateway.query("1").await.is_err(), "changed files are tried once a second at most");
+        assert!(
+            gateway.query("1").await.is_err(),
+            "changed files are tried once a second at most"
+        );
         tokio::time::sleep(TRY_EVERY).await;
         assert!(gateway.query("1").await.is_ok());
         std::fs::remove_file(&file).unwrap();
@@ -241,6 +275,9 @@ mod tests {
 
     #[test]
     fn a_rate_limit_does_not_show_that_keys_are_accepted() {
-        assert!(matches!(verdict::<()>(&Err(GatewayFault::RateLimited("HTTP 429".to_owned()))), Verdict::Untested));
+        assert!(matches!(
+            verdict::<()>(&Err(GatewayFault::RateLimited("HTTP 429".to_owned()))),
+            Verdict::Untested
+        ));
     }
 }

@@ -57,7 +57,10 @@ async fn probe(settings: &DatabaseSettings) -> Result<(), Failure> {
 
 /// Returns a pool of sqlx. It connects when a connection is first needed.
 pub(crate) fn pool(settings: &DatabaseSettings, connections_max: usize, purpose: Purpose) -> Result<SqlxPool, Failure> {
-    Ok(SqlxPool::new(&settings.url()?, &settings.pool(connections_max, purpose))?)
+    Ok(SqlxPool::new(
+        &settings.url()?,
+        &settings.pool(connections_max, purpose),
+    )?)
 }
 
 /// Returns a pool of tokio-postgres. It connects when a connection is first needed.
@@ -97,8 +100,17 @@ pub(crate) async fn broker(settings: &BrokerSettings, name: &str) -> Result<Brok
 
 /// Returns a broker without connecting to it.
 pub(crate) fn unprobed_broker(settings: &BrokerSettings, name: &str) -> Result<Broker, Failure> {
-    let (url, ca_file, name) = (settings.url()?, settings.amqp_ca_file.clone(), format!("overdue {name}"));
+    let (url, ca_file, name) = (
+        settings.url()?,
+        settings.amqp_ca_file.clone(),
+        format!("overdue {name}"),
+    );
     let id_fields = settings.order_id_field.clone().unwrap_or_default();
-    Ok(Broker::new(&broker::BrokerSettings { url, ca_file, name, id_fields })?
-        .with_url_file(settings.amqp_url_file.clone()))
+    Ok(Broker::new(&broker::BrokerSettings {
+        url,
+        ca_file,
+        name,
+        id_fields,
+    })?
+    .with_url_file(settings.amqp_url_file.clone()))
 }

@@ -101,16 +101,25 @@ pub(crate) struct Telemetry {
 /// Logs go to standard error, because standard output has the results of commands. `quiet` replaces the default filter
 /// by one for warnings. Traces go to the collector, if the settings name one.
 pub(crate) fn init(settings: &LogSettings, quiet: bool) -> Result<Telemetry, Failure> {
-    let directives = if quiet && settings.filter == "info" { "warn" } else { settings.filter.as_str() };
+    let directives = if quiet && settings.filter == "info" {
+        "warn"
+    } else {
+        settings.filter.as_str()
+    };
     // A directive for a module of lapin would take precedence over `lapin=off` below.
-    let allowed: Vec<&str> =
-        directives.split(',').filter(|directive| !directive.trim_start().starts_with("lapin")).collect();
+    let allowed: Vec<&str> = directives
+        .split(',')
+        .filter(|directive| !directive.trim_start().starts_with("lapin"))
+        .collect();
     let (filter, ignored) = log_filter(&allowed.join(","));
     // lapin is turned off, because it logs whole messages with their bodies at WARN, and at ERROR errors that it also
     // returns to the caller. sqlx logs statements below WARN. The target `overdue::trace` has the spans of traces,
     // which are exported and not logged.
     let quiet_libraries = ["lapin=off", "sqlx=warn", "overdue::trace=off", "opentelemetry=off"];
-    let filter = quiet_libraries.into_iter().flat_map(str::parse::<Directive>).fold(filter, EnvFilter::add_directive);
+    let filter = quiet_libraries
+        .into_iter()
+        .flat_map(str::parse::<Directive>)
+        .fold(filter, EnvFilter::add_directive);
     let (writer, guard) = NonBlockingBuilder::default()
         .buffered_lines_limit(settings.lines_max)
         .thread_name("log")
@@ -133,13 +142,19 @@ pub(crate) fn init(settings: &LogSettings, quiet: bool) -> Result<Telemetry, Fai
     let registry = registry.with(traces.as_ref().map(|traces| {
         use opentelemetry::trace::TracerProvider;
         let ours = tracing_subscriber::filter::filter_fn(|metadata| metadata.target() == trace::TARGET);
-        tracing_opentelemetry::layer().with_tracer(traces.tracer("overdue")).with_filter(ours)
+        tracing_opentelemetry::layer()
+            .with_tracer(traces.tracer("overdue"))
+            .with_filter(ours)
     }));
     registry.init();
     if !ignored.is_empty() {
         let ignored = ignored.join(",");
         let advice = "use off, error, warn, info, debug or trace, or a filter such as info,overdue_worker=debug";
-        tracing::warn!(ignored, advice, "a part of the log filter (--log, OVERDUE_LOG) is invalid and ignored");
+        tracing::warn!(
+            ignored,
+            advice,
+            "a part of the log filter (--log, OVERDUE_LOG) is invalid and ignored"
+        );
     }
     if !cfg!(feature = "otel") && settings.otlp_endpoint.is_some() {
         let advice =
@@ -159,7 +174,9 @@ fn provider(endpoint: &url::Url) -> Result<opentelemetry_sdk::trace::SdkTracerPr
     // A blocking client can only be built on a thread that runs no async tasks.
     let url = endpoint.clone();
     let client = std::thread::spawn(move || proxy::blocking_client_to(&url, Duration::from_secs(10))).join();
-    let client = client.map_err(|_| invalid(&"no HTTP client"))?.map_err(|error| invalid(&error))?;
+    let client = client
+        .map_err(|_| invalid(&"no HTTP client"))?
+        .map_err(|error| invalid(&error))?;
     let exporter = opentelemetry_otlp::SpanExporter::builder()
         .with_http()
         .with_http_client(client)
@@ -167,7 +184,9 @@ fn provider(endpoint: &url::Url) -> Result<opentelemetry_sdk::trace::SdkTracerPr
         .with_endpoint(endpoint.as_str())
         .build()
         .map_err(|error| invalid(&error))?;
-    let resource = opentelemetry_sdk::Resource::builder().with_service_name("overdue").build();
+    let resource = opentelemetry_sdk::Resource::builder()
+        .with_service_name("overdue")
+        .build();
     Ok(opentelemetry_sdk::trace::SdkTracerProvider::builder()
         .with_batch_exporter(exporter)
         .with_resource(resource)

@@ -28,7 +28,11 @@ pub(crate) struct Extent {
 
 impl Default for Extent {
     fn default() -> Self {
-        Self { number: None, within: None, orders_max: ORDERS_LISTED }
+        Self {
+            number: None,
+            within: None,
+            orders_max: ORDERS_LISTED,
+        }
     }
 }
 
@@ -36,12 +40,20 @@ impl Default for Extent {
 /// results of `overdue doctor`.
 pub(crate) async fn make(
     scope: &Scope,
-    Extent { number, within, orders_max }: Extent,
+    Extent {
+        number,
+        within,
+        orders_max,
+    }: Extent,
 ) -> Result<Option<Report>, Failure> {
     let client = servers::single_client(&scope.database)?;
     let latest = store::watch_period(&client).await?.map(|period| period.number);
-    let records = number.filter(|_| number != latest).map_or(WatchRecords::Latest, WatchRecords::Earlier);
-    let Some(period) = store::recorded_period(&client, records).await? else { return Ok(None) };
+    let records = number
+        .filter(|_| number != latest)
+        .map_or(WatchRecords::Latest, WatchRecords::Earlier);
+    let Some(period) = store::recorded_period(&client, records).await? else {
+        return Ok(None);
+    };
 
     let orders = OrderLocation::of(&scope.shop)?;
     if let Some(conflict) = store::order_location_conflict(&client, orders.registered()).await? {
@@ -49,14 +61,31 @@ pub(crate) async fn make(
     }
 
     let reader = orders.reader(&client);
-    let request = ReportRequest { reader: &reader, tables: orders.tables(), records, within, orders_max };
+    let request = ReportRequest {
+        reader: &reader,
+        tables: orders.tables(),
+        records,
+        within,
+        orders_max,
+    };
     let mut report = watch::report(period, request).boxed().await?;
 
     if report.period.mode() == Mode::Watching {
-        let Diagnosis { verified, findings, unchecked, .. } = doctor::examine(scope, false).boxed().await?;
-        let not_verified =
-            unchecked.into_iter().map(|text| Finding::new("deployment", text, "overdue doctor")).collect();
-        report.merge(Evidence { verified, failed: Finding::summarize(&findings), not_verified });
+        let Diagnosis {
+            verified,
+            findings,
+            unchecked,
+            ..
+        } = doctor::examine(scope, false).boxed().await?;
+        let not_verified = unchecked
+            .into_iter()
+            .map(|text| Finding::new("deployment", text, "overdue doctor"))
+            .collect();
+        report.merge(Evidence {
+            verified,
+            failed: Finding::summarize(&findings),
+            not_verified,
+        });
     }
     Ok(Some(report))
 }

@@ -19,7 +19,9 @@ pub(crate) fn format(at: OffsetDateTime) -> String {
 
 /// Parses an optional time, which may also be empty.
 pub(crate) fn parse(text: Option<&str>) -> Result<Option<OffsetDateTime>, GatewayFault> {
-    let Some(text) = text.filter(|text| !text.is_empty()) else { return Ok(None) };
+    let Some(text) = text.filter(|text| !text.is_empty()) else {
+        return Ok(None);
+    };
 
     let local = PrimitiveDateTime::parse(text, READABLE)
         .or_else(|_| PrimitiveDateTime::parse(text, COMPACT))

@@ -21,11 +21,16 @@ use crate::{
 pub(crate) const NOW: OffsetDateTime = datetime!(2026-11-22 08:30 UTC);
 
 /// Private key of the gateway simulator. Gateway and merchant both sign with it here.
-const PRIVATE_KEY: &[u8] = include_bytes!(concat!(env!("CARGO_MANIFEST_DIR"), "/../gateway-sim/keys/platform-1.der"));
+const PRIVATE_KEY: &[u8] = include_bytes!(concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/../gateway-sim/keys/platform-1.der"
+));
 
 /// Certificate of that key in DER form, valid from 2020 to 2119.
-const CERTIFICATE: &[u8] =
-    include_bytes!(concat!(env!("CARGO_MANIFEST_DIR"), "/../gateway-sim/keys/platform-1.crt.der"));
+const CERTIFICATE: &[u8] = include_bytes!(concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/../gateway-sim/keys/platform-1.crt.der"
+));
 
 const SECRET: &str = "0123456789abcdef0123456789abcdef";
 
@@ -41,7 +46,11 @@ pub(crate) struct FakeGateway {
 
 impl FakeGateway {
     pub(crate) fn new(respond: impl Fn(&Request<Vec<u8>>) -> Response<Vec<u8>> + Send + Sync + 'static) -> Arc<Self> {
-        Arc::new(Self { respond: Box::new(respond), paths: Mutex::default(), now: Mutex::new(NOW) })
+        Arc::new(Self {
+            respond: Box::new(respond),
+            paths: Mutex::default(),
+            now: Mutex::new(NOW),
+        })
     }
 
     pub(crate) fn returning(response: Response<Vec<u8>>) -> Arc<Self> {
@@ -58,7 +67,11 @@ impl FakeGateway {
     }
 
     pub(crate) fn environment(self: &Arc<Self>) -> Environment {
-        Environment { transport: self.clone(), clock: self.clone(), nonce: Arc::new(RandomNonce::default()) }
+        Environment {
+            transport: self.clone(),
+            clock: self.clone(),
+            nonce: Arc::new(RandomNonce::default()),
+        }
     }
 }
 
@@ -118,8 +131,14 @@ pub(crate) fn service_response(
 pub(crate) fn service_message(first_line: &str, status: u16, nonce: &str, body: &Value) -> Response<Vec<u8>> {
     let (timestamp, body) = (NOW.unix_timestamp().to_string(), body.to_string().into_bytes());
     let signature = hmac_signature(SECRET.as_bytes(), first_line, &timestamp, nonce, &body);
-    let response = Response::builder().status(status).header("overdue-timestamp", timestamp);
-    response.header("overdue-nonce", nonce).header("overdue-signature", signature).body(body).unwrap()
+    let response = Response::builder()
+        .status(status)
+        .header("overdue-timestamp", timestamp);
+    response
+        .header("overdue-nonce", nonce)
+        .header("overdue-signature", signature)
+        .body(body)
+        .unwrap()
 }
 
 pub(crate) fn nonce() -> String {
@@ -147,7 +166,10 @@ pub(crate) fn refund_request() -> RefundRequest {
         trade_no: "842317".to_owned(),
         transaction_id: "4200".to_owned(),
         refund_no: "overdue-842317".to_owned(),
-        amount: Money { minor: 1999, currency: "CNY".to_owned() },
+        amount: Money {
+            minor: 1999,
+            currency: "CNY".to_owned(),
+        },
         reason: "the order was closed".to_owned(),
     }
 }

@@ -291,7 +291,9 @@ impl GatewayFault {
     /// Returns true if the merchant has too little money at the gateway for a refund.
     #[must_use]
     pub fn lacks_money(&self) -> bool {
-        let Self::Rejected { code, .. } = self else { return false };
+        let Self::Rejected { code, .. } = self else {
+            return false;
+        };
 
         // `NOT_ENOUGH` or `NOTENOUGH` at WeChat Pay, `ACQ.SELLER_BALANCE_NOT_ENOUGH` at Alipay.
         code.to_ascii_uppercase().replace('_', "").contains("NOTENOUGH") || code == "balance_insufficient"
@@ -323,8 +325,12 @@ impl GatewayFault {
 
     /// Adds a hint to an authentication fault if this machine's clock differs from the gateway's.
     pub(crate) fn with_clock(self, headers: &HeaderMap, now: OffsetDateTime) -> Self {
-        let Self::Unauthenticated(detail) = self else { return self };
-        let date = headers.get(DATE).and_then(|date| OffsetDateTime::parse(date.to_str().ok()?, &Rfc2822).ok());
+        let Self::Unauthenticated(detail) = self else {
+            return self;
+        };
+        let date = headers
+            .get(DATE)
+            .and_then(|date| OffsetDateTime::parse(date.to_str().ok()?, &Rfc2822).ok());
         let skew = date.map(|date| now - date).filter(|skew| skew.abs() > SKEW_MAX);
         let hint = skew.map_or_else(String::new, |skew| {
             let way = if skew.is_negative() { "behind" } else { "ahead of" };
@@ -352,7 +358,11 @@ pub(crate) fn invalid(detail: &str) -> GatewayFault {
 
 /// Checks that a response has the requested number. `subject` is the kind of thing that it describes.
 pub(crate) fn check_number(reported: &str, requested: &str, subject: &str) -> Result<(), GatewayFault> {
-    if reported == requested { Ok(()) } else { Err(invalid(&format!("it describes another {subject}"))) }
+    if reported == requested {
+        Ok(())
+    } else {
+        Err(invalid(&format!("it describes another {subject}")))
+    }
 }
 
 impl From<TransportFault> for GatewayFault {
@@ -394,11 +404,16 @@ pub(crate) fn shortened(text: &str) -> String {
 pub(crate) fn parse_json<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, GatewayFault> {
     serde_json::from_slice(body).map_err(|error| {
         let text = error.to_string();
-        if [BAD_AMOUNT, "missing field"].iter().any(|known| text.starts_with(known)) {
+        if [BAD_AMOUNT, "missing field"]
+            .iter()
+            .any(|known| text.starts_with(known))
+        {
             return GatewayFault::Protocol(format!("the body is not as expected: {text}"));
         }
         let (line, column) = (error.line(), error.column());
-        GatewayFault::Protocol(format!("the body is not the expected JSON: line {line}, column {column}"))
+        GatewayFault::Protocol(format!(
+            "the body is not the expected JSON: line {line}, column {column}"
+        ))
     })
 }
 
@@ -435,7 +450,11 @@ mod tests {
 
     #[test]
     fn the_error_for_a_wrong_body_names_missing_fields_and_quotes_no_content() {
-        let error = |body: &str| parse_json::<crate::signed_http::TradeBody>(body.as_bytes()).unwrap_err().to_string();
+        let error = |body: &str| {
+            parse_json::<crate::signed_http::TradeBody>(body.as_bytes())
+                .unwrap_err()
+                .to_string()
+        };
         assert!(error(r#"{"state":"paid"}"#).contains("trade_no"));
         assert!(error(r#"{"amount_minor":19.99}"#).contains(BAD_AMOUNT));
         assert!(!error(r#"{"combined":"Zhang San"}"#).contains("Zhang"));

@@ -21,7 +21,10 @@ pub fn refund_no(order: &OrderId, gateway: &str, transaction_id: &str) -> String
 /// schema 25 may have this form, so the worker also queries this number to avoid refunding twice.
 #[must_use]
 pub fn earlier_refund_no(order: &OrderId) -> String {
-    let plain = order.as_str().bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-'));
+    let plain = order
+        .as_str()
+        .bytes()
+        .all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-'));
     if plain && PREFIX.len() + order.as_str().len() <= 64 {
         return format!("{PREFIX}{order}");
     }
@@ -47,21 +50,46 @@ mod tests {
     #[test]
     fn a_refund_number_is_that_of_its_payment_and_fits_everywhere() {
         let long = "9".repeat(64);
-        let ids = ["842317", "a.b", "a:b", "a_b", "a-b", &long, &"9".repeat(57), &"9".repeat(56)];
+        let ids = [
+            "842317",
+            "a.b",
+            "a:b",
+            "a_b",
+            "a-b",
+            &long,
+            &"9".repeat(57),
+            &"9".repeat(56),
+        ];
         // The last text equals a payment's number of the first order before hashing; another one contains the asterisk.
-        let more = ["订单-1", "SO/2024/001", "a b", "842317 wechat", "*a", "842317 wechat 4200"];
+        let more = [
+            "订单-1",
+            "SO/2024/001",
+            "a b",
+            "842317 wechat",
+            "*a",
+            "842317 wechat 4200",
+        ];
         let ids = [&ids[..], &more].concat();
         let orders: Vec<OrderId> = ids.iter().map(|id| OrderId::new(id).unwrap()).collect();
         let by_payment = |order, gateway| refund_no(order, gateway, "4200");
         let numbers: BTreeSet<String> = (orders.iter())
-            .flat_map(|order| [earlier_refund_no(order), by_payment(order, "wechat"), by_payment(order, "http")])
+            .flat_map(|order| {
+                [
+                    earlier_refund_no(order),
+                    by_payment(order, "wechat"),
+                    by_payment(order, "http"),
+                ]
+            })
             .collect();
         assert_eq!(numbers.len(), 3 * ids.len(), "{numbers:?}");
         for number in &numbers {
             assert!(number.len() <= 64 && number.bytes().all(|b| b.is_ascii_alphanumeric() || b"_-*".contains(&b)));
         }
         assert!(numbers.contains("overdue-842317"));
-        assert_ne!(refund_no(&orders[0], "wechat", "4200"), refund_no(&orders[0], "wechat", "4201"));
+        assert_ne!(
+            refund_no(&orders[0], "wechat", "4200"),
+            refund_no(&orders[0], "wechat", "4201")
+        );
     }
 
     #[test]

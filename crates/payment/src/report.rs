@@ -68,6 +68,10 @@ impl TradeReport {
 
 impl From<Trade> for TradeReport {
     fn from(trade: Trade) -> Self {
-        Self { trade, other_ids: Vec::new(), phase: None }
+        Self {
+            trade,
+            other_ids: Vec::new(),
+            phase: None,
+        }
     }
 }

@@ -74,7 +74,12 @@ impl SignedHttp {
         let request = request.body(body).map_err(|error| misconfigured(error.to_string()))?;
         let response = self.environment.transport.send(request).await?;
         let status = response.status();
-        let verified = self.verify(response.headers(), &format!("{} {nonce}", status.as_str()), response.body(), true);
+        let verified = self.verify(
+            response.headers(),
+            &format!("{} {nonce}", status.as_str()),
+            response.body(),
+            true,
+        );
         match status.as_u16() {
             // A status that only becomes a fault needs no signature, because a fault never closes or pays an order.
             429 => return Err(GatewayFault::RateLimited("HTTP 429".to_owned())),
@@ -191,7 +196,10 @@ fn refund(body: RefundBody) -> Refund {
         "abnormal" => RefundState::Abnormal,
         other => RefundState::Unrecognized(shortened(other)),
     };
-    Refund { state, succeeded_at: body.succeeded_at }
+    Refund {
+        state,
+        succeeded_at: body.succeeded_at,
+    }
 }
 
 #[async_trait]
@@ -211,7 +219,9 @@ impl PaymentGateway for SignedHttp {
     }
 
     async fn query(&self, trade_no: &str) -> Result<Trade, GatewayFault> {
-        let (status, body) = self.call(Method::GET, &format!("/trades/{}", escape(trade_no)), None, None).await?;
+        let (status, body) = self
+            .call(Method::GET, &format!("/trades/{}", escape(trade_no)), None, None)
+            .await?;
         match status {
             StatusCode::OK => {
                 let trade: TradeBody = parse(&body)?;
@@ -254,24 +264,31 @@ impl PaymentGateway for SignedHttp {
             "currency": request.amount.currency,
             "reason": request.reason,
         });
-        let (status, body) = self.call(Method::POST, "/refunds", Some(&wanted), Some(&request.refund_no)).await?;
+        let (status, body) = self
+            .call(Method::POST, "/refunds", Some(&wanted), Some(&request.refund_no))
+            .await?;
         match status {
             StatusCode::OK | StatusCode::CREATED | StatusCode::ACCEPTED => {
                 requested_refund(parse(&body)?, &request.refund_no)
             }
-            StatusCode::CONFLICT if !has_code(&body, "refund_refused") => {
-                Err(GatewayFault::Transient("the same refund is still in progress".to_owned()))
-            }
+            StatusCode::CONFLICT if !has_code(&body, "refund_refused") => Err(GatewayFault::Transient(
+                "the same refund is still in progress".to_owned(),
+            )),
             status => Err(unexpected(status, &body)),
         }
     }
 
     async fn query_refund(&self, request: &RefundRequest) -> Result<Refund, GatewayFault> {
         let refund_no = &request.refund_no;
-        let (status, body) = self.call(Method::GET, &format!("/refunds/{}", escape(refund_no)), None, None).await?;
+        let (status, body) = self
+            .call(Method::GET, &format!("/refunds/{}", escape(refund_no)), None, None)
+            .await?;
         match status {
             StatusCode::OK => requested_refund(parse(&body)?, refund_no),
-            _ if has_code(&body, "refund_not_found") => Ok(Refund { state: RefundState::NotFound, succeeded_at: None }),
+            _ if has_code(&body, "refund_not_found") => Ok(Refund {
+                state: RefundState::NotFound,
+                succeeded_at: None,
+            }),
             status => Err(unexpected(status, &body)),
         }
     }
@@ -281,11 +298,15 @@ impl PaymentGateway for SignedHttp {
         Ok(match parse(body)? {
             NotificationBody::Trade(trade) => {
                 let trade_no = trade.trade_no.clone();
-                Notification::Trade { trade_no, trade: trade.trade(body) }
+                Notification::Trade {
+                    trade_no,
+                    trade: trade.trade(body),
+                }
             }
-            NotificationBody::Refund(body) => {
-                Notification::Refund { refund_no: body.refund_no.clone(), refund: refund(body) }
-            }
+            NotificationBody::Refund(body) => Notification::Refund {
+                refund_no: body.refund_no.clone(),
+                refund: refund(body),
+            },
         })
     }
 }

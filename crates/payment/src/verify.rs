@@ -31,17 +31,32 @@ const CLOSE_RULES: [(&str, &str); 3] = [
         "twenty closes at the same time are all answered, and the trade can never be paid after the first accepted one",
     ),
     ("close_again", "closing a closed trade again returns `already_closed`"),
-    ("close_same_key", "a repeated close with the same Idempotency-Key returns the first response"),
+    (
+        "close_same_key",
+        "a repeated close with the same Idempotency-Key returns the first response",
+    ),
 ];
 
 const PAID_RULES: [(&str, &str); 2] = [
-    ("paid", "a paid trade has a transaction_id, an amount_minor and a currency"),
-    ("close_paid", "closing a paid trade returns `already_paid`, and the trade stays paid"),
+    (
+        "paid",
+        "a paid trade has a transaction_id, an amount_minor and a currency",
+    ),
+    (
+        "close_paid",
+        "closing a paid trade returns `already_paid`, and the trade stays paid",
+    ),
 ];
 
 const REFUND_RULES: [(&str, &str); 2] = [
-    ("refund", "five equal refunds at the same time are all answered, and the money is refunded once"),
-    ("refund_again", "repeating the refund, and querying it, return the same refund"),
+    (
+        "refund",
+        "five equal refunds at the same time are all answered, and the money is refunded once",
+    ),
+    (
+        "refund_again",
+        "repeating the refund, and querying it, return the same refund",
+    ),
 ];
 
 /// Runs all checks one after the other.
@@ -53,7 +68,10 @@ pub async fn verify(settings: &SignedHttpSettings, environment: &Environment, tr
         headers: Vec::new(),
         environment: environment.clone(),
     };
-    let service = Service { missing_no: format!("overdue-probe-{}", environment.nonce.next()), caller };
+    let service = Service {
+        missing_no: format!("overdue-probe-{}", environment.nonce.next()),
+        caller,
+    };
     let path = format!("/trades/{}", service.missing_no);
     let mut checks = signature_checks(&service.caller, &Method::GET, &path, b"", 404).await;
     let writes = [
@@ -67,22 +85,43 @@ pub async fn verify(settings: &SignedHttpSettings, environment: &Environment, tr
             "an unknown trade returns 404 `trade_not_found`, whatever its number",
             service.unknown_trade().await,
         ),
-        ("unknown_close", "closing an unknown trade returns 404 `trade_not_found`", service.unknown_close().await),
-        ("unknown_refund", "an unknown refund returns 404 `refund_not_found`", service.unknown_refund().await),
-        ("refund_of_nothing", "a refund for an unknown trade is rejected", service.refund_of_nothing().await),
+        (
+            "unknown_close",
+            "closing an unknown trade returns 404 `trade_not_found`",
+            service.unknown_close().await,
+        ),
+        (
+            "unknown_refund",
+            "an unknown refund returns 404 `refund_not_found`",
+            service.unknown_refund().await,
+        ),
+        (
+            "refund_of_nothing",
+            "a refund for an unknown trade is rejected",
+            service.refund_of_nothing().await,
+        ),
     ];
     checks.extend(without_trades.map(|(name, rule, result)| Check::of(name, rule, result)));
-    let (name, rule) = ("unpaid", "a trade that can still be paid is `not_paid` or in a similar state");
+    let (name, rule) = (
+        "unpaid",
+        "a trade that can still be paid is `not_paid` or in a similar state",
+    );
     match trades.unpaid {
         Some(trade_no) => {
             checks.push(Check::of(name, rule, service.unpaid(trade_no).await));
             checks.extend(service.closes(trade_no).await);
         }
-        None => checks.extend(skipped([(name, rule)].into_iter().chain(CLOSE_RULES), "--unpaid names no trade")),
+        None => checks.extend(skipped(
+            [(name, rule)].into_iter().chain(CLOSE_RULES),
+            "--unpaid names no trade",
+        )),
     }
     match trades.paid {
         Some(trade_no) => {
-            let results = [service.paid(trade_no).await.map(drop), service.close_paid(trade_no).await];
+            let results = [
+                service.paid(trade_no).await.map(drop),
+                service.close_paid(trade_no).await,
+            ];
             checks.extend(with_results(PAID_RULES, results));
         }
         None => checks.extend(skipped(PAID_RULES, "--paid names no trade")),
@@ -96,7 +135,11 @@ pub async fn verify(settings: &SignedHttpSettings, environment: &Environment, tr
 
 /// Combines each rule with its result.
 fn with_results<const N: usize>(rules: [(&str, &str); N], results: [Result<(), String>; N]) -> Vec<Check> {
-    rules.into_iter().zip(results).map(|((name, rule), result)| Check::of(name, rule, result)).collect()
+    rules
+        .into_iter()
+        .zip(results)
+        .map(|((name, rule), result)| Check::of(name, rule, result))
+        .collect()
 }
 
 fn skipped<'a>(rules: impl IntoIterator<Item = (&'a str, &'a str)>, why: &str) -> Vec<Check> {
@@ -104,7 +147,11 @@ fn skipped<'a>(rules: impl IntoIterator<Item = (&'a str, &'a str)>, why: &str) -
 }
 
 fn with_verdict<'a>(rules: impl IntoIterator<Item = (&'a str, &'a str)>, verdict: &Verdict) -> Vec<Check> {
-    let check = |(name, rule): (&str, &str)| Check { name: name.into(), rule: rule.into(), verdict: verdict.clone() };
+    let check = |(name, rule): (&str, &str)| Check {
+        name: name.into(),
+        rule: rule.into(),
+        verdict: verdict.clone(),
+    };
     rules.into_iter().map(check).collect()
 }
 
@@ -129,7 +176,9 @@ impl Service {
 
     async fn try_close(&self, trade_no: &str, key: &str) -> Result<Answer, String> {
         let path = format!("/trades/{}/close", escape(trade_no));
-        self.caller.call_once(&Method::POST, &path, b"{}", &Defect::None, Some(key)).await
+        self.caller
+            .call_once(&Method::POST, &path, b"{}", &Defect::None, Some(key))
+            .await
     }
 
     fn key(&self) -> String {
@@ -138,7 +187,10 @@ impl Service {
 
     async fn unknown_trade(&self) -> Result<(), String> {
         for number in ["", "-订单-1", "/2024/001", "#1001", " with spaces"] {
-            check_not_found(&self.query(&format!("{}{number}", self.missing_no)).await?, "trade_not_found")?;
+            check_not_found(
+                &self.query(&format!("{}{number}", self.missing_no)).await?,
+                "trade_not_found",
+            )?;
         }
         Ok(())
     }
@@ -159,7 +211,11 @@ impl Service {
 
     async fn unpaid(&self, trade_no: &str) -> Result<(), String> {
         let trade = self.trade(trade_no).await?;
-        is("state", &trade.state, &["not_paid", "failed", "user_paying", "authorized"])
+        is(
+            "state",
+            &trade.state,
+            &["not_paid", "failed", "user_paying", "authorized"],
+        )
     }
 
     /// Sends twenty closes of the trade at the same time, and runs the checks of `CLOSE_RULES`. The checks are left out
@@ -168,14 +224,20 @@ impl Service {
         let keys: Vec<String> = (0..20).map(|_| self.key()).collect();
         let answers = join_all(keys.iter().map(|key| self.try_close(trade_no, key))).await;
         let outcomes: Result<Vec<String>, String> = answers.into_iter().map(|answer| outcome(&answer?)).collect();
-        let all_are =
-            |word: &str| outcomes.as_ref().is_ok_and(|outcomes| outcomes.iter().all(|outcome| outcome == word));
+        let all_are = |word: &str| {
+            outcomes
+                .as_ref()
+                .is_ok_and(|outcomes| outcomes.iter().all(|outcome| outcome == word))
+        };
         if all_are("unsupported") {
             let why = "the service cannot close trades: an order waits until its trade can no longer be paid";
             return with_verdict(CLOSE_RULES, &Verdict::NotOffered(why.to_owned()));
         }
         if all_are("too_early") {
-            return skipped(CLOSE_RULES, "the gateway does not close trades that are this new: name an older one");
+            return skipped(
+                CLOSE_RULES,
+                "the gateway does not close trades that are this new: name an older one",
+            );
         }
         let results = [
             self.close(trade_no, outcomes).await,
@@ -198,24 +260,38 @@ impl Service {
     }
 
     async fn close_again(&self, trade_no: &str) -> Result<(), String> {
-        is("outcome", &outcome(&self.try_close(trade_no, &self.key()).await?)?, &["already_closed"])
+        is(
+            "outcome",
+            &outcome(&self.try_close(trade_no, &self.key()).await?)?,
+            &["already_closed"],
+        )
     }
 
     async fn close_same_key(&self, trade_no: &str) -> Result<(), String> {
         let key = self.key();
         let first: Value = read_success(&self.try_close(trade_no, &key).await?)?;
         let second: Value = read_success(&self.try_close(trade_no, &key).await?)?;
-        if first == second { Ok(()) } else { Err(format!("the first response is {first}, the second {second}")) }
+        if first == second {
+            Ok(())
+        } else {
+            Err(format!("the first response is {first}, the second {second}"))
+        }
     }
 
     async fn paid(&self, trade_no: &str) -> Result<TradeBody, String> {
         let trade = self.trade(trade_no).await?;
         is("state", &trade.state, &["paid"])?;
         if !trade.transaction_id.as_deref().is_some_and(is_transaction_id) {
-            return Err(format!("transaction_id is {:?} instead of 1 to 255 bytes of text", trade.transaction_id));
+            return Err(format!(
+                "transaction_id is {:?} instead of 1 to 255 bytes of text",
+                trade.transaction_id
+            ));
         }
         if !trade.currency.as_deref().is_some_and(is_currency) {
-            return Err(format!("currency is {:?} instead of three capital letters (ISO 4217)", trade.currency));
+            return Err(format!(
+                "currency is {:?} instead of three capital letters (ISO 4217)",
+                trade.currency
+            ));
         }
         if trade.amount_minor.is_none() {
             return Err("amount_minor is missing".to_owned());
@@ -228,7 +304,11 @@ impl Service {
         let outcome = outcome(&self.try_close(trade_no, &self.key()).await?)?;
         is("outcome", &outcome, &["already_paid", "unsupported"])?;
         let after = self.paid(trade_no).await?;
-        if before == after { Ok(()) } else { Err("the trade was changed by the close".to_owned()) }
+        if before == after {
+            Ok(())
+        } else {
+            Err("the trade was changed by the close".to_owned())
+        }
     }
 
     fn refund_no(&self) -> String {
@@ -254,7 +334,15 @@ impl Service {
 
     async fn try_refund(&self, body: &Value) -> Result<Answer, String> {
         let key = body["refund_no"].as_str();
-        self.caller.call_once(&Method::POST, "/refunds", body.to_string().as_bytes(), &Defect::None, key).await
+        self.caller
+            .call_once(
+                &Method::POST,
+                "/refunds",
+                body.to_string().as_bytes(),
+                &Defect::None,
+                key,
+            )
+            .await
     }
 
     async fn query_refund(&self, refund_no: &str) -> Result<Answer, String> {
@@ -290,7 +378,11 @@ impl Service {
         }
         // The service may omit the refunded amount. `None` passes, because it is less than any amount.
         let (amount, refunded) = (paid.amount_minor, self.trade(&paid.trade_no).await?.refunded_minor);
-        if refunded > amount { Err(format!("{refunded:?} of {amount:?} was refunded")) } else { Ok(()) }
+        if refunded > amount {
+            Err(format!("{refunded:?} of {amount:?} was refunded"))
+        } else {
+            Ok(())
+        }
     }
 
     async fn refund_again(&self, body: &Value) -> Result<(), String> {
@@ -323,7 +415,11 @@ fn read_success<T: DeserializeOwned>(answer: &Answer) -> Result<T, String> {
 }
 
 fn check_status(answer: &Answer, expected: &[u16]) -> Result<(), String> {
-    if expected.contains(&answer.status) { Ok(()) } else { Err(format!("the response is HTTP {}", answer.status)) }
+    if expected.contains(&answer.status) {
+        Ok(())
+    } else {
+        Err(format!("the response is HTTP {}", answer.status))
+    }
 }
 
 /// Reads a response as the worker does.

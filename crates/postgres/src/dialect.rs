@@ -43,7 +43,9 @@ impl Dialect for PostgresDialect {
             // earlier, and converts back to the same local time.
             ColumnKind::LocalTime => {
                 let first = format!("(({expression} - interval '3 hours')::timestamptz + interval '3 hours')");
-                milliseconds(&format!("case when {first}::timestamp = {expression} then {first} else {expression} end"))
+                milliseconds(&format!(
+                    "case when {first}::timestamp = {expression} then {first} else {expression} end"
+                ))
             }
             ColumnKind::Instant => milliseconds(expression),
             _ => expression.to_owned(),
@@ -56,7 +58,10 @@ impl Dialect for PostgresDialect {
 
     /// Appends a time with zone, which the server converts for a column without one.
     fn add_local_time(&self, time: OffsetDateTime, query: &mut Query) {
-        query.text("to_timestamp(").values(&[Value::Int(time.unix_timestamp())]).text(")");
+        query
+            .text("to_timestamp(")
+            .values(&[Value::Int(time.unix_timestamp())])
+            .text(")");
     }
 
     fn readable(&self, alias: &str, column: &Column) -> String {
@@ -90,7 +95,11 @@ impl Dialect for PostgresDialect {
     }
 
     fn create_index(&self, table: &TableName, column: &Column) -> String {
-        format!("create index concurrently on {} ({});", table.quoted(Syntax::Postgres), quoted(&column.name))
+        format!(
+            "create index concurrently on {} ({});",
+            table.quoted(Syntax::Postgres),
+            quoted(&column.name)
+        )
     }
 }
 

@@ -57,17 +57,23 @@ impl PostgresDriver {
     async fn open(&self, url: Arc<PostgresUrl>) -> Result<Connection, SqlError> {
         let database = &url.0;
         let connection = database.connect().await.map_err(login_error)?;
-        let time_zone = self.time_zone.get_or_try_init(|| database.default_time_zone()).await.map_err(login_error)?;
+        let time_zone = self
+            .time_zone
+            .get_or_try_init(|| database.default_time_zone())
+            .await
+            .map_err(login_error)?;
 
         let mut wire = Wire::new(connection, settings::select(database.settings(), time_zone));
-        let search_path = catalog::search_path(self.orders_table.as_ref(), &mut wire).await.map_err(|mut error| {
-            // The settings are first applied here, so a rejected value is not the fault of an order.
-            if error.kind == ErrorKind::Refused {
-                error.kind = ErrorKind::Misconfigured;
-                error.text.push_str("; check `time_zone` and the URL's options");
-            }
-            error
-        })?;
+        let search_path = catalog::search_path(self.orders_table.as_ref(), &mut wire)
+            .await
+            .map_err(|mut error| {
+                // The settings are first applied here, so a rejected value is not the fault of an order.
+                if error.kind == ErrorKind::Refused {
+                    error.kind = ErrorKind::Misconfigured;
+                    error.text.push_str("; check `time_zone` and the URL's options");
+                }
+                error
+            })?;
 
         wire.add_setting("search_path", &search_path);
         Ok(Connection::new(PostgresSession::new(wire)))
@@ -82,7 +88,9 @@ impl Driver for PostgresDriver {
 
     fn qualified_table(&self, file: &ShopFile) -> String {
         let url = self.url.current();
-        let table = file.orders_table().map(|table| table.within(url.first_schema().unwrap_or("public")).to_string());
+        let table = file
+            .orders_table()
+            .map(|table| table.within(url.first_schema().unwrap_or("public")).to_string());
 
         format!("{}.{}", url.0.name(), table.as_ref().unwrap_or(&file.orders.table.text))
     }
@@ -97,10 +105,15 @@ impl Driver for PostgresDriver {
             Err(error) if error.cause == Cause::Login => Verdict::Refused,
             Err(_) => Verdict::Untested,
         };
-        let connecting = self.url.call(|url| self.open(url), verdict, |_| self.read_again.as_ref()?());
+        let connecting = self
+            .url
+            .call(|url| self.open(url), verdict, |_| self.read_again.as_ref()?());
 
         let connected = tokio::time::timeout(CONNECT_MAX, connecting).await.unwrap_or_else(|_| {
-            Err(SqlError::new(ErrorKind::Unreachable, format!("no answer within {} s", CONNECT_MAX.as_secs())))
+            Err(SqlError::new(
+                ErrorKind::Unreachable,
+                format!("no answer within {} s", CONNECT_MAX.as_secs()),
+            ))
         });
         connected.map_err(|error| error.within(&format!("cannot connect to {}", self.address)))
     }

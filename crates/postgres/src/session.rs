@@ -28,7 +28,10 @@ pub(crate) struct PostgresSession {
 
 impl PostgresSession {
     pub(crate) fn new(wire: Wire) -> Self {
-        Self { wire, takes_turns: false }
+        Self {
+            wire,
+            takes_turns: false,
+        }
     }
 
     async fn execute_packet(&mut self, queries: &[&Query], wait: LockWait) -> Vec<Result<Executed, SqlError>> {
@@ -44,8 +47,16 @@ impl PostgresSession {
         let mut results = Vec::new();
         for response in completed.iter().skip(1).take(queries.len()) {
             // An aborted transaction cannot look up the types of returned rows.
-            let returned = if error.is_none() { self.wire.decode(&response.rows).await } else { Ok(Vec::new()) };
-            results.push(returned.map(|returned| Executed { matched: response.matched, first_id: None, returned }));
+            let returned = if error.is_none() {
+                self.wire.decode(&response.rows).await
+            } else {
+                Ok(Vec::new())
+            };
+            results.push(returned.map(|returned| Executed {
+                matched: response.matched,
+                first_id: None,
+                returned,
+            }));
         }
 
         if let Some(mut error) = error {
@@ -188,7 +199,10 @@ impl Session for PostgresSession {
 
     async fn account(&mut self) -> Result<Account, SqlError> {
         let row = self.row("select current_user, current_schema()").await?;
-        Ok(Account { user: row.at(0).to_string(), database: row.at(1).to_string() })
+        Ok(Account {
+            user: row.at(0).to_string(),
+            database: row.at(1).to_string(),
+        })
     }
 
     async fn ping(&mut self) -> Result<(), SqlError> {

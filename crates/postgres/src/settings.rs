@@ -28,8 +28,16 @@ pub(crate) fn select(from_url: &[(String, String)], time_zone: &str) -> String {
         ("jit", "off"),
     ];
 
-    let all = from_url.iter().map(|(name, value)| (name.as_str(), value.as_str())).chain(own);
-    format!("select {}", all.map(|(name, value)| set_local(name, value)).collect::<Vec<_>>().join(", "))
+    let all = from_url
+        .iter()
+        .map(|(name, value)| (name.as_str(), value.as_str()))
+        .chain(own);
+    format!(
+        "select {}",
+        all.map(|(name, value)| set_local(name, value))
+            .collect::<Vec<_>>()
+            .join(", ")
+    )
 }
 
 /// Returns an expression that changes a setting until the transaction ends.

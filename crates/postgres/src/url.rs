@@ -19,25 +19,40 @@ impl PostgresUrl {
     /// Reads a URL and its certificates. The error does not contain the password.
     pub fn parse(url: &SecretString) -> Result<Self, String> {
         let url = DatabaseUrl::parse(&for_libpq(url.expose_secret().trim()).into());
-        url.and_then(ExternalDatabase::new).map(|database| Self(Arc::new(database))).map_err(|error| error.to_string())
+        url.and_then(ExternalDatabase::new)
+            .map(|database| Self(Arc::new(database)))
+            .map_err(|error| error.to_string())
     }
 
     /// Returns the first schema of the URL's search path.
     pub(crate) fn first_schema(&self) -> Option<&str> {
-        let (_, path) = self.0.settings().iter().rfind(|(name, _)| name.eq_ignore_ascii_case("search_path"))?;
-        path.split(',').map(|schema| schema.trim_matches([' ', '"'])).find(|schema| *schema != "$user")
+        let (_, path) = self
+            .0
+            .settings()
+            .iter()
+            .rfind(|(name, _)| name.eq_ignore_ascii_case("search_path"))?;
+        path.split(',')
+            .map(|schema| schema.trim_matches([' ', '"']))
+            .find(|schema| *schema != "$user")
     }
 }
 
 fn for_libpq(url: &str) -> String {
-    let Some((_, rest)) = url.split_once("://") else { return url.to_owned() };
+    let Some((_, rest)) = url.split_once("://") else {
+        return url.to_owned();
+    };
 
     // A question mark in the login belongs to the password.
     let (login, rest) = rest.split_at(rest.find(['@', '/']).unwrap_or_default());
     let (address, query) = rest.split_once('?').unwrap_or((rest, ""));
 
-    let parameters = query.split('&').filter_map(|parameter| translate(parameter, query.contains("sslmode=")));
-    format!("postgres://{login}{address}?{}", parameters.collect::<Vec<_>>().join("&"))
+    let parameters = query
+        .split('&')
+        .filter_map(|parameter| translate(parameter, query.contains("sslmode=")));
+    format!(
+        "postgres://{login}{address}?{}",
+        parameters.collect::<Vec<_>>().join("&")
+    )
 }
 
 /// Returns libpq's form of a parameter, or `None` if it has no effect. Unknown ones remain, and are rejected later.
@@ -66,8 +81,14 @@ mod tests {
                 "jdbc:postgresql://db/s?user=u&currentSchema=a,b&ssl=true",
                 "db/s?user=u&search_path=a,b&sslmode=verify-full",
             ),
-            ("postgresql://u@db/s?schema=Shop&pgbouncer=true", "u@db/s?search_path=%22Shop%22"),
-            ("postgresql+psycopg://u:a?b&pool@db/s?sslmode=require&ssl=false", "u:a?b&pool@db/s?sslmode=require"),
+            (
+                "postgresql://u@db/s?schema=Shop&pgbouncer=true",
+                "u@db/s?search_path=%22Shop%22",
+            ),
+            (
+                "postgresql+psycopg://u:a?b&pool@db/s?sslmode=require&ssl=false",
+                "u:a?b&pool@db/s?sslmode=require",
+            ),
         ] {
             assert_eq!(for_libpq(url), format!("postgres://{expected}"));
         }
@@ -75,7 +96,9 @@ mod tests {
 
     #[test]
     fn an_unknown_parameter_is_rejected_without_the_password() {
-        let error = PostgresUrl::parse(&"postgres://u:secret@db/shop?sslfactory=x".into()).err().unwrap();
+        let error = PostgresUrl::parse(&"postgres://u:secret@db/shop?sslfactory=x".into())
+            .err()
+            .unwrap();
         assert!(error.contains("sslfactory") && !error.contains("secret"), "{error}");
     }
 }

@@ -29,9 +29,10 @@ impl Type {
     pub(crate) fn read(&self, text: &str) -> Value {
         let value = match &*self.name {
             "boolean" => Some(Value::Int((text == "t").into())),
-            "smallint" | "integer" | "bigint" | "numeric" => {
-                Some(text.parse().map_or_else(|_| Value::Decimal(text.to_owned()), Value::Int))
-            }
+            "smallint" | "integer" | "bigint" | "numeric" => Some(
+                text.parse()
+                    .map_or_else(|_| Value::Decimal(text.to_owned()), Value::Int),
+            ),
             "real" => text.parse().ok().map(Value::Single),
             "double precision" => text.parse().ok().map(Value::Float),
             "bpchar" => Some(Value::Text(text.trim_end_matches(' ').to_owned())),
@@ -42,7 +43,11 @@ impl Type {
 
     /// Adds the type to a value. Strings get none, so that they also fit enum, UUID and JSON columns.
     pub(crate) fn attach_to(&self, value: Value) -> Value {
-        if self.is_string { value } else { Value::Typed(Box::new(value), Arc::clone(&self.name)) }
+        if self.is_string {
+            value
+        } else {
+            Value::Typed(Box::new(value), Arc::clone(&self.name))
+        }
     }
 }
 
@@ -61,5 +66,8 @@ pub(crate) fn literal(value: &Value) -> String {
 /// Returns a string literal whose meaning depends on no setting. The server rejects an escaped null character, whereas
 /// a raw one would end the statement.
 pub(crate) fn string(text: &str) -> String {
-    format!("E'{}'", text.replace('\\', "\\\\").replace('\'', "''").replace('\0', "\\000"))
+    format!(
+        "E'{}'",
+        text.replace('\\', "\\\\").replace('\'', "''").replace('\0', "\\000")
+    )
 }

@@ -53,13 +53,21 @@ pub(crate) struct Responses {
 impl Responses {
     /// Returns the rows of the last statement.
     pub(crate) fn last(mut self) -> Result<Vec<PgRow>, SqlError> {
-        self.error.map_or_else(|| Ok(self.completed.pop().map(|last| last.rows).unwrap_or_default()), Err)
+        self.error.map_or_else(
+            || Ok(self.completed.pop().map(|last| last.rows).unwrap_or_default()),
+            Err,
+        )
     }
 }
 
 impl Wire {
     pub(crate) fn new(connection: PgConnection, settings: String) -> Self {
-        Self { connection, settings, transaction: None, types: HashMap::new() }
+        Self {
+            connection,
+            settings,
+            transaction: None,
+            types: HashMap::new(),
+        }
     }
 
     /// Adds a setting for all later transactions.
@@ -75,7 +83,8 @@ impl Wire {
     /// Starts a transaction that keeps its view of the data, also after an error.
     pub(crate) async fn begin_snapshot(&mut self) -> Result<(), SqlError> {
         self.transaction = Some(Scope::Guarded);
-        self.command(&format!("begin isolation level repeatable read; {}", self.settings)).await
+        self.command(&format!("begin isolation level repeatable read; {}", self.settings))
+            .await
     }
 
     /// Ends the transaction with these statements.
@@ -101,7 +110,11 @@ impl Wire {
             (None, _) => (&[BEGIN, &self.settings], "commit", Some("rollback")),
             (Some(Scope::Shared), Scope::Shared) => (&[], "", None),
             (Some(_), Scope::Undone) => (&["savepoint overdue_statement"], UNDO, Some(UNDO)),
-            (Some(_), _) => (&["savepoint overdue_statement"], "release overdue_statement", Some(UNDO)),
+            (Some(_), _) => (
+                &["savepoint overdue_statement"],
+                "release overdue_statement",
+                Some(UNDO),
+            ),
         };
         let (sql, skipped) = ([opening, statements, &[closing]].concat().join("\n;\n"), opening.len());
 
@@ -109,7 +122,10 @@ impl Wire {
         if let Some(recovery) = recovery.filter(|_| error.is_some() && !completed.is_empty()) {
             error = self.command(recovery).await.err().or(error);
         }
-        Responses { completed: completed.into_iter().skip(skipped).take(statements.len()).collect(), error }
+        Responses {
+            completed: completed.into_iter().skip(skipped).take(statements.len()).collect(),
+            error,
+        }
     }
 
     async fn send(&mut self, sql: String) -> Responses {
@@ -120,9 +136,17 @@ impl Wire {
             match message {
                 Ok(Either::Right(row)) => rows.push(row),
                 Ok(Either::Left(done)) => {
-                    completed.push(Response { rows: std::mem::take(&mut rows), matched: done.rows_affected() });
+                    completed.push(Response {
+                        rows: std::mem::take(&mut rows),
+                        matched: done.rows_affected(),
+                    });
                 }
-                Err(error) => return Responses { completed, error: Some(sql_error(error)) },
+                Err(error) => {
+                    return Responses {
+                        completed,
+                        error: Some(sql_error(error)),
+                    };
+                }
             }
         }
         Responses { completed, error: None }
@@ -135,7 +159,10 @@ impl Wire {
 
         for row in rows {
             let values = columns.iter().enumerate().map(|(position, (name, column_type))| {
-                Ok((name.clone(), text(row, position)?.map_or(Value::Null, |text| column_type.read(text))))
+                Ok((
+                    name.clone(),
+                    text(row, position)?.map_or(Value::Null, |text| column_type.read(text)),
+                ))
             });
             decoded.push(Row(values.collect::<Result<_, SqlError>>()?));
         }
@@ -144,12 +171,16 @@ impl Wire {
 
     /// Describes the columns of these rows.
     pub(crate) async fn describe(&mut self, rows: &[PgRow]) -> Result<Vec<ResultColumn>, SqlError> {
-        let columns = self.columns(rows).await?.into_iter().map(|(name, column_type)| ResultColumn {
-            name,
-            type_name: column_type.name.to_string(),
-            kind: column_type.kind(),
-            null: column_type.attach_to(Value::Null),
-        });
+        let columns = self
+            .columns(rows)
+            .await?
+            .into_iter()
+            .map(|(name, column_type)| ResultColumn {
+                name,
+                type_name: column_type.name.to_string(),
+                kind: column_type.kind(),
+                null: column_type.attach_to(Value::Null),
+            });
         Ok(columns.collect())
     }
 
@@ -164,16 +195,25 @@ impl Wire {
                 self.types.insert(id, column_type);
             }
         }
-        Ok(columns.iter().map(|column| (column.name().to_lowercase(), &self.types[&type_id(column)])).collect())
+        Ok(columns
+            .iter()
+            .map(|column| (column.name().to_lowercase(), &self.types[&type_id(column)]))
+            .collect())
     }
 
     async fn read_type(&mut self, id: u32) -> Result<Type, SqlError> {
         let select = format!("select format_type(oid, -1), typcategory from pg_type where oid = {id}");
         let Some(row) = self.run(&[&select], Scope::Shared).await.last()?.pop() else {
-            return Err(SqlError::new(ErrorKind::Busy, "the type of a column has just been dropped".to_owned()));
+            return Err(SqlError::new(
+                ErrorKind::Busy,
+                "the type of a column has just been dropped".to_owned(),
+            ));
         };
 
-        Ok(Type { name: text(&row, 0)?.unwrap_or_default().into(), is_string: text(&row, 1)? == Some("S") })
+        Ok(Type {
+            name: text(&row, 0)?.unwrap_or_default().into(),
+            is_string: text(&row, 1)? == Some("S"),
+        })
     }
 
     pub(crate) async fn close(self) -> Result<(), SqlError> {

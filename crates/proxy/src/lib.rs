@@ -35,9 +35,17 @@ impl HttpClient {
     /// Returns a suffix for error messages about calls to this URL: it names the proxy, or is empty if none is used.
     #[must_use]
     pub fn proxy_note(&self, url: &Url) -> String {
-        let proxy = url.as_str().parse().ok().filter(|_| !is_local(url)).and_then(|uri| self.proxies.intercept(&uri));
+        let proxy = url
+            .as_str()
+            .parse()
+            .ok()
+            .filter(|_| !is_local(url))
+            .and_then(|uri| self.proxies.intercept(&uri));
         proxy.map_or_else(String::new, |proxy| {
-            let host = proxy.uri().authority().map_or_else(|| proxy.uri().to_string(), ToString::to_string);
+            let host = proxy
+                .uri()
+                .authority()
+                .map_or_else(|| proxy.uri().to_string(), ToString::to_string);
             format!(" (through the proxy {host}, from the environment; NO_PROXY makes exceptions)")
         })
     }
@@ -52,7 +60,11 @@ pub fn blocking_client_to(url: &Url, timeout: std::time::Duration) -> Result<req
         "http" => client.tls_certs_only([]),
         _ => client.tls_certs_merge(authorities::for_http()),
     };
-    if is_local(url) { client.no_proxy().build() } else { client.build() }
+    if is_local(url) {
+        client.no_proxy().build()
+    } else {
+        client.build()
+    }
 }
 
 /// Returns true if a URL leads to this machine: by a name or address that always does, or by one of its own addresses.

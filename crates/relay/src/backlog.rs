@@ -25,7 +25,11 @@ pub async fn backlog(connection: &mut PgConnection) -> Result<Backlog, sqlx::Err
     )
     .fetch_one(connection)
     .await?;
-    Ok(Backlog { timeouts, events, oldest_age_s })
+    Ok(Backlog {
+        timeouts,
+        events,
+        oldest_age_s,
+    })
 }
 
 /// Returns two counts of the outbox: the number of events per type that wait because a queue did not accept them, and
@@ -42,7 +46,13 @@ pub async fn refused_events(connection: &mut PgConnection) -> Result<(BTreeMap<S
     for (refused_type, timeouts, events, oldest_age_s) in rows {
         match refused_type {
             Some(event_type) => drop(refused.insert(event_type, events)),
-            None => others = Backlog { timeouts, events, oldest_age_s },
+            None => {
+                others = Backlog {
+                    timeouts,
+                    events,
+                    oldest_age_s,
+                }
+            }
         }
     }
     Ok((refused, others))

@@ -145,7 +145,13 @@ pub(crate) async fn claim_timeouts(
     let now = ServerTime::from(rows.last().map_or(OffsetDateTime::UNIX_EPOCH, |row| row.now));
     let last_row = rows.iter().map(|row| row.id).max();
     let timeouts = Vec::with_capacity(rows.len());
-    let mut claimed = ClaimedTimeouts { count: rows.len(), last_row, timeouts, unsendable: Vec::new(), now };
+    let mut claimed = ClaimedTimeouts {
+        count: rows.len(),
+        last_row,
+        timeouts,
+        unsendable: Vec::new(),
+        now,
+    };
     for row in rows {
         match validate(row) {
             Ok(timeout) => claimed.timeouts.push(timeout),
@@ -158,17 +164,35 @@ pub(crate) async fn claim_timeouts(
 /// Validates a row. Any service may write to the outbox, and a checkout must not fail because of an invalid value, so
 /// the values are checked here instead of by the table.
 fn validate(row: TimeoutRow) -> Result<ClaimedTimeout, UnsendableRow> {
-    let TimeoutRow { id: row, kind, order_id, due_at, traceparent, .. } = row;
-    let unsendable = |reason, detail: String| UnsendableRow { id: row, reason, detail };
-    let kind: TimeoutKind =
-        kind.parse().map_err(|error: order::UnknownKind| unsendable(ParkReason::UnknownKind, error.to_string()))?;
+    let TimeoutRow {
+        id: row,
+        kind,
+        order_id,
+        due_at,
+        traceparent,
+        ..
+    } = row;
+    let unsendable = |reason, detail: String| UnsendableRow {
+        id: row,
+        reason,
+        detail,
+    };
+    let kind: TimeoutKind = kind
+        .parse()
+        .map_err(|error: order::UnknownKind| unsendable(ParkReason::UnknownKind, error.to_string()))?;
     let illegal = |error: BadTimeoutId| match error {
         BadTimeoutId::Order(error) => unsendable(ParkReason::IllegalOrderId, error.to_string()),
         BadTimeoutId::Timer(error) => unsendable(ParkReason::IllegalTimerId, error.to_string()),
     };
     let id = TimeoutId::parse(kind, &order_id).map_err(illegal)?;
     let traceparent = traceparent.and_then(|text| text.parse().ok());
-    Ok(ClaimedTimeout { row, kind, id, due: Deadline::at(due_at), traceparent })
+    Ok(ClaimedTimeout {
+        row,
+        kind,
+        id,
+        due: Deadline::at(due_at),
+        traceparent,
+    })
 }
 
 /// Moves rows that cannot be sent to the parked messages.
@@ -176,7 +200,12 @@ pub(crate) async fn park(connection: &mut PgConnection, rows: &[UnsendableRow]) 
     let ids: Vec<i64> = rows.iter().map(|row| row.id).collect();
     let reasons: Vec<&str> = rows.iter().map(|row| row.reason.code()).collect();
     let details: Vec<&str> = rows.iter().map(|row| row.detail.as_str()).collect();
-    sqlx::query(include_str!("park.sql")).bind(ids).bind(reasons).bind(details).execute(connection).await?;
+    sqlx::query(include_str!("park.sql"))
+        .bind(ids)
+        .bind(reasons)
+        .bind(details)
+        .execute(connection)
+        .await?;
     Ok(())
 }
 
@@ -285,7 +314,10 @@ pub(crate) async fn record_watched(connection: &mut PgConnection, rows: &[i64]) 
 /// Deletes rows that were published.
 pub(crate) async fn delete(connection: &mut PgConnection, rows: &[i64]) -> Result<(), sqlx::Error> {
     if !rows.is_empty() {
-        sqlx::query("delete from outbox where id = any($1)").bind(rows).execute(connection).await?;
+        sqlx::query("delete from outbox where id = any($1)")
+            .bind(rows)
+            .execute(connection)
+            .await?;
     }
     Ok(())
 }
@@ -295,7 +327,11 @@ pub(crate) async fn release(connection: &mut PgConnection, rows: &[i64], delay: 
     if !rows.is_empty() {
         let statement =
             "update outbox set claimed_until = clock_timestamp() + $2 * interval '1 millisecond' where id = any($1)";
-        sqlx::query(statement).bind(rows).bind(milliseconds(delay)).execute(connection).await?;
+        sqlx::query(statement)
+            .bind(rows)
+            .bind(milliseconds(delay))
+            .execute(connection)
+            .await?;
     }
     Ok(())
 }

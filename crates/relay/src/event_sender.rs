@@ -65,7 +65,10 @@ impl EventSender {
     ) -> Vec<SentMessage> {
         let new_types: BTreeSet<&str> = messages[repeated..].iter().map(OutgoingMessage::routing_key).collect();
         let silent = self.refused.with_types(|types| {
-            new_types.into_iter().filter(|event_type| types.is_silent(event_type)).collect::<BTreeSet<&str>>()
+            new_types
+                .into_iter()
+                .filter(|event_type| types.is_silent(event_type))
+                .collect::<BTreeSet<&str>>()
         });
         let routes = if silent.is_empty() { None } else { self.routes().await };
         self.silent_queues.retain(|_, at| at.elapsed() < SILENT_QUEUE_INTERVAL);
@@ -89,14 +92,21 @@ impl EventSender {
         }
         let results = self.publisher.publish(limit, &groups).await;
         for (((group, places), results), is_unsent) in keys.into_iter().zip(places).zip(results).zip(unsent) {
-            let results = if is_unsent { vec![Err(unconfirmed.clone()); places.len()] } else { results };
+            let results = if is_unsent {
+                vec![Err(unconfirmed.clone()); places.len()]
+            } else {
+                results
+            };
             for (place, result) in places.into_iter().zip(results) {
                 let Err(error) = result else { continue };
                 let is_routed = sent[place].1 && self.is_routed(&group, &error);
                 // If the right to publish to queues is missing, the event counts as unconfirmed, so that it is sent
                 // again through the exchange.
                 let is_right_missing = matches!(group, Group::Queue(_)) && !self.may_send_directly;
-                sent[place] = (Err(if is_right_missing { unconfirmed.clone() } else { error }), is_routed);
+                sent[place] = (
+                    Err(if is_right_missing { unconfirmed.clone() } else { error }),
+                    is_routed,
+                );
             }
         }
         sent
@@ -138,7 +148,9 @@ fn into_groups(
     for (place, message) in messages.iter().enumerate() {
         let event_type = message.routing_key();
         let mut add = |group, message| groups.entry(group).or_default().push((place, message));
-        let queues = routes.and_then(|routes| routes.queues(event_type)).filter(|queues| !queues.is_empty());
+        let queues = routes
+            .and_then(|routes| routes.queues(event_type))
+            .filter(|queues| !queues.is_empty());
         match queues {
             _ if place < repeated => add(Group::Again(event_type.to_owned()), message.clone()),
             _ if !silent.contains(event_type) => add(Group::Type(event_type.to_owned()), message.clone()),

@@ -55,7 +55,10 @@ mod tests {
         assert!(!events.is_growing());
         events.record_backlog(Duration::ZERO, 7);
         events.record_backlog(Duration::ZERO, 7);
-        assert!(events.is_growing(), "a single batch without a new event does not end the growth");
+        assert!(
+            events.is_growing(),
+            "a single batch without a new event does not end the growth"
+        );
         events.newer_found_at = Instant::now().checked_sub(GROWTH_INTERVAL_MAX);
         events.record_backlog(Duration::ZERO, 7);
         assert!(!events.is_growing());

@@ -42,8 +42,17 @@ pub(crate) fn publications(
     for row in claimed {
         let mut trail = Vec::new();
         match messages(row, source, with_trail.then_some(&mut trail)) {
-            Ok(messages) => publications.push(Publication { rows: vec![row.id], messages, trail, probe: None }),
-            Err((reason, detail)) => unsendable.push(UnsendableRow { id: row.id, reason, detail }),
+            Ok(messages) => publications.push(Publication {
+                rows: vec![row.id],
+                messages,
+                trail,
+                probe: None,
+            }),
+            Err((reason, detail)) => unsendable.push(UnsendableRow {
+                id: row.id,
+                reason,
+                detail,
+            }),
         }
     }
     (publications, unsendable)
@@ -56,21 +65,46 @@ fn messages(
     mut trail: Option<&mut Vec<TrailEntry>>,
 ) -> Result<Vec<OutgoingMessage>, (ParkReason, String)> {
     let not_json = |error: serde_json::Error| (ParkReason::NotJson, error.to_string());
-    let traceparent = row.traceparent.as_ref().and_then(|text| text.parse::<TraceParent>().ok());
+    let traceparent = row
+        .traceparent
+        .as_ref()
+        .and_then(|text| text.parse::<TraceParent>().ok());
     let mut message = |kind: &str, id: &str, order: &str, time, data: &RawValue| {
         if let Some(trail) = trail.as_deref_mut() {
-            trail.push(TrailEntry { subject: order.to_owned(), detail: kind.to_owned(), at: row.claimed_at });
+            trail.push(TrailEntry {
+                subject: order.to_owned(),
+                detail: kind.to_owned(),
+                at: row.claimed_at,
+            });
         }
         let order = OrderId::new(order).map_err(|error| (ParkReason::IllegalOrderId, error.to_string()))?;
-        Ok(Event { id, source, kind, subject: &order, time, data, traceparent: traceparent.as_ref() }.into())
+        Ok(Event {
+            id,
+            source,
+            kind,
+            subject: &order,
+            time,
+            data,
+            traceparent: traceparent.as_ref(),
+        }
+        .into())
     };
     if row.event != BATCH {
         let data = serde_json::from_str(&row.data).map_err(not_json)?;
-        return Ok(vec![message(&row.event, &row.event_id, &row.order_id, Deadline::at(row.due_at), data)?]);
+        return Ok(vec![message(
+            &row.event,
+            &row.event_id,
+            &row.order_id,
+            Deadline::at(row.due_at),
+            data,
+        )?]);
     }
     let entries: Vec<BatchEntry<'_>> = serde_json::from_str(&row.data).map_err(not_json)?;
     let mut entry_message = |entry: &BatchEntry<'_>| {
-        let time = entry.time.parse().map_err(|error: order::BadDeadline| (ParkReason::NotJson, error.to_string()))?;
+        let time = entry
+            .time
+            .parse()
+            .map_err(|error: order::BadDeadline| (ParkReason::NotJson, error.to_string()))?;
         message(&entry.event, &entry.id, &entry.order_id, time, entry.data)
     };
     entries.iter().map(&mut entry_message).collect()

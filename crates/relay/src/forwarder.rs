@@ -59,7 +59,14 @@ impl Forwarder {
         pool: SqlxPool,
         metrics: RelayMetrics,
     ) -> Self {
-        Self { outbox, sender, confirm_timeout, pool, connection: None, metrics }
+        Self {
+            outbox,
+            sender,
+            confirm_timeout,
+            pool,
+            connection: None,
+            metrics,
+        }
     }
 
     pub(crate) async fn run(mut self, shutdown: CancellationToken) {
@@ -67,7 +74,9 @@ impl Forwarder {
         while !shutdown.is_cancelled() {
             let started = Instant::now();
             let wait = match self.pass().await {
-                Ok(BatchSize::Full) => pace.after(BatchSize::Full).max(self.outbox.pause_after(started.elapsed())),
+                Ok(BatchSize::Full) => pace
+                    .after(BatchSize::Full)
+                    .max(self.outbox.pause_after(started.elapsed())),
                 Ok(size) => pace.after(size),
                 Err(error) => {
                     let delay = pace.after_failure();
@@ -141,17 +150,31 @@ impl Forwarder {
             return results;
         }
         let kind = self.outbox.row_kind();
-        let repeated =
-            batch.publications.iter().take(batch.repeated).map(|publication| publication.messages.len()).sum();
+        let repeated = batch
+            .publications
+            .iter()
+            .take(batch.repeated)
+            .map(|publication| publication.messages.len())
+            .sum();
         let (mut sources, mut messages) = (Vec::with_capacity(batch.publications.len()), Vec::new());
-        for Publication { rows, messages: own, trail, probe } in batch.publications.drain(..) {
+        for Publication {
+            rows,
+            messages: own,
+            trail,
+            probe,
+        } in batch.publications.drain(..)
+        {
             sources.push((rows, own.len(), trail, probe));
             messages.extend(own);
         }
         // New events get a short wait while a queue refuses events. A batch that repeats events gets the full wait,
         // because its result shows whether the queue has recovered.
         let is_wait_short = repeated == 0 && self.outbox.has_refused_events();
-        let limit = if is_wait_short { SHORT_CONFIRM_TIMEOUT.min(self.confirm_timeout) } else { self.confirm_timeout };
+        let limit = if is_wait_short {
+            SHORT_CONFIRM_TIMEOUT.min(self.confirm_timeout)
+        } else {
+            self.confirm_timeout
+        };
         let sent: Vec<SentMessage> = match &mut self.sender {
             Sender::Timeouts(sender) => sender.publish(&messages).await,
             Sender::Events(publisher) => {
@@ -168,7 +191,17 @@ impl Forwarder {
             self.metrics.failures.inc_by(failures as u64);
             let is_routed = is_routed.into_iter().all(|is_routed| is_routed);
             let messages = &messages[offset..offset + count];
-            results.add(kind, SentPublication { rows: row_ids, messages, trail, probe, results: own, is_routed });
+            results.add(
+                kind,
+                SentPublication {
+                    rows: row_ids,
+                    messages,
+                    trail,
+                    probe,
+                    results: own,
+                    is_routed,
+                },
+            );
             offset += count;
         }
         tracing::debug!(

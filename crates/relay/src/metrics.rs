@@ -19,9 +19,21 @@ pub struct RelayMetrics {
 impl RelayMetrics {
     /// Registers the counters for `/metrics`.
     pub fn register(&self, registry: &mut Registry) {
-        registry.register("relay_orders", "Orders whose timeout the broker has confirmed", self.orders.clone());
-        registry.register("relay_events", "Events that the broker has confirmed", self.events.clone());
-        registry.register("relay_messages", "Messages that the broker has confirmed", self.messages.clone());
+        registry.register(
+            "relay_orders",
+            "Orders whose timeout the broker has confirmed",
+            self.orders.clone(),
+        );
+        registry.register(
+            "relay_events",
+            "Events that the broker has confirmed",
+            self.events.clone(),
+        );
+        registry.register(
+            "relay_messages",
+            "Messages that the broker has confirmed",
+            self.messages.clone(),
+        );
         registry.register(
             "relay_failures",
             "Messages that were not confirmed, or were returned",

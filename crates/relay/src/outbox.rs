@@ -134,30 +134,44 @@ impl Outbox {
             RowKind::Events | RowKind::RefusedEvents => self.claim_events(connection, above).await?,
         };
         if batch.failure.is_none() {
-            self.cursor.finish_scan(Instant::now(), started.elapsed(), batch.last_row);
+            self.cursor
+                .finish_scan(Instant::now(), started.elapsed(), batch.last_row);
         }
         Ok(batch)
     }
 
     async fn claim_timeouts(&mut self, connection: &mut PgConnection, above: i64) -> Result<Batch, StatementError> {
-        let mut publications =
-            if self.has_backlog { self.claim_due_soon(connection, above).await? } else { Vec::new() };
+        let mut publications = if self.has_backlog {
+            self.claim_due_soon(connection, above).await?
+        } else {
+            Vec::new()
+        };
         // The flag stays set if the claim below fails, so that the next pass begins with the timeouts that are due
         // soon.
         self.has_backlog = true;
         let (count_max, lease) = (self.settings.claim_orders_max, self.settings.lease);
-        let claimed = match self.run(claim_timeouts(connection, above, None, count_max, lease)).await {
+        let claimed = match self
+            .run(claim_timeouts(connection, above, None, count_max, lease))
+            .await
+        {
             Ok(claimed) => claimed,
             Err(error) if publications.is_empty() => return Err(error),
             Err(error) => {
                 let batch = Batch::new(BatchSize::Partial, None, publications);
-                return Ok(Batch { failure: Some(error), ..batch });
+                return Ok(Batch {
+                    failure: Some(error),
+                    ..batch
+                });
             }
         };
         let (count, last_row) = (claimed.count, claimed.last_row);
         self.has_backlog = count >= count_max;
         publications.extend(self.timeout_publications(claimed));
-        Ok(Batch::new(BatchSize::new(count, self.has_backlog), last_row, publications))
+        Ok(Batch::new(
+            BatchSize::new(count, self.has_backlog),
+            last_row,
+            publications,
+        ))
     }
 
     /// Claims timeouts that are due within `DUE_SOON`. `above` is the position of the main cursor, up to which rows
@@ -172,15 +186,27 @@ impl Outbox {
         let above = self.due_soon_cursor.start_scan(started).max(above);
         let newest = self.run(newest_timeout(connection)).await?;
         let (count_max, lease) = (self.settings.claim_orders_max, self.settings.lease);
-        let claimed = self.run(claim_timeouts(connection, above, Some(DUE_SOON), count_max, lease)).await?;
+        let claimed = self
+            .run(claim_timeouts(connection, above, Some(DUE_SOON), count_max, lease))
+            .await?;
         // A full claim may have left out rows behind its last one.
-        let last_read = if claimed.count < count_max { newest } else { claimed.last_row.unwrap_or(newest) };
-        self.due_soon_cursor.finish_scan(Instant::now(), started.elapsed(), Some(last_read));
+        let last_read = if claimed.count < count_max {
+            newest
+        } else {
+            claimed.last_row.unwrap_or(newest)
+        };
+        self.due_soon_cursor
+            .finish_scan(Instant::now(), started.elapsed(), Some(last_read));
         Ok(self.timeout_publications(claimed))
     }
 
     fn timeout_publications(&self, claimed: ClaimedTimeouts) -> Vec<Publication> {
-        let ClaimedTimeouts { timeouts, unsendable, now, .. } = claimed;
+        let ClaimedTimeouts {
+            timeouts,
+            unsendable,
+            now,
+            ..
+        } = claimed;
         self.parking.add(unsendable);
         let with_trail = self.trail.admits(timeouts.len());
         timeouts::publications(timeouts, &self.lanes, self.settings.window, now.now(), with_trail)
@@ -189,13 +215,17 @@ impl Outbox {
     /// Claims a batch of events. Events of types that a queue refuses at present are handed over to the forwarder of
     /// refused events.
     async fn claim_events(&mut self, connection: &mut PgConnection, above: i64) -> Result<Batch, StatementError> {
-        let claimed = self.run(claim_events(connection, above, BATCH_EVENTS, self.settings.lease)).await?;
+        let claimed = self
+            .run(claim_events(connection, above, BATCH_EVENTS, self.settings.lease))
+            .await?;
         let events: usize = claimed.iter().map(|row| row.events).sum();
         let is_full = events >= BATCH_EVENTS;
         let failure = if is_full {
             let oldest_age = claimed.iter().map(|row| row.age).max().unwrap_or_default();
             let newest = self.run(newest_event(connection)).await;
-            newest.map(|newest| self.event_throttle.record_backlog(oldest_age, newest)).err()
+            newest
+                .map(|newest| self.event_throttle.record_backlog(oldest_age, newest))
+                .err()
         } else if self.cursor.is_full_scan() {
             // Oversized events can wait until the others have been sent.
             let oversized = self.run(claim_oversized_events(connection, self.settings.lease)).await;
@@ -209,7 +239,11 @@ impl Outbox {
         let postponed = self.refused.take_from(&mut publications);
         let last_row = claimed.iter().map(|event| event.id).max();
         let batch = Batch::new(BatchSize::new(claimed.len(), is_full), last_row, publications);
-        Ok(Batch { postponed, failure, ..batch })
+        Ok(Batch {
+            postponed,
+            failure,
+            ..batch
+        })
     }
 
     /// Deletes the rows that were published, and releases the others for a later attempt.
@@ -238,7 +272,11 @@ impl Outbox {
 
     /// Adds the entries to the trail. The trail is only information for people, so its errors do not stop the relay.
     async fn write_trail(&self, connection: &mut PgConnection, entries: &[TrailEntry]) -> Result<(), StatementError> {
-        let step = if self.kind == RowKind::Timeouts { "relayed" } else { "announced" };
+        let step = if self.kind == RowKind::Timeouts {
+            "relayed"
+        } else {
+            "announced"
+        };
         match self.run(trail::write(connection, step, entries)).await {
             Err(error) if error.is_refusal() => {
                 self.trail.pause();
@@ -258,7 +296,14 @@ impl Outbox {
 
 impl Batch {
     fn new(size: BatchSize, last_row: Option<i64>, publications: Vec<Publication>) -> Self {
-        Self { size, last_row, publications, postponed: Vec::new(), repeated: 0, failure: None }
+        Self {
+            size,
+            last_row,
+            publications,
+            postponed: Vec::new(),
+            repeated: 0,
+            failure: None,
+        }
     }
 }
 

@@ -58,7 +58,11 @@ impl OutboxCursor {
 
     /// Returns the ID of the last row that was found at least `TRANSACTION_MAX` ago, or 0. Older entries are dropped.
     fn safe_position(&mut self, now: Instant) -> i64 {
-        let old = self.last_rows.iter().take_while(|(at, _)| now.duration_since(*at) >= TRANSACTION_MAX).count();
+        let old = self
+            .last_rows
+            .iter()
+            .take_while(|(at, _)| now.duration_since(*at) >= TRANSACTION_MAX)
+            .count();
         self.last_rows.drain(..old.saturating_sub(1));
         self.last_rows.front().filter(|_| old > 0).map_or(0, |(_, row)| *row)
     }

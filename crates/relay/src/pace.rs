@@ -22,7 +22,10 @@ impl Pace {
     pub(crate) const IDLE: Duration = Duration::from_millis(250);
 
     pub(crate) fn new() -> Self {
-        Self { wait: Self::BUSY, delays: Policy::RECONNECT.delays() }
+        Self {
+            wait: Self::BUSY,
+            delays: Policy::RECONNECT.delays(),
+        }
     }
 
     /// Returns the wait after a batch. It grows with each scan that found nothing. After a full batch there is none.
@@ -32,7 +35,11 @@ impl Pace {
             BatchSize::Full | BatchSize::Partial => Self::BUSY,
             BatchSize::Empty => (self.wait * 3 / 2).min(Self::IDLE),
         };
-        if size == BatchSize::Full { Duration::ZERO } else { self.wait }
+        if size == BatchSize::Full {
+            Duration::ZERO
+        } else {
+            self.wait
+        }
     }
 
     /// Returns the wait after a failure. It grows with each further one.

@@ -49,7 +49,15 @@ impl ParkingQueue {
 impl Parker {
     pub(crate) fn new(pool: SqlxPool, answer_timeout: Duration) -> (ParkingQueue, Self) {
         let (sender, rows) = mpsc::channel(CLAIMS_MAX);
-        (ParkingQueue(sender), Self { rows, pool, answer_timeout, warnings: Throttle::default() })
+        (
+            ParkingQueue(sender),
+            Self {
+                rows,
+                pool,
+                answer_timeout,
+                warnings: Throttle::default(),
+            },
+        )
     }
 
     pub(crate) async fn run(mut self, shutdown: CancellationToken) {

@@ -85,7 +85,10 @@ impl PublicationResults {
     /// the fault of a queue concerns the connection, and becomes `failure`.
     pub(crate) fn add(&mut self, kind: RowKind, sent: SentPublication<'_>) {
         let is_queue_fault = |error: &PublishError| {
-            matches!(error, PublishError::Unroutable(_) | PublishError::Refused | PublishError::Unconfirmed(_))
+            matches!(
+                error,
+                PublishError::Unroutable(_) | PublishError::Refused | PublishError::Unconfirmed(_)
+            )
         };
         let errors = || sent.results.iter().filter_map(|result| result.as_ref().err());
         if let Some(error) = errors().find(|error| !is_queue_fault(error)) {
@@ -125,15 +128,34 @@ impl PublicationResults {
     /// Notes which events of the row must stay in the outbox: all except those that were confirmed now. After a probe,
     /// that includes the events that were not sent.
     fn add_refused_events(&mut self, sent: SentPublication<'_>) {
-        let (first, events) = sent.probe.map_or((0, sent.messages.len()), |probe| (probe.place, probe.events));
+        let (first, events) = sent
+            .probe
+            .map_or((0, sent.messages.len()), |probe| (probe.place, probe.events));
         let is_accepted = |place: &usize| {
-            place.checked_sub(first).and_then(|place| sent.results.get(place)).is_some_and(Result::is_ok)
+            place
+                .checked_sub(first)
+                .and_then(|place| sent.results.get(place))
+                .is_some_and(Result::is_ok)
         };
         // `RefusedRow` counts places from 1, as SQL does.
-        let places: Vec<i32> = (0..events).filter(|place| !is_accepted(place)).map(|place| place as i32 + 1).collect();
-        let refused = sent.messages.iter().zip(&sent.results).find(|(_, result)| result.is_err());
-        let event_type = refused.map_or(&sent.messages[0], |(message, _)| message).routing_key().to_owned();
-        let accepted = sent.trail.into_iter().zip(&sent.results).filter(|(_, result)| result.is_ok());
+        let places: Vec<i32> = (0..events)
+            .filter(|place| !is_accepted(place))
+            .map(|place| place as i32 + 1)
+            .collect();
+        let refused = sent
+            .messages
+            .iter()
+            .zip(&sent.results)
+            .find(|(_, result)| result.is_err());
+        let event_type = refused
+            .map_or(&sent.messages[0], |(message, _)| message)
+            .routing_key()
+            .to_owned();
+        let accepted = sent
+            .trail
+            .into_iter()
+            .zip(&sent.results)
+            .filter(|(_, result)| result.is_ok());
         self.trail.extend(accepted.map(|(entry, _)| entry));
         let places = (places.len() < events).then_some(places);
         self.refused_events.extend(sent.rows.iter().map(|id| RefusedRow {
@@ -153,9 +175,21 @@ mod tests {
     use super::*;
 
     fn event(kind: &str) -> OutgoingMessage {
-        let (subject, data) = (OrderId::new("A-1").unwrap(), RawValue::from_string("{}".to_owned()).unwrap());
+        let (subject, data) = (
+            OrderId::new("A-1").unwrap(),
+            RawValue::from_string("{}".to_owned()).unwrap(),
+        );
         let time = "2026-11-22T08:00:00Z".parse::<Deadline>().unwrap();
-        Event { id: "e", source: "/overdue", kind, subject: &subject, time, data: &data, traceparent: None }.into()
+        Event {
+            id: "e",
+            source: "/overdue",
+            kind,
+            subject: &subject,
+            time,
+            data: &data,
+            traceparent: None,
+        }
+        .into()
     }
 
     /// Adds a row with these events, whose queues return these results.
@@ -163,7 +197,14 @@ mod tests {
         let messages: Vec<OutgoingMessage> = events.iter().map(|(kind, _)| event(kind)).collect();
         let outcomes = events.iter().map(|(_, result)| result.clone()).collect();
         let (rows, trail) = (vec![id], Vec::new());
-        let sent = SentPublication { rows, messages: &messages, trail, probe: None, results: outcomes, is_routed };
+        let sent = SentPublication {
+            rows,
+            messages: &messages,
+            trail,
+            probe: None,
+            results: outcomes,
+            is_routed,
+        };
         results.add(RowKind::Events, sent);
     }
 
@@ -171,10 +212,23 @@ mod tests {
     fn only_events_that_were_not_accepted_are_sent_again() {
         let mut results = PublicationResults::default();
         let refused = || Err(PublishError::Refused);
-        add(&mut results, 1, &[("order.closed", Ok(())), ("order.paid", refused()), ("order.closed", Ok(()))], true);
+        add(
+            &mut results,
+            1,
+            &[
+                ("order.closed", Ok(())),
+                ("order.paid", refused()),
+                ("order.closed", Ok(())),
+            ],
+            true,
+        );
         add(&mut results, 2, &[("order.paid", refused())], true);
         add(&mut results, 3, &[("order.closed", Ok(()))], true);
-        let row = |id, places| RefusedRow { id, event_type: "order.paid".to_owned(), places };
+        let row = |id, places| RefusedRow {
+            id,
+            event_type: "order.paid".to_owned(),
+            places,
+        };
         assert_eq!(results.refused_events, [row(1, Some(vec![2])), row(2, None)]);
         assert_eq!((results.published, results.published_messages), (vec![3], 3));
         assert_eq!(results.accepted_keys, BTreeMap::from([("order.closed".to_owned(), 3)]));
@@ -194,13 +248,42 @@ mod tests {
     #[test]
     fn after_an_accepted_probe_the_other_events_of_its_row_remain() {
         let messages = ["a", "b", "c"].map(event).into();
-        let publication = Publication { rows: vec![1], messages, trail: Vec::new(), probe: None }.into_probe(4);
-        assert_eq!(publication.messages.iter().map(OutgoingMessage::routing_key).collect::<Vec<_>>(), ["b"]);
-        let Publication { rows, messages, trail, probe } = publication;
-        let sent = SentPublication { rows, messages: &messages, trail, probe, results: vec![Ok(())], is_routed: true };
+        let publication = Publication {
+            rows: vec![1],
+            messages,
+            trail: Vec::new(),
+            probe: None,
+        }
+        .into_probe(4);
+        assert_eq!(
+            publication
+                .messages
+                .iter()
+                .map(OutgoingMessage::routing_key)
+                .collect::<Vec<_>>(),
+            ["b"]
+        );
+        let Publication {
+            rows,
+            messages,
+            trail,
+            probe,
+        } = publication;
+        let sent = SentPublication {
+            rows,
+            messages: &messages,
+            trail,
+            probe,
+            results: vec![Ok(())],
+            is_routed: true,
+        };
         let mut results = PublicationResults::default();
         results.add(RowKind::RefusedEvents, sent);
-        let rest = RefusedRow { id: 1, event_type: "b".to_owned(), places: Some(vec![1, 3]) };
+        let rest = RefusedRow {
+            id: 1,
+            event_type: "b".to_owned(),
+            places: Some(vec![1, 3]),
+        };
         assert_eq!((results.refused_events, results.published), (vec![rest], vec![]));
     }
 }

@@ -41,7 +41,9 @@ impl QueueWatch {
         };
         for event_type in event_types {
             let fault = faults.iter().find(|fault| fault.concerns(&event_type));
-            if self.refused.with_types(|types| types.set_blocked(&event_type, fault.is_some(), Instant::now()))
+            if self
+                .refused
+                .with_types(|types| types.set_blocked(&event_type, fault.is_some(), Instant::now()))
                 && let Some(fault) = fault
             {
                 tracing::warn!(

@@ -40,7 +40,9 @@ impl RefusedEvents {
     /// Returns true once per `TYPES_INTERVAL`. The caller then loads the types of the refused events in the outbox.
     pub(crate) fn must_load_types(&self, now: Instant) -> bool {
         let mut state = self.state();
-        let is_due = state.types_loaded_at.is_none_or(|at| now.duration_since(at) >= TYPES_INTERVAL);
+        let is_due = state
+            .types_loaded_at
+            .is_none_or(|at| now.duration_since(at) >= TYPES_INTERVAL);
         if is_due {
             state.types_loaded_at = Some(now);
         }
@@ -55,7 +57,10 @@ impl RefusedEvents {
             return Vec::new();
         }
         let is_refused = |publication: &mut Publication| {
-            publication.messages.iter().any(|message| state.types.contains(message.routing_key()))
+            publication
+                .messages
+                .iter()
+                .any(|message| state.types.contains(message.routing_key()))
         };
         let refused: Vec<Publication> = publications.extract_if(.., is_refused).collect();
         let mut without_room = Vec::new();

@@ -49,14 +49,24 @@ pub(crate) async fn keep(
                               from json_array_elements(data) with ordinality as entries (entry, place) where place = any($2))
                   where id = $1";
     for (row, places) in rows.iter().filter_map(|row| Some((row, row.places.as_ref()?))) {
-        sqlx::query(reduce).bind(row.id).bind(places).execute(&mut *connection).await?;
+        sqlx::query(reduce)
+            .bind(row.id)
+            .bind(places)
+            .execute(&mut *connection)
+            .await?;
     }
     let (ids, types): (Vec<i64>, Vec<&str>) = rows.iter().map(|row| (row.id, row.event_type.as_str())).unzip();
     let mark = "update outbox o
                 set refused_type = refused.type, claimed_until = clock_timestamp() + $3 * interval '1 millisecond'
                 from unnest($1::bigint[], $2::text[]) as refused (id, type)
                 where o.id = refused.id";
-    sqlx::query(mark).bind(ids).bind(types).bind(milliseconds(lease + HELD)).execute(connection).await.map(drop)
+    sqlx::query(mark)
+        .bind(ids)
+        .bind(types)
+        .bind(milliseconds(lease + HELD))
+        .execute(connection)
+        .await
+        .map(drop)
 }
 
 /// Claims rows for another attempt, until they contain `events_max` events. A row is free if its claim has expired, or

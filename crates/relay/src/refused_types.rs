@@ -49,7 +49,10 @@ pub(crate) struct Attempt {
 }
 
 /// Delays between attempts while events are refused. Each attempt costs the healthy queues a copy of one event.
-const PROBES: Policy = Policy { initial: Duration::from_secs(10), max: Duration::from_mins(5) };
+const PROBES: Policy = Policy {
+    initial: Duration::from_secs(10),
+    max: Duration::from_mins(5),
+};
 
 /// Time between attempts while the management API shows that a queue accepts no events, in case its figures are stale.
 const BLOCKED_INTERVAL: Duration = Duration::from_hours(1);
@@ -106,8 +109,15 @@ impl RefusedTypes {
     /// Records that this number of events was accepted, and none refused. Returns true if a warning about the refusal
     /// had been logged, so that the caller logs the recovery.
     pub(crate) fn accept(&mut self, event_type: &str, events: usize, now: Instant) -> bool {
-        let Some(refused) = self.0.get_mut(event_type) else { return false };
-        (refused.is_refused, refused.refusals, refused.awaits_result, refused.next_at) = (false, 0, false, now);
+        let Some(refused) = self.0.get_mut(event_type) else {
+            return false;
+        };
+        (
+            refused.is_refused,
+            refused.refusals,
+            refused.awaits_result,
+            refused.next_at,
+        ) = (false, 0, false, now);
         (refused.is_silent, refused.is_blocked) = (false, false);
         refused.events_max = (events * 2).min(EVENTS_MAX);
         std::mem::take(&mut refused.is_logged)
@@ -135,7 +145,9 @@ impl RefusedTypes {
     /// are `BLOCKED_INTERVAL` apart; when the queue recovers, an attempt is due at once. Returns true if the caller is
     /// to log a warning, because the queue is blocked and none was logged yet.
     pub(crate) fn set_blocked(&mut self, event_type: &str, is_blocked: bool, now: Instant) -> bool {
-        let Some(refused) = self.0.get_mut(event_type).filter(|refused| refused.is_refused) else { return false };
+        let Some(refused) = self.0.get_mut(event_type).filter(|refused| refused.is_refused) else {
+            return false;
+        };
         let was_blocked = std::mem::replace(&mut refused.is_blocked, is_blocked);
         match (was_blocked, is_blocked) {
             (_, true) => refused.next_at = refused.tried_at + BLOCKED_INTERVAL,
@@ -197,7 +209,10 @@ mod tests {
     fn attempts_become_rare_while_a_queue_refuses() {
         let (mut types, now) = (RefusedTypes::default(), Instant::now());
         assert!(!types.add(TYPE, now) && types.contains(TYPE) && !types.contains("order.paid"));
-        assert_eq!(attempts(&mut types, now, 1_300), [10, 30, 70, 150, 310, 610, 910, 1_210]);
+        assert_eq!(
+            attempts(&mut types, now, 1_300),
+            [10, 30, 70, 150, 310, 610, 910, 1_210]
+        );
     }
 
     #[test]
@@ -214,7 +229,10 @@ mod tests {
         let (mut types, now) = (RefusedTypes::default(), Instant::now());
         let at = |seconds| now + Duration::from_secs(seconds);
         types.add(TYPE, now);
-        assert!(!types.set_blocked(TYPE, false, at(5)), "nothing is known, so an event is sent to find out");
+        assert!(
+            !types.set_blocked(TYPE, false, at(5)),
+            "nothing is known, so an event is sent to find out"
+        );
         assert!(types.is_due(at(10)));
         assert!(types.set_blocked(TYPE, true, at(10)) && !types.set_blocked(TYPE, true, at(15)));
         assert!(!types.is_due(at(300)));
@@ -226,7 +244,10 @@ mod tests {
     fn a_refusal_is_logged_once() {
         let (mut types, now) = (RefusedTypes::default(), Instant::now());
         let later = now + Duration::from_mins(1);
-        assert!(!types.add(TYPE, now) && !types.add(TYPE, later), "it may be over with the next attempt");
+        assert!(
+            !types.add(TYPE, now) && !types.add(TYPE, later),
+            "it may be over with the next attempt"
+        );
         types.next_attempt(later);
         assert!(types.add(TYPE, later));
         types.next_attempt(later + Duration::from_hours(1));
@@ -245,7 +266,15 @@ mod tests {
         types.accept(TYPE, 1, later);
         assert!(!types.contains(TYPE));
         let next = types.next_attempt(later).unwrap();
-        assert_eq!(next, Attempt { event_type: TYPE.to_owned(), after: 7, events_max: 2, probe: None });
+        assert_eq!(
+            next,
+            Attempt {
+                event_type: TYPE.to_owned(),
+                after: 7,
+                events_max: 2,
+                probe: None
+            }
+        );
         types.record_found(&next, None);
         assert!(types.is_empty());
     }

@@ -42,14 +42,25 @@ impl Relay {
     #[must_use]
     pub fn new(pool: SqlxPool, broker: Broker, lanes: Lanes, settings: RelaySettings) -> Self {
         let (metrics, trail) = (RelayMetrics::default(), TrailLimit::default());
-        Self { pool, broker, lanes, settings, metrics, trail, management: None }
+        Self {
+            pool,
+            broker,
+            lanes,
+            settings,
+            metrics,
+            trail,
+            management: None,
+        }
     }
 
     /// Uses RabbitMQ's management API to find out when a queue accepts events again, and to send them past a queue that
     /// does not respond.
     #[must_use]
     pub fn with_management(self, management: Option<Management>) -> Self {
-        Self { management: management.map(Arc::new), ..self }
+        Self {
+            management: management.map(Arc::new),
+            ..self
+        }
     }
 
     /// Returns the relay's counters, which may be read while it runs.
@@ -66,12 +77,20 @@ impl Relay {
         let vhost = self.broker.vhost().to_owned();
         let watch = self.management.clone().map(|management| {
             let (vhost, refused) = (vhost.clone(), refused.clone());
-            QueueWatch { management, vhost, refused }.run(shutdown.clone())
+            QueueWatch {
+                management,
+                vhost,
+                refused,
+            }
+            .run(shutdown.clone())
         });
         let publisher = |purpose| Publisher::new(self.broker.clone(), purpose, self.settings.confirm_timeout);
         let separate = |purpose| SeparatePublisher::new(self.broker.clone(), purpose);
-        let timeouts =
-            TimeoutSender::new(publisher(Publisher::SHARED), separate("lanes"), self.settings.confirm_timeout);
+        let timeouts = TimeoutSender::new(
+            publisher(Publisher::SHARED),
+            separate("lanes"),
+            self.settings.confirm_timeout,
+        );
         let refused_events = EventSender {
             publisher: separate("refused events"),
             management: self.management.clone(),
@@ -82,7 +101,14 @@ impl Relay {
         };
         let forward = |kind, sender| {
             let (lanes, settings) = (self.lanes.clone(), self.settings.clone());
-            let outbox = Outbox::new(kind, lanes, settings, parking.clone(), refused.clone(), self.trail.clone());
+            let outbox = Outbox::new(
+                kind,
+                lanes,
+                settings,
+                parking.clone(),
+                refused.clone(),
+                self.trail.clone(),
+            );
             let (confirm_timeout, pool) = (self.settings.confirm_timeout, self.pool.clone());
             Forwarder::new(outbox, sender, confirm_timeout, pool, self.metrics.clone()).run(shutdown.clone())
         };

@@ -22,7 +22,12 @@ const SHORT_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl TimeoutSender {
     pub(crate) fn new(publisher: Publisher, separate: SeparatePublisher, confirm_timeout: Duration) -> Self {
-        Self { publisher, separate, confirm_timeout, short_timeout: None }
+        Self {
+            publisher,
+            separate,
+            confirm_timeout,
+            short_timeout: None,
+        }
     }
 
     /// Returns the result of each message with its flag `is_routed` (`SentMessage`). The flag is false on the shared

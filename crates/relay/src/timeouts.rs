@@ -23,7 +23,10 @@ pub(crate) fn publications(
 ) -> Vec<Publication> {
     let mut routes: BTreeMap<(TimeoutKind, Shard), Vec<ClaimedTimeout>> = BTreeMap::new();
     for timeout in claimed {
-        routes.entry((timeout.kind, lanes.shards().of(timeout.id.as_str()))).or_default().push(timeout);
+        routes
+            .entry((timeout.kind, lanes.shards().of(timeout.id.as_str())))
+            .or_default()
+            .push(timeout);
     }
     let mut publications = Vec::new();
     for ((kind, shard), timeouts) in routes {
@@ -34,7 +37,11 @@ pub(crate) fn publications(
                 detail: trail_detail(timeout, &message),
                 at: now,
             };
-            let trail = if with_trail { group.iter().map(entry).collect() } else { Vec::new() };
+            let trail = if with_trail {
+                group.iter().map(entry).collect()
+            } else {
+                Vec::new()
+            };
             publications.push(Publication {
                 rows: group.into_iter().map(|timeout| timeout.row).collect(),
                 messages: vec![message],
@@ -71,7 +78,11 @@ fn message(
 
 fn trail_detail(timeout: &ClaimedTimeout, message: &OutgoingMessage) -> String {
     let lane = message.routing_key().split('.').next().unwrap_or_default();
-    let route = if lane == "now" { "straight to the workers".to_owned() } else { format!("by the lane {lane}") };
+    let route = if lane == "now" {
+        "straight to the workers".to_owned()
+    } else {
+        format!("by the lane {lane}")
+    };
     format!("{route}; due at {}", timeout.due)
 }
 
@@ -86,16 +97,30 @@ mod tests {
     }
 
     fn timeout(row: i64, kind: TimeoutKind, due_in_ms: u64) -> ClaimedTimeout {
-        let name = if kind == TimeoutKind::Timer { format!("receipt:{row}") } else { format!("order-{row}") };
+        let name = if kind == TimeoutKind::Timer {
+            format!("receipt:{row}")
+        } else {
+            format!("order-{row}")
+        };
         let id = TimeoutId::parse(kind, &name).unwrap();
         let due = Deadline::at(now() + Duration::from_millis(due_in_ms));
-        ClaimedTimeout { row, kind, id, due, traceparent: None }
+        ClaimedTimeout {
+            row,
+            kind,
+            id,
+            due,
+            traceparent: None,
+        }
     }
 
     /// Returns the rows and the routing key of each message, sorted by kind and shard.
     fn grouped(claimed: Vec<ClaimedTimeout>, lanes: &Lanes) -> Vec<(Vec<i64>, String)> {
         let publications = publications(claimed, lanes, Duration::from_millis(10), now(), true);
-        assert!(publications.iter().all(|publication| publication.trail.len() == publication.rows.len()));
+        assert!(
+            publications
+                .iter()
+                .all(|publication| publication.trail.len() == publication.rows.len())
+        );
         let rows_and_key = |it: Publication| (it.rows, it.messages[0].routing_key().to_owned());
         publications.into_iter().map(rows_and_key).collect()
     }
@@ -110,18 +135,31 @@ mod tests {
             timeout(5, TimeoutKind::Payment, 9_000),
         ];
         // Payment timeouts may arrive early and take the shorter lane; queries to a gateway must not.
-        let expected =
-            [(vec![5], "now.payment"), (vec![1, 2], "20s.payment"), (vec![4], "40s.payment"), (vec![3], "30s.gateway")];
+        let expected = [
+            (vec![5], "now.payment"),
+            (vec![1, 2], "20s.payment"),
+            (vec![4], "40s.payment"),
+            (vec![3], "30s.gateway"),
+        ];
         let lanes = Lanes::standard(&[]);
-        assert_eq!(grouped(claimed, &lanes), expected.map(|(rows, key)| (rows, key.to_owned())));
+        assert_eq!(
+            grouped(claimed, &lanes),
+            expected.map(|(rows, key)| (rows, key.to_owned()))
+        );
     }
 
     #[test]
     fn orders_of_two_shards_never_share_a_message() {
         // `order-0` and `order-1` belong to the shards 1 and 3 of four; see the tests of `order::Shards`.
-        let claimed = vec![timeout(0, TimeoutKind::Payment, 5_000), timeout(1, TimeoutKind::Payment, 5_000)];
+        let claimed = vec![
+            timeout(0, TimeoutKind::Payment, 5_000),
+            timeout(1, TimeoutKind::Payment, 5_000),
+        ];
         let lanes = Lanes::standard(&[]).sharded(Shards::new(4).unwrap());
         let expected = [(vec![0], "now.payment.1"), (vec![1], "now.payment.3")];
-        assert_eq!(grouped(claimed, &lanes), expected.map(|(rows, key)| (rows, key.to_owned())));
+        assert_eq!(
+            grouped(claimed, &lanes),
+            expected.map(|(rows, key)| (rows, key.to_owned()))
+        );
     }
 }

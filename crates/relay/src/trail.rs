@@ -38,7 +38,10 @@ const PAUSE: Duration = Duration::from_secs(30);
 impl Default for TrailLimit {
     fn default() -> Self {
         let rate = RateLimiter::direct(Quota::per_second(ENTRIES_PER_SECOND).allow_burst(ENTRIES_PER_BURST));
-        Self(Arc::new(Limit { rate, paused_until: Mutex::default() }))
+        Self(Arc::new(Limit {
+            rate,
+            paused_until: Mutex::default(),
+        }))
     }
 }
 
@@ -71,15 +74,25 @@ pub(crate) async fn write(
     if entries.is_empty() {
         return Ok(());
     }
-    let (subjects, details): (Vec<&str>, Vec<&str>) =
-        entries.iter().map(|entry| (entry.subject.as_str(), entry.detail.as_str())).unzip();
+    let (subjects, details): (Vec<&str>, Vec<&str>) = entries
+        .iter()
+        .map(|entry| (entry.subject.as_str(), entry.detail.as_str()))
+        .unzip();
     let times: Vec<OffsetDateTime> = entries.iter().map(|entry| entry.at).collect();
     let insert = "insert into order_trail (subject, step, actor, detail, at)
                   select subject, $1, 'relay', detail, at
                   from unnest($2::text[], $3::text[], $4::timestamptz[]) as entries (subject, detail, at)";
     let mut transaction = connection.begin().await?;
-    sqlx::query("set local lock_timeout = '100ms'").execute(&mut *transaction).await?;
-    sqlx::query(insert).bind(step).bind(subjects).bind(details).bind(times).execute(&mut *transaction).await?;
+    sqlx::query("set local lock_timeout = '100ms'")
+        .execute(&mut *transaction)
+        .await?;
+    sqlx::query(insert)
+        .bind(step)
+        .bind(subjects)
+        .bind(details)
+        .bind(times)
+        .execute(&mut *transaction)
+        .await?;
     transaction.commit().await
 }
 

@@ -115,6 +115,7 @@ impl ReportedOrder {
     /// Returns the creation of the order, if the shop reports its time.
     #[must_use]
     pub fn creation(&self) -> Option<Creation> {
-        self.created_at.map(|at| Creation::with_converted_deadline(at, self.deadline))
+        self.created_at
+            .map(|at| Creation::with_converted_deadline(at, self.deadline))
     }
 }

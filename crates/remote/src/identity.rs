@@ -30,7 +30,10 @@ pub(crate) async fn separate_new_orders(
     reported: &mut HashMap<OrderId, ReportedOrder>,
 ) -> Result<HashMap<OrderId, ItemReply<LoadedOrder>>, StoreError> {
     let mut replies = HashMap::new();
-    let times: Vec<_> = reported.iter().filter_map(|(id, order)| Some((id, order.created_at?))).collect();
+    let times: Vec<_> = reported
+        .iter()
+        .filter_map(|(id, order)| Some((id, order.created_at?)))
+        .collect();
     let copies = table.created_at_other_times(&times).await?;
     if copies.is_empty() {
         return Ok(replies);
@@ -78,7 +81,9 @@ fn identity(id: &OrderId, copy: &CopiedOrder, order: &ReportedOrder, created_at:
     }
 
     let trades = order.payments.iter().filter(|payment| payment.gateway != "none");
-    let mut trade_nos: Vec<&str> = trades.map(|trade| trade.trade_no.as_deref().unwrap_or(id.as_str())).collect();
+    let mut trade_nos: Vec<&str> = trades
+        .map(|trade| trade.trade_no.as_deref().unwrap_or(id.as_str()))
+        .collect();
     if order.payments.is_empty() {
         // Such an order is payable at the default gateway under its ID.
         trade_nos.push(id.as_str());
@@ -122,14 +127,37 @@ mod tests {
             ("reopened", (Closed, Some("A")), (Pending, Some("A")), 77, Same),
             ("other trade", (Paid, Some("A")), (Paid, Some("B")), 0, Same),
             ("other zone", (Paid, None), (Paid, None), -ZONE, Same),
-            ("other zone and trade", (Pending, Some("A")), (Pending, Some("B")), ZONE, Same),
-            ("trade number reused", (Paid, Some("A")), (Pending, Some("A")), 77, Unclear),
-            ("zone or coincidence", (Paid, Some("A")), (Paid, Some("B")), ZONE, Unclear),
+            (
+                "other zone and trade",
+                (Pending, Some("A")),
+                (Pending, Some("B")),
+                ZONE,
+                Same,
+            ),
+            (
+                "trade number reused",
+                (Paid, Some("A")),
+                (Pending, Some("A")),
+                77,
+                Unclear,
+            ),
+            (
+                "zone or coincidence",
+                (Paid, Some("A")),
+                (Paid, Some("B")),
+                ZONE,
+                Unclear,
+            ),
         ] {
             let before = time::macros::datetime!(2026-01-05 10:00 UTC);
             let created_at = before + Duration::seconds(seconds_later);
             let trade_nos = copy.1.map(str::to_owned).into_iter().collect();
-            let copy = CopiedOrder { status: copy.0, created_at: before, deadline: Deadline::at(before), trade_nos };
+            let copy = CopiedOrder {
+                status: copy.0,
+                created_at: before,
+                deadline: Deadline::at(before),
+                trade_nos,
+            };
             let payment = RemotePayment {
                 gateway: reported.1.map_or("none", |_| "wechat").to_owned(),
                 trade_no: reported.1.map(str::to_owned),
@@ -140,12 +168,19 @@ mod tests {
                 status: reported.0,
                 deadline: Deadline::at(created_at + Duration::HOUR),
                 revision: Revision(String::new()),
-                amount: Money { minor: 1999, currency: "CNY".to_owned() },
+                amount: Money {
+                    minor: 1999,
+                    currency: "CNY".to_owned(),
+                },
                 created_at: Some(created_at),
                 payments: vec![payment],
             };
 
-            assert_eq!(identity(&OrderId::new("1").unwrap(), &copy, &order, created_at), expected, "{case}");
+            assert_eq!(
+                identity(&OrderId::new("1").unwrap(), &copy, &order, created_at),
+                expected,
+                "{case}"
+            );
         }
     }
 }

@@ -32,7 +32,14 @@ impl MissedOrders {
         if not_before.is_some_and(|not_before| Instant::now() < not_before) {
             return Ok(Vec::new());
         }
-        let page = table.store().overdue(&PageRequest { grace: GRACE, after, orders_max }).await?;
+        let page = table
+            .store()
+            .overdue(&PageRequest {
+                grace: GRACE,
+                after,
+                orders_max,
+            })
+            .await?;
         let (ids, after) = page.map_or_else(Default::default, |page| (page.ids, page.next));
         let not_before = after.is_none().then(|| Instant::now() + PAUSE);
         *self.position() = Position { after, not_before };

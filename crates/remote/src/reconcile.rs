@@ -36,7 +36,9 @@ impl Reconciler<'_> {
         // pending in both.
         let (mut closed, mut ended, mut ended_locally, mut pending) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
         for (id, facts) in reported {
-            let Some(local) = kept.get(id).map(|kept| kept.facts.status) else { continue };
+            let Some(local) = kept.get(id).map(|kept| kept.facts.status) else {
+                continue;
+            };
             match (local, facts.status) {
                 (OrderStatus::Pending, OrderStatus::Pending) => pending.push(close_request(id, facts)),
                 (local, remote) if is_same_status(local, remote) => {}
@@ -47,7 +49,9 @@ impl Reconciler<'_> {
         }
         if let Some(begun) = self.begun {
             let not_closed = reported.iter().filter(|(_, facts)| facts.status != OrderStatus::Closed);
-            begun.forget_failed(&not_closed.map(|(id, _)| id).collect::<Vec<_>>()).await?;
+            begun
+                .forget_failed(&not_closed.map(|(id, _)| id).collect::<Vec<_>>())
+                .await?;
         }
         let mut replies = self.record_own_closes(&closed, reported).await?;
         replies.extend(self.reject_reopened(&pending).await?);
@@ -65,7 +69,9 @@ impl Reconciler<'_> {
         let (_, mut reloaded) = self.shop.load(ids).await?;
         let (mut status_changes, mut pending, mut replies) = (Vec::new(), Vec::new(), HashMap::new());
         for id in ids {
-            let Some(local) = kept.get(id).map(|kept| kept.facts.status) else { continue };
+            let Some(local) = kept.get(id).map(|kept| kept.facts.status) else {
+                continue;
+            };
             match reloaded.remove(id) {
                 Some(Ok(LoadResult::Order(facts))) if is_same_status(local, facts.status) => {}
                 // Some shops accept the payment of an order that Overdue has closed. It stays closed here, so that an
@@ -86,10 +92,16 @@ impl Reconciler<'_> {
         replies.extend(self.reject_reopened(&pending).await?);
         // An order that is paid in Overdue's table and pending at the shop goes to an operator: the shop may have lost
         // the payment by restoring a backup, or the ID may belong to a new order.
-        let paid = pending.iter().map(|closing| &closing.id).filter(|id| kept[*id].facts.status == OrderStatus::Paid);
+        let paid = pending
+            .iter()
+            .map(|closing| &closing.id)
+            .filter(|id| kept[*id].facts.status == OrderStatus::Paid);
         let transactions = self.table.paying_transactions(paid.clone()).await?;
         for id in paid {
-            let by = transactions.get(id).map(|transaction| format!(" by {transaction}")).unwrap_or_default();
+            let by = transactions
+                .get(id)
+                .map(|transaction| format!(" by {transaction}"))
+                .unwrap_or_default();
             let why = format!("the order was paid{by} and is pending again: set it to paid, or to cancelled");
             replies.insert(id.clone(), ItemReply::Refused(why));
         }
@@ -98,7 +110,9 @@ impl Reconciler<'_> {
             let local = kept.get(&closing.id)?.facts.status;
             Some((closing.id, local, OrderStatus::Pending))
         }));
-        self.table.set_statuses(&status_changes, "status reported by the shop after a reload").await?;
+        self.table
+            .set_statuses(&status_changes, "status reported by the shop after a reload")
+            .await?;
         Ok(replies)
     }
 
@@ -156,9 +170,10 @@ impl Reconciler<'_> {
                     Some(BegunClose { may_run: true, .. }) => {
                         replies.insert(closing.id.clone(), ItemReply::Later(UNANSWERED));
                     }
-                    Some(BegunClose { deadline, .. }) => {
-                        by_overdue.push(CloseRequest { deadline: *deadline, ..closing })
-                    }
+                    Some(BegunClose { deadline, .. }) => by_overdue.push(CloseRequest {
+                        deadline: *deadline,
+                        ..closing
+                    }),
                     None => by_shop.push(closing),
                 }
             }
@@ -180,12 +195,17 @@ impl Reconciler<'_> {
                 replies.insert(id, ItemReply::Later(UNANSWERED));
             }
         }
-        let by_shop: Vec<_> =
-            by_shop.into_iter().map(|closing| (closing.id, OrderStatus::Pending, OrderStatus::Cancelled)).collect();
+        let by_shop: Vec<_> = by_shop
+            .into_iter()
+            .map(|closing| (closing.id, OrderStatus::Pending, OrderStatus::Cancelled))
+            .collect();
         self.table.set_statuses(&by_shop, "closed by the shop").await?;
         if let Some(begun) = self.begun {
-            let recorded =
-                by_overdue.iter().map(|closing| &closing.id).filter(|id| !replies.contains_key(id)).collect::<Vec<_>>();
+            let recorded = by_overdue
+                .iter()
+                .map(|closing| &closing.id)
+                .filter(|id| !replies.contains_key(id))
+                .collect::<Vec<_>>();
             settle_begun(self.shop, begun, &recorded).await?;
         }
         partial_failure.map_or(Ok(replies), Err)

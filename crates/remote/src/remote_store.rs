@@ -40,7 +40,13 @@ impl RemoteStore {
     #[must_use]
     pub fn new(shop: Arc<dyn OrderBackend>, table: RemoteOrderTable) -> Self {
         let begun = (!shop.remembers_closes()).then(|| table.begun_closes());
-        Self { shop, table, begun, unclear: UnclearOrders::default(), missed: MissedOrders::default() }
+        Self {
+            shop,
+            table,
+            begun,
+            unclear: UnclearOrders::default(),
+            missed: MissedOrders::default(),
+        }
     }
 
     /// Writes the reported orders into Overdue's table, and returns its rows for them, with their payments. `time` is
@@ -84,7 +90,11 @@ impl RemoteStore {
             let ItemReply::Done(mut order) = reply else { continue };
             if order.facts.status != OrderStatus::Pending && order.facts.payable().next().is_some() {
                 // Without a currency, a payment counts as that of a deleted order.
-                order.facts.payments.iter_mut().for_each(|trade| trade.amount.currency.clear());
+                order
+                    .facts
+                    .payments
+                    .iter_mut()
+                    .for_each(|trade| trade.amount.currency.clear());
                 items.insert(id, ItemReply::Done(order));
             }
         }
@@ -103,8 +113,9 @@ impl RemoteStore {
             return;
         }
 
-        for (id, order) in
-            reported.iter().filter(|(id, order)| order.status == OrderStatus::Pending && !refused.contains(*id))
+        for (id, order) in reported
+            .iter()
+            .filter(|(id, order)| order.status == OrderStatus::Pending && !refused.contains(*id))
         {
             let group = self.shop.with_groups(&[close_request(id, order)]);
             if let Some(other) = group.iter().find(|other| refused.contains(&other.id)) {
@@ -118,7 +129,8 @@ impl RemoteStore {
     fn note_unclear(&self, ids: &[OrderId], settled: &Result<Settled, StoreError>) {
         match settled {
             Ok(Settled { verdicts, .. }) => {
-                self.unclear.add(ids.iter().filter(|id| !matches!(verdicts.get(id), Some(Ok(_)))));
+                self.unclear
+                    .add(ids.iter().filter(|id| !matches!(verdicts.get(id), Some(Ok(_)))));
             }
             // A call that fails because of the settings has changed no order.
             Err(StoreError::Misconfigured(_)) => {}
@@ -166,10 +178,16 @@ impl OrderStore for RemoteStore {
         items.extend(separate_new_orders(&*self.shop, &reused_ids, &mut reported).await?);
         items.extend(reused_ids.load_replaced(gone.iter().map(|(id, ..)| id)).await?);
         let kept = self.update_copies(&reported, time, gateway).await?;
-        let reconciler = Reconciler { shop: &*self.shop, table: &self.table, begun: self.begun.as_ref() };
+        let reconciler = Reconciler {
+            shop: &*self.shop,
+            table: &self.table,
+            begun: self.begun.as_ref(),
+        };
         let unresolved = reconciler.agree(&reported, &kept).await?;
         // Orders that no longer exist at the shop must not stay open in Overdue's table.
-        self.table.set_statuses(&gone, "the order has disappeared from the shop").await?;
+        self.table
+            .set_statuses(&gone, "the order has disappeared from the shop")
+            .await?;
         self.load_deleted(&mut items).await?;
         for (id, mut loaded) in kept {
             let facts = &reported[&id];
@@ -260,8 +278,13 @@ impl OrderStore for RemoteStore {
         {
             begun.forget_ended().await?;
         }
-        let Some(OverduePage { ids, next }) = self.shop.overdue(page).await? else { return Ok(None) };
+        let Some(OverduePage { ids, next }) = self.shop.overdue(page).await? else {
+            return Ok(None);
+        };
         // A service lists orders that stay open by design in every round, and each would be loaded again.
-        Ok(Some(OverduePage { ids: self.table.without_waiting(ids).await?, next }))
+        Ok(Some(OverduePage {
+            ids: self.table.without_waiting(ids).await?,
+            next,
+        }))
     }
 }

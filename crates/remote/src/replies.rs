@@ -18,15 +18,33 @@ pub(crate) const LATER: Duration = Duration::from_secs(15);
 
 /// Returns Overdue's copy of an order.
 pub(crate) fn remote_order(id: &OrderId, facts: &ReportedOrder) -> RemoteOrder {
-    let ReportedOrder { status, deadline, created_at, .. } = *facts;
+    let ReportedOrder {
+        status,
+        deadline,
+        created_at,
+        ..
+    } = *facts;
     let (amount, payments) = (facts.amount.clone(), facts.payments.clone());
-    RemoteOrder { id: id.clone(), status, deadline, amount, created_at, payments }
+    RemoteOrder {
+        id: id.clone(),
+        status,
+        deadline,
+        amount,
+        created_at,
+        payments,
+    }
 }
 
 /// Returns the request that records the close of an order as the shop has reported it.
 pub(crate) fn close_request(id: &OrderId, facts: &ReportedOrder) -> CloseRequest {
     let (deadline, revision) = (facts.deadline, Some(facts.revision.clone()));
-    CloseRequest { id: id.clone(), deadline, revision, payments: Vec::new(), recheck: None }
+    CloseRequest {
+        id: id.clone(),
+        deadline,
+        revision,
+        payments: Vec::new(),
+        recheck: None,
+    }
 }
 
 /// Returns the reply for an order that was loaded without a usable state.

@@ -47,7 +47,9 @@ mod tests {
     /// `remove` must take linear time: comparing each of these IDs with every other would take minutes.
     #[test]
     fn as_many_orders_as_fit_are_removed_at_once() {
-        let ids: Vec<OrderId> = (0..ORDERS_MAX).map(|id| OrderId::new(&format!("{id:0128}")).unwrap()).collect();
+        let ids: Vec<OrderId> = (0..ORDERS_MAX)
+            .map(|id| OrderId::new(&format!("{id:0128}")).unwrap())
+            .collect();
         let unclear = UnclearOrders::default();
         unclear.add(ids.iter());
         unclear.remove(&ids[1..]);

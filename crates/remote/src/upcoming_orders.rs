@@ -38,7 +38,12 @@ impl UpcomingOrders {
     #[must_use]
     pub fn new(service: Arc<ShopService>, client: &Client, remind_before: Duration) -> Self {
         let store = RemoteStore::new(service.clone(), RemoteOrderTable::new(client.clone()));
-        Self { service, store, copies: ShopSearch::new(client.clone()), remind_before }
+        Self {
+            service,
+            store,
+            copies: ShopSearch::new(client.clone()),
+            remind_before,
+        }
     }
 
     /// Lists the orders again and again while `is_leader` returns true.
@@ -71,9 +76,13 @@ impl UpcomingOrders {
         let (took, now) = (begun.elapsed(), OffsetDateTime::now_utc());
         listed.retain(|order| !order.deadline.is_past(now));
         for part in listed.chunks(ORDERS_MAX) {
-            let known = self.copies.known(&part.iter().map(|order| &order.id).collect::<Vec<_>>()).await?;
-            let changed =
-                part.iter().filter(|order| known.get(&order.id) != Some(&(OrderStatus::Pending, order.deadline)));
+            let known = self
+                .copies
+                .known(&part.iter().map(|order| &order.id).collect::<Vec<_>>())
+                .await?;
+            let changed = part
+                .iter()
+                .filter(|order| known.get(&order.id) != Some(&(OrderStatus::Pending, order.deadline)));
             let changed: Vec<OrderId> = changed.map(|order| order.id.clone()).collect();
             load_apart(&self.store, &changed).await?;
         }

@@ -18,7 +18,10 @@ pub struct Policy {
 
 impl Policy {
     /// Policy for reconnecting to a server that is down: from a quarter of a second to ten seconds.
-    pub const RECONNECT: Self = Self { initial: Duration::from_millis(250), max: Duration::from_secs(10) };
+    pub const RECONNECT: Self = Self {
+        initial: Duration::from_millis(250),
+        max: Duration::from_secs(10),
+    };
 
     /// Returns the delay before attempt number `attempt` (from 1), without randomisation.
     #[must_use]
@@ -52,14 +55,26 @@ impl Policy {
 /// Changes a delay at random by up to half of itself.
 #[must_use]
 pub fn varied(delay: Duration) -> Duration {
-    Policy { initial: delay, max: delay }.delays().next_delay()
+    Policy {
+        initial: delay,
+        max: delay,
+    }
+    .delays()
+    .next_delay()
 }
 
 /// Changes a delay at random by up to this part of itself (0 to 1).
 #[must_use]
 pub fn varied_by(delay: Duration, part: f64) -> Duration {
-    let policy = Policy { initial: delay, max: delay };
-    Delays(ExponentialBackoff { randomization_factor: part, ..policy.delays().0 }).next_delay()
+    let policy = Policy {
+        initial: delay,
+        max: delay,
+    };
+    Delays(ExponentialBackoff {
+        randomization_factor: part,
+        ..policy.delays().0
+    })
+    .next_delay()
 }
 
 /// Endless sequence of growing delays.
@@ -85,7 +100,10 @@ mod tests {
 
     #[test]
     fn delays_grow_to_the_maximum_and_never_end() {
-        let policy = Policy { initial: Duration::from_millis(100), max: Duration::from_secs(1) };
+        let policy = Policy {
+            initial: Duration::from_millis(100),
+            max: Duration::from_secs(1),
+        };
         let mut delays = policy.delays();
         let within = |delay: Duration, centre_ms: u64| {
             delay >= Duration::from_millis(centre_ms / 2) && delay <= Duration::from_millis(centre_ms * 3 / 2)
@@ -98,7 +116,11 @@ mod tests {
         assert!(within(delays.next_delay(), 100));
         assert_eq!(varied(Duration::ZERO), Duration::ZERO);
         for (attempt, centre_ms) in [(0, 100), (1, 100), (2, 200), (4, 800), (5, 1_000), (u32::MAX, 1_000)] {
-            assert_eq!(policy.nominal(attempt), Duration::from_millis(centre_ms), "attempt {attempt}");
+            assert_eq!(
+                policy.nominal(attempt),
+                Duration::from_millis(centre_ms),
+                "attempt {attempt}"
+            );
             assert!(within(policy.delay(attempt), centre_ms), "attempt {attempt}");
         }
     }

@@ -88,13 +88,21 @@ pub struct Index {
 impl TableName {
     /// Returns the name as SQL.
     pub fn quoted(&self, syntax: Syntax) -> String {
-        self.database.iter().chain([&self.table]).map(|name| syntax.quoted(name)).collect::<Vec<_>>().join(".")
+        self.database
+            .iter()
+            .chain([&self.table])
+            .map(|name| syntax.quoted(name))
+            .collect::<Vec<_>>()
+            .join(".")
     }
 
     /// Returns the name with this database, unless it has one.
     #[must_use]
     pub fn within(&self, database: &str) -> Self {
-        Self { database: Some(self.database.as_deref().unwrap_or(database).to_owned()), table: self.table.clone() }
+        Self {
+            database: Some(self.database.as_deref().unwrap_or(database).to_owned()),
+            table: self.table.clone(),
+        }
     }
 }
 
@@ -120,7 +128,10 @@ impl Table {
 
     /// Returns the columns of the primary key, or none if there is no such key.
     pub fn primary_key(&self) -> &[String] {
-        self.indexes.iter().find(|index| index.is_primary).map_or(&[], |index| &index.columns)
+        self.indexes
+            .iter()
+            .find(|index| index.is_primary)
+            .map_or(&[], |index| &index.columns)
     }
 
     /// Returns true if this column is an integer and the whole primary key.

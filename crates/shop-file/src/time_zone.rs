@@ -10,7 +10,10 @@ pub struct TimeZone(String);
 const CONSTANT_OFFSETS: [(&str, &str); 4] = [
     ("+05:30", "Asia/Kolkata Asia/Calcutta"),
     ("+07:00", "Asia/Bangkok Asia/Jakarta Asia/Ho_Chi_Minh"),
-    ("+08:00", "Asia/Shanghai Asia/Chongqing PRC CTT Asia/Hong_Kong Hongkong Asia/Macau Asia/Taipei Asia/Singapore"),
+    (
+        "+08:00",
+        "Asia/Shanghai Asia/Chongqing PRC CTT Asia/Hong_Kong Hongkong Asia/Macau Asia/Taipei Asia/Singapore",
+    ),
     ("+09:00", "Asia/Tokyo Asia/Seoul"),
 ];
 
@@ -37,7 +40,9 @@ impl TimeZone {
         let minutes = offset.whole_minutes();
         let possible = minutes - DRIFT_MINUTES..=minutes + age_max.whole_minutes();
 
-        let fractional = FRACTIONAL_OFFSETS.into_iter().find(|zone| (zone - minutes).abs() <= DRIFT_MINUTES);
+        let fractional = FRACTIONAL_OFFSETS
+            .into_iter()
+            .find(|zone| (zone - minutes).abs() <= DRIFT_MINUTES);
         let whole = (-12..=14).map(|hours| hours * 60).find(|zone| possible.contains(zone));
         fractional.or(whole).map(Self::of_offset)
     }
@@ -55,7 +60,10 @@ impl TimeZone {
     /// Returns the offset of a named zone that is known to keep it all year.
     pub fn constant_offset(&self) -> Option<&'static str> {
         let is_listed = |names: &str| names.split(' ').any(|name| name.eq_ignore_ascii_case(&self.0));
-        CONSTANT_OFFSETS.into_iter().find(|(_, names)| is_listed(names)).map(|(offset, _)| offset)
+        CONSTANT_OFFSETS
+            .into_iter()
+            .find(|(_, names)| is_listed(names))
+            .map(|(offset, _)| offset)
     }
 }
 
@@ -91,7 +99,13 @@ mod tests {
     fn the_offset_is_found_although_the_order_is_some_minutes_old() {
         let estimate = |offset, age| TimeZone::estimate(Duration::minutes(offset), Duration::minutes(age));
 
-        for (offset, zone) in [(481, "+08:00"), (445, "+08:00"), (0, "+00:00"), (-305, "-05:00"), (329, "+05:30")] {
+        for (offset, zone) in [
+            (481, "+08:00"),
+            (445, "+08:00"),
+            (0, "+00:00"),
+            (-305, "-05:00"),
+            (329, "+05:30"),
+        ] {
             assert_eq!(estimate(offset, 60).unwrap().as_str(), zone);
         }
         assert_eq!((estimate(945, 60), estimate(445, 5)), (None, None));

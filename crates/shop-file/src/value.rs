@@ -145,7 +145,12 @@ impl fmt::Display for Value {
             Self::Typed(value, _) => value.fmt(f),
             Self::Date(date) => date.fmt(f),
             Self::DateTime(time) => {
-                write!(f, "{} {}", time.date(), time.time().replace_nanosecond(0).unwrap_or(time.time()))
+                write!(
+                    f,
+                    "{} {}",
+                    time.date(),
+                    time.time().replace_nanosecond(0).unwrap_or(time.time())
+                )
             }
         }
     }

@@ -34,6 +34,14 @@ pub async fn cancel_in(transaction: &mut PgConnection, id: &OrderId) -> Result<(
         return Err(refusal(transaction, id).await);
     }
     release(transaction, id, OrderStatus::Cancelled).await?;
-    log(transaction, id, Some(OrderStatus::Pending), OrderStatus::Cancelled, "cancelled", None).await?;
+    log(
+        transaction,
+        id,
+        Some(OrderStatus::Pending),
+        OrderStatus::Cancelled,
+        "cancelled",
+        None,
+    )
+    .await?;
     Ok(())
 }

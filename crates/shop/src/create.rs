@@ -99,7 +99,11 @@ pub async fn create_in(transaction: &mut PgConnection, new: &NewOrder) -> Result
         None => check_currency(transaction, new).await?,
     }
     arm(transaction, &new.id, deadline).await?;
-    Ok(Order { id: new.id.clone(), status: OrderStatus::Pending, deadline })
+    Ok(Order {
+        id: new.id.clone(),
+        status: OrderStatus::Pending,
+        deadline,
+    })
 }
 
 /// Checks that the default gateway, where an order without a gateway is paid, accepts the currency.
@@ -137,5 +141,9 @@ async fn insert_order(transaction: &mut PgConnection, new: &NewOrder) -> Result<
     let (deadline, is_view) = inserted.ok_or_else(|| OrderError::Exists(new.id.clone()))?;
 
     let deadline = Deadline::at(deadline);
-    if is_view { stored_deadline(transaction, &new.id, deadline).await } else { Ok(deadline) }
+    if is_view {
+        stored_deadline(transaction, &new.id, deadline).await
+    } else {
+        Ok(deadline)
+    }
 }

@@ -33,10 +33,16 @@ pub async fn extend_in(
 ) -> Result<Deadline, OrderError> {
     let (deadline, now) = lock_pending(transaction, id).await?;
     if deadline.is_past(now) {
-        return Err(OrderError::Overdue { id: id.clone(), deadline });
+        return Err(OrderError::Overdue {
+            id: id.clone(),
+            deadline,
+        });
     }
     if to <= deadline {
-        return Err(OrderError::NotLater { id: id.clone(), deadline });
+        return Err(OrderError::NotLater {
+            id: id.clone(),
+            deadline,
+        });
     }
     if to.remaining(now) > PAYMENT_TIMEOUT_MAX {
         return Err(OrderError::BadTimeout);
@@ -48,7 +54,15 @@ pub async fn extend_in(
     }
 
     let reason = format!("extended from {deadline} to {to}: {reason}");
-    log(transaction, id, Some(OrderStatus::Pending), OrderStatus::Pending, &reason, operator).await?;
+    log(
+        transaction,
+        id,
+        Some(OrderStatus::Pending),
+        OrderStatus::Pending,
+        &reason,
+        operator,
+    )
+    .await?;
     Ok(to)
 }
 
@@ -100,7 +114,10 @@ pub async fn make_due_in(
 
     // The key keeps a late payment from reviving the order.
     let key = format!("close-request:{id}:{}", Deadline::at(now));
-    let (reason, pending) = (format!("to be closed at once (was due {deadline}): {reason}"), OrderStatus::Pending);
+    let (reason, pending) = (
+        format!("to be closed at once (was due {deadline}): {reason}"),
+        OrderStatus::Pending,
+    );
     log_with_key(transaction, id, Some(pending), pending, &reason, operator, Some(&key)).await?;
 
     arm(transaction, id, due).await?;
@@ -110,7 +127,10 @@ pub async fn make_due_in(
 /// Checks the time that a customer has to pay, and returns it in microseconds.
 pub(crate) fn timeout_us(payment_timeout: Duration) -> Result<i64, OrderError> {
     let is_valid = (Duration::from_millis(1)..=PAYMENT_TIMEOUT_MAX).contains(&payment_timeout);
-    i64::try_from(payment_timeout.as_micros()).ok().filter(|_| is_valid).ok_or(OrderError::BadTimeout)
+    i64::try_from(payment_timeout.as_micros())
+        .ok()
+        .filter(|_| is_valid)
+        .ok_or(OrderError::BadTimeout)
 }
 
 /// Locks a pending order. Returns its deadline and the database's time.
@@ -152,7 +172,10 @@ pub(crate) async fn stored_deadline(
     written: Deadline,
 ) -> Result<Deadline, OrderError> {
     let read = "select greatest(least(payment_deadline, '9000-01-01Z'), '2000-01-01Z') from orders where id = $1";
-    let stored: Option<OffsetDateTime> = sqlx::query_scalar(read).bind(id.as_str()).fetch_optional(transaction).await?;
+    let stored: Option<OffsetDateTime> = sqlx::query_scalar(read)
+        .bind(id.as_str())
+        .fetch_optional(transaction)
+        .await?;
 
     match stored {
         Some(stored) if (stored - written.instant()).abs() < PRECISION => Ok(Deadline::at(stored)),

@@ -162,11 +162,18 @@ impl OrderError {
 /// Converts the error of a statement that sets a deadline.
 pub(crate) fn deadline_error(error: sqlx::Error) -> OrderError {
     // `feature_not_supported`: "cannot update column … of view", "cannot insert into column … of view".
-    if has_code(&error, "0A000") { OrderError::DeadlineComputed } else { error.into() }
+    if has_code(&error, "0A000") {
+        OrderError::DeadlineComputed
+    } else {
+        error.into()
+    }
 }
 
 pub(crate) fn has_code(error: &sqlx::Error, code: &str) -> bool {
-    error.as_database_error().and_then(|error| error.code()).is_some_and(|found| found == code)
+    error
+        .as_database_error()
+        .and_then(|error| error.code())
+        .is_some_and(|found| found == code)
 }
 
 /// Finds out why a statement that needs a pending order before its deadline has matched no row: reads the order again,
@@ -190,14 +197,23 @@ pub(crate) async fn refusal(transaction: &mut PgConnection, id: &OrderId) -> Ord
         [] => OrderError::Unknown(id.clone()),
         [(status, deadline, now)] => match status.parse() {
             Ok(OrderStatus::Pending) => match compare_clocks(*now, OffsetDateTime::now_utc()) {
-                Ok(()) => OrderError::Overdue { id: id.clone(), deadline: Deadline::at(*deadline) },
+                Ok(()) => OrderError::Overdue {
+                    id: id.clone(),
+                    deadline: Deadline::at(*deadline),
+                },
                 // The clocks of database and process differ, so the order may not be overdue at all. The fault is
                 // reported as an error of the database, because clients retry those. `Encode` only carries the text.
                 Err(difference) => OrderError::Database(sqlx::Error::Encode(difference.into())),
             },
             Ok(status) => OrderError::NotPending { id: id.clone(), status },
-            Err(_) => OrderError::OtherStatus { id: id.clone(), status: status.clone() },
+            Err(_) => OrderError::OtherStatus {
+                id: id.clone(),
+                status: status.clone(),
+            },
         },
-        _ => OrderError::DuplicateRows { relation: "orders", key: id.to_string() },
+        _ => OrderError::DuplicateRows {
+            relation: "orders",
+            key: id.to_string(),
+        },
     }
 }

@@ -52,14 +52,33 @@ pub(crate) async fn log_with_key(
 /// Disables the log row and the timeout that the trigger `order_moved` writes for manual changes of `orders`, until the
 /// transaction ends. Call it if the caller logs the change itself.
 pub(crate) async fn suppress_log_trigger(transaction: &mut PgConnection) -> Result<(), sqlx::Error> {
-    sqlx::query("select set_config('overdue.writes_log', 'on', true)").execute(transaction).await.map(drop)
+    sqlx::query("select set_config('overdue.writes_log', 'on', true)")
+        .execute(transaction)
+        .await
+        .map(drop)
 }
 
 /// Row of `order_log`: `at`, both statuses, `reason`, `actor`, `operator_type`, `operator`.
-pub(crate) type LogTuple = (OffsetDateTime, Option<String>, String, String, String, Option<String>, Option<String>);
+pub(crate) type LogTuple = (
+    OffsetDateTime,
+    Option<String>,
+    String,
+    String,
+    String,
+    Option<String>,
+    Option<String>,
+);
 
 impl From<LogTuple> for LogRow {
     fn from((at, from_status, to_status, reason, actor, operator_type, operator): LogTuple) -> Self {
-        Self { at, from_status, to_status, reason, actor, operator_type, operator }
+        Self {
+            at,
+            from_status,
+            to_status,
+            reason,
+            actor,
+            operator_type,
+            operator,
+        }
     }
 }

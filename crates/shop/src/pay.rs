@@ -41,10 +41,27 @@ pub async fn pay_in(
     .bind(transaction_id)
     .fetch_optional(&mut *transaction)
     .await?;
-    let Some((paid_at, amount_minor, currency)) = paid else { return Err(refusal(transaction, id).await) };
+    let Some((paid_at, amount_minor, currency)) = paid else {
+        return Err(refusal(transaction, id).await);
+    };
     release(transaction, id, OrderStatus::Paid).await?;
-    log(transaction, id, Some(OrderStatus::Pending), OrderStatus::Paid, "paid", None).await?;
-    let event = OrderPaid { order: id, paid_at, transaction_id, amount_minor, currency: &currency, actor: ACTOR };
+    log(
+        transaction,
+        id,
+        Some(OrderStatus::Pending),
+        OrderStatus::Paid,
+        "paid",
+        None,
+    )
+    .await?;
+    let event = OrderPaid {
+        order: id,
+        paid_at,
+        transaction_id,
+        amount_minor,
+        currency: &currency,
+        actor: ACTOR,
+    };
     announce_paid(transaction, &event).await?;
     Ok(())
 }

@@ -94,11 +94,23 @@ pub async fn accept_rest_in(
     payment.record_trade(transaction, id).await?;
     let paid_minor = rest_minor.or(payment.amount_minor);
     let paid = match (paid_minor, &payment.currency) {
-        (Some(minor), Some(currency)) => Money { minor, currency: currency.clone() }.readable(),
+        (Some(minor), Some(currency)) => Money {
+            minor,
+            currency: currency.clone(),
+        }
+        .readable(),
         _ => "of an amount that the gateway did not report".to_owned(),
     };
     let reason = format!("payment {paid} accepted: {}", decision.reason);
-    log(transaction, id, Some(OrderStatus::Pending), OrderStatus::Paid, &reason, decision.operator.as_ref()).await?;
+    log(
+        transaction,
+        id,
+        Some(OrderStatus::Pending),
+        OrderStatus::Paid,
+        &reason,
+        decision.operator.as_ref(),
+    )
+    .await?;
     let event = OrderPaid {
         order: id,
         paid_at,
@@ -119,7 +131,12 @@ pub async fn accept_or_keep(
     rest_minor: Option<i64>,
 ) -> Result<(), OrderError> {
     let already_paid = match accept_rest(connection, id, decision, rest_minor).await {
-        Err(error @ OrderError::NotPending { status: OrderStatus::Paid, .. }) => error,
+        Err(
+            error @ OrderError::NotPending {
+                status: OrderStatus::Paid,
+                ..
+            },
+        ) => error,
         accepted => return accepted,
     };
 
@@ -146,16 +163,20 @@ pub async fn keep_payment(
     let payment = WaitingPayment::find(&mut transaction, id, decision.payment.as_deref(), true).await?;
     payment.check_rest(rest_minor)?;
 
-    let note = decision
-        .operator
-        .as_ref()
-        .map_or_else(|| decision.reason.clone(), |by| format!("{} ({} {})", decision.reason, by.kind, by.name));
+    let note = decision.operator.as_ref().map_or_else(
+        || decision.reason.clone(),
+        |by| format!("{} ({} {})", decision.reason, by.kind, by.name),
+    );
     payment.accept(&mut transaction, &note).await?;
 
     if status.as_deref() == Some(OrderStatus::Pending.as_str()) {
         let request = "update refunds set recheck_at = clock_timestamp(), amount_minor = coalesce($2, amount_minor)
                        where refund_no = $1";
-        sqlx::query(request).bind(&payment.refund_no).bind(rest_minor).execute(&mut *transaction).await?;
+        sqlx::query(request)
+            .bind(&payment.refund_no)
+            .bind(rest_minor)
+            .execute(&mut *transaction)
+            .await?;
     }
 
     transaction.commit().await?;
@@ -186,10 +207,16 @@ pub async fn return_payment_in(
     let payment = WaitingPayment::find(transaction, id, decision.payment.as_deref(), false).await?;
     let is_known = payment.transaction_id.is_some() && payment.amount_minor.is_some() && payment.currency.is_some();
     if !is_known || payment.went_back || payment.pays_other_order {
-        return Err(OrderError::IncompletePayment { id: id.clone(), refund_no: payment.refund_no });
+        return Err(OrderError::IncompletePayment {
+            id: id.clone(),
+            refund_no: payment.refund_no,
+        });
     }
 
-    let by = decision.operator.as_ref().map_or(String::new(), |by| format!(" by {} {}", by.kind, by.name));
+    let by = decision
+        .operator
+        .as_ref()
+        .map_or(String::new(), |by| format!(" by {} {}", by.kind, by.name));
     sqlx::query(include_str!("return_payment.sql"))
         .bind(&payment.refund_no)
         .bind(by)
@@ -222,7 +249,10 @@ async fn lock(transaction: &mut PgConnection, id: &OrderId) -> Result<Option<Str
             .fetch_all(transaction)
             .await?;
     if statuses.len() > 1 {
-        return Err(OrderError::DuplicateRows { relation: "orders", key: id.to_string() });
+        return Err(OrderError::DuplicateRows {
+            relation: "orders",
+            key: id.to_string(),
+        });
     }
     Ok(statuses.pop())
 }

@@ -41,10 +41,22 @@ pub async fn reopen(
     let quantities: BTreeMap<&str, i64> = quantities.iter().map(|(sku, count)| (sku.as_str(), *count)).collect();
     reserve(&mut transaction, &quantities).await?;
     let reason = format!("opened again, to be paid by {deadline}: {reason}");
-    log(&mut transaction, id, Some(OrderStatus::Closed), OrderStatus::Pending, &reason, operator).await?;
+    log(
+        &mut transaction,
+        id,
+        Some(OrderStatus::Closed),
+        OrderStatus::Pending,
+        &reason,
+        operator,
+    )
+    .await?;
     arm(&mut transaction, id, deadline).await?;
     transaction.commit().await?;
-    Ok(Order { id: id.clone(), status: OrderStatus::Pending, deadline })
+    Ok(Order {
+        id: id.clone(),
+        status: OrderStatus::Pending,
+        deadline,
+    })
 }
 
 async fn set_pending(transaction: &mut PgConnection, id: &OrderId, timeout_us: i64) -> Result<Deadline, OrderError> {
@@ -68,7 +80,10 @@ async fn set_pending(transaction: &mut PgConnection, id: &OrderId, timeout_us: i
         // `refusal` is written for changes that need a pending order, so it reports any pending order as `Overdue`.
         // Here the fault is that the order is not closed.
         None => Err(match refusal(transaction, id).await {
-            OrderError::Overdue { id, .. } => OrderError::NotClosed { id, status: OrderStatus::Pending },
+            OrderError::Overdue { id, .. } => OrderError::NotClosed {
+                id,
+                status: OrderStatus::Pending,
+            },
             OrderError::NotPending { id, status } => OrderError::NotClosed { id, status },
             other => other,
         }),
@@ -95,5 +110,10 @@ async fn check_trades(transaction: &mut PgConnection, id: &OrderId) -> Result<()
     .bind(id.as_str())
     .fetch_optional(transaction)
     .await?;
-    gateway.map_or(Ok(()), |gateway| Err(OrderError::TradeGone { id: id.clone(), gateway }))
+    gateway.map_or(Ok(()), |gateway| {
+        Err(OrderError::TradeGone {
+            id: id.clone(),
+            gateway,
+        })
+    })
 }

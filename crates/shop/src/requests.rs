@@ -58,7 +58,10 @@ impl<'a> Change<'a> {
         if request.is_some_and(|request| request.changed) {
             return Ok(None);
         }
-        Ok(Some(Self { transaction: connection.begin().await?, request }))
+        Ok(Some(Self {
+            transaction: connection.begin().await?,
+            request,
+        }))
     }
 
     /// Returns the connection on which the change must be made.
@@ -109,7 +112,11 @@ pub async fn claim_request(
     .fetch_optional(&mut *connection)
     .await?;
     if let Some((claim, changed)) = claimed {
-        return Ok(Claim::Claimed(Request { key: key.to_owned(), claim, changed }));
+        return Ok(Claim::Claimed(Request {
+            key: key.to_owned(),
+            claim,
+            changed,
+        }));
     }
     let stored: Option<(String, Option<i32>, Option<String>)> =
         sqlx::query_as("select fingerprint, status, body from api_requests where key = $1")
@@ -118,7 +125,10 @@ pub async fn claim_request(
             .await?;
     Ok(match stored {
         Some((stored, ..)) if stored != fingerprint => Claim::OtherRequest,
-        Some((_, Some(status), Some(body))) => Claim::Done { status: u16::try_from(status).unwrap_or(500), body },
+        Some((_, Some(status), Some(body))) => Claim::Done {
+            status: u16::try_from(status).unwrap_or(500),
+            body,
+        },
         // Another caller is executing the request, or its row was deleted at this moment.
         _ => Claim::InFlight,
     })

@@ -44,8 +44,10 @@ pub async fn orders_like(
     count_max: i64,
 ) -> Result<Vec<OrderLine>, sqlx::Error> {
     let statement = format!("{LINE} where orders.id = $1");
-    let found: Option<OrderLine> =
-        sqlx::query_as(sqlx::AssertSqlSafe(statement)).bind(prefix).fetch_optional(&mut *connection).await?;
+    let found: Option<OrderLine> = sqlx::query_as(sqlx::AssertSqlSafe(statement))
+        .bind(prefix)
+        .fetch_optional(&mut *connection)
+        .await?;
     if let Some(line) = found {
         return Ok(vec![line]);
     }
@@ -56,7 +58,11 @@ pub async fn orders_like(
         r#"{LINE} where orders.id collate "C" >= $1 and orders.id collate "C" < $1 || chr(1114111)
            order by orders.id collate "C" limit $2"#
     );
-    sqlx::query_as(sqlx::AssertSqlSafe(statement)).bind(prefix).bind(count_max).fetch_all(connection).await
+    sqlx::query_as(sqlx::AssertSqlSafe(statement))
+        .bind(prefix)
+        .bind(count_max)
+        .fetch_all(connection)
+        .await
 }
 
 /// Returns orders that are pending past their deadline, the earliest deadline first.
@@ -65,5 +71,8 @@ pub async fn overdue_orders(connection: &mut PgConnection, count_max: i64) -> Re
         "{LINE} where status = 'pending' and orders.payment_deadline <= statement_timestamp()
          order by orders.payment_deadline limit $1"
     );
-    sqlx::query_as(sqlx::AssertSqlSafe(statement)).bind(count_max).fetch_all(connection).await
+    sqlx::query_as(sqlx::AssertSqlSafe(statement))
+        .bind(count_max)
+        .fetch_all(connection)
+        .await
 }

@@ -36,8 +36,10 @@ pub async fn stored_id(connection: &mut PgConnection, id: &OrderId) -> Result<Or
     if id.other_spellings().is_empty() {
         return Ok(id.clone());
     }
-    let stored: String =
-        sqlx::query_scalar("select overdue_order_id($1)").bind(id.as_str()).fetch_one(connection).await?;
+    let stored: String = sqlx::query_scalar("select overdue_order_id($1)")
+        .bind(id.as_str())
+        .fetch_one(connection)
+        .await?;
     Ok(OrderId::new(&stored).unwrap_or_else(|_| id.clone()))
 }
 
@@ -47,7 +49,12 @@ pub async fn show(connection: &mut PgConnection, id: &OrderId) -> Result<OrderVi
     let row = match rows.as_slice() {
         [] => return Err(OrderError::Unknown(id.clone())),
         [row] => row,
-        _ => return Err(OrderError::DuplicateRows { relation: "orders", key: id.to_string() }),
+        _ => {
+            return Err(OrderError::DuplicateRows {
+                relation: "orders",
+                key: id.to_string(),
+            });
+        }
     };
     let payments: Vec<PaymentRow> = row.try_get("payments")?;
     let items: Vec<(String, i64)> = row.try_get("items")?;
@@ -65,7 +72,10 @@ pub async fn show(connection: &mut PgConnection, id: &OrderId) -> Result<OrderVi
         closed_at: row.try_get("closed_at")?,
         transaction_id: row.try_get("transaction_id")?,
         payments: payments.into_iter().map(PaymentView::from).collect(),
-        items: items.into_iter().map(|(sku, quantity)| Item { sku, quantity }).collect(),
+        items: items
+            .into_iter()
+            .map(|(sku, quantity)| Item { sku, quantity })
+            .collect(),
         log: log.into_iter().map(LogRow::from).collect(),
     })
 }
@@ -86,6 +96,16 @@ type PaymentRow = (
 impl From<PaymentRow> for PaymentView {
     fn from(row: PaymentRow) -> Self {
         let (gateway, trade_no, prepay, state, transaction_id, begun_at, paid_at, ask_at, refund) = row;
-        Self { gateway, trade_no, prepay, state, transaction_id, refund, begun_at, paid_at, ask_at }
+        Self {
+            gateway,
+            trade_no,
+            prepay,
+            state,
+            transaction_id,
+            refund,
+            begun_at,
+            paid_at,
+            ask_at,
+        }
     }
 }

@@ -50,9 +50,16 @@ async fn add_to_existing(
     let mut transaction = connection.begin().await?;
 
     let lock = "select from inventory where sku_id = $1 for no key update";
-    let rows = sqlx::query(lock).bind(sku).execute(&mut *transaction).await?.rows_affected();
+    let rows = sqlx::query(lock)
+        .bind(sku)
+        .execute(&mut *transaction)
+        .await?
+        .rows_affected();
     if rows > 1 {
-        sqlx::query("select overdue_refuse_copy('inventory', $1)").bind(sku).execute(&mut *transaction).await?;
+        sqlx::query("select overdue_refuse_copy('inventory', $1)")
+            .bind(sku)
+            .execute(&mut *transaction)
+            .await?;
     }
 
     let stock = sqlx::query_as(
@@ -115,15 +122,26 @@ pub(crate) async fn reserve(
     .fetch_all(&mut *transaction)
     .await?;
     // `inventory` may be a view that shows a SKU twice. The rows are sorted, so duplicates are neighbours.
-    if let Some((sku, _)) = stock.windows(2).find(|two| two[0].0 == two[1].0).and_then(|two| two.first()) {
-        return Err(OrderError::DuplicateRows { relation: "inventory", key: sku.clone() });
+    if let Some((sku, _)) = stock
+        .windows(2)
+        .find(|two| two[0].0 == two[1].0)
+        .and_then(|two| two.first())
+    {
+        return Err(OrderError::DuplicateRows {
+            relation: "inventory",
+            key: sku.clone(),
+        });
     }
     let stock: BTreeMap<String, i64> = stock.into_iter().collect();
     for (&sku, &wanted) in quantities {
         match stock.get(sku) {
             None => return Err(OrderError::UnknownSku(sku.to_owned())),
             Some(&available) if available < wanted => {
-                return Err(OrderError::NotEnoughStock { sku: sku.to_owned(), wanted, available });
+                return Err(OrderError::NotEnoughStock {
+                    sku: sku.to_owned(),
+                    wanted,
+                    available,
+                });
             }
             Some(_) => {}
         }
@@ -149,7 +167,11 @@ async fn require_written(
 ) -> Result<(), sqlx::Error> {
     if written.len() < wanted.len() {
         let refuse = "select overdue_require_stock_written($1, $2)";
-        sqlx::query(refuse).bind(wanted).bind(written).execute(transaction).await?;
+        sqlx::query(refuse)
+            .bind(wanted)
+            .bind(written)
+            .execute(transaction)
+            .await?;
     }
     Ok(())
 }
@@ -164,6 +186,10 @@ pub(crate) async fn release(transaction: &mut PgConnection, id: &OrderId, to: Or
          {RELEASE_STOCK}
          released as (select from unwritten) select from released"
     );
-    sqlx::query(AssertSqlSafe(release)).bind(id.as_str()).bind(to.as_str()).execute(transaction).await?;
+    sqlx::query(AssertSqlSafe(release))
+        .bind(id.as_str())
+        .bind(to.as_str())
+        .execute(transaction)
+        .await?;
     Ok(())
 }

@@ -69,7 +69,13 @@ pub async fn timer_summary(connection: &mut PgConnection, prefix: &str) -> Resul
     .fetch_one(connection)
     .await?;
     let seconds = |value: f64| Duration::try_from_secs_f64(value).unwrap_or_default();
-    Ok(TimerSummary { armed, fired, cancelled, p50: seconds(p50), p99: seconds(p99) })
+    Ok(TimerSummary {
+        armed,
+        fired,
+        cancelled,
+        p50: seconds(p50),
+        p99: seconds(p99),
+    })
 }
 
 /// Returns the number of orders by status whose IDs begin with `prefix`.
@@ -84,7 +90,11 @@ pub async fn counts(connection: &mut PgConnection, prefix: &str) -> Result<Count
             .bind(prefix)
             .fetch_one(connection)
             .await?;
-    let of = |status: OrderStatus| rows.iter().find(|(name, _)| name == status.as_str()).map_or(0, |(_, count)| *count);
+    let of = |status: OrderStatus| {
+        rows.iter()
+            .find(|(name, _)| name == status.as_str())
+            .map_or(0, |(_, count)| *count)
+    };
     Ok(Counts {
         pending: of(OrderStatus::Pending),
         paid: of(OrderStatus::Paid),
@@ -127,6 +137,13 @@ pub async fn summary(connection: &mut PgConnection, prefix: &str) -> Result<Summ
     .fetch_one(&mut *connection)
     .await?;
     let seconds = |value: f64| Duration::try_from_secs_f64(value).unwrap_or_default();
-    let lateness = Lateness { p50: seconds(p50), p99: seconds(p99) };
-    Ok(Summary { counts: counts(connection, prefix).await?, lateness, sold })
+    let lateness = Lateness {
+        p50: seconds(p50),
+        p99: seconds(p99),
+    };
+    Ok(Summary {
+        counts: counts(connection, prefix).await?,
+        lateness,
+        sold,
+    })
 }

@@ -11,7 +11,14 @@ use crate::{LogRow, OrderError, TimelineEntry};
 const TIMERS_MAX: usize = 100;
 
 /// Number, gateway, reason, start, end and resolution of a row of `refunds`.
-type RefundRow = (String, String, String, OffsetDateTime, Option<OffsetDateTime>, Option<String>);
+type RefundRow = (
+    String,
+    String,
+    String,
+    OffsetDateTime,
+    Option<OffsetDateTime>,
+    Option<String>,
+);
 
 /// Returns the history of an order, the oldest event first: its log, trades that a gateway did not find, refunds, and
 /// the timers with its ID as the subject. Returns [`OrderError::Unknown`] if there is neither an event nor such an
@@ -45,14 +52,27 @@ pub async fn timeline(connection: &mut PgConnection, id: &OrderId) -> Result<Vec
     .fetch_all(&mut *connection)
     .await?;
     for (refund_no, gateway, reason, created_at, succeeded_at, resolution) in refunds {
-        entries.push(of_gateway(created_at, "refund recorded", format!("{refund_no}: {reason}"), &gateway));
+        entries.push(of_gateway(
+            created_at,
+            "refund recorded",
+            format!("{refund_no}: {reason}"),
+            &gateway,
+        ));
         entries.extend(succeeded_at.map(|at| match resolution {
             Some(how) => of_gateway(at, "entry resolved", format!("{refund_no}: {how}"), "overdue"),
             None => of_gateway(at, "refund succeeded", refund_no, &gateway),
         }));
     }
-    let filter = TimerFilter { subject: Some(id.to_string()), ..TimerFilter::default() };
-    entries.extend(outbox::timers(connection, &filter, TIMERS_MAX).await?.into_iter().map(of_timer));
+    let filter = TimerFilter {
+        subject: Some(id.to_string()),
+        ..TimerFilter::default()
+    };
+    entries.extend(
+        outbox::timers(connection, &filter, TIMERS_MAX)
+            .await?
+            .into_iter()
+            .map(of_timer),
+    );
     if entries.is_empty() {
         // An order that the shop's own code created may have no log. `show` is called only for its error, which
         // distinguishes an unknown order from one without history.
@@ -69,8 +89,16 @@ fn of_log(row: LogRow) -> TimelineEntry {
         (Some("pending"), "pending") => "deadline moved",
         (Some(_), status) => status,
     };
-    let operator = row.operator.map(|name| [row.operator_type.unwrap_or_default(), name].join(" "));
-    TimelineEntry { at: row.at, what: what.to_owned(), detail: row.reason, actor: row.actor, operator }
+    let operator = row
+        .operator
+        .map(|name| [row.operator_type.unwrap_or_default(), name].join(" "));
+    TimelineEntry {
+        at: row.at,
+        what: what.to_owned(),
+        detail: row.reason,
+        actor: row.actor,
+        operator,
+    }
 }
 
 fn of_timer(timer: Timer) -> TimelineEntry {
@@ -81,9 +109,21 @@ fn of_timer(timer: Timer) -> TimelineEntry {
         TimerState::Fired | TimerState::Cancelled => format!("{kind}, was due at {due} (revision {revision})"),
     };
     let (what, actor) = (format!("timer {}", timer.state), "timers".to_owned());
-    TimelineEntry { at: timer.fired_at.unwrap_or(timer.changed_at), what, detail, actor, operator: None }
+    TimelineEntry {
+        at: timer.fired_at.unwrap_or(timer.changed_at),
+        what,
+        detail,
+        actor,
+        operator: None,
+    }
 }
 
 fn of_gateway(at: OffsetDateTime, what: &str, detail: String, gateway: &str) -> TimelineEntry {
-    TimelineEntry { at, what: what.to_owned(), detail, actor: gateway.to_owned(), operator: None }
+    TimelineEntry {
+        at,
+        what: what.to_owned(),
+        detail,
+        actor: gateway.to_owned(),
+        operator: None,
+    }
 }

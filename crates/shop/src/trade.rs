@@ -40,8 +40,10 @@ pub async fn begin_prepay(
     gateway: &str,
     trade_no: Option<&str>,
 ) -> Result<(), OrderError> {
-    let begin =
-        sqlx::query("select overdue_begin_payment($1, $2, $3)").bind(order.as_str()).bind(gateway).bind(trade_no);
+    let begin = sqlx::query("select overdue_begin_payment($1, $2, $3)")
+        .bind(order.as_str())
+        .bind(gateway)
+        .bind(trade_no);
 
     // Without a savepoint, an error would abort the caller's transaction, and its reason could not be read.
     let begun = if connection.is_in_transaction() {

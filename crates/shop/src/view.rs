@@ -139,7 +139,10 @@ impl Serialize for OrderView {
         order.serialize_field("status", &self.status)?;
         order.serialize_field("amount_minor", &self.amount_minor)?;
         order.serialize_field("currency", &self.currency)?;
-        order.serialize_field("payment_deadline", &self.has_deadline.then(|| text(self.payment_deadline)))?;
+        order.serialize_field(
+            "payment_deadline",
+            &self.has_deadline.then(|| text(self.payment_deadline)),
+        )?;
         order.serialize_field("overdue", &self.overdue)?;
         order.serialize_field("created_at", &text(self.created_at))?;
         order.serialize_field("paid_at", &self.paid_at.map(text))?;

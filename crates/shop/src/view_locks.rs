@@ -13,7 +13,10 @@ pub(crate) async fn lock_behind_views(transaction: &mut PgConnection, id: &Order
     }
 
     let lock_order = "select (status = 'pending') is true from orders where id = $1 for no key update";
-    let is_pending = sqlx::query_scalar(lock_order).bind(id.as_str()).fetch_optional(&mut *transaction).await?;
+    let is_pending = sqlx::query_scalar(lock_order)
+        .bind(id.as_str())
+        .fetch_optional(&mut *transaction)
+        .await?;
 
     if is_pending == Some(true) {
         let lock_stock = "select from inventory where sku_id in (select sku_id from order_items where order_id = $1)

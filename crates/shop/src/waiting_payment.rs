@@ -29,7 +29,10 @@ impl WaitingPayment {
         number: Option<&str>,
         accepts: bool,
     ) -> Result<Self, OrderError> {
-        let find = sqlx::query(include_str!("waiting_payment.sql")).bind(id.as_str()).bind(number).bind(accepts);
+        let find = sqlx::query(include_str!("waiting_payment.sql"))
+            .bind(id.as_str())
+            .bind(number)
+            .bind(accepts);
 
         match find.fetch_all(transaction).await?.as_slice() {
             [] => Err(OrderError::NoWaitingPayment(id.clone())),
@@ -45,8 +48,14 @@ impl WaitingPayment {
                 combined: row.try_get("combined")?,
             }),
             rows => {
-                let payments = rows.iter().map(|row| row.try_get("refund_no")).collect::<Result<_, _>>()?;
-                Err(OrderError::SeveralWaitingPayments { id: id.clone(), payments })
+                let payments = rows
+                    .iter()
+                    .map(|row| row.try_get("refund_no"))
+                    .collect::<Result<_, _>>()?;
+                Err(OrderError::SeveralWaitingPayments {
+                    id: id.clone(),
+                    payments,
+                })
             }
         }
     }
@@ -66,7 +75,12 @@ impl WaitingPayment {
                           resolution = 'accepted', problem = concat_ws('; ', problem, 'accepted by hand: ' || $2)
                       where refund_no = $1";
 
-        sqlx::query(accept).bind(&self.refund_no).bind(note).execute(transaction).await.map(drop)
+        sqlx::query(accept)
+            .bind(&self.refund_no)
+            .bind(note)
+            .execute(transaction)
+            .await
+            .map(drop)
     }
 
     /// Records the trade as paid or, without a transaction ID, as closed, so that it is not queried again.

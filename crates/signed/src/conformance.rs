@@ -42,7 +42,11 @@ impl Check {
     #[must_use]
     pub fn of(name: &str, rule: &str, outcome: Result<(), String>) -> Self {
         let verdict = outcome.map_or_else(Verdict::Failed, |()| Verdict::Passed);
-        Self { name: name.to_owned(), rule: rule.to_owned(), verdict }
+        Self {
+            name: name.to_owned(),
+            rule: rule.to_owned(),
+            verdict,
+        }
     }
 }
 
@@ -123,23 +127,49 @@ impl Caller {
         };
         let age = if let Defect::Age(seconds) = defect { *seconds } else { 0 };
         let timestamp = (self.environment.clock.now().unix_timestamp() - age).to_string();
-        let first_line = if let Defect::OtherPath(path) = defect { format!("{method} {path}") } else { first_line };
-        let signed_body = if *defect == Defect::OtherBody { b"{\"ids\":[]}" } else { body };
-        let signing_secret =
-            if *defect == Defect::WrongSecret { b"another secret, which nobody shares" } else { secret };
-        let key_id = if *defect == Defect::OtherKeyId { "another" } else { &self.key_id };
+        let first_line = if let Defect::OtherPath(path) = defect {
+            format!("{method} {path}")
+        } else {
+            first_line
+        };
+        let signed_body = if *defect == Defect::OtherBody {
+            b"{\"ids\":[]}"
+        } else {
+            body
+        };
+        let signing_secret = if *defect == Defect::WrongSecret {
+            b"another secret, which nobody shares"
+        } else {
+            secret
+        };
+        let key_id = if *defect == Defect::OtherKeyId {
+            "another"
+        } else {
+            &self.key_id
+        };
         if *defect != Defect::Unsigned {
             let signature = hmac_signature(signing_secret, &first_line, &timestamp, &nonce, signed_body);
             request = with_signature(request, key_id, &timestamp, &nonce, &signature);
         }
         let request = request.body(body.to_vec()).map_err(|error| text(&error))?;
-        let response = self.environment.transport.send(request).await.map_err(|fault| text(&fault))?;
+        let response = self
+            .environment
+            .transport
+            .send(request)
+            .await
+            .map_err(|fault| text(&fault))?;
         let status = response.status().as_u16();
         let secrets = Secrets::new(&self.key_id, &self.secret, None).ok_or("the secret must have 32 bytes or more")?;
         let status_and_nonce = format!("{status} {nonce}");
         let now = self.environment.clock.now();
-        let signed = secrets.verify(response.headers(), &status_and_nonce, response.body(), now).map(str::to_owned);
-        Ok(Answer { status, signed: signed.map_err(|bad| bad.to_string()), body: response.into_body() })
+        let signed = secrets
+            .verify(response.headers(), &status_and_nonce, response.body(), now)
+            .map(str::to_owned);
+        Ok(Answer {
+            status,
+            signed: signed.map_err(|bad| bad.to_string()),
+            body: response.into_body(),
+        })
     }
 }
 
@@ -148,16 +178,44 @@ impl Caller {
 pub async fn signature_checks(caller: &Caller, method: &Method, path: &str, body: &[u8], accepted: u16) -> Vec<Check> {
     let cases = [
         ("unsigned", "an unsigned request is rejected with 401", Defect::Unsigned),
-        ("wrong_secret", "a request signed with another secret is rejected with 401", Defect::WrongSecret),
-        ("other_key_id", "a request that names an unknown secret is rejected with 401", Defect::OtherKeyId),
-        ("stale", "a request signed ten minutes ago is rejected with 401", Defect::Age(600)),
-        ("from_the_future", "a request signed ten minutes in the future is rejected with 401", Defect::Age(-600)),
-        ("other_path", "a signature for another path is rejected with 401", Defect::OtherPath("/elsewhere".to_owned())),
-        ("other_body", "a signature for another body is rejected with 401", Defect::OtherBody),
+        (
+            "wrong_secret",
+            "a request signed with another secret is rejected with 401",
+            Defect::WrongSecret,
+        ),
+        (
+            "other_key_id",
+            "a request that names an unknown secret is rejected with 401",
+            Defect::OtherKeyId,
+        ),
+        (
+            "stale",
+            "a request signed ten minutes ago is rejected with 401",
+            Defect::Age(600),
+        ),
+        (
+            "from_the_future",
+            "a request signed ten minutes in the future is rejected with 401",
+            Defect::Age(-600),
+        ),
+        (
+            "other_path",
+            "a signature for another path is rejected with 401",
+            Defect::OtherPath("/elsewhere".to_owned()),
+        ),
+        (
+            "other_body",
+            "a signature for another body is rejected with 401",
+            Defect::OtherBody,
+        ),
     ];
     let mut checks = Vec::new();
     for (name, rule, defect) in cases {
-        checks.push(Check::of(name, rule, refused(caller.call(method, path, body, &defect).await)));
+        checks.push(Check::of(
+            name,
+            rule,
+            refused(caller.call(method, path, body, &defect).await),
+        ));
     }
     let replayed = async {
         let nonce = Defect::Nonce(caller.environment.nonce.next());
@@ -189,7 +247,11 @@ pub async fn signature_checks(caller: &Caller, method: &Method, path: &str, body
         }
         Ok(())
     };
-    checks.push(Check::of("answer_nonce", "each response has a new nonce", each_new.await));
+    checks.push(Check::of(
+        "answer_nonce",
+        "each response has a new nonce",
+        each_new.await,
+    ));
     checks
 }
 
@@ -205,13 +267,19 @@ pub async fn every_path_check(caller: &Caller, calls: &[(String, String)]) -> Ch
         for (path, body) in calls {
             for (words, defect) in &defects {
                 let key = caller.environment.nonce.next();
-                let answer = caller.call_once(&Method::POST, path, body.as_bytes(), defect, Some(&key)).await;
+                let answer = caller
+                    .call_once(&Method::POST, path, body.as_bytes(), defect, Some(&key))
+                    .await;
                 refused(answer).map_err(|why| format!("{path}, {words}: {why}"))?;
             }
         }
         Ok(())
     };
-    Check::of("every_path", "the service verifies signatures on every path", all_refused.await)
+    Check::of(
+        "every_path",
+        "the service verifies signatures on every path",
+        all_refused.await,
+    )
 }
 
 /// Checks that a value in a response is one of the expected ones.

@@ -30,7 +30,11 @@ impl Environment {
     /// Returns the real environment: HTTP, the system's clock and random nonces.
     pub fn system(call_timeout: Duration) -> Result<Self, String> {
         let transport = Arc::new(HttpTransport::new(call_timeout)?);
-        Ok(Self { transport, clock: Arc::new(SystemClock), nonce: Arc::new(RandomNonce::default()) })
+        Ok(Self {
+            transport,
+            clock: Arc::new(SystemClock),
+            nonce: Arc::new(RandomNonce::default()),
+        })
     }
 }
 
@@ -154,14 +158,20 @@ impl Transport for HttpTransport {
         let url = request.url().clone();
         let lost = |error| {
             let TransportFault { what, kind } = fault(error);
-            TransportFault { what: what + &self.client.proxy_note(&url), kind }
+            TransportFault {
+                what: what + &self.client.proxy_note(&url),
+                kind,
+            }
         };
         let mut response = self.client.to(&url).execute(request).await.map_err(lost)?;
         let mut body = Vec::new();
         while let Some(chunk) = response.chunk().await.map_err(fault)? {
             if body.len() + chunk.len() > ANSWER_BYTES_MAX {
                 let what = format!("the response has more than {ANSWER_BYTES_MAX} bytes");
-                return Err(TransportFault { what, kind: NoAnswer::TooLarge });
+                return Err(TransportFault {
+                    what,
+                    kind: NoAnswer::TooLarge,
+                });
             }
             body.extend_from_slice(&chunk);
         }
@@ -180,7 +190,10 @@ fn fault(error: reqwest::Error) -> TransportFault {
     } else {
         NoAnswer::Lost
     };
-    TransportFault { kind, what: trace::causes(&error.without_url()) }
+    TransportFault {
+        kind,
+        what: trace::causes(&error.without_url()),
+    }
 }
 
 fn is_certificate_alert(error: &(dyn Error + 'static)) -> bool {

@@ -44,7 +44,11 @@ pub enum BadSignature {
 #[must_use]
 pub fn hmac_signature(secret: &[u8], first_line: &str, timestamp: &str, nonce: &str, body: &[u8]) -> String {
     BASE64.encode(
-        hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret), &message(first_line, timestamp, nonce, body)).as_ref(),
+        hmac::sign(
+            &hmac::Key::new(hmac::HMAC_SHA256, secret),
+            &message(first_line, timestamp, nonce, body),
+        )
+        .as_ref(),
     )
 }
 
@@ -63,8 +67,12 @@ pub fn json_request(base_url: &Url, method: &Method, path: &str) -> Result<(Buil
 
 /// Adds the headers of a signed request.
 pub(crate) fn with_signature(request: Builder, key_id: &str, timestamp: &str, nonce: &str, signature: &str) -> Builder {
-    let request = request.header("Overdue-Key-Id", key_id).header("Overdue-Timestamp", timestamp);
-    request.header("Overdue-Nonce", nonce).header("Overdue-Signature", signature)
+    let request = request
+        .header("Overdue-Key-Id", key_id)
+        .header("Overdue-Timestamp", timestamp);
+    request
+        .header("Overdue-Nonce", nonce)
+        .header("Overdue-Signature", signature)
 }
 
 fn message(first_line: &str, timestamp: &str, nonce: &str, body: &[u8]) -> Vec<u8> {
@@ -88,7 +96,11 @@ impl Secrets {
             Some(old_secret) => Some(key(old_secret)?),
             None => None,
         };
-        Some(Self { key_id: key_id.to_owned(), key: key(secret)?, old_key })
+        Some(Self {
+            key_id: key_id.to_owned(),
+            key: key(secret)?,
+            old_key,
+        })
     }
 
     /// Signs a request. Also returns its nonce, which the signature of the response must cover.
@@ -103,7 +115,10 @@ impl Secrets {
         let timestamp = environment.clock.now().unix_timestamp().to_string();
         let nonce = environment.nonce.next();
         let signature = BASE64.encode(hmac::sign(&self.key, &message(first_line, &timestamp, &nonce, body)).as_ref());
-        (with_signature(request, &self.key_id, &timestamp, &nonce, &signature), nonce)
+        (
+            with_signature(request, &self.key_id, &timestamp, &nonce, &signature),
+            nonce,
+        )
     }
 
     /// Verifies a signature of the other side and returns its nonce.
@@ -115,10 +130,15 @@ impl Secrets {
         now: OffsetDateTime,
     ) -> Result<&'h str, BadSignature> {
         let header = |name: &'static str| {
-            headers.get(name).and_then(|value| value.to_str().ok()).ok_or(BadSignature::Missing(name))
+            headers
+                .get(name)
+                .and_then(|value| value.to_str().ok())
+                .ok_or(BadSignature::Missing(name))
         };
         let (timestamp, nonce) = (header("overdue-timestamp")?, header("overdue-nonce")?);
-        let signature = BASE64.decode(header("overdue-signature")?.as_bytes()).map_err(|_| BadSignature::NotBase64)?;
+        let signature = BASE64
+            .decode(header("overdue-signature")?.as_bytes())
+            .map_err(|_| BadSignature::NotBase64)?;
         if !is_fresh(timestamp, now) {
             return Err(BadSignature::Stale);
         }
@@ -158,8 +178,14 @@ mod tests {
             ("stale", "a", "700", Err(BadSignature::Stale)),
         ] {
             let signature = hmac_signature(letter.repeat(32).as_bytes(), "NOTIFICATION", timestamp, "nonce", b"{}");
-            let message = with_signature(Request::builder(), "1", timestamp, "nonce", &signature).body(()).unwrap();
-            assert_eq!(secrets.verify(message.headers(), "NOTIFICATION", b"{}", now), expected, "{case}");
+            let message = with_signature(Request::builder(), "1", timestamp, "nonce", &signature)
+                .body(())
+                .unwrap();
+            assert_eq!(
+                secrets.verify(message.headers(), "NOTIFICATION", b"{}", now),
+                expected,
+                "{case}"
+            );
         }
     }
 }

@@ -23,7 +23,11 @@ pub(crate) struct Database {
 
 impl Database {
     pub(crate) fn new(file: ShopFile, driver: Box<dyn Driver>) -> Self {
-        Self { file, pool: Pool::new(driver), columns: Mutex::default() }
+        Self {
+            file,
+            pool: Pool::new(driver),
+            columns: Mutex::default(),
+        }
     }
 
     /// Checks that the server accepts changes and has the table of orders. Returns its time.
@@ -44,12 +48,18 @@ impl Database {
     pub(crate) async fn schema(&self, connection: &mut Connection) -> Result<Schema<'_>, SqlError> {
         let cache = || self.columns.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((columns, _)) = cache().filter(|(_, read_at)| read_at.elapsed() < COLUMNS_AGE_MAX) {
-            return Ok(Schema { file: &self.file, columns });
+            return Ok(Schema {
+                file: &self.file,
+                columns,
+            });
         }
 
         let columns = Columns::read(connection, &self.file).await?;
         *cache() = Some((columns, Instant::now()));
-        Ok(Schema { file: &self.file, columns })
+        Ok(Schema {
+            file: &self.file,
+            columns,
+        })
     }
 
     /// Reads the current definitions of the file's tables.

@@ -32,7 +32,11 @@ impl SqlConnector {
         let profile = profile(&file, &driver);
         let database = Arc::new(Database::new(file, Box::new(driver)));
 
-        Self { profile, closer: Closer::new(Arc::clone(&database)), database }
+        Self {
+            profile,
+            closer: Closer::new(Arc::clone(&database)),
+            database,
+        }
     }
 }
 
@@ -52,7 +56,10 @@ fn profile(file: &ShopFile, driver: &impl Driver) -> Profile {
             PaymentRecord::Event | PaymentRecord::Statements(_) => None,
         },
         backdates: orders.is_backdated,
-        clock_settings: format!("time_zone={zone} backdated={} created={}", orders.is_backdated, orders.created.text),
+        clock_settings: format!(
+            "time_zone={zone} backdated={} created={}",
+            orders.is_backdated, orders.created.text
+        ),
     }
 }
 
@@ -67,20 +74,28 @@ impl Connector for SqlConnector {
     }
 
     async fn load(&self, ids: &[OrderId]) -> Result<(OffsetDateTime, HashMap<OrderId, OrderLookup>), ConnectorError> {
-        let snapshot =
-            self.database.read_at_primary(async |connection, schema| read(connection, schema, ids).await).await?;
+        let snapshot = self
+            .database
+            .read_at_primary(async |connection, schema| read(connection, schema, ids).await)
+            .await?;
         Ok((snapshot.now, snapshot.orders()))
     }
 
     async fn trades(&self, ids: &[OrderId]) -> Result<Vec<(OrderId, Trade)>, ConnectorError> {
-        Ok(self.database.read_at_primary(async |connection, schema| trades(connection, schema, ids).await).await?)
+        Ok(self
+            .database
+            .read_at_primary(async |connection, schema| trades(connection, schema, ids).await)
+            .await?)
     }
 
     async fn paid_with(&self, ids: &[OrderId]) -> Result<HashMap<OrderId, String>, ConnectorError> {
         if ids.is_empty() || self.database.file.orders.paid_with.is_none() {
             return Ok(HashMap::new());
         }
-        Ok(self.database.read_at_primary(async |connection, schema| paid_with(connection, schema, ids).await).await?)
+        Ok(self
+            .database
+            .read_at_primary(async |connection, schema| paid_with(connection, schema, ids).await)
+            .await?)
     }
 
     fn group(&self, revision: &str) -> Vec<OrderId> {
@@ -97,7 +112,10 @@ impl Connector for SqlConnector {
 
     async fn new_orders(&self, position: Option<&str>) -> Result<Box<dyn OrderFeed>, ConnectorError> {
         let cursor = self.database.new_orders(position).await?;
-        Ok(Box::new(Feed { database: Arc::clone(&self.database), cursor }))
+        Ok(Box::new(Feed {
+            database: Arc::clone(&self.database),
+            cursor,
+        }))
     }
 
     async fn waiting_after(&self, previous: Option<&TablePart>) -> Result<TablePart, ConnectorError> {

@@ -69,8 +69,14 @@ impl Mode {
     /// Returns the mode of the deployment.
     pub async fn of(client: &Client) -> Result<Self, StoreError> {
         // The query also works before an upgrade's migration, which `watch_period` does not.
-        let watches = client.query("select from watch_mode where ended_at is null", &[]).await?;
-        Ok(if watches.is_empty() { Self::Closing } else { Self::Watching })
+        let watches = client
+            .query("select from watch_mode where ended_at is null", &[])
+            .await?;
+        Ok(if watches.is_empty() {
+            Self::Closing
+        } else {
+            Self::Watching
+        })
     }
 }
 
@@ -78,7 +84,11 @@ impl WatchPeriod {
     /// Returns the mode of the deployment.
     #[must_use]
     pub fn mode(&self) -> Mode {
-        if self.ended_at.is_none() { Mode::Watching } else { Mode::Closing }
+        if self.ended_at.is_none() {
+            Mode::Watching
+        } else {
+            Mode::Closing
+        }
     }
 
     /// Returns the earliest deadline of the orders that Overdue takes on since the last switch.
@@ -103,7 +113,9 @@ pub async fn recorded_period(client: &Client, records: WatchRecords) -> Result<O
 
 /// Sets the mode as an operator's decision, which running processes follow. Only this function ends such a watch.
 pub async fn set_mode(client: &Client, mode: Mode) -> Result<(), StoreError> {
-    call_switch(client, "select overdue_set_mode($1)", &[&(mode == Mode::Watching)]).await.map(drop)
+    call_switch(client, "select overdue_set_mode($1)", &[&(mode == Mode::Watching)])
+        .await
+        .map(drop)
 }
 
 /// Switches the deployment to this mode. Returns false, and changes nothing, while processes still run in the other
@@ -113,7 +125,12 @@ pub async fn set_mode(client: &Client, mode: Mode) -> Result<(), StoreError> {
 /// [`StoreError`] if the database cannot be changed, or if the clocks differ.
 pub async fn switch_mode(client: &Client, mode: Mode, silent_after: Duration) -> Result<bool, StoreError> {
     let (watches, silent_s) = (mode == Mode::Watching, silent_after.as_secs_f64());
-    call_switch(client, "select overdue_switch_mode($1, $2 * interval '1 second')", &[&watches, &silent_s]).await
+    call_switch(
+        client,
+        "select overdue_switch_mode($1, $2 * interval '1 second')",
+        &[&watches, &silent_s],
+    )
+    .await
 }
 
 async fn call_switch(client: &Client, switch: &str, arguments: &[&(dyn ToSql + Sync)]) -> Result<bool, StoreError> {

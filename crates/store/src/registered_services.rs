@@ -34,13 +34,20 @@ pub async fn register_services(
     services: &[(&str, &str)],
 ) -> Result<Vec<(String, String)>, StoreError> {
     let places = table_places(client).await?;
-    let Some(here) = places.first().map(TablePlace::mark) else { return Ok(Vec::new()) };
+    let Some(here) = places.first().map(TablePlace::mark) else {
+        return Ok(Vec::new());
+    };
     let names: Vec<&str> = services.iter().map(|(name, _)| *name).collect();
-    let fingerprints: Vec<String> = services.iter().map(|(_, url)| HEXLOWER.encode(&Sha256::digest(url))).collect();
+    let fingerprints: Vec<String> = services
+        .iter()
+        .map(|(_, url)| HEXLOWER.encode(&Sha256::digest(url)))
+        .collect();
     let register = "insert into registered_services (kind, fingerprint, name, owner)
                     select $1, s.fingerprint, s.name, $4 from unnest($2::text[], $3::text[]) as s (fingerprint, name)
                     on conflict do nothing";
-    client.execute(register, &[&kind.as_str(), &fingerprints, &names, &here]).await?;
+    client
+        .execute(register, &[&kind.as_str(), &fingerprints, &names, &here])
+        .await?;
     let find = "select s.name, r.owner from unnest($2::text[], $3::text[]) as s (fingerprint, name)
                 join registered_services r on r.kind = $1 and r.fingerprint = s.fingerprint";
     let mut foreign = Vec::new();
@@ -53,15 +60,32 @@ pub async fn register_services(
 
 /// Returns the names of the services that processes have registered.
 pub async fn registered_service_names(client: &Client, kind: ServiceKind) -> Result<Vec<String>, StoreError> {
-    let rows = client.query("select name from registered_services where kind = $1", &[&kind.as_str()]).await?;
+    let rows = client
+        .query(
+            "select name from registered_services where kind = $1",
+            &[&kind.as_str()],
+        )
+        .await?;
     Ok(rows.iter().map(|row| row.try_get(0)).collect::<Result<_, _>>()?)
 }
 
 /// Makes this database the owner of all gateway accounts and services that it has on record. This is for a copy that
 /// has replaced the original, for example after a move to another server.
 pub async fn claim_registrations(client: &Client) -> Result<(), StoreError> {
-    let Some(here) = table_places(client).await?.first().map(TablePlace::mark) else { return Ok(()) };
-    client.execute("update gateways set owner = $1 where owner is distinct from $1", &[&here]).await?;
-    client.execute("update registered_services set owner = $1 where owner is distinct from $1", &[&here]).await?;
+    let Some(here) = table_places(client).await?.first().map(TablePlace::mark) else {
+        return Ok(());
+    };
+    client
+        .execute(
+            "update gateways set owner = $1 where owner is distinct from $1",
+            &[&here],
+        )
+        .await?;
+    client
+        .execute(
+            "update registered_services set owner = $1 where owner is distinct from $1",
+            &[&here],
+        )
+        .await?;
     Ok(())
 }

@@ -57,6 +57,10 @@ impl StoppedEndpoints {
 
     /// Resumes an endpoint. Returns true if it was stopped.
     pub async fn resume(&self, name: &str) -> Result<bool, StoreError> {
-        Ok(self.client.execute("delete from webhook_endpoints where name = $1", &[&name]).await? > 0)
+        Ok(self
+            .client
+            .execute("delete from webhook_endpoints where name = $1", &[&name])
+            .await?
+            > 0)
     }
 }

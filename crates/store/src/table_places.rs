@@ -47,7 +47,10 @@ pub fn foreign_owner(places: &[TablePlace], mark: &str) -> Option<String> {
         0 => mark.starts_with(&format!("{}/{}/", place.server, place.database)),
         _ => mark == place.mark(),
     };
-    others.iter().find(has_mark).map(|place| format!("{} of the same server", place.name))
+    others
+        .iter()
+        .find(has_mark)
+        .map(|place| format!("{} of the same server", place.name))
 }
 
 /// Returns the place of the tables that this client uses, and then other places on the same server that may have tables
@@ -68,7 +71,11 @@ pub async fn table_places(client: &Client) -> Result<Vec<TablePlace>, StoreError
          from here, pg_database d where d.oid::bigint <> here.database and not d.datistemplate
          order by rank, name limit 1000";
     // Some database services deny these queries.
-    let denials = [SqlState::INSUFFICIENT_PRIVILEGE, SqlState::FEATURE_NOT_SUPPORTED, SqlState::UNDEFINED_FUNCTION];
+    let denials = [
+        SqlState::INSUFFICIENT_PRIVILEGE,
+        SqlState::FEATURE_NOT_SUPPORTED,
+        SqlState::UNDEFINED_FUNCTION,
+    ];
     match client.query_as(places, &[]).await {
         Err(CallError::Driver(error)) if error.code().is_some_and(|code| denials.contains(code)) => Ok(Vec::new()),
         places => Ok(places?),
@@ -87,7 +94,11 @@ mod tests {
             schema,
             name: name.to_owned(),
         };
-        let places = [at(1, 10, "this database"), at(1, 11, "the schema b"), at(2, 0, "the database shop")];
+        let places = [
+            at(1, 10, "this database"),
+            at(1, 11, "the schema b"),
+            at(2, 0, "the database shop"),
+        ];
         let owner = |mark| foreign_owner(&places, mark);
         assert_eq!(owner("7/1/10"), None);
         assert_eq!(owner("7/1/12"), None, "that schema is gone");
@@ -95,6 +106,10 @@ mod tests {
         assert_eq!(owner("7/1/11").unwrap(), "the schema b of the same server");
         assert_eq!(owner("7/2/10").unwrap(), "the database shop of the same server");
         assert_eq!(owner("70/1/10").unwrap(), "a database on another server");
-        assert_eq!(foreign_owner(&[], "7/1/10"), None, "the server does not report its places");
+        assert_eq!(
+            foreign_owner(&[], "7/1/10"),
+            None,
+            "the server does not report its places"
+        );
     }
 }

@@ -25,13 +25,20 @@ pub fn decoded(mut text: impl Read) -> io::Result<impl Read> {
     };
     let whole = Cursor::new(start).chain(text);
     let mut reader = DecodeReaderBytesBuilder::new();
-    Ok(reader.encoding(without_mark).utf8_passthru(true).strip_bom(true).build(whole))
+    Ok(reader
+        .encoding(without_mark)
+        .utf8_passthru(true)
+        .strip_bom(true)
+        .build(whole))
 }
 
 /// Reads a text file.
 pub fn read(path: &Path) -> io::Result<String> {
     String::from_utf8(read_bytes(path)?).map_err(|_| {
-        io::Error::new(io::ErrorKind::InvalidData, "the file is neither UTF-8 nor UTF-16: save it as UTF-8")
+        io::Error::new(
+            io::ErrorKind::InvalidData,
+            "the file is neither UTF-8 nor UTF-16: save it as UTF-8",
+        )
     })
 }
 
@@ -46,7 +53,9 @@ pub fn read_bytes(path: &Path) -> io::Result<Vec<u8>> {
 /// `<(…)`, which can be read only once.
 #[must_use]
 pub fn read_again(path: &Path) -> Option<String> {
-    path.metadata().is_ok_and(|metadata| metadata.is_file()).then(|| read(path).ok())?
+    path.metadata()
+        .is_ok_and(|metadata| metadata.is_file())
+        .then(|| read(path).ok())?
 }
 
 /// Removes spaces, line ends and quotes around a setting.
@@ -95,7 +104,11 @@ mod tests {
             little,
             big,
         ] {
-            assert_eq!(io::read_to_string(decoded(saved.as_slice()).unwrap()).unwrap(), text, "{saved:x?}");
+            assert_eq!(
+                io::read_to_string(decoded(saved.as_slice()).unwrap()).unwrap(),
+                text,
+                "{saved:x?}"
+            );
         }
         for short in ["", "1", "é"] {
             assert_eq!(io::read_to_string(decoded(short.as_bytes()).unwrap()).unwrap(), short);

@@ -57,7 +57,13 @@ impl<T> Reloadable<T> {
 
     /// Creates a value with these options.
     pub fn with_options(value: T, options: ReloadOptions) -> Self {
-        Self { state: Mutex::new(State { value: Arc::new(value), read_at: options.first_read_at }), options }
+        Self {
+            state: Mutex::new(State {
+                value: Arc::new(value),
+                read_at: options.first_read_at,
+            }),
+            options,
+        }
     }
 
     /// Returns the value that is in use.
@@ -79,7 +85,9 @@ impl<T> Reloadable<T> {
         if verdict(&first) != Verdict::Refused {
             return first;
         }
-        let Some(other) = self.other_than(&used, read) else { return first };
+        let Some(other) = self.other_than(&used, read) else {
+            return first;
+        };
         let second = attempt(Arc::clone(&other)).await;
         if verdict(&second) == Verdict::Accepted {
             self.replace(other);
@@ -93,7 +101,8 @@ impl<T> Reloadable<T> {
     /// Returns the new value, or `None` if there is none. Unlike `call`, it replaces the value without testing it, so
     /// that a revoked password stops working at once.
     pub fn reload(&self, used: &Arc<T>, read: impl FnOnce(&T) -> Option<T>) -> Option<Arc<T>> {
-        self.other_than(used, read).inspect(|other| self.replace(Arc::clone(other)))
+        self.other_than(used, read)
+            .inspect(|other| self.replace(Arc::clone(other)))
     }
 
     /// Returns a value to try instead of `used`: the current one if another caller has replaced `used` meanwhile, and
@@ -104,7 +113,10 @@ impl<T> Reloadable<T> {
         if !Arc::ptr_eq(&state.value, used) {
             return Some(Arc::clone(&state.value));
         }
-        if state.read_at.is_some_and(|at| at.elapsed() < self.options.read_interval) {
+        if state
+            .read_at
+            .is_some_and(|at| at.elapsed() < self.options.read_interval)
+        {
             return None;
         }
         state.read_at = Some(Instant::now());
@@ -151,8 +163,14 @@ mod tests {
     #[test]
     fn the_files_are_used_only_after_a_refusal() {
         let password = Password::new("old");
-        assert_eq!((log_in(&password, "old", Some("new")), *password.current()), (Ok(()), "old"));
-        assert_eq!((log_in(&password, "new", Some("new")), *password.current()), (Ok(()), "new"));
+        assert_eq!(
+            (log_in(&password, "old", Some("new")), *password.current()),
+            (Ok(()), "old")
+        );
+        assert_eq!(
+            (log_in(&password, "new", Some("new")), *password.current()),
+            (Ok(()), "new")
+        );
         assert_eq!(log_in(&Password::new("lost"), "new", Some("new")), Err("lost"));
     }
 
@@ -160,13 +178,19 @@ mod tests {
     fn a_broken_file_and_a_value_that_is_not_accepted_keep_the_old_value() {
         let password = Password::new("old");
         for (file, error) in [(None, "old"), (Some("wrong"), "wrong"), (Some("lost"), "lost")] {
-            assert_eq!((log_in(&password, "new", file), *password.current()), (Err(error), "old"));
+            assert_eq!(
+                (log_in(&password, "new", file), *password.current()),
+                (Err(error), "old")
+            );
         }
     }
 
     #[test]
     fn the_first_refusal_is_returned_on_request() {
-        let options = ReloadOptions { returns_first_refusal: true, ..ReloadOptions::default() };
+        let options = ReloadOptions {
+            returns_first_refusal: true,
+            ..ReloadOptions::default()
+        };
         let password = Password::with_options("old", options);
         assert_eq!(log_in(&password, "new", Some("wrong")), Err("old"));
         assert_eq!(log_in(&password, "new", Some("new")), Ok(()));
@@ -174,11 +198,20 @@ mod tests {
 
     #[test]
     fn the_files_are_read_once_per_interval() {
-        let options = ReloadOptions { read_interval: Duration::from_hours(1), ..ReloadOptions::default() };
+        let options = ReloadOptions {
+            read_interval: Duration::from_hours(1),
+            ..ReloadOptions::default()
+        };
         let password = Password::with_options("old", options);
         assert_eq!(log_in(&password, "new", Some("wrong")), Err("wrong"));
         assert_eq!(log_in(&password, "new", Some("new")), Err("old"));
-        let just_read = Password::with_options("old", ReloadOptions { first_read_at: Some(Instant::now()), ..options });
+        let just_read = Password::with_options(
+            "old",
+            ReloadOptions {
+                first_read_at: Some(Instant::now()),
+                ..options
+            },
+        );
         assert_eq!(log_in(&just_read, "new", Some("new")), Err("old"));
     }
 
@@ -186,8 +219,13 @@ mod tests {
     fn callers_that_used_the_same_value_share_one_read_and_one_change() {
         static CHANGES: AtomicU32 = AtomicU32::new(0);
         let on_change = || _ = CHANGES.fetch_add(1, Ordering::Relaxed);
-        let password =
-            Password::with_options("old", ReloadOptions { on_change: Some(on_change), ..Default::default() });
+        let password = Password::with_options(
+            "old",
+            ReloadOptions {
+                on_change: Some(on_change),
+                ..Default::default()
+            },
+        );
         let used = password.current();
         assert_eq!(password.reload(&used, |_| None), None);
         assert_eq!(password.reload(&used, |_| Some("new")).as_deref(), Some(&"new"));

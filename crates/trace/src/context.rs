@@ -48,7 +48,11 @@ impl FromStr for TraceParent {
             }
             _ => false,
         };
-        if is_valid { Ok(Self(text.to_owned())) } else { Err(BadTraceParent) }
+        if is_valid {
+            Ok(Self(text.to_owned()))
+        } else {
+            Err(BadTraceParent)
+        }
     }
 }
 
@@ -69,7 +73,10 @@ pub fn onward(span: &Span, parents: &[Option<TraceParent>]) -> Option<TraceParen
 /// Returns the context that all parents share, if there is one.
 fn shared_parent(parents: &[Option<TraceParent>]) -> Option<&TraceParent> {
     let first = parents.first()?.as_ref()?;
-    parents.iter().all(|parent| parent.as_ref() == Some(first)).then_some(first)
+    parents
+        .iter()
+        .all(|parent| parent.as_ref() == Some(first))
+        .then_some(first)
 }
 
 /// Connects a span to the contexts of the messages that caused it, before it is entered. The span becomes the child of
@@ -150,7 +157,11 @@ mod tests {
         let (one, other) = (Some(one), Some(other));
         assert_eq!(onward(&span, &[one.clone(), one.clone()]), one);
         assert_eq!(onward(&span, &[one.clone(), other]), None);
-        assert_eq!(onward(&span, &[one.clone(), None]), None, "the neighbour belongs to no trace");
+        assert_eq!(
+            onward(&span, &[one.clone(), None]),
+            None,
+            "the neighbour belongs to no trace"
+        );
         assert_eq!(onward(&span, &[None, one]), None);
         assert_eq!(onward(&span, &[]), None);
     }

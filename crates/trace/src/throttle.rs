@@ -32,7 +32,10 @@ impl Throttle {
     pub fn lets_through(&self, why: &str) -> Option<u64> {
         let mut warnings = self.warnings.lock().unwrap_or_else(PoisonError::into_inner);
         warnings.retain(|_, last| last.at.elapsed() < FORGOTTEN_AFTER);
-        let recent = warnings.values().filter(|last| last.at.elapsed() < INTERVAL_MIN).count();
+        let recent = warnings
+            .values()
+            .filter(|last| last.at.elapsed() < INTERVAL_MIN)
+            .count();
         match warnings.get_mut(why) {
             Some(last) if last.at.elapsed() < INTERVAL_MIN || recent >= REASONS_MAX => {
                 last.suppressed += 1;
@@ -41,7 +44,13 @@ impl Throttle {
             None if recent >= REASONS_MAX => None,
             last => {
                 let suppressed = last.map_or(0, |last| last.suppressed);
-                warnings.insert(why.to_owned(), LastWarning { at: Instant::now(), suppressed: 0 });
+                warnings.insert(
+                    why.to_owned(),
+                    LastWarning {
+                        at: Instant::now(),
+                        suppressed: 0,
+                    },
+                );
                 Some(suppressed)
             }
         }
@@ -55,7 +64,10 @@ mod tests {
     #[test]
     fn a_reason_comes_through_once_and_not_all_reasons_do() {
         let throttle = Throttle::default();
-        assert_eq!((throttle.lets_through("0"), throttle.lets_through("0")), (Some(0), None));
+        assert_eq!(
+            (throttle.lets_through("0"), throttle.lets_through("0")),
+            (Some(0), None)
+        );
         for number in 1..REASONS_MAX {
             assert_eq!(throttle.lets_through(&number.to_string()), Some(0));
         }

@@ -44,7 +44,13 @@ impl Follower {
     #[must_use]
     pub fn new(reader: OrderReader, has_search: bool, is_leader: impl Fn() -> bool + Send + Sync + 'static) -> Self {
         let log = WatchLog::new(reader.client().clone());
-        Self { reader, log, is_leader: Box::new(is_leader), has_search, warnings: Throttle::default() }
+        Self {
+            reader,
+            log,
+            is_leader: Box::new(is_leader),
+            has_search,
+            warnings: Throttle::default(),
+        }
     }
 
     /// Works until the future is dropped. After the switch to closing, it ends once the orders have their timeouts.
@@ -63,12 +69,19 @@ impl Follower {
 
     /// Gives timeouts to the orders that were pending at the switch to closing, unless another leader has done so.
     async fn arm(&self, period: &WatchPeriod) -> Result<(), StoreError> {
-        if watch_period(self.reader.client()).await?.is_some_and(|period| !period.is_armed) {
+        if watch_period(self.reader.client())
+            .await?
+            .is_some_and(|period| !period.is_armed)
+        {
             match self.reader.pending().await? {
                 Some(pending) => self.log.arm(&pending, period.first_deadline()).await?,
                 // If the shop lists no orders, nothing else would find its old ones, so all that the watch has recorded
                 // get a timeout. Those that were long overdue at the switch stay open nevertheless.
-                None => self.log.arm(&self.log.pending().await?, OffsetDateTime::UNIX_EPOCH).await?,
+                None => {
+                    self.log
+                        .arm(&self.log.pending().await?, OffsetDateTime::UNIX_EPOCH)
+                        .await?
+                }
             }
             self.log.record_armed(period).await?;
         }
@@ -95,13 +108,17 @@ impl Follower {
         if self.has_search {
             return Ok(());
         }
-        let Some(pending) = self.reader.pending().await? else { return Ok(()) };
+        let Some(pending) = self.reader.pending().await? else {
+            return Ok(());
+        };
         let is_new = |order: &&PendingOrder| known.get(&order.id) != Some(&order.deadline);
         let new: Vec<PendingOrder> = pending.iter().filter(is_new).cloned().collect();
         // Only the orders of the first list get timeouts here. Later orders must get theirs from the shop, so that the
         // report shows whether the shop creates them.
         let is_first = watch_period(client).await?.is_some_and(|period| !period.is_armed);
-        self.log.record_found(&new, &[], is_first.then(|| period.first_deadline())).await?;
+        self.log
+            .record_found(&new, &[], is_first.then(|| period.first_deadline()))
+            .await?;
         self.log.record_armed(period).await?;
         self.log.record_listed().await?;
         *known = pending.into_iter().map(|order| (order.id, order.deadline)).collect();
@@ -131,7 +148,11 @@ impl Follower {
             match (store.load(part, None).await, part) {
                 (Ok(_), _) => {}
                 (Err(StoreError::Refused(detail)), [id]) => {
-                    let obstacle = Obstacle { id: id.clone(), kind: ObstacleKind::Order, detail };
+                    let obstacle = Obstacle {
+                        id: id.clone(),
+                        kind: ObstacleKind::Order,
+                        detail,
+                    };
                     self.log.record_obstacles(&[obstacle]).await?;
                 }
                 (Err(StoreError::Refused(_) | StoreError::Slow(_)), [_, _, ..]) => {

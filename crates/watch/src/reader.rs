@@ -37,7 +37,10 @@ impl OrderReader {
     #[must_use]
     pub fn new(client: &Client, shop: Option<Arc<dyn OrderBackend>>) -> Self {
         let place = shop.map_or_else(|| Place::Postgres(PostgresStore::new(client.clone())), Place::Shop);
-        Self { client: client.clone(), place }
+        Self {
+            client: client.clone(),
+            place,
+        }
     }
 
     /// Returns the connections to Overdue's own database.
@@ -67,7 +70,9 @@ impl OrderReader {
         let lacks_payments =
             |id: &&OrderId| matches!(results.get(*id), Some(Ok(LoadResult::Order(order))) if order.payments.is_empty());
         let without_payments: Vec<&OrderId> = ids.iter().filter(lacks_payments).collect();
-        let defaults = WatchLog::new(self.client.clone()).default_gateways(&without_payments).await?;
+        let defaults = WatchLog::new(self.client.clone())
+            .default_gateways(&without_payments)
+            .await?;
 
         // The results include the orders that share a trade with a requested one.
         let mut orders = HashMap::with_capacity(results.len());
@@ -82,7 +87,10 @@ impl OrderReader {
             Some(order) => (id.clone(), ItemReply::Done(order)),
             None => (id.clone(), reply_to_load(results.remove(id))),
         };
-        Ok(Reply { time, items: ids.iter().map(item).collect() })
+        Ok(Reply {
+            time,
+            items: ids.iter().map(item).collect(),
+        })
     }
 
     /// Returns an ID as the table of orders spells it. The spelling differs only for a UUID in PostgreSQL, and is known
@@ -133,7 +141,14 @@ impl OrderReader {
 /// Returns an order of the shop with its trades. `defaults` has the gateways of orders without a reported payment.
 fn loaded(id: &OrderId, order: ReportedOrder, defaults: &HashMap<String, String>) -> LoadedOrder {
     let creation = order.creation();
-    let ReportedOrder { status, deadline, revision, amount, created_at, payments } = order;
+    let ReportedOrder {
+        status,
+        deadline,
+        revision,
+        amount,
+        created_at,
+        payments,
+    } = order;
     let trade = |gateway: String, trade_no: Option<String>, prepay, begun_at: Option<OffsetDateTime>| PaymentFacts {
         gateway,
         trade_no: trade_no.unwrap_or_else(|| id.to_string()),
@@ -152,14 +167,34 @@ fn loaded(id: &OrderId, order: ReportedOrder, defaults: &HashMap<String, String>
             trades.push(payment);
         }
     }
-    trades.extend(defaults.get(id.as_str()).map(|gateway| trade(gateway.clone(), None, Prepay::Attempted, None)));
-    let facts = OrderFacts { status, deadline, payments: trades };
-    LoadedOrder { facts, creation, revision: Some(revision), hold: None, trades: Vec::new() }
+    trades.extend(
+        defaults
+            .get(id.as_str())
+            .map(|gateway| trade(gateway.clone(), None, Prepay::Attempted, None)),
+    );
+    let facts = OrderFacts {
+        status,
+        deadline,
+        payments: trades,
+    };
+    LoadedOrder {
+        facts,
+        creation,
+        revision: Some(revision),
+        hold: None,
+        trades: Vec::new(),
+    }
 }
 
 /// Makes a trade of several orders expect their sum, as Overdue's copy of the orders does.
 fn add_up_joint_trades(orders: &mut HashMap<OrderId, LoadedOrder>) {
-    let key = |trade: &PaymentFacts| (trade.gateway.clone(), trade.trade_no.clone(), trade.amount.currency.clone());
+    let key = |trade: &PaymentFacts| {
+        (
+            trade.gateway.clone(),
+            trade.trade_no.clone(),
+            trade.amount.currency.clone(),
+        )
+    };
 
     let mut sums: HashMap<_, i64> = HashMap::new();
     for trade in orders.values().flat_map(|order| &order.facts.payments) {

@@ -31,15 +31,26 @@ impl WatchingStore {
     /// Returns the store for the sweep and for requests.
     #[must_use]
     pub fn new(reader: OrderReader) -> Self {
-        let (log, clock) = (WatchLog::new(reader.client().clone()), ServerTime::from(OffsetDateTime::now_utc()));
-        Self { reader, log, is_for_messages: false, clock: Mutex::new(clock) }
+        let (log, clock) = (
+            WatchLog::new(reader.client().clone()),
+            ServerTime::from(OffsetDateTime::now_utc()),
+        );
+        Self {
+            reader,
+            log,
+            is_for_messages: false,
+            clock: Mutex::new(clock),
+        }
     }
 
     /// Returns the store for the pipelines. It records each loaded order as having a timeout, because a message has
     /// named the order.
     #[must_use]
     pub fn for_messages(reader: OrderReader) -> Self {
-        Self { is_for_messages: true, ..Self::new(reader) }
+        Self {
+            is_for_messages: true,
+            ..Self::new(reader)
+        }
     }
 
     fn clock(&self) -> MutexGuard<'_, ServerTime> {
@@ -59,7 +70,10 @@ impl OrderStore for WatchingStore {
 
         // The process follows the end of the watch with a short delay. Until then, it must leave messages to the
         // workers that close, and must not record their closes as the shop's.
-        if store::watch_period(self.reader.client()).await?.is_some_and(|period| period.ended_at.is_some()) {
+        if store::watch_period(self.reader.client())
+            .await?
+            .is_some_and(|period| period.ended_at.is_some())
+        {
             return Err(StoreError::Unavailable("the watch has ended".to_owned()));
         }
 
@@ -74,7 +88,11 @@ impl OrderStore for WatchingStore {
                 // A locked order is recorded as an obstacle at once. A worker would retry it for long, and the shop's
                 // own timeout would end it before it is parked.
                 ItemReply::Locked(detail) | ItemReply::Refused(detail) => {
-                    obstacles.push(Obstacle { id, kind: ObstacleKind::Order, detail: detail.clone() });
+                    obstacles.push(Obstacle {
+                        id,
+                        kind: ObstacleKind::Order,
+                        detail: detail.clone(),
+                    });
                     continue;
                 }
                 ItemReply::Changed | ItemReply::Later(_) => continue,
@@ -83,7 +101,10 @@ impl OrderStore for WatchingStore {
         }
         self.log.record_obstacles(&obstacles).await?;
         let readings: Vec<OrderReading> = readings.into_values().collect();
-        let states = self.log.record_readings(&readings, reply.time.now(), self.is_for_messages).await?;
+        let states = self
+            .log
+            .record_readings(&readings, reply.time.now(), self.is_for_messages)
+            .await?;
         for (id, item) in &mut reply.items {
             if let (ItemReply::Done(order), Some(state)) = (item, states.get(&self.reader.stored_id(id))) {
                 apply(state, order);
@@ -94,23 +115,34 @@ impl OrderStore for WatchingStore {
 
     async fn settle(&self, requests: &[CloseRequest], _: &Actor, _: Option<&TraceParent>) -> StoreResult<ClosedOrder> {
         let (time, now) = (self.time(), self.time().now());
-        let ids: Vec<OrderId> = requests.iter().map(|request| self.reader.stored_id(&request.id)).collect();
+        let ids: Vec<OrderId> = requests
+            .iter()
+            .map(|request| self.reader.stored_id(&request.id))
+            .collect();
         let closed: HashSet<OrderId> = self.log.record_closes(&ids, now).await?.into_iter().collect();
         let item = |(request, id): (&CloseRequest, &OrderId)| {
             let lateness = Duration::try_from(now - request.deadline.instant()).unwrap_or_default();
             let reply = match closed.contains(id) {
-                true => ItemReply::Done(ClosedOrder { lateness, without_stock: None }),
+                true => ItemReply::Done(ClosedOrder {
+                    lateness,
+                    without_stock: None,
+                }),
                 false => ItemReply::Changed,
             };
             (request.id.clone(), reply)
         };
-        Ok(Reply { time, items: requests.iter().zip(&ids).map(item).collect() })
+        Ok(Reply {
+            time,
+            items: requests.iter().zip(&ids).map(item).collect(),
+        })
     }
 
     async fn receive_payments(&self, payments: &[ReceivedPayment], _: Duration) -> Result<(), StoreError> {
         for payment in payments.iter().filter(|payment| !payment.other_ids.is_empty()) {
             if let Some(id) = &payment.id {
-                self.log.record_other_ids(&self.reader.stored_id(id), &payment.other_ids).await?;
+                self.log
+                    .record_other_ids(&self.reader.stored_id(id), &payment.other_ids)
+                    .await?;
             }
         }
         Ok(())
@@ -119,8 +151,15 @@ impl OrderStore for WatchingStore {
     async fn pay(&self, payments: &[Payment], _: &Actor, _: Option<&TraceParent>) -> StoreResult<PaymentOutcome> {
         let (time, mut items) = (self.time(), HashMap::with_capacity(payments.len()));
         for payment in payments {
-            let stored = Payment { id: self.reader.stored_id(&payment.id), ..payment.clone() };
-            let outcome = match self.log.record_payment(&stored, time.now(), self.reader.records_payments()).await? {
+            let stored = Payment {
+                id: self.reader.stored_id(&payment.id),
+                ..payment.clone()
+            };
+            let outcome = match self
+                .log
+                .record_payment(&stored, time.now(), self.reader.records_payments())
+                .await?
+            {
                 true => PaymentOutcome::Paid,
                 false => PaymentOutcome::AlreadyRecorded,
             };
@@ -130,24 +169,41 @@ impl OrderStore for WatchingStore {
     }
 
     async fn record_trade_notes(&self, notes: &[TradeNote]) -> Result<(), StoreError> {
-        let stored = |note: &TradeNote| TradeNote { id: self.reader.stored_id(&note.id), ..note.clone() };
-        self.log.record_notes(&notes.iter().map(stored).collect::<Vec<_>>(), self.time().now()).await
+        let stored = |note: &TradeNote| TradeNote {
+            id: self.reader.stored_id(&note.id),
+            ..note.clone()
+        };
+        self.log
+            .record_notes(&notes.iter().map(stored).collect::<Vec<_>>(), self.time().now())
+            .await
     }
 
     async fn record_unmatched(&self, unmatched: &UnmatchedPayment) -> Result<bool, StoreError> {
-        let Some(id) = unmatched.payment.id.clone() else { return Ok(false) };
+        let Some(id) = unmatched.payment.id.clone() else {
+            return Ok(false);
+        };
         if unmatched.mismatch == Mismatch::Returned {
             self.log.record_refunded(&self.reader.stored_id(&id)).await?;
             return Ok(false);
         }
 
-        self.record_obstacles(&[Obstacle { id, kind: ObstacleKind::Order, detail: unmatched.problem.clone() }]).await?;
+        self.record_obstacles(&[Obstacle {
+            id,
+            kind: ObstacleKind::Order,
+            detail: unmatched.problem.clone(),
+        }])
+        .await?;
         Ok(true)
     }
 
     async fn record_obstacles(&self, obstacles: &[Obstacle]) -> Result<(), StoreError> {
-        let stored = |obstacle: &Obstacle| Obstacle { id: self.reader.stored_id(&obstacle.id), ..obstacle.clone() };
-        self.log.record_obstacles(&obstacles.iter().map(stored).collect::<Vec<_>>()).await
+        let stored = |obstacle: &Obstacle| Obstacle {
+            id: self.reader.stored_id(&obstacle.id),
+            ..obstacle.clone()
+        };
+        self.log
+            .record_obstacles(&obstacles.iter().map(stored).collect::<Vec<_>>())
+            .await
     }
 
     async fn is_paid_after_close(&self, id: &OrderId) -> Result<bool, StoreError> {
@@ -168,7 +224,9 @@ impl OrderStore for WatchingStore {
     }
 
     async fn return_to_outbox(&self, timeouts: &[EarlyTimeout]) -> Result<Option<ServerTime>, StoreError> {
-        PostgresStore::new(self.reader.client().clone()).return_to_outbox(timeouts).await
+        PostgresStore::new(self.reader.client().clone())
+            .return_to_outbox(timeouts)
+            .await
     }
 
     async fn ended_with_open_payments(&self, orders_max: usize) -> Result<Vec<OrderId>, StoreError> {

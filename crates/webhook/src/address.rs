@@ -26,7 +26,10 @@ impl Resolve for CheckedResolver {
 /// connect to any of them.
 fn check_resolved(name: &str, found: &[SocketAddr], allows_private: bool) -> io::Result<()> {
     match found.iter().find_map(|address| refusal(address.ip(), allows_private)) {
-        Some(why) => Err(io::Error::new(io::ErrorKind::PermissionDenied, format!("{name} resolves to {why}"))),
+        Some(why) => Err(io::Error::new(
+            io::ErrorKind::PermissionDenied,
+            format!("{name} resolves to {why}"),
+        )),
         None => Ok(()),
     }
 }
@@ -150,15 +153,23 @@ mod tests {
         assert_eq!(check(["8.8.8.8", "10.1.2.3"], true), Ok(()));
         for (found, allows_private) in [(["8.8.8.8", "10.1.2.3"], false), (["8.8.8.8", "169.254.169.254"], true)] {
             let why = check(found, allows_private).unwrap_err();
-            assert!(why.starts_with(&format!("shop.example resolves to {}, which is ", found[1])), "{why}");
+            assert!(
+                why.starts_with(&format!("shop.example resolves to {}, which is ", found[1])),
+                "{why}"
+            );
         }
     }
 
     #[test]
     fn only_addresses_of_the_public_internet_are_public() {
-        for text in
-            ["93.184.216.34", "8.8.8.8", "2606:2800:220:1::1", "::ffff:8.8.8.8", "64:ff9b::808:808", "172.32.0.1"]
-        {
+        for text in [
+            "93.184.216.34",
+            "8.8.8.8",
+            "2606:2800:220:1::1",
+            "::ffff:8.8.8.8",
+            "64:ff9b::808:808",
+            "172.32.0.1",
+        ] {
             assert!(is_public(text.parse().unwrap()), "{text}");
         }
         for text in [

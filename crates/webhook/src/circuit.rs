@@ -60,7 +60,8 @@ impl Circuit {
 
     /// Returns the time until the next probe, or zero if the circuit is closed or a probe is due.
     pub(crate) fn wait(&self, now: Instant) -> Duration {
-        self.probe_at.map_or(Duration::ZERO, |at| at.saturating_duration_since(now))
+        self.probe_at
+            .map_or(Duration::ZERO, |at| at.saturating_duration_since(now))
     }
 }
 
@@ -79,9 +80,16 @@ mod tests {
         assert!(circuit.failed(now, PROBE_EVERY), "it has opened");
         assert_eq!((circuit.is_open(), circuit.wait(now)), (true, PROBE_EVERY));
         assert!(!circuit.failed(now + PROBE_EVERY, PROBE_EVERY), "it was open");
-        assert_eq!(circuit.wait(now + PROBE_EVERY), PROBE_EVERY, "a probe that fails waits for the next");
+        assert_eq!(
+            circuit.wait(now + PROBE_EVERY),
+            PROBE_EVERY,
+            "a probe that fails waits for the next"
+        );
         circuit.probe_now(now);
-        assert!(circuit.is_open() && circuit.wait(now).is_zero(), "an operator wants to know");
+        assert!(
+            circuit.is_open() && circuit.wait(now).is_zero(),
+            "an operator wants to know"
+        );
         assert!(circuit.succeeded() && !circuit.is_open() && circuit.wait(now).is_zero());
     }
 

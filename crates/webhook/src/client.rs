@@ -59,14 +59,20 @@ impl EndpointClient {
                 .connect_timeout(endpoint.timeout)
                 .redirect(Policy::none())
                 .no_proxy()
-                .dns_resolver(Arc::new(CheckedResolver { allows_private: endpoint.allows_private }))
+                .dns_resolver(Arc::new(CheckedResolver {
+                    allows_private: endpoint.allows_private,
+                }))
                 .pool_max_idle_per_host(endpoint.concurrency.into())
                 .user_agent(concat!("overdue/", env!("CARGO_PKG_VERSION")))
         };
         let client =
             authorities::http_client(build).map_err(|error| format!("cannot create an HTTP client: {error}"))?;
         let signer = Signer::new(std::mem::take(&mut endpoint.keys));
-        Ok(Self { client, endpoint, signer })
+        Ok(Self {
+            client,
+            endpoint,
+            signer,
+        })
     }
 
     /// Returns the endpoint.
@@ -77,14 +83,23 @@ impl EndpointClient {
 
     /// Sends an event once.
     pub async fn deliver(&self, message: &WebhookMessage) -> Attempt {
-        let source = self.endpoint.ids_by_source.then(|| message.source().unwrap_or_default());
+        let source = self
+            .endpoint
+            .ids_by_source
+            .then(|| message.source().unwrap_or_default());
         let id = message_id(&message.event_id(), source);
         let timestamp = OffsetDateTime::now_utc().unix_timestamp();
         let signature = self.signer.signature(&id, timestamp, message.body());
         let mut request = self
             .client
             .post(self.endpoint.url.clone())
-            .header(CONTENT_TYPE, self.endpoint.content_type.as_deref().unwrap_or_else(|| message.content_type()))
+            .header(
+                CONTENT_TYPE,
+                self.endpoint
+                    .content_type
+                    .as_deref()
+                    .unwrap_or_else(|| message.content_type()),
+            )
             .header("webhook-id", id)
             .header("webhook-timestamp", timestamp)
             .header("webhook-signature", signature)
@@ -111,7 +126,11 @@ impl EndpointClient {
 
 impl Failure {
     fn transient(why: String, retry_after: Option<Duration>) -> Self {
-        Self { why, retry_after, is_final: false }
+        Self {
+            why,
+            retry_after,
+            is_final: false,
+        }
     }
 }
 
@@ -124,7 +143,11 @@ fn judge(status: StatusCode, headers: &HeaderMap) -> Attempt {
         // Statuses that find fault with the event itself (its size, media type, content or headers) are final, because
         // a retry would fail as well. All others may describe a mistake at the receiver that can be corrected: many
         // return 400 if they cannot verify the signature, as the examples of Standard Webhooks do.
-        413 | 415 | 422 | 431 => Attempt::Failed(Failure { why, retry_after: None, is_final: true }),
+        413 | 415 | 422 | 431 => Attempt::Failed(Failure {
+            why,
+            retry_after: None,
+            is_final: true,
+        }),
         _ => Attempt::Failed(Failure::transient(why, retry_after(headers, SystemTime::now().into()))),
     }
 }
@@ -151,11 +174,19 @@ mod tests {
     #[test]
     fn two_hundreds_are_delivered_and_the_rest_is_not() {
         let judged = |status: u16| judge(StatusCode::from_u16(status).unwrap(), &HeaderMap::new());
-        assert!([200, 201, 204, 299].into_iter().all(|status| judged(status) == Attempt::Delivered));
+        assert!(
+            [200, 201, 204, 299]
+                .into_iter()
+                .all(|status| judged(status) == Attempt::Delivered)
+        );
         assert_eq!(judged(410), Attempt::Gone);
         let is_final = |status| matches!(judged(status), Attempt::Failed(Failure { is_final: true, .. }));
         assert!([413, 415, 422].into_iter().all(is_final));
-        assert!(![301, 302, 307, 400, 401, 403, 404, 408, 409, 429, 500, 502, 503, 504].into_iter().any(is_final));
+        assert!(
+            ![301, 302, 307, 400, 401, 403, 404, 408, 409, 429, 500, 502, 503, 504]
+                .into_iter()
+                .any(is_final)
+        );
     }
 
     #[test]
@@ -167,6 +198,10 @@ mod tests {
         for nonsense in ["soon", "-1", ""] {
             assert_eq!(retry_after(&headers(nonsense), now), None, "{nonsense}");
         }
-        assert_eq!(retry_after(&headers("Wed, 21 Oct 2015 07:26:00 GMT"), now), None, "it is over");
+        assert_eq!(
+            retry_after(&headers("Wed, 21 Oct 2015 07:26:00 GMT"), now),
+            None,
+            "it is over"
+        );
     }
 }

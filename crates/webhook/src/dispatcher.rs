@@ -91,7 +91,11 @@ impl Dispatcher {
         while self.wait_for_endpoint().await {
             let endpoint = self.client.endpoint();
             // The broker sends more events than are delivered at once, so that the next one has already arrived.
-            let prefetch = if self.circuit.is_open() { 1 } else { endpoint.concurrency.saturating_mul(2) };
+            let prefetch = if self.circuit.is_open() {
+                1
+            } else {
+                endpoint.concurrency.saturating_mul(2)
+            };
             let end = match WebhookQueue::open(&self.broker, &endpoint.name, prefetch).await {
                 Ok(mut queue) => {
                     let end = self.deliver_events(&mut queue, || delays.reset()).await;
@@ -120,14 +124,21 @@ impl Dispatcher {
     /// Waits until events may be sent to the endpoint. Returns false at shutdown.
     async fn wait_for_endpoint(&mut self) -> bool {
         loop {
-            let active =
-                async { drop(self.stored_state.wait_for(|state| state.is_active_after(self.stopped_at)).await) };
+            let active = async {
+                drop(
+                    self.stored_state
+                        .wait_for(|state| state.is_active_after(self.stopped_at))
+                        .await,
+                )
+            };
             tokio::select! {
                 () = active => {}
                 () = self.shutdown.cancelled() => return false,
             }
             let now = Instant::now();
-            let pause = self.paused_until.map_or(Duration::ZERO, |until| until.saturating_duration_since(now));
+            let pause = self
+                .paused_until
+                .map_or(Duration::ZERO, |until| until.saturating_duration_since(now));
             let wait = pause.max(self.circuit.wait(now));
             if wait.is_zero() {
                 return !self.shutdown.is_cancelled();
@@ -147,7 +158,11 @@ impl Dispatcher {
     /// that have arrived return to the queue. Calls `on_event` for each event.
     async fn deliver_events(&mut self, queue: &mut WebhookQueue, mut on_event: impl FnMut()) -> SessionEnd {
         let is_probe = self.circuit.is_open();
-        let concurrency = if is_probe { 1 } else { self.client.endpoint().concurrency.into() };
+        let concurrency = if is_probe {
+            1
+        } else {
+            self.client.endpoint().concurrency.into()
+        };
         // Each delivery is a task of its own, so that none waits until another is settled.
         let (mut deliveries, mut watched) = (JoinSet::<Delivery>::new(), self.stored_state.clone());
         let stopped = async move { drop(watched.wait_for(|state| *state == StoredState::Stopped).await) };
@@ -201,7 +216,11 @@ impl Dispatcher {
         async move {
             let started = Instant::now();
             let attempt = client.deliver(&message).await;
-            Delivery { message, attempt, duration: started.elapsed() }
+            Delivery {
+                message,
+                attempt,
+                duration: started.elapsed(),
+            }
         }
     }
 }

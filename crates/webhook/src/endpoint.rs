@@ -82,7 +82,10 @@ impl Endpoint {
             return Err(BadEndpoint::BadType(bad.clone()));
         }
         if let Some(unknown) = self.types.iter().find(|text| !can_match_an_event(text)) {
-            return Err(BadEndpoint::UnknownType(unknown.clone(), EventKind::ALL.map(EventKind::as_str).join(", ")));
+            return Err(BadEndpoint::UnknownType(
+                unknown.clone(),
+                EventKind::ALL.map(EventKind::as_str).join(", "),
+            ));
         }
         let shared = self.keys.iter().filter(|key| matches!(key, Key::Shared(_))).count();
         if self.keys.is_empty() || shared > 2 || self.keys.len() - shared > 2 {
@@ -95,7 +98,9 @@ impl Endpoint {
             return Err(BadEndpoint::BadLimit("concurrency must be 1 to 256"));
         }
         if self.content_type.as_deref().is_some_and(|kind| !is_media_type(kind)) {
-            return Err(BadEndpoint::BadLimit("content_type must be a media type, such as application/json"));
+            return Err(BadEndpoint::BadLimit(
+                "content_type must be a media type, such as application/json",
+            ));
         }
         Ok(())
     }
@@ -104,7 +109,11 @@ impl Endpoint {
 fn check_name(name: &str) -> Result<(), BadEndpoint> {
     let allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || matches!(byte, b'-' | b'_');
     let fits = (1..=32).contains(&name.len()) && name.bytes().all(allowed) && name.as_bytes()[0].is_ascii_lowercase();
-    if fits { Ok(()) } else { Err(BadEndpoint::BadName(name.chars().take(40).collect())) }
+    if fits {
+        Ok(())
+    } else {
+        Err(BadEndpoint::BadName(name.chars().take(40).collect()))
+    }
 }
 
 /// Checks the URL: HTTP without TLS is only allowed to this machine, and private addresses only with the setting for
@@ -141,7 +150,10 @@ fn check_url(url: &Url, allows_private: bool) -> Result<(), BadEndpoint> {
 
 fn is_media_type(text: &str) -> bool {
     let is_visible = text.bytes().all(|byte| (b' '..=b'~').contains(&byte));
-    is_visible && text.split_once('/').is_some_and(|(kind, rest)| !kind.is_empty() && !rest.trim().is_empty())
+    is_visible
+        && text
+            .split_once('/')
+            .is_some_and(|(kind, rest)| !kind.is_empty() && !rest.trim().is_empty())
 }
 
 /// Returns true if the text is a valid pattern of event types: words, `*` or `#`, separated by dots.
@@ -149,7 +161,9 @@ fn is_pattern(text: &str) -> bool {
     let is_word = |word: &str| {
         matches!(word, "*" | "#")
             || (!word.is_empty()
-                && word.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_'))
+                && word
+                    .bytes()
+                    .all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_'))
     };
     text.len() <= 100 && text.split('.').all(is_word)
 }

@@ -32,7 +32,9 @@ struct Status {
 
 impl EndpointStates {
     pub(crate) fn of(names: impl Iterator<Item = String>) -> Self {
-        Self { endpoints: Arc::new(names.map(|name| Arc::new(EndpointState::new(name))).collect()) }
+        Self {
+            endpoints: Arc::new(names.map(|name| Arc::new(EndpointState::new(name))).collect()),
+        }
     }
 
     /// Returns the circuit breakers of the endpoints in this process.
@@ -56,7 +58,11 @@ impl EndpointStates {
 
 impl EndpointState {
     pub(crate) fn new(name: String) -> Self {
-        Self { name, status: Mutex::default(), probe: Notify::new() }
+        Self {
+            name,
+            status: Mutex::default(),
+            probe: Notify::new(),
+        }
     }
 
     pub(crate) fn failed(&self, why: &str) {
@@ -116,16 +122,26 @@ mod tests {
         let first = states.circuits().remove(0);
         endpoint.set_open(Some(Duration::from_secs(60)));
         let then = states.circuits().remove(0);
-        assert!(first.open_since.is_some() && first.open_since == then.open_since, "since it was opened");
+        assert!(
+            first.open_since.is_some() && first.open_since == then.open_since,
+            "since it was opened"
+        );
         assert_eq!(first.fault.as_deref(), Some("HTTP 503"));
         endpoint.set_open(None);
-        assert_eq!((states.circuits()[0].open_since, states.circuits()[0].next_probe), (None, None));
+        assert_eq!(
+            (states.circuits()[0].open_since, states.circuits()[0].next_probe),
+            (None, None)
+        );
     }
 
     #[test]
     fn a_probe_is_requested_of_the_named_endpoint_only() {
         let states = EndpointStates::of(["shop", "crm"].map(str::to_owned).into_iter());
-        let mut probes: Vec<_> = states.endpoints.iter().map(|endpoint| Box::pin(endpoint.probe.notified())).collect();
+        let mut probes: Vec<_> = states
+            .endpoints
+            .iter()
+            .map(|endpoint| Box::pin(endpoint.probe.notified()))
+            .collect();
         states.probe_now("crm");
         states.probe_now("unknown");
         let requested: Vec<bool> = probes.iter_mut().map(|probe| probe.as_mut().enable()).collect();

@@ -157,27 +157,62 @@ mod tests {
         for (text, words) in [
             (with(""), "the endpoint has 0 keys"),
             (with("keys = [\"hunter2\"]"), "key 1: a key begins with whsec_"),
-            (with(&format!("keys = [\"{KEY}\", \"{KEY}\", \"{KEY}\"]")), "the endpoint has 3 keys"),
-            (with(&format!("keys = [\"{KEY}\"]\nurls = 1")), "line 6: unknown field `urls`"),
-            (with("keys = \"hunter2\""), "line 5: invalid type: string \"…\", expected a sequence"),
+            (
+                with(&format!("keys = [\"{KEY}\", \"{KEY}\", \"{KEY}\"]")),
+                "the endpoint has 3 keys",
+            ),
+            (
+                with(&format!("keys = [\"{KEY}\"]\nurls = 1")),
+                "line 6: unknown field `urls`",
+            ),
+            (
+                with("keys = \"hunter2\""),
+                "line 5: invalid type: string \"…\", expected a sequence",
+            ),
             (
                 with(&format!("keys = [\"{KEY}\"]\ntimeout_s = \"{KEY}\"")),
                 "line 6: invalid type: string \"…\", expected u64",
             ),
-            (with(&format!("key_files = [\"{KEY}\"]")), "endpoint crm: cannot read the key in whsec_…: "),
-            (with(&format!("keys = [\"{KEY}\"]")).replace("order.*", KEY), "\"whsec_…\" is not a valid event type"),
-            (with("key_files = [\"whsk_hunter2\"]"), "endpoint crm: cannot read the key in whsk_…: "),
-            (with("key_files = [\"/nowhere/key\"]"), "endpoint crm: cannot read the key in /nowhere/key"),
+            (
+                with(&format!("key_files = [\"{KEY}\"]")),
+                "endpoint crm: cannot read the key in whsec_…: ",
+            ),
+            (
+                with(&format!("keys = [\"{KEY}\"]")).replace("order.*", KEY),
+                "\"whsec_…\" is not a valid event type",
+            ),
+            (
+                with("key_files = [\"whsk_hunter2\"]"),
+                "endpoint crm: cannot read the key in whsk_…: ",
+            ),
+            (
+                with("key_files = [\"/nowhere/key\"]"),
+                "endpoint crm: cannot read the key in /nowhere/key",
+            ),
             (with(&format!("keys = [\"{KEY}\"]\ntimeout_s = 31")), "timeout must be"),
-            (with(&format!("keys = [\"{KEY}\"]\ncontent_type = \"json\"")), "content_type must be"),
-            (format!("{0}{0}", with(&format!("keys = [\"{KEY}\"]"))), "two endpoints have the name crm"),
+            (
+                with(&format!("keys = [\"{KEY}\"]\ncontent_type = \"json\"")),
+                "content_type must be",
+            ),
+            (
+                format!("{0}{0}", with(&format!("keys = [\"{KEY}\"]"))),
+                "two endpoints have the name crm",
+            ),
             ("endpoint = 1".to_owned(), "line 1"),
-            (with("").replace("[[endpoint]]", "[endpoint]"), "write [[endpoint]] with two brackets"),
-            (with("key_files = [\"whsec_a+b/hunter2=\"]"), "cannot read the key in whsec_…: "),
+            (
+                with("").replace("[[endpoint]]", "[endpoint]"),
+                "write [[endpoint]] with two brackets",
+            ),
+            (
+                with("key_files = [\"whsec_a+b/hunter2=\"]"),
+                "cannot read the key in whsec_…: ",
+            ),
             (with("keys = [\"a\"]"), "a key begins with whsec_ (shared"),
             (with("'a\"b' = 1"), "unknown field `a\"b`"),
         ] {
-            let Err(message) = endpoints(&text) else { panic!("{text} was read") };
+            let Err(message) = endpoints(&text) else {
+                panic!("{text} was read")
+            };
             assert!(
                 message.contains(words) && !message.contains("hunter2") && !message.contains(KEY),
                 "{text}: {message}"

@@ -37,7 +37,14 @@ pub(crate) enum DeliveryOutcome {
 }
 
 impl DeliveryOutcome {
-    const ALL: [Self; 6] = [Self::Delivered, Self::Retried, Self::Probed, Self::Exhausted, Self::Refused, Self::Gone];
+    const ALL: [Self; 6] = [
+        Self::Delivered,
+        Self::Retried,
+        Self::Probed,
+        Self::Exhausted,
+        Self::Refused,
+        Self::Gone,
+    ];
 
     fn as_str(self) -> &'static str {
         match self {
@@ -107,5 +114,8 @@ fn label(endpoint: &str) -> Label {
 }
 
 fn labels(endpoint: &str, outcome: DeliveryOutcome) -> Labels {
-    [("endpoint", endpoint.to_owned()), ("outcome", outcome.as_str().to_owned())]
+    [
+        ("endpoint", endpoint.to_owned()),
+        ("outcome", outcome.as_str().to_owned()),
+    ]
 }

@@ -42,12 +42,20 @@ mod tests {
 
     #[test]
     fn ten_attempts_in_three_days_and_a_receiver_may_ask_for_more_time() {
-        let delays: Vec<Duration> = (1..ATTEMPTS_MAX).map(|attempts| delay_after(attempts, None).unwrap()).collect();
+        let delays: Vec<Duration> = (1..ATTEMPTS_MAX)
+            .map(|attempts| delay_after(attempts, None).unwrap())
+            .collect();
         for (delay, nominal) in delays.iter().zip(DELAYS) {
-            assert!(*delay >= nominal.mul_f64(0.79) && *delay <= nominal.mul_f64(1.21), "{delay:?} for {nominal:?}");
+            assert!(
+                *delay >= nominal.mul_f64(0.79) && *delay <= nominal.mul_f64(1.21),
+                "{delay:?} for {nominal:?}"
+            );
         }
         assert_eq!((delay_after(ATTEMPTS_MAX, None), delay_after(0, None)), (None, None));
-        assert_eq!(delay_after(1, Some(Duration::from_mins(1))), Some(Duration::from_mins(1)));
+        assert_eq!(
+            delay_after(1, Some(Duration::from_mins(1))),
+            Some(Duration::from_mins(1))
+        );
         assert_eq!(delay_after(1, Some(Duration::from_hours(999))), Some(RETRY_AFTER_MAX));
         assert!(delay_after(9, Some(Duration::from_secs(1))).unwrap() > Duration::from_hours(19));
     }

@@ -29,27 +29,42 @@ impl Dispatcher {
     /// Publishes the follow-up of a delivery, and then acknowledges the event. Returns false if no more events are to
     /// be received for now.
     pub(crate) async fn settle(&mut self, queue: &WebhookQueue, delivery: Delivery) -> Result<bool, String> {
-        let Delivery { message, attempt, duration } = delivery;
+        let Delivery {
+            message,
+            attempt,
+            duration,
+        } = delivery;
         let endpoint = self.client.endpoint().name.clone();
         self.metrics.took(&endpoint, duration);
         self.record(&message, &attempt, duration);
-        let Consequence { outcome, follow_up, goes_on } = match attempt {
+        let Consequence {
+            outcome,
+            follow_up,
+            goes_on,
+        } = match attempt {
             Attempt::Delivered => {
                 let goes_on = !self.close_circuit();
-                Consequence { outcome: DeliveryOutcome::Delivered, follow_up: None, goes_on }
+                Consequence {
+                    outcome: DeliveryOutcome::Delivered,
+                    follow_up: None,
+                    goes_on,
+                }
             }
             Attempt::Gone => self.stop_endpoint(&message).await?,
             // A refused event is parked only if the endpoint has accepted others since its last attempt. Otherwise the
             // endpoint may be at fault.
-            Attempt::Failed(Failure { why, is_final: true, .. })
-                if !self.circuit.is_open() && self.accepted_others(&message, Attempts::last_at) =>
-            {
+            Attempt::Failed(Failure {
+                why, is_final: true, ..
+            }) if !self.circuit.is_open() && self.accepted_others(&message, Attempts::last_at) => {
                 self.park_refused(&message, &why)
             }
             Attempt::Failed(failure) => self.retry_or_park(&message, &failure),
         };
         if let Some(follow_up) = follow_up {
-            self.publisher.publish_all(&[follow_up]).await.map_err(|error| error.to_string())?;
+            self.publisher
+                .publish_all(&[follow_up])
+                .await
+                .map_err(|error| error.to_string())?;
         }
         queue.ack(&message).await.map_err(|error| error.to_string())?;
         self.metrics.count(&endpoint, outcome);
@@ -62,17 +77,27 @@ impl Dispatcher {
         let event = message.event_type().unwrap_or("event");
         let (step, detail) = match attempt {
             Attempt::Delivered => (OrderStep::Delivered, format!("{event}, in {} ms", duration.as_millis())),
-            Attempt::Gone => {
-                (OrderStep::Undelivered, format!("{event}: HTTP 410, the endpoint accepts no more events"))
-            }
+            Attempt::Gone => (
+                OrderStep::Undelivered,
+                format!("{event}: HTTP 410, the endpoint accepts no more events"),
+            ),
             Attempt::Failed(failure) => {
                 let made = message.attempts().made + 1;
-                (OrderStep::Undelivered, format!("{event}: attempt {made}: {}", failure.why))
+                (
+                    OrderStep::Undelivered,
+                    format!("{event}: attempt {made}: {}", failure.why),
+                )
             }
         };
         // The step is the start of the call, because the endpoint may change the order before it answers.
         let begun = Instant::now().checked_sub(duration).unwrap_or_else(Instant::now);
-        self.step_log.record(step, begun, &self.client.endpoint().name, std::iter::once(subject), &detail);
+        self.step_log.record(
+            step,
+            begun,
+            &self.client.endpoint().name,
+            std::iter::once(subject),
+            &detail,
+        );
     }
 
     /// Closes the circuit breaker after a success. Returns true if it was open.
@@ -107,33 +132,51 @@ impl Dispatcher {
                 "an endpoint accepts no more events (410); it is stopped until `overdue webhook resume`"
             );
         }
-        Ok(Consequence { outcome: DeliveryOutcome::Gone, follow_up: Some(message.requeued()), goes_on: false })
+        Ok(Consequence {
+            outcome: DeliveryOutcome::Gone,
+            follow_up: Some(message.requeued()),
+            goes_on: false,
+        })
     }
 
     /// Returns true if the endpoint has accepted another event since an earlier attempt to deliver this one. `since`
     /// selects that attempt: the first or the last.
     fn accepted_others(&self, message: &WebhookMessage, since: fn(&Attempts) -> Option<OffsetDateTime>) -> bool {
         let attempts = message.attempts();
-        attempts.made > 0 && self.circuit.has_succeeded_since(since(attempts).unwrap_or(OffsetDateTime::UNIX_EPOCH))
+        attempts.made > 0
+            && self
+                .circuit
+                .has_succeeded_since(since(attempts).unwrap_or(OffsetDateTime::UNIX_EPOCH))
     }
 
     /// Parks an event that the endpoint refuses while it accepts others.
     fn park_refused(&mut self, message: &WebhookMessage, why: &str) -> Consequence {
         self.circuit.refused();
-        let attempts = message.attempts().clone().plus_exactly(OffsetDateTime::now_utc(), &retry_reason(why));
+        let attempts = message
+            .attempts()
+            .clone()
+            .plus_exactly(OffsetDateTime::now_utc(), &retry_reason(why));
         let parked = message.parked(ParkReason::WebhookRefused, why, &attempts);
         self.state.failed(why);
         if let Some(more) = self.warnings.lets_through(why) {
             let (endpoint, event) = (&self.client.endpoint().name, message.event_id());
             tracing::warn!(endpoint, event, why, more, "an endpoint refuses an event; it is parked");
         }
-        Consequence { outcome: DeliveryOutcome::Refused, follow_up: Some(parked), goes_on: true }
+        Consequence {
+            outcome: DeliveryOutcome::Refused,
+            follow_up: Some(parked),
+            goes_on: true,
+        }
     }
 
     /// Handles a failed delivery. The attempt counts against the event unless the endpoint is at fault. An event that
     /// has no attempts left is parked.
     fn retry_or_park(&mut self, message: &WebhookMessage, failure: &Failure) -> Consequence {
-        let Failure { why, retry_after, is_final } = failure;
+        let Failure {
+            why,
+            retry_after,
+            is_final,
+        } = failure;
         let is_last = delay_after(message.attempts().made + 1, *retry_after).is_none();
         // Failures while the circuit is open, such as those of probes, are blamed on the endpoint. The last attempt
         // counts only if the endpoint has accepted other events, so that an outage alone parks no event.
@@ -148,40 +191,79 @@ impl Dispatcher {
             // An event that was refused for good or has only one attempt left may itself be at fault. It waits in a
             // lane for five probe intervals, so that other events serve as probes meanwhile.
             let suspect_pause = (*is_final || is_last).then_some(self.probe_interval * 5);
-            let pause = retry_after.filter(|pause| *pause > self.probe_interval).or(suspect_pause);
+            let pause = retry_after
+                .filter(|pause| *pause > self.probe_interval)
+                .or(suspect_pause);
             let follow_up = Some(pause.map_or_else(|| message.requeued(), delayed));
-            return Consequence { outcome: DeliveryOutcome::Probed, follow_up, goes_on };
+            return Consequence {
+                outcome: DeliveryOutcome::Probed,
+                follow_up,
+                goes_on,
+            };
         }
         let attempts: Attempts = message.attempts().clone().plus_exactly(now, &retry_reason(why));
         let endpoint = &self.client.endpoint().name;
         let Some(delay) = delay_after(attempts.made, *retry_after) else {
             let (made, event) = (attempts.made, message.event_id());
-            tracing::error!(endpoint, event, why, made, "all attempts to deliver an event failed; it is parked");
+            tracing::error!(
+                endpoint,
+                event,
+                why,
+                made,
+                "all attempts to deliver an event failed; it is parked"
+            );
             let follow_up = Some(message.parked(ParkReason::WebhookExhausted, why, &attempts));
-            return Consequence { outcome: DeliveryOutcome::Exhausted, follow_up, goes_on };
+            return Consequence {
+                outcome: DeliveryOutcome::Exhausted,
+                follow_up,
+                goes_on,
+            };
         };
         if let Some(more) = self.warnings.lets_through(why) {
             let retry_in_s = delay.as_secs();
-            tracing::warn!(endpoint, why, retry_in_s, more, "an event was not delivered; it is sent again later");
+            tracing::warn!(
+                endpoint,
+                why,
+                retry_in_s,
+                more,
+                "an event was not delivered; it is sent again later"
+            );
         }
         let hop = self.lanes.at_least(delay);
         let follow_up = Some(message.delayed(hop, &attempts, now + hop.wait()));
-        Consequence { outcome: DeliveryOutcome::Retried, follow_up, goes_on }
+        Consequence {
+            outcome: DeliveryOutcome::Retried,
+            follow_up,
+            goes_on,
+        }
     }
 
     /// Counts a failure in the circuit breaker, and pauses the endpoint if it requests that. Returns false if no more
     /// events are to be received for now.
     fn count_failure(&mut self, failure: &Failure) -> bool {
-        let Failure { why, retry_after, is_final } = failure;
+        let Failure {
+            why,
+            retry_after,
+            is_final,
+        } = failure;
         let (endpoint, now) = (&self.client.endpoint().name, Instant::now());
         // An endpoint that refuses an event answers, and may accept the next one.
-        let probe_in = if *is_final { self.probe_interval.min(REFUSAL_PAUSE) } else { self.probe_interval };
+        let probe_in = if *is_final {
+            self.probe_interval.min(REFUSAL_PAUSE)
+        } else {
+            self.probe_interval
+        };
         if self.circuit.failed(now, probe_in) {
-            tracing::error!(endpoint, why, "deliveries to an endpoint are paused; its events wait in its queue");
+            tracing::error!(
+                endpoint,
+                why,
+                "deliveries to an endpoint are paused; its events wait in its queue"
+            );
             self.metrics.circuit(endpoint, true);
         }
         self.state.failed(why);
-        self.state.set_open(self.circuit.is_open().then(|| self.circuit.wait(now)));
+        self.state
+            .set_open(self.circuit.is_open().then(|| self.circuit.wait(now)));
         if let Some(pause) = retry_after {
             self.paused_until = Some(now + (*pause).min(self.probe_interval));
         }

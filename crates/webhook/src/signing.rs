@@ -67,7 +67,8 @@ impl Key {
             64 => Ed25519KeyPair::from_seed_and_public_key(&bytes[..32], &bytes[32..]),
             _ => return Err(BadKey::NotEd25519),
         };
-        pair.map(|pair| Self::Private(Box::new(pair))).map_err(|_| BadKey::NotEd25519)
+        pair.map(|pair| Self::Private(Box::new(pair)))
+            .map_err(|_| BadKey::NotEd25519)
     }
 
     fn sign(&self, content: &[u8]) -> String {
@@ -90,7 +91,11 @@ impl Signer {
     pub fn signature(&self, id: &str, timestamp: i64, body: &[u8]) -> String {
         let mut content = format!("{id}.{timestamp}.").into_bytes();
         content.extend_from_slice(body);
-        self.keys.iter().map(|key| key.sign(&content)).collect::<Vec<_>>().join(" ")
+        self.keys
+            .iter()
+            .map(|key| key.sign(&content))
+            .collect::<Vec<_>>()
+            .join(" ")
     }
 }
 
@@ -106,7 +111,11 @@ mod tests {
     fn a_signature_is_that_of_the_specification() {
         // The expected value comes from the specification's libraries.
         let signer = Signer::new(vec![key("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw").unwrap()]);
-        let signature = signer.signature("msg_p5jXN8AQM9LWM0D4loKWxJek", 1_614_265_330, br#"{"test": 2432232314}"#);
+        let signature = signer.signature(
+            "msg_p5jXN8AQM9LWM0D4loKWxJek",
+            1_614_265_330,
+            br#"{"test": 2432232314}"#,
+        );
         assert_eq!(signature, "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=");
     }
 

@@ -44,7 +44,9 @@ impl Webhooks {
         confirm_timeout: Duration,
     ) -> Result<Self, String> {
         let metrics = WebhookMetrics::default();
-        let clients = endpoints.into_iter().map(|endpoint| EndpointClient::new(endpoint).map(Arc::new));
+        let clients = endpoints
+            .into_iter()
+            .map(|endpoint| EndpointClient::new(endpoint).map(Arc::new));
         let clients: Vec<_> = clients.collect::<Result<_, _>>()?;
         for client in &clients {
             metrics.show(&client.endpoint().name);
@@ -162,7 +164,11 @@ impl Webhooks {
             let is_stopped = names.contains(name.as_str());
             self.metrics.stopped(name, is_stopped);
 
-            let state = if is_stopped { StoredState::Stopped } else { StoredState::Active { as_of } };
+            let state = if is_stopped {
+                StoredState::Stopped
+            } else {
+                StoredState::Active { as_of }
+            };
             let previous = sender.send_replace(state);
             if is_stopped && previous != StoredState::Stopped {
                 tracing::warn!(endpoint = name, "an endpoint is stopped; its events wait in its queue");

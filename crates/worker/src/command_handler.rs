@@ -43,7 +43,12 @@ impl CommandHandler {
     pub fn new(broker: Broker, timers: SharedTimers, confirm_timeout: Duration, shutdown: CancellationToken) -> Self {
         let publisher = Publisher::new(broker.clone(), Publisher::SHARED, confirm_timeout);
         let retry_until = RetryUntil::until_shutdown(shutdown, prometheus_client::metrics::counter::Counter::default());
-        Self { broker, timers, publisher, retry_until }
+        Self {
+            broker,
+            timers,
+            publisher,
+            retry_until,
+        }
     }
 
     /// Executes commands until shutdown. While the database is down they stay in the queue.
@@ -51,7 +56,9 @@ impl CommandHandler {
         let mut delays = Policy::RECONNECT.delays();
         while !self.retry_until.shutdown().is_cancelled() {
             let ended = self.session(&mut delays).await;
-            self.retry_until.pause_after_failure(ended, &mut delays, COMMANDS_PROBLEM).await;
+            self.retry_until
+                .pause_after_failure(ended, &mut delays, COMMANDS_PROBLEM)
+                .await;
         }
         self.publisher.close().await;
     }
@@ -67,7 +74,9 @@ impl CommandHandler {
         {
             return Ok(());
         }
-        let mut queue = CommandQueue::open(&self.broker).await.map_err(|error| error.to_string())?;
+        let mut queue = CommandQueue::open(&self.broker)
+            .await
+            .map_err(|error| error.to_string())?;
         let ended = self.consume(&mut queue, delays).await;
         queue.close().await;
         ended
@@ -79,7 +88,14 @@ impl CommandHandler {
                 return Ok(());
             };
             let messages = received.ok_or("the subscription has ended")?;
-            let Ok(FollowUps { parked, requeued, pause }) = self.execute(&messages).await else { return Ok(()) };
+            let Ok(FollowUps {
+                parked,
+                requeued,
+                pause,
+            }) = self.execute(&messages).await
+            else {
+                return Ok(());
+            };
             if let Some((reason, _)) = parked.first() {
                 tracing::error!(commands = parked.len(), %reason, "commands cannot be executed; they are parked");
             }
@@ -100,7 +116,9 @@ impl CommandHandler {
     async fn publish(&mut self, mut messages: Vec<OutgoingMessage>) -> Result<(), Interrupted> {
         let mut delays = Policy::RECONNECT.delays();
         while let Err(error) = self.publisher.publish_remaining(&mut messages, Clone::clone).await {
-            self.retry_until.pause(&mut delays, "commands cannot be parked or requeued", &error).await?;
+            self.retry_until
+                .pause(&mut delays, "commands cannot be parked or requeued", &error)
+                .await?;
         }
         Ok(())
     }
@@ -118,10 +136,15 @@ impl CommandHandler {
         // A requeued command loses its place, because the later rounds do not wait for it.
         while !open.is_empty() {
             let mut timers = HashSet::new();
-            let round: Vec<_> = open.extract_if(.., |(_, command)| timers.insert(command.id.clone())).collect();
+            let round: Vec<_> = open
+                .extract_if(.., |(_, command)| timers.insert(command.id.clone()))
+                .collect();
             let commands: Vec<TimerCommand> = round.iter().map(|(_, command)| timer_command(command)).collect();
             let trace = round.iter().find_map(|(message, _)| message.traceparent());
-            let mut reply = self.timers.command(&commands, trace.as_ref(), &self.retry_until).await?;
+            let mut reply = self
+                .timers
+                .command(&commands, trace.as_ref(), &self.retry_until)
+                .await?;
             for (message, command) in round {
                 match reply.items.remove(&command.id) {
                     Some(ItemReply::Done(())) => {}
@@ -151,19 +174,23 @@ impl FollowUps {
                     );
                     valid.extend(commands.iter().map(|command| (message, command)));
                 }
-                Err(error) => self.parked.push((error.reason(), message.parked(error.reason(), &error.to_string()))),
+                Err(error) => self
+                    .parked
+                    .push((error.reason(), message.parked(error.reason(), &error.to_string()))),
             }
         }
         valid
     }
 
     fn park(&mut self, message: &CommandMessage, command: &Command, reason: ParkReason, detail: &str) {
-        self.parked.push((reason, message.parked_command(command, reason, detail)));
+        self.parked
+            .push((reason, message.parked_command(command, reason, detail)));
     }
 
     fn requeue(&mut self, message: &CommandMessage, command: &Command, pause: Duration) {
         self.pause = self.pause.max(pause);
-        self.requeued.push(message.requeued_command(command, &message.attempts()));
+        self.requeued
+            .push(message.requeued_command(command, &message.attempts()));
     }
 
     /// Requeues the command of a locked timer, and parks it after the last attempt.
@@ -180,10 +207,17 @@ impl FollowUps {
 }
 
 fn timer_command(command: &Command) -> TimerCommand {
-    let Command { id, action, version, .. } = command;
+    let Command {
+        id, action, version, ..
+    } = command;
     let (due, data) = match action {
         CommandAction::Arm { due, data } => (Some(*due), data.clone()),
         CommandAction::Cancel => (None, None),
     };
-    TimerCommand { id: id.clone(), due, data, version: *version }
+    TimerCommand {
+        id: id.clone(),
+        due,
+        data,
+        version: *version,
+    }
 }

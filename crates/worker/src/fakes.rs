@@ -44,7 +44,11 @@ pub(crate) fn due(names: &[&str]) -> BTreeMap<OrderId, Attempts> {
 
 /// Returns a pending order, one second past its deadline.
 pub(crate) fn overdue() -> OrderFacts {
-    OrderFacts { status: OrderStatus::Pending, deadline: deadline(), payments: Vec::new() }
+    OrderFacts {
+        status: OrderStatus::Pending,
+        deadline: deadline(),
+        payments: Vec::new(),
+    }
 }
 
 /// Returns a message as the relay publishes it. Its deadlines are trusted, unlike those of foreign publishers.
@@ -61,7 +65,10 @@ pub(crate) fn deadline() -> Deadline {
 
 /// Returns a pending order, one second past its deadline, with an open payment at `wechat`.
 pub(crate) fn overdue_at_gateway() -> OrderFacts {
-    OrderFacts { payments: vec![payment_facts()], ..overdue() }
+    OrderFacts {
+        payments: vec![payment_facts()],
+        ..overdue()
+    }
 }
 
 pub(crate) fn payment_facts() -> PaymentFacts {
@@ -78,23 +85,39 @@ pub(crate) fn payment_facts() -> PaymentFacts {
 }
 
 pub(crate) fn receipt() -> Receipt {
-    Receipt { transaction_id: "4200".to_owned(), paid_at: None, amount: cny(1999), combined: false }
+    Receipt {
+        transaction_id: "4200".to_owned(),
+        paid_at: None,
+        amount: cny(1999),
+        combined: false,
+    }
 }
 
 pub(crate) fn cny(minor: i64) -> Money {
-    Money { minor, currency: "CNY".to_owned() }
+    Money {
+        minor,
+        currency: "CNY".to_owned(),
+    }
 }
 
 /// Returns a context of the worker that retries without a time limit.
 pub(crate) fn context() -> Context {
     let retry_until = RetryUntil::until_shutdown(CancellationToken::new(), Counter::default());
-    Context { by: Actor::on_timeout("worker"), trace: None, retry_until, gateway_time_max: GATEWAY_TIME_MAX }
+    Context {
+        by: Actor::on_timeout("worker"),
+        trace: None,
+        retry_until,
+        gateway_time_max: GATEWAY_TIME_MAX,
+    }
 }
 
 /// Returns a gateway named `wechat` with default limits.
 pub(crate) fn gateways(gateway: FakeGateway) -> Gateways {
     let gateway: Arc<dyn PaymentGateway> = Arc::new(gateway);
-    Gateways::new(HashMap::from([("wechat".to_owned(), gateway)]), GatewaySettings::default())
+    Gateways::new(
+        HashMap::from([("wechat".to_owned(), gateway)]),
+        GatewaySettings::default(),
+    )
 }
 
 /// Order store in memory. Like every order store, it closes an order only if deadline and revision are unchanged.
@@ -185,7 +208,11 @@ impl FakeState {
     }
 
     fn record_payment(&mut self, paid: &Payment) {
-        let payments = self.orders.get_mut(&paid.id).into_iter().flat_map(|facts| &mut facts.payments);
+        let payments = self
+            .orders
+            .get_mut(&paid.id)
+            .into_iter()
+            .flat_map(|facts| &mut facts.payments);
         for payment in payments.filter(|it| (&it.gateway, &it.trade_no) == (&paid.gateway, &paid.trade_no)) {
             payment.state = PaymentState::Paid;
         }
@@ -218,7 +245,10 @@ impl FakeState {
 }
 
 fn reply<T>(items: HashMap<OrderId, ItemReply<T>>) -> Reply<T> {
-    Reply { time: ServerTime::from(now()), items }
+    Reply {
+        time: ServerTime::from(now()),
+        items,
+    }
 }
 
 #[async_trait]
@@ -259,7 +289,10 @@ impl OrderStore for FakeStore {
                 state.closings.push(closing.clone());
                 items.insert(
                     closing.id.clone(),
-                    ItemReply::Done(ClosedOrder { lateness: Duration::from_secs(1), without_stock: None }),
+                    ItemReply::Done(ClosedOrder {
+                        lateness: Duration::from_secs(1),
+                        without_stock: None,
+                    }),
                 );
             }
         }
@@ -276,8 +309,13 @@ impl OrderStore for FakeStore {
             let closing = |id: &OrderId| {
                 let OrderFacts { deadline, payments, .. } = state.orders.get(id)?;
                 let revision = Some(state.revision(id));
-                let request =
-                    CloseRequest { id: id.clone(), deadline: *deadline, revision, payments: Vec::new(), recheck: None };
+                let request = CloseRequest {
+                    id: id.clone(),
+                    deadline: *deadline,
+                    revision,
+                    payments: Vec::new(),
+                    recheck: None,
+                };
                 (deadline.is_past(now()) && payments.is_empty()).then_some(request)
             };
             ids.iter().filter_map(closing).collect()
@@ -327,7 +365,10 @@ impl OrderStore for FakeStore {
     }
 
     async fn ready(&self) -> Result<ServerTime, StoreError> {
-        self.state().unready.clone().map_or_else(|| Ok(ServerTime::from(now())), Err)
+        self.state()
+            .unready
+            .clone()
+            .map_or_else(|| Ok(ServerTime::from(now())), Err)
     }
 
     async fn overdue(&self, page: &PageRequest) -> Result<Option<OverduePage>, StoreError> {
@@ -342,7 +383,10 @@ impl OrderStore for FakeStore {
             .filter(|(_, facts)| facts.status == OrderStatus::Pending)
             .map(|(id, facts)| (facts.deadline.instant(), id.clone()))
             .filter(|(deadline, id)| {
-                let after = page.after.as_ref().map(|after| (after.deadline.clone(), after.id.as_str()));
+                let after = page
+                    .after
+                    .as_ref()
+                    .map(|after| (after.deadline.clone(), after.id.as_str()));
                 let bookmark = (Deadline::at(*deadline).to_string(), id.as_str());
                 *deadline < now() - page.grace && after.is_none_or(|after| bookmark > after)
             })
@@ -350,9 +394,14 @@ impl OrderStore for FakeStore {
         pending.sort();
         pending.truncate(page.orders_max);
         let next = pending.last().filter(|_| pending.len() == page.orders_max);
-        let next =
-            next.map(|(deadline, id)| PageCursor { deadline: Deadline::at(*deadline).to_string(), id: id.to_string() });
-        Ok(Some(OverduePage { ids: pending.into_iter().map(|(_, id)| id).collect(), next }))
+        let next = next.map(|(deadline, id)| PageCursor {
+            deadline: Deadline::at(*deadline).to_string(),
+            id: id.to_string(),
+        });
+        Ok(Some(OverduePage {
+            ids: pending.into_iter().map(|(_, id)| id).collect(),
+            next,
+        }))
     }
 }
 
@@ -370,7 +419,12 @@ impl FakeGateway {
     pub(crate) fn answering(trade: Result<Trade, GatewayFault>) -> Self {
         let gate = CancellationToken::new();
         gate.cancel();
-        Self { trade, queries: Arc::default(), gate, account: String::new() }
+        Self {
+            trade,
+            queries: Arc::default(),
+            gate,
+            account: String::new(),
+        }
     }
 
     pub(crate) fn in_state(state: TradeState) -> Self {

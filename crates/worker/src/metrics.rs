@@ -66,12 +66,20 @@ metrics_table! {
 }
 
 /// Possible outcomes of a timer.
-const TIMER_OUTCOMES: [OutcomeKind; 5] =
-    [OutcomeKind::Fired, OutcomeKind::Unchanged, OutcomeKind::Waiting, OutcomeKind::ReloadLater, OutcomeKind::Parked];
+const TIMER_OUTCOMES: [OutcomeKind; 5] = [
+    OutcomeKind::Fired,
+    OutcomeKind::Unchanged,
+    OutcomeKind::Waiting,
+    OutcomeKind::ReloadLater,
+    OutcomeKind::Parked,
+];
 
 /// Returns the possible outcomes of an order.
 fn order_outcomes() -> impl Iterator<Item = OutcomeKind> {
-    OutcomeKind::VARIANTS.iter().copied().filter(|kind| *kind != OutcomeKind::Fired)
+    OutcomeKind::VARIANTS
+        .iter()
+        .copied()
+        .filter(|kind| *kind != OutcomeKind::Fired)
 }
 
 /// Call to a payment gateway that is in progress until this value is dropped.
@@ -88,9 +96,19 @@ impl WorkerMetrics {
         let help = "Processed timers by outcome";
         registry.register("timers", help, self.timer_outcomes.family.clone());
         let help = "Time from the deadline of an order to its close, by the database's clock";
-        registry.register_with_unit("close_lateness", help, Unit::Seconds, self.close_lateness.histogram.clone());
+        registry.register_with_unit(
+            "close_lateness",
+            help,
+            Unit::Seconds,
+            self.close_lateness.histogram.clone(),
+        );
         let help = "Time from the due time of a timer until it fired, by the database's clock, by kind of timer";
-        registry.register_with_unit("timer_lateness", help, Unit::Seconds, self.timer_lateness.family.clone());
+        registry.register_with_unit(
+            "timer_lateness",
+            help,
+            Unit::Seconds,
+            self.timer_lateness.family.clone(),
+        );
     }
 
     /// Returns the number of orders with this outcome.
@@ -142,7 +160,9 @@ impl WorkerMetrics {
     /// Counts a call to a payment gateway as in progress until the returned value is dropped.
     pub(crate) fn begin_gateway_call(&self) -> GatewayCallInFlight<'_> {
         let in_flight = self.gateway_calls_in_flight.inc() + 1;
-        self.gateway_calls_in_flight_max.inner().fetch_max(in_flight, Ordering::Relaxed);
+        self.gateway_calls_in_flight_max
+            .inner()
+            .fetch_max(in_flight, Ordering::Relaxed);
         GatewayCallInFlight(&self.gateway_calls_in_flight)
     }
 }
@@ -167,10 +187,16 @@ mod tests {
             attempts: Attempts::default(),
             when: RetryTime::at(time::OffsetDateTime::UNIX_EPOCH),
         };
-        let parked = Outcome::Parked { reason: ParkReason::NotClosed, detail: String::new() };
+        let parked = Outcome::Parked {
+            reason: ParkReason::NotClosed,
+            detail: String::new(),
+        };
         let retried = Outcome::Retried(RetryReason::NotFoundYet);
         metrics.count([Outcome::Closed, Outcome::Closed, retried, reload_later, parked].iter());
-        assert_eq!((metrics.orders(OutcomeKind::Closed), metrics.orders(OutcomeKind::Parked)), (2, 1));
+        assert_eq!(
+            (metrics.orders(OutcomeKind::Closed), metrics.orders(OutcomeKind::Parked)),
+            (2, 1)
+        );
         assert_eq!((metrics.orders_seen(), metrics.attempts_in_vain.get()), (5, 2));
     }
 
@@ -187,6 +213,12 @@ mod tests {
         let (first, second) = (metrics.begin_gateway_call(), metrics.begin_gateway_call());
         drop((first, second));
         drop(metrics.begin_gateway_call());
-        assert_eq!((metrics.gateway_calls_in_flight.get(), metrics.gateway_calls_in_flight_max.get()), (0, 2));
+        assert_eq!(
+            (
+                metrics.gateway_calls_in_flight.get(),
+                metrics.gateway_calls_in_flight_max.get()
+            ),
+            (0, 2)
+        );
     }
 }

@@ -78,14 +78,22 @@ pub(crate) struct Recheck {
 }
 
 /// Back-off between attempts at a row that another transaction has locked.
-const LOCKED: Policy = Policy { initial: Duration::from_secs(1), max: Duration::from_secs(30) };
+const LOCKED: Policy = Policy {
+    initial: Duration::from_secs(1),
+    max: Duration::from_secs(30),
+};
 
 /// Number of attempts after which a locked row is parked. They take a quarter of an hour.
 const LOCKED_ATTEMPTS_MAX: u32 = 32;
 
 impl<I> BatchOutcome<I> {
     pub(crate) fn new(count: usize, time: ServerTime) -> Self {
-        Self { outcomes: HashMap::with_capacity(count), rechecks: Vec::new(), time, is_time_exact: true }
+        Self {
+            outcomes: HashMap::with_capacity(count),
+            rechecks: Vec::new(),
+            time,
+            is_time_exact: true,
+        }
     }
 }
 
@@ -100,7 +108,11 @@ impl BatchOutcome {
                 }
                 _ => return None,
             };
-            Some(Obstacle { id: id.clone(), kind, detail })
+            Some(Obstacle {
+                id: id.clone(),
+                kind,
+                detail,
+            })
         };
         self.outcomes.iter().filter_map(obstacle).collect()
     }
@@ -109,9 +121,19 @@ impl BatchOutcome {
 impl BatchOutcome<TimeoutId> {
     /// Converts the IDs of orders, or of timers, to the type that all kinds of timeouts share.
     pub(crate) fn of<I: Into<TimeoutId>>(batch: BatchOutcome<I>) -> Self {
-        let BatchOutcome { outcomes, rechecks, time, is_time_exact } = batch;
+        let BatchOutcome {
+            outcomes,
+            rechecks,
+            time,
+            is_time_exact,
+        } = batch;
         let outcomes = outcomes.into_iter().map(|(id, outcome)| (id.into(), outcome)).collect();
-        Self { outcomes, rechecks, time, is_time_exact }
+        Self {
+            outcomes,
+            rechecks,
+            time,
+            is_time_exact,
+        }
     }
 }
 
@@ -129,13 +151,19 @@ impl Outcome {
             ItemReply::Changed | ItemReply::Unknown => None,
             ItemReply::Locked(why) => Some(Self::reload_when_unlocked(attempts, why, now)),
             ItemReply::Later(wait) => Some(Self::reload_at(attempts, now + wait)),
-            ItemReply::Refused(detail) => Some(Self::Parked { reason: ParkReason::RefusedByDatabase, detail }),
+            ItemReply::Refused(detail) => Some(Self::Parked {
+                reason: ParkReason::RefusedByDatabase,
+                detail,
+            }),
         }
     }
 
     /// Returns the outcome for an order or timer that is loaded again at this time, without using an attempt.
     pub(crate) fn reload_at(attempts: &Attempts, at: OffsetDateTime) -> Self {
-        Self::ReloadLater { attempts: attempts.clone(), when: RetryTime::at(at) }
+        Self::ReloadLater {
+            attempts: attempts.clone(),
+            when: RetryTime::at(at),
+        }
     }
 
     /// Returns the outcome for a row that another transaction has locked, or whose change takes too long.
@@ -143,9 +171,15 @@ impl Outcome {
         let attempts = attempts.clone().plus(now, &RetryReason::Locked);
         if attempts.made >= LOCKED_ATTEMPTS_MAX {
             let detail = format!("{} attempts; the last: {why}", attempts.made);
-            return Self::Parked { reason: ParkReason::StaysLocked, detail };
+            return Self::Parked {
+                reason: ParkReason::StaysLocked,
+                detail,
+            };
         }
-        let when = RetryTime { not_before: now, back_off: LOCKED.nominal(attempts.made) };
+        let when = RetryTime {
+            not_before: now,
+            back_off: LOCKED.nominal(attempts.made),
+        };
         Self::ReloadLater { attempts, when }
     }
 }
@@ -153,7 +187,10 @@ impl Outcome {
 impl RetryTime {
     /// Returns this instant, without a back-off.
     pub(crate) fn at(instant: OffsetDateTime) -> Self {
-        Self { not_before: instant, back_off: Duration::ZERO }
+        Self {
+            not_before: instant,
+            back_off: Duration::ZERO,
+        }
     }
 
     /// Returns the time with the full back-off, for comparisons.

@@ -25,7 +25,10 @@ pub(crate) async fn a_close_and_its_webhook_leave_the_same_database_as_a_cancel(
     let (shop, reference) = shop.duplicate().await;
 
     reference.cancel_each(&ids).await;
-    eventually("the cancel has announced the last piece", async || !reference.is_sold_out().await).await;
+    eventually("the cancel has announced the last piece", async || {
+        !reference.is_sold_out().await
+    })
+    .await;
 
     // The snapshots alone would miss an excluded order that closes after the others.
     let overdue = Overdue::configure(world, &shop).await;
@@ -35,16 +38,27 @@ pub(crate) async fn a_close_and_its_webhook_leave_the_same_database_as_a_cancel(
     for id in &ids {
         shop.until_cancelled(id).await;
     }
-    eventually("the receiver has announced the last piece", async || !shop.is_sold_out().await).await;
+    eventually("the receiver has announced the last piece", async || {
+        !shop.is_sold_out().await
+    })
+    .await;
     process.stop().await;
 
-    let cancelled = Snapshot::take(&reference.database).await.lines(&before, application.allowed_differences);
-    let closed = Snapshot::take(&shop.database).await.lines(&before, application.allowed_differences);
+    let cancelled = Snapshot::take(&reference.database)
+        .await
+        .lines(&before, application.allowed_differences);
+    let closed = Snapshot::take(&shop.database)
+        .await
+        .lines(&before, application.allowed_differences);
     shop.close().await;
     reference.close().await;
 
-    let only_cancelled = cancelled.difference(&closed).map(|line| format!("only after the cancel: {line}\n"));
-    let only_closed = closed.difference(&cancelled).map(|line| format!("only after the close:  {line}\n"));
+    let only_cancelled = cancelled
+        .difference(&closed)
+        .map(|line| format!("only after the cancel: {line}\n"));
+    let only_closed = closed
+        .difference(&cancelled)
+        .map(|line| format!("only after the close:  {line}\n"));
     let differences: String = only_cancelled.chain(only_closed).collect();
     assert!(differences.is_empty(), "{differences}");
 }
@@ -61,7 +75,11 @@ pub(crate) async fn the_receiver_rejects_a_wrong_signature(world: &World, applic
             .header("webhook-signature", signature)
             .json(&json!({ "type": "order.closed", "subject": "1" }));
 
-        assert_eq!(request.send().await.unwrap().status(), StatusCode::UNAUTHORIZED, "{signature:?}");
+        assert_eq!(
+            request.send().await.unwrap().status(),
+            StatusCode::UNAUTHORIZED,
+            "{signature:?}"
+        );
     }
 
     shop.close().await;

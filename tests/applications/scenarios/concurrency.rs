@@ -26,9 +26,16 @@ pub(crate) async fn stock_matches_orders_after_concurrent_checkouts_payments_and
 
     let overdue = Overdue::configure(world, &shop).await;
     let process = overdue.run().await;
-    let orders = join_all((0..CUSTOMERS).map(|number| play_customer(&shop, number))).await.concat();
+    let orders = join_all((0..CUSTOMERS).map(|number| play_customer(&shop, number)))
+        .await
+        .concat();
     let (paid, unpaid): (Vec<_>, Vec<_>) = orders.into_iter().partition(|(_, is_paid)| *is_paid);
-    println!("{}: {} orders paid, {} unpaid", application.name, paid.len(), unpaid.len());
+    println!(
+        "{}: {} orders paid, {} unpaid",
+        application.name,
+        paid.len(),
+        unpaid.len()
+    );
 
     for (id, _) in unpaid {
         shop.until_cancelled(&id).await;
@@ -104,7 +111,10 @@ pub(crate) async fn overtake<T>(
     let close = async {
         let blocked =
             "select query from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'";
-        eventually("the request is blocked", async || !shop.database.texts(blocked).await.is_empty()).await;
+        eventually("the request is blocked", async || {
+            !shop.database.texts(blocked).await.is_empty()
+        })
+        .await;
 
         let process = overdue.run().await;
         shop.until_cancelled(id).await;

@@ -12,7 +12,10 @@ pub(crate) async fn init_check_and_compare_accept_the_shop(world: &World, applic
     let ids = shop.place_each(application.closed_kinds).await;
 
     let draft = succeed(world.command(&["shop", "init", shop.database.url.as_str()])).await;
-    for line in shop_file_text(application.name).lines().filter(|line| !line.starts_with("url = ")) {
+    for line in shop_file_text(application.name)
+        .lines()
+        .filter(|line| !line.starts_with("url = "))
+    {
         assert!(draft.contains(line), "the draft lacks {line:?}:\n{draft}");
     }
 
@@ -20,7 +23,12 @@ pub(crate) async fn init_check_and_compare_accept_the_shop(world: &World, applic
     overdue.check(ids.len()).await;
 
     // Only the comparison reads all tables.
-    shop.database.execute(&format!("grant select on all tables in schema public to {}", shop.database.name)).await;
+    shop.database
+        .execute(&format!(
+            "grant select on all tables in schema public to {}",
+            shop.database.name
+        ))
+        .await;
     let mut compare = overdue.shop_command("compare");
     compare.args(&ids);
     let mut comparison = world.start_command(compare);

@@ -27,7 +27,10 @@ pub(crate) async fn example_watches_first() -> String {
     only_containers_and_owner_read_the_credentials(project);
     let services = services(project).await;
     for (name, service) in &services {
-        assert_eq!(service.environment["OVERDUE_PAYMENT_TIMEOUTS"], "1m", "{name} overrides overdue.env");
+        assert_eq!(
+            service.environment["OVERDUE_PAYMENT_TIMEOUTS"], "1m",
+            "{name} overrides overdue.env"
+        );
     }
 
     let up = async || shop.start(SERVICES.map(|name| &services[name])).await;
@@ -59,7 +62,9 @@ async fn create_project(shop: &Shop, project: &Path) {
 
     // The console's users refer to a path in the container.
     let users = secrets.join("console-users.toml");
-    let on_host = fs::read_to_string(&users).unwrap().replace("/run/secrets", secrets.to_str().unwrap());
+    let on_host = fs::read_to_string(&users)
+        .unwrap()
+        .replace("/run/secrets", secrets.to_str().unwrap());
     fs::write(users, on_host).unwrap();
 }
 
@@ -77,8 +82,16 @@ async fn add_shop(shop: &Shop, project: &Path) {
 }
 
 fn only_containers_and_owner_read_the_credentials(project: &Path) {
-    for (path, expected) in [("", 0o700), ("credentials", 0o755), ("credentials/wechat-v2-key", 0o644)] {
-        let mode = fs::metadata(project.join("secrets.d").join(path)).unwrap().permissions().mode() & 0o777;
+    for (path, expected) in [
+        ("", 0o700),
+        ("credentials", 0o755),
+        ("credentials/wechat-v2-key", 0o644),
+    ] {
+        let mode = fs::metadata(project.join("secrets.d").join(path))
+            .unwrap()
+            .permissions()
+            .mode()
+            & 0o777;
         assert_eq!(mode, expected, "secrets.d/{path} has the mode {mode:o}");
     }
 }

@@ -25,7 +25,9 @@ pub(crate) async fn example_watches_first() -> String {
         write_secret(secret, secrets);
     }
 
-    let pods: Vec<_> = of_kind(&objects, "Deployment").map(|object| container(object, secrets)).collect();
+    let pods: Vec<_> = of_kind(&objects, "Deployment")
+        .map(|object| container(object, secrets))
+        .collect();
     let roles = shop.start(&pods).await;
     let worker = pods.iter().find(|pod| pod.arguments[2] == "worker").expect("a worker");
     shop.order_closes_only_after_go_live(worker).await;
@@ -38,7 +40,12 @@ pub(crate) async fn upgrades_keep_the_mode() -> String {
     let cases: [(&str, &[&str], &str, bool); 5] = [
         ("failed installation", &[], "", true),
         ("release without replicas", &[], "secrets/123-overdue-shop-file", false),
-        ("release that adopts shopFile", &[], "deployments/123-overdue-worker", false),
+        (
+            "release that adopts shopFile",
+            &[],
+            "deployments/123-overdue-worker",
+            false,
+        ),
         ("watch turned off", &["watchFirst=false"], "", false),
         ("no shop file", &["shopFile=\"\""], "", false),
     ];
@@ -55,18 +62,30 @@ pub(crate) async fn upgrades_keep_the_mode() -> String {
 }
 
 async fn only_roles_that_read_orders_get_the_files() {
-    let all_roles = ["roles.api.replicas=1", "roles.console.replicas=1", "roles.webhooks.replicas=1"];
+    let all_roles = [
+        "roles.api.replicas=1",
+        "roles.console.replicas=1",
+        "roles.webhooks.replicas=1",
+    ];
     let before = render("minutes = 30", &all_roles, None).await;
     let after = render("minutes = 15", &all_roles, None).await;
 
     for (old, new) in of_kind(&before, "Deployment").zip(of_kind(&after, "Deployment")) {
         let role = component(new);
         let reads_orders = !["relay", "webhooks"].contains(&role.as_str());
-        assert_eq!(old["spec"]["template"] != new["spec"]["template"], reads_orders, "{role} is replaced");
+        assert_eq!(
+            old["spec"]["template"] != new["spec"]["template"],
+            reads_orders,
+            "{role} is replaced"
+        );
 
         let volumes = &new["spec"]["template"]["spec"]["volumes"];
         for name in ["shop-file", "credentials"] {
-            assert_eq!(items(volumes).any(|volume| volume["name"] == name), reads_orders, "{role} mounts {name}");
+            assert_eq!(
+                items(volumes).any(|volume| volume["name"] == name),
+                reads_orders,
+                "{role} mounts {name}"
+            );
         }
     }
 }
@@ -77,8 +96,12 @@ async fn render(shop_file: &str, settings: &[&str], existing: Option<&str>) -> V
     fs::write(&values, &example("Your shop with Helm", "yaml")[0]).unwrap();
 
     let mut command = tool("python3");
-    command.args(["tests/deploy/render.py", "deploy/helm/overdue"]).arg(values.path());
-    command.arg(format!("shopFile={}", Value::from(shop_file))).args(settings);
+    command
+        .args(["tests/deploy/render.py", "deploy/helm/overdue"])
+        .arg(values.path());
+    command
+        .arg(format!("shopFile={}", Value::from(shop_file)))
+        .args(settings);
     command.envs(existing.map(|objects| ("EXISTING_OBJECTS", objects)));
 
     let (objects, wrong) = split(&succeeds(&mut command).await);
@@ -102,15 +125,23 @@ fn container(object: &Value, secrets: &Path) -> Container {
     let container = &pod["containers"][0];
 
     let mounts = items(&container["volumeMounts"]).map(|mount| {
-        let volume = items(&pod["volumes"]).find(|volume| volume["name"] == mount["name"]).expect("a volume");
+        let volume = items(&pod["volumes"])
+            .find(|volume| volume["name"] == mount["name"])
+            .expect("a volume");
         let folder = secrets.join(text(&volume["secret"]["secretName"]));
-        assert!(folder.is_dir(), "{} mounts a missing Secret: {volume}", component(object));
+        assert!(
+            folder.is_dir(),
+            "{} mounts a missing Secret: {volume}",
+            component(object)
+        );
         (text(&mount["mountPath"]), folder)
     });
 
     Container {
         arguments: items(&container["args"]).map(text).collect(),
-        environment: items(&container["env"]).map(|entry| (text(&entry["name"]), text(&entry["value"]))).collect(),
+        environment: items(&container["env"])
+            .map(|entry| (text(&entry["name"]), text(&entry["value"])))
+            .collect(),
         mounts: mounts.collect(),
     }
 }

@@ -62,11 +62,17 @@ impl Shop {
             world.execute("drop schema public cascade; create schema public").await;
         }
 
-        database.execute("create table orders (id serial primary key, status text, created_at timestamptz)").await;
+        database
+            .execute("create table orders (id serial primary key, status text, created_at timestamptz)")
+            .await;
         // `shop check` needs a waiting order.
         database.execute("insert into orders values (1, 'new', now())").await;
 
-        Self { overdue, database, gateway: tests::simulator().await }
+        Self {
+            overdue,
+            database,
+            gateway: tests::simulator().await,
+        }
     }
 
     pub(super) fn file(&self) -> String {
@@ -76,7 +82,11 @@ impl Shop {
     pub(super) fn write_keys(&self, folder: &Path) {
         fs::create_dir_all(folder).unwrap();
         fs::write(folder.join("wechat-v2-key"), API_V2_KEY).unwrap();
-        fs::copy(self.gateway.keys().merchant_p12_file(), folder.join("apiclient_cert.p12")).unwrap();
+        fs::copy(
+            self.gateway.keys().merchant_p12_file(),
+            folder.join("apiclient_cert.p12"),
+        )
+        .unwrap();
     }
 
     pub(super) fn write_urls(&self, folder: &Path) {
@@ -106,7 +116,13 @@ impl Shop {
 
     /// Returns a command in a container. Its gateway is the simulator, and its port is a free one.
     pub(super) fn command(&self, container: &Container, arguments: &[impl AsRef<str>]) -> Command {
-        let on_host = |value: &str| if value.starts_with('/') { container.host_path(value) } else { value.into() };
+        let on_host = |value: &str| {
+            if value.starts_with('/') {
+                container.host_path(value)
+            } else {
+                value.into()
+            }
+        };
 
         let mut command = Command::new(tests::binary());
         command
@@ -124,24 +140,41 @@ impl Shop {
 
     /// Places an order, and checks that it and its trade stay open until `go-live` runs in this container.
     pub(super) async fn order_closes_only_after_go_live(&self, container: &Container) {
-        let is_closed = async || self.database.number("select count(*) from orders where status = 'closed'").await == 1;
-        let is_recorded =
-            async || self.overdue.number("select count(*) from watched_orders where decision = 'close'").await == 1;
+        let is_closed = async || {
+            self.database
+                .number("select count(*) from orders where status = 'closed'")
+                .await
+                == 1
+        };
+        let is_recorded = async || {
+            self.overdue
+                .number("select count(*) from watched_orders where decision = 'close'")
+                .await
+                == 1
+        };
         assert!(self.is_watched().await, "the processes have started without a watch");
 
         self.gateway.ledger().open("trade-2", 1999, "CNY");
-        self.database.execute("insert into orders values (2, 'new', now() - interval '29 min 58 s')").await;
+        self.database
+            .execute("insert into orders values (2, 'new', now() - interval '29 min 58 s')")
+            .await;
         eventually("the watch has recorded a close", is_recorded).await;
         assert!(!is_closed().await);
 
         // `--force` accepts the blockers of so short a watch.
         succeeds(&mut self.command(container, &["go-live", "--yes", "--force"])).await;
         eventually("the order is closed", is_closed).await;
-        assert_eq!(self.gateway.ledger().trade("trade-2").expect("the trade").state, State::Closed);
+        assert_eq!(
+            self.gateway.ledger().trade("trade-2").expect("the trade").state,
+            State::Closed
+        );
     }
 
     pub(super) async fn is_watched(&self) -> bool {
-        self.overdue.number("select count(*) from watch_mode where ended_at is null").await == 1
+        self.overdue
+            .number("select count(*) from watch_mode where ended_at is null")
+            .await
+            == 1
     }
 
     pub(super) async fn close(self, roles: Vec<Process>) {
@@ -156,7 +189,10 @@ impl Shop {
 
 /// Returns the code blocks of an example, with the simulator's merchant number.
 pub(super) fn example(heading: &str, language: &str) -> Vec<String> {
-    code_blocks(&section("docs/containers.md", heading).replace("1900000001", MCHID), language)
+    code_blocks(
+        &section("docs/containers.md", heading).replace("1900000001", MCHID),
+        language,
+    )
 }
 
 pub(super) fn items(list: &Value) -> impl Iterator<Item = &Value> {
@@ -164,5 +200,8 @@ pub(super) fn items(list: &Value) -> impl Iterator<Item = &Value> {
 }
 
 pub(super) fn text(value: &Value) -> String {
-    value.as_str().unwrap_or_else(|| panic!("{value} is not a string")).to_owned()
+    value
+        .as_str()
+        .unwrap_or_else(|| panic!("{value} is not a string"))
+        .to_owned()
 }

@@ -11,7 +11,12 @@ pub(super) async fn check(machine: &Machine) {
     gateway_account_changes(machine).await;
 
     machine.run("apt remove overdue").await;
-    assert_eq!(machine.run("systemctl list-units --state=active --no-legend 'overdue*'").await, "");
+    assert_eq!(
+        machine
+            .run("systemctl list-units --state=active --no-legend 'overdue*'")
+            .await,
+        ""
+    );
 }
 
 async fn mistakes_leave_the_services_running(machine: &Machine) {
@@ -28,8 +33,14 @@ async fn mistakes_leave_the_services_running(machine: &Machine) {
         ("overdue setup --shop-file socket.toml", "instead of a socket"),
         ("overdue setup --database-url postgres://127.0.0.1/other", "another URL"),
         ("overdue setup --console-listen 127.0.0.1:5432", "in use"),
-        ("OVERDUE_SHARDS=2 overdue setup", "would not get these settings: OVERDUE_SHARDS"),
-        ("flock /usr/lib/systemd/system/overdue@.service overdue setup", "is running"),
+        (
+            "OVERDUE_SHARDS=2 overdue setup",
+            "would not get these settings: OVERDUE_SHARDS",
+        ),
+        (
+            "flock /usr/lib/systemd/system/overdue@.service overdue setup",
+            "is running",
+        ),
     ] {
         machine.refuses(command, expected).await;
     }
@@ -37,24 +48,37 @@ async fn mistakes_leave_the_services_running(machine: &Machine) {
     for (line, expected) in [
         ("export OVERDUE_SHARDS=2", "without `export`"),
         ("OVERDUE_SHARDS=many", "OVERDUE_SHARDS"),
-        ("OVERDUE_ALIPAY_PUBLIC_KEY_FILE=/root/alipay.pub", "services cannot read"),
+        (
+            "OVERDUE_ALIPAY_PUBLIC_KEY_FILE=/root/alipay.pub",
+            "services cannot read",
+        ),
         ("OVERDUE_ALIPAY_APP_ID=2021000000000002", "2021000000000001"),
         ("OVERDUE_SHOP_FILE=", "shop's table"),
         ("OVERDUE_WATCH=true", "would stop Overdue"),
     ] {
-        machine.run(&format!("echo '{line}' | cat good.env - >/etc/overdue/overdue.env")).await;
+        machine
+            .run(&format!("echo '{line}' | cat good.env - >/etc/overdue/overdue.env"))
+            .await;
         machine.refuses("overdue setup", expected).await;
     }
     machine.run("cp good.env /etc/overdue/overdue.env").await;
 
-    machine.run("echo OVERDUE_WECHAT_MCHID=1 >/etc/overdue/worker.env").await;
+    machine
+        .run("echo OVERDUE_WECHAT_MCHID=1 >/etc/overdue/worker.env")
+        .await;
     machine.refuses("overdue setup", "worker.env").await;
 
-    machine.run("cd /etc/overdue; rm worker.env; sed -i.bak s/127.0.0.1/localhost/ credentials/database-url").await;
+    machine
+        .run("cd /etc/overdue; rm worker.env; sed -i.bak s/127.0.0.1/localhost/ credentials/database-url")
+        .await;
     machine.refuses("overdue setup", "would share that login").await;
 
-    machine.run("cd /etc/overdue/credentials; rm database-url; chmod 644 *.bak; overdue setup").await;
-    machine.run("! runuser -u nobody -G overdue-credentials cat /etc/overdue/credentials/database-url.bak").await;
+    machine
+        .run("cd /etc/overdue/credentials; rm database-url; chmod 644 *.bak; overdue setup")
+        .await;
+    machine
+        .run("! runuser -u nobody -G overdue-credentials cat /etc/overdue/credentials/database-url.bak")
+        .await;
 }
 
 async fn gateway_account_changes(machine: &Machine) {
@@ -68,8 +92,18 @@ async fn gateway_account_changes(machine: &Machine) {
 }
 
 async fn commands_read_settings_as_systemd_does(machine: &Machine) {
-    for value in [" a b \r", "pa$s # word", "it's", r#""a\"b\n" 'c'"#, "a\\\nb", "'a\nb'", r"a\b"] {
-        machine.run(&format!("cat >overdue.env <<'END'\nOVERDUE_SHOP_KEY_ID={value}\nEND")).await;
+    for value in [
+        " a b \r",
+        "pa$s # word",
+        "it's",
+        r#""a\"b\n" 'c'"#,
+        "a\\\nb",
+        "'a\nb'",
+        r"a\b",
+    ] {
+        machine
+            .run(&format!("cat >overdue.env <<'END'\nOVERDUE_SHOP_KEY_ID={value}\nEND"))
+            .await;
 
         let ours = "overdue settings --settings-dir /root --json | jq -r '.[] | select(.source != \"flag\").value'";
         let theirs = "systemd-run --quiet --pipe -p EnvironmentFile=/root/overdue.env printenv OVERDUE_SHOP_KEY_ID";
@@ -96,20 +130,37 @@ async fn optional_roles_start(machine: &Machine) {
 }
 
 async fn lost_passwords_are_replaced(machine: &Machine) {
-    machine.run("systemctl restart rabbitmq-server; cd /etc/overdue; rm logins/worker-* credentials/console-*").await;
+    machine
+        .run("systemctl restart rabbitmq-server; cd /etc/overdue; rm logins/worker-* credentials/console-*")
+        .await;
 
     let printed = machine.run("overdue setup").await;
-    assert!(printed.contains("update the database user overdue_worker_login"), "{printed}");
+    assert!(
+        printed.contains("update the database user overdue_worker_login"),
+        "{printed}"
+    );
     assert!(printed.contains("admin, password"), "{printed}");
-    assert!(!printed.contains("note: RabbitMQ"), "the node has loaded its settings: {printed}");
+    assert!(
+        !printed.contains("note: RabbitMQ"),
+        "the node has loaded its settings: {printed}"
+    );
 }
 
 async fn faults_are_reported(machine: &Machine) {
-    machine.run("systemctl is-active overdue-notify.timer; systemctl stop overdue-notify.timer").await;
+    machine
+        .run("systemctl is-active overdue-notify.timer; systemctl stop overdue-notify.timer")
+        .await;
     machine.run("apt install bsd-mailx; useradd --create-home owner").await;
 
-    machine.prints(&documented("Mail").replace("owner@example.com", "owner"), "no faults found").await;
-    machine.wait_until("grep 'Subject: Overdue on shop: no faults found' /var/mail/owner").await;
+    machine
+        .prints(
+            &documented("Mail").replace("owner@example.com", "owner"),
+            "no faults found",
+        )
+        .await;
+    machine
+        .wait_until("grep 'Subject: Overdue on shop: no faults found' /var/mail/owner")
+        .await;
 
     // The timer's schedule is shortened, and the timer itself starts the service.
     let fault = r"systemctl stop overdue@worker
@@ -117,13 +168,19 @@ async fn faults_are_reported(machine: &Machine) {
             install -D -m 644 /dev/stdin /run/systemd/system/overdue-notify.timer.d/soon.conf
         systemctl daemon-reload; systemctl start overdue-notify.timer";
     machine.run(fault).await;
-    machine.wait_until("grep 'role worker: no process runs it' /var/mail/owner").await;
+    machine
+        .wait_until("grep 'role worker: no process runs it' /var/mail/owner")
+        .await;
 
     let chat = r#"echo 'printf "HTTP/1.0 204 OK\r\n\r\n"; cat >>/root/chat.log' >chat.sh
         systemd-run socat TCP-LISTEN:9001,bind=127.0.0.1,fork 'EXEC:sh /root/chat.sh'"#;
     machine.run(chat).await;
     machine.wait_until("curl -fs 127.0.0.1:9001").await;
 
-    machine.run(&documented("Chat webhook").replace("https://chat.example.com", "http://127.0.0.1:9001")).await;
-    machine.wait_until("grep '\"text\": \"Overdue on shop.*role worker' chat.log").await;
+    machine
+        .run(&documented("Chat webhook").replace("https://chat.example.com", "http://127.0.0.1:9001"))
+        .await;
+    machine
+        .wait_until("grep '\"text\": \"Overdue on shop.*role worker' chat.log")
+        .await;
 }

@@ -7,14 +7,21 @@ use super::{daily_use, mall};
 
 pub(crate) async fn five_commands() -> String {
     let page = code_blocks(&section("docs/deploy.md", "One machine"), "sh").remove(0);
-    let [install, setup, doctor, watch, go_live] = page.lines().collect::<Vec<_>>()[..] else { panic!("{page}") };
+    let [install, setup, doctor, watch, go_live] = page.lines().collect::<Vec<_>>()[..] else {
+        panic!("{page}")
+    };
 
     let machine = Machine::boot().await;
     mall::install(&machine, "examples/shops/mall.toml").await;
     machine.run(install).await;
 
     let untouched = machine.state().await;
-    machine.prints("overdue setup --dry-run --shop-file shop.toml", "would run overdue watch start").await;
+    machine
+        .prints(
+            "overdue setup --dry-run --shop-file shop.toml",
+            "would run overdue watch start",
+        )
+        .await;
     assert_eq!(machine.state().await, untouched);
 
     check_console(&machine, &machine.run(setup).await).await;
@@ -23,14 +30,22 @@ pub(crate) async fn five_commands() -> String {
     check_rights(&machine).await;
     machine.prints(doctor, "no faults found").await;
 
-    machine.run(r#"curl -fs --json '{"amount_minor":3000,"currency":"CNY"}' 127.0.0.1:9000/sim/trades/trade_1"#).await;
+    machine
+        .run(r#"curl -fs --json '{"amount_minor":3000,"currency":"CNY"}' 127.0.0.1:9000/sim/trades/trade_1"#)
+        .await;
     mall::order(&machine, 1).await;
     machine.wait_until(watch).await;
-    assert_eq!(machine.run(&mall::query("select status from oms_order")).await, "0", "a watch closes nothing");
+    assert_eq!(
+        machine.run(&mall::query("select status from oms_order")).await,
+        "0",
+        "a watch closes nothing"
+    );
 
     machine.run(go_live).await;
     mall::orders_close(&machine).await;
-    machine.run("curl -fs 127.0.0.1:9000/sim/ledger | grep -i '\"closed\"'").await;
+    machine
+        .run("curl -fs 127.0.0.1:9000/sim/ledger | grep -i '\"closed\"'")
+        .await;
     check_second_run(&machine, setup, "live").await;
 
     daily_use::check(&machine).await;
@@ -39,8 +54,14 @@ pub(crate) async fn five_commands() -> String {
 
 /// Logs in with the address and password that setup has printed.
 async fn check_console(machine: &Machine, printed: &str) {
-    let word_after = |label| printed.rsplit_once(label).and_then(|(_, rest)| rest.split_whitespace().next());
-    let (url, password) = word_after("Console:").zip(word_after("admin, password")).expect(printed);
+    let word_after = |label| {
+        printed
+            .rsplit_once(label)
+            .and_then(|(_, rest)| rest.split_whitespace().next())
+    };
+    let (url, password) = word_after("Console:")
+        .zip(word_after("admin, password"))
+        .expect(printed);
     assert!(url.starts_with("http://127.0.0.1:"), "{url}");
 
     for (password, status) in [(password, "200"), ("wrong", "401")] {
@@ -53,13 +74,18 @@ async fn check_second_run(machine: &Machine, setup: &str, mode: &str) {
     let before = machine.state().await;
     let printed = machine.run(setup).await;
 
-    assert!(printed.contains("Nothing needed to change") && printed.contains(&format!(" {mode}.")), "{printed}");
+    assert!(
+        printed.contains("Nothing needed to change") && printed.contains(&format!(" {mode}.")),
+        "{printed}"
+    );
     assert_eq!(machine.state().await, before);
 }
 
 async fn add_alipay(machine: &Machine) {
     machine.copy(&tests::binary().with_file_name("overdue-gateway-sim"), "gateway-sim");
-    machine.run("systemd-run /root/gateway-sim --port 9000 --keys /root/keys").await;
+    machine
+        .run("systemd-run /root/gateway-sim --port 9000 --keys /root/keys")
+        .await;
     machine.wait_until("curl -fs 127.0.0.1:9000/sim/ledger").await;
 
     let keys = "install -m 600 keys/merchant.key alipay-app.key; cp keys/platform-public.pub alipay.pub
@@ -73,10 +99,15 @@ async fn check_rights(machine: &Machine) {
     assert_eq!(machine.run(&readable("-u nobody")).await, "");
 
     let of_roles = machine.run(&readable("-u nobody -G overdue-credentials")).await;
-    assert!(of_roles.contains("alipay-app.key") && !of_roles.contains("-url"), "{of_roles}");
+    assert!(
+        of_roles.contains("alipay-app.key") && !of_roles.contains("-url"),
+        "{of_roles}"
+    );
 
     let as_relay = "psql $(cat /run/credentials/overdue@relay.service/database-url) -c 'table payments'";
     machine.refuses(as_relay, "permission denied").await;
     machine.refuses("runuser -u nobody overdue doctor", "as root").await;
-    machine.prints("rabbitmqctl list_connections user", "overdue-worker").await;
+    machine
+        .prints("rabbitmqctl list_connections user", "overdue-worker")
+        .await;
 }

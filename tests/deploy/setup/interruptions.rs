@@ -22,17 +22,30 @@ pub(crate) async fn interrupted() -> String {
     let mut machine = Machine::boot().await;
     mall::install(&machine, "examples/shops/mall.toml").await;
     machine.run(mall::WITHOUT_GATEWAY).await;
-    machine.run("apt install ./overdue_new.deb postgresql rabbitmq-server").await;
+    machine
+        .run("apt install ./overdue_new.deb postgresql rabbitmq-server")
+        .await;
 
     machine.run(KILL_AT_EACH_STEP).await;
     let steps = machine.run("cat seen").await;
-    for step in ["create the database overdue", "RabbitMQ user", "migrate", "watch start", "enable and restart"] {
+    for step in [
+        "create the database overdue",
+        "RabbitMQ user",
+        "migrate",
+        "watch start",
+        "enable and restart",
+    ] {
         assert!(steps.contains(step), "not killed at {step}:\n{steps}");
     }
 
     let printed = machine.run("overdue setup").await;
-    assert!(printed.contains("Nothing needed to change") && printed.contains(" watching."), "{printed}");
-    machine.run("curl -fsL -u admin:$(cat /etc/overdue/logins/console-password) 127.0.0.1:8470/console").await;
+    assert!(
+        printed.contains("Nothing needed to change") && printed.contains(" watching."),
+        "{printed}"
+    );
+    machine
+        .run("curl -fsL -u admin:$(cat /etc/overdue/logins/console-password) 127.0.0.1:8470/console")
+        .await;
 
     machine.run("overdue go-live --force").await;
     mall::order(&machine, 1).await;
@@ -41,7 +54,10 @@ pub(crate) async fn interrupted() -> String {
 
     backup_is_restored_on_new_servers(&machine).await;
     machine.prints(&documented("Start again"), " watching.").await;
-    format!("killed at {} steps, and completed as a watch; reboot; restore", steps.lines().count())
+    format!(
+        "killed at {} steps, and completed as a watch; reboot; restore",
+        steps.lines().count()
+    )
 }
 
 async fn backup_is_restored_on_new_servers(machine: &Machine) {

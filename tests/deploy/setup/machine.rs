@@ -29,9 +29,17 @@ impl Machine {
     pub(super) async fn boot() -> Self {
         let clean = succeeds(Command::new(repository("scripts/machine")).arg("prepare")).await;
         let folder = tempfile::tempdir_in(repository(".local/machine")).expect("a folder");
-        succeeds(Command::new("cp").args(["--archive", clean.trim()]).arg(root_in(&folder))).await;
+        succeeds(
+            Command::new("cp")
+                .args(["--archive", clean.trim()])
+                .arg(root_in(&folder)),
+        )
+        .await;
 
-        let machine = Self { container: start(&folder), folder };
+        let machine = Self {
+            container: start(&folder),
+            folder,
+        };
         machine.wait_for_boot().await;
         machine.copy(&the_one(".deb"), "overdue_new.deb");
         machine
@@ -70,7 +78,10 @@ impl Machine {
 
         let result = output(&mut self.shell(script)).await;
         let text = String::from_utf8_lossy(&result.stdout);
-        assert!(!result.status.success() && text.contains(expected), "{script}: expected {expected:?} in:\n{text}");
+        assert!(
+            !result.status.success() && text.contains(expected),
+            "{script}: expected {expected:?} in:\n{text}"
+        );
 
         assert_eq!(self.state().await, before, "{script}");
     }
@@ -119,8 +130,14 @@ impl Machine {
     /// Returns the ID that the system's first process has on the host.
     fn systemd(&self) -> Option<String> {
         let mut search = std::process::Command::new("pgrep");
-        let found = search.args(["--exact", "systemd", "--parent", &self.container.id().to_string()]).output().ok()?;
-        found.status.success().then(|| String::from_utf8_lossy(&found.stdout).trim().to_owned())
+        let found = search
+            .args(["--exact", "systemd", "--parent", &self.container.id().to_string()])
+            .output()
+            .ok()?;
+        found
+            .status
+            .success()
+            .then(|| String::from_utf8_lossy(&found.stdout).trim().to_owned())
     }
 
     async fn wait_for_boot(&self) {
@@ -139,7 +156,10 @@ impl Machine {
 impl Drop for Machine {
     fn drop(&mut self) {
         if std::thread::panicking() && self.systemd().is_some() {
-            let _ = self.shell("journalctl --unit 'overdue*' --lines=20; overdue watch | tail").into_std().status();
+            let _ = self
+                .shell("journalctl --unit 'overdue*' --lines=20; overdue watch | tail")
+                .into_std()
+                .status();
         }
         self.kill();
     }
@@ -147,7 +167,10 @@ impl Drop for Machine {
 
 fn start(folder: &TempDir) -> Child {
     let mut boot = std::process::Command::new(repository("scripts/machine"));
-    boot.arg("boot").arg(root_in(folder)).stdin(Stdio::null()).stdout(Stdio::null());
+    boot.arg("boot")
+        .arg(root_in(folder))
+        .stdin(Stdio::null())
+        .stdout(Stdio::null());
     boot.spawn().expect("the script")
 }
 

@@ -35,7 +35,9 @@ pub(super) async fn order(machine: &Machine, id: u32) {
 
 /// Waits until no order is pending, and checks that all reserved stock has returned.
 pub(super) async fn orders_close(machine: &Machine) {
-    machine.wait_until(&format!("{} | grep -x 4", query("select min(status) from oms_order"))).await;
+    machine
+        .wait_until(&format!("{} | grep -x 4", query("select min(status) from oms_order")))
+        .await;
     assert_eq!(machine.run(&query("select lock_stock from pms_sku_stock")).await, "0");
 }
 

@@ -42,7 +42,9 @@ pub(crate) async fn upgrade() -> String {
 
     mall::install(&machine, "tests/shops/released/mall.toml").await;
     machine.run(mall::WITHOUT_GATEWAY).await;
-    machine.run("apt install ./released.deb postgresql rabbitmq-server").await;
+    machine
+        .run("apt install ./released.deb postgresql rabbitmq-server")
+        .await;
     machine.create_database("overdue").await;
     machine.run(INSTALL_BY_HAND).await;
 
@@ -55,7 +57,10 @@ pub(crate) async fn upgrade() -> String {
     for _ in 0..2 {
         machine.run("apt install --reinstall ./overdue_new.deb").await;
         machine
-            .prints("overdue setup --dry-run", "would run overdue migrate --roles\nwould run overdue topology")
+            .prints(
+                "overdue setup --dry-run",
+                "would run overdue migrate --roles\nwould run overdue topology",
+            )
             .await;
         machine.prints("overdue setup", " live.").await;
         machine.run(RUNS_INSTALLED).await;
@@ -77,5 +82,10 @@ async fn watch_by_variable_continues(machine: &Machine) {
     machine.run(start).await;
     machine.wait_until("overdue doctor 2>&1 | grep 'only watches'").await;
 
-    machine.prints("sed -i /OVERDUE_WATCH/d /etc/overdue/overdue.env; overdue setup", " watching.").await;
+    machine
+        .prints(
+            "sed -i /OVERDUE_WATCH/d /etc/overdue/overdue.env; overdue setup",
+            " watching.",
+        )
+        .await;
 }

@@ -6,7 +6,12 @@ use std::ops::Range;
 pub type GuardId = u32;
 
 /// Files whose statements close, pay, refund and fire. Each of their guards must be noticed.
-const CRITICAL: &[&str] = &["postgres/settle/", "/release_stock.sql", "store/src/money/", "timers/fire.sql"];
+const CRITICAL: &[&str] = &[
+    "postgres/settle/",
+    "/release_stock.sql",
+    "store/src/money/",
+    "timers/fire.sql",
+];
 
 /// Characters of a condition that count for its number. The rest is often a subquery with guards of its own.
 const NAMING_CHARACTERS: usize = 60;
@@ -37,7 +42,12 @@ impl Guard {
 
     /// Returns the place and the text, as reports print them.
     pub fn describe(&self) -> String {
-        format!("{}:{}  {}", self.file, self.line, self.text.chars().take(110).collect::<String>())
+        format!(
+            "{}:{}  {}",
+            self.file,
+            self.line,
+            self.text.chars().take(110).collect::<String>()
+        )
     }
 }
 
@@ -53,7 +63,11 @@ pub struct Found<'a> {
 impl<'a> Found<'a> {
     /// Begins a file.
     pub fn new(file: &'a str, source: &'a str) -> Self {
-        Self { file, source, guards: Vec::new() }
+        Self {
+            file,
+            source,
+            guards: Vec::new(),
+        }
     }
 
     /// Adds the condition at these bytes, and returns its number.
@@ -64,12 +78,25 @@ impl<'a> Found<'a> {
     /// Adds a guard whose text begins with a label, and returns its number.
     pub fn add_as(&mut self, label: &str, bytes: Range<usize>) -> GuardId {
         let name = |text: &str| text.chars().take(NAMING_CHARACTERS).collect::<String>();
-        let text = label.to_owned() + &self.source[bytes.clone()].split_whitespace().collect::<Vec<_>>().join(" ");
-        let equal_before = self.guards.iter().filter(|guard| name(&guard.text) == name(&text)).count();
+        let text = label.to_owned()
+            + &self.source[bytes.clone()]
+                .split_whitespace()
+                .collect::<Vec<_>>()
+                .join(" ");
+        let equal_before = self
+            .guards
+            .iter()
+            .filter(|guard| name(&guard.text) == name(&text))
+            .count();
         // The number must fit into an `integer` of PostgreSQL.
         let id = crc32fast::hash(format!("{} {} {equal_before}", self.file, name(&text)).as_bytes()) >> 1;
         let line = self.source[..bytes.start].matches('\n').count() + 1;
-        self.guards.push(Guard { id, file: self.file.to_owned(), line, text });
+        self.guards.push(Guard {
+            id,
+            file: self.file.to_owned(),
+            line,
+            text,
+        });
         id
     }
 }

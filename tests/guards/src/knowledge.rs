@@ -62,7 +62,10 @@ impl Knowledge {
         known.run += 1;
         known.trials.retain(|id, _| guards.iter().any(|guard| guard.id == *id));
         for guard in guards {
-            let trials = known.trials.entry(guard.id).or_insert(Trials { first_run: known.run, ..Trials::default() });
+            let trials = known.trials.entry(guard.id).or_insert(Trials {
+                first_run: known.run,
+                ..Trials::default()
+            });
             if has_changed {
                 trials.passed.clear();
                 trials.noticed_before_by = trials.noticed_by.take().or(trials.noticed_before_by.take());
@@ -74,7 +77,10 @@ impl Knowledge {
     /// Forgets the probes of tests that are gone, have changed or were broken.
     pub fn forget_old_probes(&mut self, tests: &[Test]) {
         self.probes.retain(|name, probe| {
-            probe.seconds.is_some() && tests.iter().any(|test| test.name == *name && test.checksum == probe.checksum)
+            probe.seconds.is_some()
+                && tests
+                    .iter()
+                    .any(|test| test.name == *name && test.checksum == probe.checksum)
         });
     }
 

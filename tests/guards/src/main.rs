@@ -96,9 +96,17 @@ fn run(arguments: &Arguments) -> Result<ExitCode> {
         println!("All these guards were noticed before.");
         return Ok(ExitCode::SUCCESS);
     }
-    let tests = tree.build(&folder.join("programs")).context("cannot build the copy with switches")?;
+    let tests = tree
+        .build(&folder.join("programs"))
+        .context("cannot build the copy with switches")?;
     known.forget_old_probes(&tests);
-    let search = Search { guards: &tree.guards, tests: &tests, slots, file: &file, known: Mutex::new(known) };
+    let search = Search {
+        guards: &tree.guards,
+        tests: &tests,
+        slots,
+        file: &file,
+        known: Mutex::new(known),
+    };
     search.run(&guards)?;
     let known = search.known();
     let report = Report::new(&guards, &known);
@@ -106,5 +114,9 @@ fn run(arguments: &Arguments) -> Result<ExitCode> {
     print!("{}", report.summary());
     println!("target/guards/report.txt names the test that noticed each guard.");
     // The guards that are left over say nothing about the score.
-    Ok(if arguments.unnoticed || report.has_passed() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    Ok(if arguments.unnoticed || report.has_passed() {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
+    })
 }

@@ -44,14 +44,20 @@ impl<'a> Report<'a> {
         }
         let kinds = [
             ("in SQL", self.count(Guard::is_sql)),
-            ("of these in the statements that close, pay, refund and fire", self.count(Guard::is_critical)),
+            (
+                "of these in the statements that close, pay, refund and fire",
+                self.count(Guard::is_critical),
+            ),
             ("in Rust", self.count(|guard| !guard.is_sql())),
         ];
         for (kind, (noticed, all)) in kinds.into_iter().filter(|(_, (_, all))| *all > 0) {
             let _ = writeln!(text, "{noticed:>4} of {all:<4} {kind}");
         }
         let (noticed, all) = self.count(|_| true);
-        text + &format!("{noticed} of {all} guards noticed: {} of 100\n", 100 * noticed / all.max(1))
+        text + &format!(
+            "{noticed} of {all} guards noticed: {} of 100\n",
+            100 * noticed / all.max(1)
+        )
     }
 
     /// Returns all guards, each with the test that noticed it.
@@ -65,6 +71,9 @@ impl<'a> Report<'a> {
     /// Counts the guards of a kind: those that were noticed, and all.
     fn count(&self, is_of_kind: impl Fn(&Guard) -> bool) -> (usize, usize) {
         let of_kind = self.results.iter().filter(|(guard, _)| is_of_kind(guard));
-        (of_kind.clone().filter(|(_, test)| test.is_some()).count(), of_kind.count())
+        (
+            of_kind.clone().filter(|(_, test)| test.is_some()).count(),
+            of_kind.count(),
+        )
     }
 }

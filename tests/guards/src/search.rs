@@ -58,7 +58,9 @@ impl Search<'_> {
             side_by_side(self.slots, &tests, |slot, test| self.probe(slot, test))?;
             let is_early = !is_last_round && tests.iter().all(|test| test.needs_broker());
             let trials_max = if is_early { EARLY_TRIALS_MAX } else { TRIALS_MAX };
-            side_by_side(self.slots, &left, |slot, guard| self.try_without(slot, guard, trials_max))?;
+            side_by_side(self.slots, &left, |slot, guard| {
+                self.try_without(slot, guard, trials_max)
+            })?;
             if is_last_round {
                 return Ok(());
             }
@@ -70,11 +72,15 @@ impl Search<'_> {
     fn tests_to_probe(&self, left: &[&Guard]) -> Vec<&Test> {
         let known = self.known();
         let is_outdated = |probe: &Probe| {
-            left.iter().filter(|new| known.trials[&new.id].first_run > probe.run).any(|new| {
-                let beside = self.guards.iter().filter(|old| old.file == new.file);
-                let mut older = beside.filter(|old| known.trials[&old.id].first_run <= probe.run).peekable();
-                older.peek().is_none() || older.any(|old| probe.reached.contains(&old.id))
-            })
+            left.iter()
+                .filter(|new| known.trials[&new.id].first_run > probe.run)
+                .any(|new| {
+                    let beside = self.guards.iter().filter(|old| old.file == new.file);
+                    let mut older = beside
+                        .filter(|old| known.trials[&old.id].first_run <= probe.run)
+                        .peekable();
+                    older.peek().is_none() || older.any(|old| probe.reached.contains(&old.id))
+                })
         };
         let mut tests: Vec<&Test> = self.tests.iter().collect();
         tests.retain(|test| known.probes.get(&test.name).is_none_or(is_outdated));
@@ -82,7 +88,11 @@ impl Search<'_> {
         tests.sort_by_cached_key(|test| {
             let module = test.name.rsplit_once("::").map(|(module, _)| module);
             let is_unrelated = !left.iter().any(|guard| test.is_named_like(&guard.file));
-            (test.needs_broker(), is_unrelated, *counts.entry(module).and_modify(|count| *count += 1).or_insert(0))
+            (
+                test.needs_broker(),
+                is_unrelated,
+                *counts.entry(module).and_modify(|count| *count += 1).or_insert(0),
+            )
         });
         tests
     }
@@ -92,14 +102,28 @@ impl Search<'_> {
         let decided = slot.noted("decided")?;
         let reached = &slot.noted("reached")? | &decided;
         let is_sensitive = !probed.has_passed;
-        let run =
-            if is_sensitive && !reached.is_empty() { slot.run(test, Switches::On, FIRST_LIMIT_S)? } else { probed };
+        let run = if is_sensitive && !reached.is_empty() {
+            slot.run(test, Switches::On, FIRST_LIMIT_S)?
+        } else {
+            probed
+        };
         let (checksum, seconds) = (test.checksum, run.has_passed.then_some(run.seconds));
         let mut known = self.known();
-        let probe = Probe { checksum, run: known.run, seconds, is_sensitive, reached, decided };
+        let probe = Probe {
+            checksum,
+            run: known.run,
+            seconds,
+            is_sensitive,
+            reached,
+            decided,
+        };
         known.probes.insert(test.name.clone(), probe);
         // Most tests take less time than storing does.
-        if run.seconds > 1.0 { known.store(self.file) } else { Ok(()) }
+        if run.seconds > 1.0 {
+            known.store(self.file)
+        } else {
+            Ok(())
+        }
     }
 
     fn try_without(&self, slot: &Slot, guard: &Guard, trials_max: usize) -> Result<()> {
@@ -119,7 +143,10 @@ impl Search<'_> {
                 trials.noticed_by = Some(test.name.clone());
                 break;
             } else if is_broken {
-                known.probes.entry(test.name.clone()).and_modify(|probe| probe.seconds = None);
+                known
+                    .probes
+                    .entry(test.name.clone())
+                    .and_modify(|probe| probe.seconds = None);
             } else {
                 trials.passed.insert(test.name.clone());
             }
@@ -130,7 +157,10 @@ impl Search<'_> {
     /// Returns the next test for a guard, and its usual duration.
     fn next_trial(&self, guard: &Guard, may_use_servers: bool) -> Option<(&Test, f64)> {
         let known = self.known();
-        let tests = self.tests.iter().filter(|test| may_use_servers || !test.needs_database());
+        let tests = self
+            .tests
+            .iter()
+            .filter(|test| may_use_servers || !test.needs_database());
         let test = known.best_candidate(guard, tests)?;
         Some((test, known.probes[&test.name].seconds?))
     }

@@ -58,19 +58,38 @@ impl Slot {
         }
         let (_, name) = test.name.split_once('/').context("the name of a test")?;
         let mut command = Command::new("timeout");
-        command.args(["--signal=KILL", &format!("{limit_s:.0}")]).arg(&test.program).args(["--exact", name]);
-        command.current_dir(&test.folder).env("GUARDS_FOLDER", &self.folder).env("RUST_BACKTRACE", "0");
+        command
+            .args(["--signal=KILL", &format!("{limit_s:.0}")])
+            .arg(&test.program)
+            .args(["--exact", name]);
+        command
+            .current_dir(&test.folder)
+            .env("GUARDS_FOLDER", &self.folder)
+            .env("RUST_BACKTRACE", "0");
         command.env("CARGO_MANIFEST_DIR", &test.folder);
         // A property test would otherwise store the case that fails without a guard, and repeat it in all later runs.
-        command.env("PROPTEST_DISABLE_FAILURE_PERSISTENCE", "1").env("PROPTEST_MAX_SHRINK_ITERS", "0");
+        command
+            .env("PROPTEST_DISABLE_FAILURE_PERSISTENCE", "1")
+            .env("PROPTEST_MAX_SHRINK_ITERS", "0");
         let begun = Instant::now();
-        let status = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).status();
+        let status = command
+            .stdin(Stdio::null())
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .status();
         let status = status.context("cannot start `timeout`, which is part of the GNU core utilities")?;
-        ensure!(!matches!(status.code(), Some(125..=127)), "cannot start {}", test.program.display());
+        ensure!(
+            !matches!(status.code(), Some(125..=127)),
+            "cannot start {}",
+            test.program.display()
+        );
         if !status.success() {
             check_servers()?;
         }
-        Ok(Run { has_passed: status.success(), seconds: begun.elapsed().as_secs_f64() })
+        Ok(Run {
+            has_passed: status.success(),
+            seconds: begun.elapsed().as_secs_f64(),
+        })
     }
 
     /// Returns the guards that have noted a fact during the last test: `reached` or `decided`.
@@ -78,7 +97,10 @@ impl Slot {
         let mut guards = BTreeSet::new();
         for file in fs::read_dir(&self.folder)? {
             let name = file?.file_name().to_string_lossy().into_owned();
-            guards.extend(name.strip_suffix(&format!(".{fact}")).and_then(|id| id.parse::<GuardId>().ok()));
+            guards.extend(
+                name.strip_suffix(&format!(".{fact}"))
+                    .and_then(|id| id.parse::<GuardId>().ok()),
+            );
         }
         Ok(guards)
     }
@@ -86,8 +108,15 @@ impl Slot {
 
 /// Fails if a server is down, because every test would then seem to notice its guard.
 fn check_servers() -> Result<()> {
-    for url in ["OVERDUE_DATABASE_URL", "OVERDUE_AMQP_URL"].into_iter().filter_map(|name| std::env::var(name).ok()) {
-        let address = url.rsplit('@').next().and_then(|rest| rest.split('/').next()).unwrap_or_default();
+    for url in ["OVERDUE_DATABASE_URL", "OVERDUE_AMQP_URL"]
+        .into_iter()
+        .filter_map(|name| std::env::var(name).ok())
+    {
+        let address = url
+            .rsplit('@')
+            .next()
+            .and_then(|rest| rest.split('/').next())
+            .unwrap_or_default();
         TcpStream::connect(address).with_context(|| format!("the server at {address} is down; start the run again"))?;
     }
     Ok(())
@@ -100,11 +129,15 @@ pub fn side_by_side<T: Sync>(folder: &Path, items: &[T], work: impl Fn(&Slot, &T
     let items = Mutex::new(items.iter());
     let next = || items.lock().unwrap_or_else(PoisonError::into_inner).next();
     let work_off = |number| {
-        let slot = Slot { folder: folder.join(format!("g{number}")) };
+        let slot = Slot {
+            folder: folder.join(format!("g{number}")),
+        };
         std::iter::from_fn(next).try_for_each(|item| work(&slot, item))
     };
     std::thread::scope(|scope| {
         let threads: Vec<_> = (0..count).map(|number| scope.spawn(move || work_off(number))).collect();
-        threads.into_iter().try_for_each(|thread| thread.join().expect("no slot panics"))
+        threads
+            .into_iter()
+            .try_for_each(|thread| thread.join().expect("no slot panics"))
     })
 }

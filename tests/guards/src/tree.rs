@@ -49,14 +49,22 @@ impl Test {
     /// Returns true if the first word of the test's file stands in this path, as `timer` of `timer_service.rs` does in
     /// `api/src/timers.rs`.
     pub fn is_named_like(&self, path: &str) -> bool {
-        self.name.split(['/', ':', '_']).nth(1).is_some_and(|word| path.contains(word.trim_end_matches('s')))
+        self.name
+            .split(['/', ':', '_'])
+            .nth(1)
+            .is_some_and(|word| path.contains(word.trim_end_matches('s')))
     }
 }
 
 impl Tree {
     /// Brings the copy in `folder` up to date. Files that are equal keep their times, so that Cargo skips them.
     pub fn copy(folder: PathBuf) -> Result<Self> {
-        let mut tree = Self { folder, guards: Vec::new(), checksum: 0, functions: BTreeMap::new() };
+        let mut tree = Self {
+            folder,
+            guards: Vec::new(),
+            checksum: 0,
+            functions: BTreeMap::new(),
+        };
         let files = output(Command::new("git").args(["ls-files", "-z", "--cached", "--others", "--exclude-standard"]))?;
         let files: BTreeSet<&str> = files.split('\0').filter(|file| Path::new(file).is_file()).collect();
         for file in &files {
@@ -72,7 +80,11 @@ impl Tree {
             }
         }
         let list = tree.folder.with_extension("files");
-        for old in fs::read_to_string(&list).unwrap_or_default().lines().filter(|old| !files.contains(old)) {
+        for old in fs::read_to_string(&list)
+            .unwrap_or_default()
+            .lines()
+            .filter(|old| !files.contains(old))
+        {
             let _ = fs::remove_file(tree.folder.join(old));
         }
         fs::write(list, Vec::from_iter(files).join("\n"))?;
@@ -88,7 +100,9 @@ impl Tree {
             let sum = self.functions.entry(name.to_owned()).or_default();
             *sum = sum.wrapping_add(checksum);
         }
-        let Some((guards, text)) = find::with_switches(file, source)? else { return Ok(source.to_owned()) };
+        let Some((guards, text)) = find::with_switches(file, source)? else {
+            return Ok(source.to_owned());
+        };
         self.guards.extend(guards);
         Ok(text)
     }
@@ -101,8 +115,14 @@ impl Tree {
         cargo.args(["build", "--bins", "--tests", "--message-format=json-render-diagnostics"]);
         // The copy shares the built dependencies with the repository. Its own crates get other file names, because
         // their profile differs.
-        cargo.env("CARGO_BUILD_BUILD_DIR", metadata["build_directory"].as_str().context("a build directory")?);
-        cargo.env("CARGO_PROFILE_DEV_CODEGEN_UNITS", "8").env("CARGO_TARGET_DIR", programs).current_dir(&self.folder);
+        cargo.env(
+            "CARGO_BUILD_BUILD_DIR",
+            metadata["build_directory"].as_str().context("a build directory")?,
+        );
+        cargo
+            .env("CARGO_PROFILE_DEV_CODEGEN_UNITS", "8")
+            .env("CARGO_TARGET_DIR", programs)
+            .current_dir(&self.folder);
         let mut tests = Vec::new();
         for message in output(&mut cargo)?.lines() {
             let message: Value = serde_json::from_str(message)?;
@@ -117,10 +137,18 @@ impl Tree {
             let folder = Path::new(message["manifest_path"].as_str().context("a manifest")?).with_file_name("");
             let list = output(Command::new(&program).args(["--list", "--skip", "extra::"]))?;
             for name in list.lines().filter_map(|line| line.strip_suffix(": test")) {
-                let checksum = name.rsplit("::").next().and_then(|function| self.functions.get(function));
+                let checksum = name
+                    .rsplit("::")
+                    .next()
+                    .and_then(|function| self.functions.get(function));
                 let (program, folder, checksum) =
                     (program.clone(), folder.clone(), *checksum.unwrap_or(&self.checksum));
-                tests.push(Test { name: format!("{target}/{name}"), program, folder, checksum });
+                tests.push(Test {
+                    name: format!("{target}/{name}"),
+                    program,
+                    folder,
+                    checksum,
+                });
             }
         }
         tests.sort_by(|a, b| a.name.cmp(&b.name));
@@ -129,7 +157,10 @@ impl Tree {
 }
 
 fn output(command: &mut Command) -> Result<String> {
-    let output = command.stderr(Stdio::inherit()).output().with_context(|| format!("cannot start {command:?}"))?;
+    let output = command
+        .stderr(Stdio::inherit())
+        .output()
+        .with_context(|| format!("cannot start {command:?}"))?;
     ensure!(output.status.success(), "{} failed", command.get_program().display());
     Ok(String::from_utf8(output.stdout)?)
 }

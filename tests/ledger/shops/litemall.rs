@@ -77,7 +77,13 @@ impl ShopCode for Litemall {
 
     async fn end(shop: &mut MySqlConnection, order: &Order, end: End, lines: &[Line]) -> sqlx::Result<()> {
         let status = if end == End::Closed { 103 } else { 102 };
-        save(shop, order, &format!("order_status = {status}, end_time = now()"), &[101]).await?;
+        save(
+            shop,
+            order,
+            &format!("order_status = {status}, end_time = now()"),
+            &[101],
+        )
+        .await?;
         for Line { sku, quantity } in lines {
             let back = format!(
                 "update litemall_goods_product set number = number + {quantity}, update_time = now() where id = {sku}"
@@ -103,7 +109,11 @@ async fn take(shop: &mut MySqlConnection, Line { sku, quantity }: Line) -> sqlx:
 /// Reads an order, and writes it back unless it has changed meanwhile. Its status must be one of these.
 async fn save(shop: &mut MySqlConnection, order: &Order, set: &str, from: &[u16]) -> sqlx::Result<()> {
     let id = or_null(order.id);
-    let read = rows(shop, &format!("select order_status, update_time from litemall_order where id = {id}")).await?;
+    let read = rows(
+        shop,
+        &format!("select order_status, update_time from litemall_order where id = {id}"),
+    )
+    .await?;
     let [Some(status), Some(seen)] = read.first().ok_or(sqlx::Error::RowNotFound)?.as_slice() else {
         panic!("{read:?}")
     };

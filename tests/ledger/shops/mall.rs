@@ -18,7 +18,11 @@ impl ShopCode for Mall {
                timestampdiff(second, create_time, modify_time)
         from oms_order";
     const LINES: &str = "select product_sku_id, product_quantity from oms_order_item where order_sn =";
-    const UNORDERED: &[&str] = &["oms_order_item.id", "sms_coupon_history.id", "sms_coupon_history.use_time"];
+    const UNORDERED: &[&str] = &[
+        "oms_order_item.id",
+        "sms_coupon_history.id",
+        "sms_coupon_history.use_time",
+    ];
 
     async fn create(shop: &mut MySqlConnection, order: &Order) -> sqlx::Result<u64> {
         for Line { sku, quantity } in &order.lines {
@@ -28,7 +32,9 @@ impl ShopCode for Mall {
             );
             must(shop, &reserve).await?;
         }
-        let Order { number, member, points, .. } = order;
+        let Order {
+            number, member, points, ..
+        } = order;
         let (id, coupon, amount) = (or_null(order.id), or_null(order.coupon.map(kind)), order.amount_minor);
         let insert = format!(
             "insert into oms_order (id, member_id, coupon_id, order_sn, create_time, pay_amount, pay_type, status,
@@ -45,23 +51,43 @@ impl ShopCode for Mall {
             run(shop, &insert).await?;
         }
         use_coupon(shop, order, 0, 1).await?;
-        run(shop, &format!("update ums_member set integration = integration - {points} where id = {member}")).await?;
+        run(
+            shop,
+            &format!("update ums_member set integration = integration - {points} where id = {member}"),
+        )
+        .await?;
         Ok(id)
     }
 
     async fn edit(shop: &mut MySqlConnection, order: &Order, more: Line) -> sqlx::Result<()> {
         let (id, Line { sku, quantity }) = (or_null(order.id), more);
-        must(shop, &format!("update oms_order set status = 0 where id = {id} and status = 0")).await?;
+        must(
+            shop,
+            &format!("update oms_order set status = 0 where id = {id} and status = 0"),
+        )
+        .await?;
         let line = format!("select id from oms_order_item where order_id = {id} and product_sku_id = {sku}");
         let line = find(shop, &line).await?;
         let edit =
             format!("update oms_order_item set product_quantity = product_quantity + {quantity} where id = {line}");
         must(shop, &edit).await?;
-        must(shop, &format!("update pms_sku_stock set lock_stock = lock_stock + {quantity} where id = {sku}")).await
+        must(
+            shop,
+            &format!("update pms_sku_stock set lock_stock = lock_stock + {quantity} where id = {sku}"),
+        )
+        .await
     }
 
     async fn begin_payment(shop: &mut MySqlConnection, order: &Order) -> sqlx::Result<()> {
-        find(shop, &format!("select id from oms_order where id = {} and status = 0", or_null(order.id))).await.map(drop)
+        find(
+            shop,
+            &format!(
+                "select id from oms_order where id = {} and status = 0",
+                or_null(order.id)
+            ),
+        )
+        .await
+        .map(drop)
     }
 
     async fn record_payment(shop: &mut MySqlConnection, order: &Order, _: usize) -> sqlx::Result<()> {
@@ -84,9 +110,17 @@ impl ShopCode for Mall {
     }
 
     async fn end(shop: &mut MySqlConnection, order: &Order, end: End, lines: &[Line]) -> sqlx::Result<()> {
-        let modified = if end == End::Closed { ", modify_time = now()" } else { "" };
+        let modified = if end == End::Closed {
+            ", modify_time = now()"
+        } else {
+            ""
+        };
         let id = or_null(order.id);
-        must(shop, &format!("update oms_order set status = 4{modified} where id = {id} and status = 0")).await?;
+        must(
+            shop,
+            &format!("update oms_order set status = 4{modified} where id = {id} and status = 0"),
+        )
+        .await?;
         for Line { sku, quantity } in lines {
             let release = format!(
                 "update pms_sku_stock set lock_stock = lock_stock - {quantity}
@@ -96,7 +130,11 @@ impl ShopCode for Mall {
         }
         use_coupon(shop, order, 1, 0).await?;
         let Order { member, points, .. } = order;
-        run(shop, &format!("update ums_member set integration = integration + {points} where id = {member}")).await?;
+        run(
+            shop,
+            &format!("update ums_member set integration = integration + {points} where id = {member}"),
+        )
+        .await?;
         Ok(())
     }
 }
@@ -107,7 +145,9 @@ fn kind(coupon: u64) -> u64 {
 
 /// Changes the status of one coupon of the order's kind.
 async fn use_coupon(shop: &mut MySqlConnection, order: &Order, from: u8, to: u8) -> sqlx::Result<()> {
-    let Some(coupon) = order.coupon.map(kind) else { return Ok(()) };
+    let Some(coupon) = order.coupon.map(kind) else {
+        return Ok(());
+    };
     let change = format!(
         "update sms_coupon_history set use_status = {to}, use_time = now()
          where member_id = {} and coupon_id = {coupon} and use_status = {from} order by id limit 1",

@@ -21,8 +21,11 @@ impl ShopCode for Mall4j {
         from tz_order group by left(order_number, 12)";
     const LINES: &str = "select sku_id, prod_count from tz_order_item where left(order_number, 12) =";
     const TRADE: Option<&str> = Some("select settlement_id from tz_order_settlement where pay_no =");
-    const UNORDERED: &[&str] =
-        &["tz_order.order_id", "tz_order_item.order_item_id", "tz_order_settlement.settlement_id"];
+    const UNORDERED: &[&str] = &[
+        "tz_order.order_id",
+        "tz_order_item.order_item_id",
+        "tz_order_settlement.settlement_id",
+    ];
     const ACCEPTS_CLOSED: bool = true;
 
     async fn create(shop: &mut MySqlConnection, order: &Order) -> sqlx::Result<u64> {
@@ -45,7 +48,9 @@ impl ShopCode for Mall4j {
                 );
                 run(shop, &insert).await?;
             }
-            orders.push(format!("({seller}, 'u{member}', '{number}', {amount} / 100, 1, now(), 0)"));
+            orders.push(format!(
+                "({seller}, 'u{member}', '{number}', {amount} / 100, 1, now(), 0)"
+            ));
         }
         let insert = format!(
             "insert into tz_order (shop_id, user_id, order_number, actual_total, status, create_time, is_payed)
@@ -99,7 +104,11 @@ impl ShopCode for Mall4j {
 
     async fn end(shop: &mut MySqlConnection, order: &Order, end: End, lines: &[Line]) -> sqlx::Result<()> {
         lock(shop, order).await?;
-        let closed = if end == End::Closed { ", update_time = now(), close_type = 1" } else { "" };
+        let closed = if end == End::Closed {
+            ", update_time = now(), close_type = 1"
+        } else {
+            ""
+        };
         let cancel = format!(
             "update tz_order set status = 6, cancel_time = now(){closed} where order_number in ({})",
             numbers(order)
@@ -124,14 +133,22 @@ fn number(order: &Order, seller: u64) -> String {
 
 /// Returns the numbers of all orders of a checkout as SQL.
 fn numbers(order: &Order) -> String {
-    let numbers = sellers(order).into_keys().map(|seller| format!("'{}'", number(order, seller)));
+    let numbers = sellers(order)
+        .into_keys()
+        .map(|seller| format!("'{}'", number(order, seller)));
     numbers.collect::<Vec<_>>().join(", ")
 }
 
 /// Locks the orders of a checkout, which must all wait.
 async fn lock(shop: &mut MySqlConnection, order: &Order) -> sqlx::Result<()> {
-    let lock = format!("select status from tz_order where order_number in ({}) for update", numbers(order));
-    let waits = rows(shop, &lock).await?.iter().all(|row| row[0].as_deref() == Some("1"));
+    let lock = format!(
+        "select status from tz_order where order_number in ({}) for update",
+        numbers(order)
+    );
+    let waits = rows(shop, &lock)
+        .await?
+        .iter()
+        .all(|row| row[0].as_deref() == Some("1"));
     if waits { Ok(()) } else { Err(sqlx::Error::RowNotFound) }
 }
 
@@ -139,7 +156,11 @@ async fn lock(shop: &mut MySqlConnection, order: &Order) -> sqlx::Result<()> {
 async fn add_stock(shop: &mut MySqlConnection, lines: &[Line], sign: i64) -> sqlx::Result<()> {
     for line in lines {
         let (sku, more) = (line.sku, sign * line.quantity);
-        run(shop, &format!("update tz_sku set stocks = stocks + {more} where sku_id = {sku} and stocks >= 0")).await?;
+        run(
+            shop,
+            &format!("update tz_sku set stocks = stocks + {more} where sku_id = {sku} and stocks >= 0"),
+        )
+        .await?;
     }
     for (product, quantity) in products(lines) {
         let add = format!(

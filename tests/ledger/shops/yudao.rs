@@ -44,9 +44,18 @@ impl ShopCode for Yudao {
 
     async fn create(shop: &mut MySqlConnection, order: &Order) -> sqlx::Result<u64> {
         add_stock(shop, order, &order.lines, -1).await?;
-        let Order { number, member, points, amount_minor: amount, .. } = order;
-        let (id, coupon, activity) =
-            (or_null(order.id), or_null(order.coupon), or_null(is_flash_sale(order).then_some(1)));
+        let Order {
+            number,
+            member,
+            points,
+            amount_minor: amount,
+            ..
+        } = order;
+        let (id, coupon, activity) = (
+            or_null(order.id),
+            or_null(order.coupon),
+            or_null(is_flash_sale(order).then_some(1)),
+        );
         let insert = format!(
             "insert into trade_order (id, no, type, user_id, status, pay_price, coupon_id, use_point,
                  seckill_activity_id, create_time, update_time, tenant_id)
@@ -74,17 +83,31 @@ impl ShopCode for Yudao {
              values ('{id}', {amount}, 0, now() + interval {TIMEOUT_S} second)"
         );
         let payment = run(shop, &payment).await?.last_insert_id();
-        run(shop, &format!("update trade_order set pay_order_id = {payment} where id = {id}")).await?;
+        run(
+            shop,
+            &format!("update trade_order set pay_order_id = {payment} where id = {id}"),
+        )
+        .await?;
         log(shop, order, id, ("null", 0), 1, "用户下单").await?;
         Ok(id)
     }
 
     async fn edit(shop: &mut MySqlConnection, order: &Order, more: Line) -> sqlx::Result<()> {
         let id = or_null(order.id);
-        must(shop, &format!("update trade_order set status = 0 where id = {id} and status = 0")).await?;
-        let line = format!("select id from trade_order_item where order_id = {id} and sku_id = {}", more.sku);
+        must(
+            shop,
+            &format!("update trade_order set status = 0 where id = {id} and status = 0"),
+        )
+        .await?;
+        let line = format!(
+            "select id from trade_order_item where order_id = {id} and sku_id = {}",
+            more.sku
+        );
         let line = find(shop, &line).await?;
-        let edit = format!("update trade_order_item set `count` = `count` + {} where id = {line}", more.quantity);
+        let edit = format!(
+            "update trade_order_item set `count` = `count` + {} where id = {line}",
+            more.quantity
+        );
         must(shop, &edit).await?;
         add_stock(shop, order, &[more], -1).await
     }
@@ -119,10 +142,21 @@ impl ShopCode for Yudao {
     async fn record_payment(shop: &mut MySqlConnection, order: &Order, step: usize) -> sqlx::Result<()> {
         let (id, trade_no) = (order.id.unwrap_or_default(), Self::trade_no(order));
         if step == 0 {
-            let attempt = find(shop, &format!("select id from pay_order_extension where no = '{trade_no}'")).await?;
-            let payment = find(shop, &format!("select order_id from pay_order_extension where id = {attempt}")).await?;
-            must(shop, &format!("update pay_order_extension set status = 10 where id = {attempt} and status = 0"))
-                .await?;
+            let attempt = find(
+                shop,
+                &format!("select id from pay_order_extension where no = '{trade_no}'"),
+            )
+            .await?;
+            let payment = find(
+                shop,
+                &format!("select order_id from pay_order_extension where id = {attempt}"),
+            )
+            .await?;
+            must(
+                shop,
+                &format!("update pay_order_extension set status = 10 where id = {attempt} and status = 0"),
+            )
+            .await?;
             let pay = format!(
                 "update pay_order set status = 10, extension_id = {attempt}, no = '{trade_no}'
                  where id = {payment} and status = 0"
@@ -149,7 +183,11 @@ impl ShopCode for Yudao {
         );
         must(shop, &close).await?;
         if let Some(coupon) = order.coupon {
-            must(shop, &format!("update promotion_coupon set status = 1 where id = {coupon} and status = 2")).await?;
+            must(
+                shop,
+                &format!("update promotion_coupon set status = 1 where id = {coupon} and status = 2"),
+            )
+            .await?;
         }
         add_points(shop, order, id, 1).await?;
         add_stock(shop, order, lines, 1).await?;
@@ -179,9 +217,16 @@ async fn add_stock(shop: &mut MySqlConnection, order: &Order, lines: &[Line], si
     }
     for line in lines.iter().filter(|_| is_flash_sale(order)) {
         let more = sign * line.quantity;
-        let product = format!("update promotion_seckill_product set stock = stock + {more} where id = {}", line.sku);
+        let product = format!(
+            "update promotion_seckill_product set stock = stock + {more} where id = {}",
+            line.sku
+        );
         must(shop, &product).await?;
-        must(shop, &format!("update promotion_seckill_activity set stock = stock + {more} where id = 1")).await?;
+        must(
+            shop,
+            &format!("update promotion_seckill_activity set stock = stock + {more} where id = 1"),
+        )
+        .await?;
     }
     Ok(())
 }
@@ -192,7 +237,11 @@ async fn add_points(shop: &mut MySqlConnection, order: &Order, id: u64, sign: i6
     if points == 0 {
         return Ok(());
     }
-    run(shop, &format!("update member_user set point = point + {points} where id = {member}")).await?;
+    run(
+        shop,
+        &format!("update member_user set point = point + {points} where id = {member}"),
+    )
+    .await?;
     let (kind, title, description) = match sign {
         1 => (12, "订单积分抵扣（整单取消）", format!("订单取消，退还 {points} 积分")),
         _ => (11, "订单积分抵扣", format!("下单使用 {} 积分", -points)),

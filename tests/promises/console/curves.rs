@@ -10,8 +10,18 @@ use super::stage::{Stage, park};
 
 /// Returns the rows of the table of values, the newest first, each without its time.
 fn values(page: &str) -> Vec<Vec<String>> {
-    let table = page.split_once("class=\"values\"").unwrap_or_else(|| panic!("{page}")).1.split("</table>").next();
-    let cells = |row: &str| row.split("<td>").skip(1).map(|cell| cell.split('<').next().unwrap().to_owned()).collect();
+    let table = page
+        .split_once("class=\"values\"")
+        .unwrap_or_else(|| panic!("{page}"))
+        .1
+        .split("</table>")
+        .next();
+    let cells = |row: &str| {
+        row.split("<td>")
+            .skip(1)
+            .map(|cell| cell.split('<').next().unwrap().to_owned())
+            .collect()
+    };
     table.unwrap().split("<th scope=\"row\">").skip(1).map(cells).collect()
 }
 
@@ -24,18 +34,27 @@ async fn closes_payments_and_backlogs_of_all_processes_are_in_the_curves() {
         world.overdue_order("tea").await;
     }
     for _ in 0..3 {
-        world.pay(&world.order("tea", Duration::from_secs(3600)).await.id, None).await.unwrap();
+        world
+            .pay(&world.order("tea", Duration::from_secs(3600)).await.id, None)
+            .await
+            .unwrap();
     }
     let waiting = world.number("select count(*) from outbox").await.to_string();
     let stage = Stage::with(&world, &["run", "--only", "console"], &[]).await;
     eventually("the backlogs are shown, although only a console runs", async || {
-        values(&stage.page("/console").await).iter().any(|row| row[5] == "6" && row[6] == waiting)
+        values(&stage.page("/console").await)
+            .iter()
+            .any(|row| row[5] == "6" && row[6] == waiting)
     })
     .await;
     let others = ["relay", "worker", "worker"].map(|role| world.start(&["run", "--only", role]));
     eventually("the closes and payments are shown", async || {
         let rows = values(&stage.page("/console").await);
-        let sum = |column: usize| rows.iter().filter_map(|row| row[column].parse::<u32>().ok()).sum::<u32>();
+        let sum = |column: usize| {
+            rows.iter()
+                .filter_map(|row| row[column].parse::<u32>().ok())
+                .sum::<u32>()
+        };
         (sum(0), sum(1), rows.len()) == (7, 3, 61) && rows.iter().any(|row| row[3] != "–")
     })
     .await;
@@ -58,15 +77,26 @@ async fn a_day_and_a_month_sum_up_their_minutes_which_are_kept_for_31_days() {
     world.execute(insert).await;
     let stage = Stage::with(&world, &["run", "--only", "console"], &[]).await;
     let day = values(&stage.page("/console?period=day").await);
-    let stopped = day.iter().position(|row| row[5] == "19").expect("the second ten minutes");
+    let stopped = day
+        .iter()
+        .position(|row| row[5] == "19")
+        .expect("the second ten minutes");
     assert_eq!(day[stopped], ["0", "14.5", "–", "–", "–", "19", "100,000 or more"]);
-    assert_eq!(day[stopped + 1], ["100", "4.5", "10 ms", "909 ms", "909 ms", "9", "100,000 or more"]);
+    assert_eq!(
+        day[stopped + 1],
+        ["100", "4.5", "10 ms", "909 ms", "909 ms", "9", "100,000 or more"]
+    );
     assert_eq!((day.len(), day[stopped + 2].concat()), (145, "–".repeat(7)));
     let month = values(&stage.page("/console?period=month").await);
     assert_eq!(month.iter().filter(|row| row[1] == "10").count(), 1, "{month:?}");
     stage.end().await;
     Processes::new(world.client(1, Purpose::Shop)).tidy().await.unwrap();
-    assert_eq!(world.number("select count(*) from minute_totals where paid = 3600 and minute < now()").await, 1);
+    assert_eq!(
+        world
+            .number("select count(*) from minute_totals where paid = 3600 and minute < now()")
+            .await,
+        1
+    );
     world.close().await;
 }
 
@@ -85,7 +115,10 @@ async fn the_work_of_a_minute_counts_once_before_and_after_it_is_summed_up() {
     let shown = async || {
         let mut totals = store::totals(&client, Duration::from_mins(1), 60).await.unwrap();
         totals.retain(|minute| minute.lateness.count() > 0);
-        let late = Lateness { counts: vec![15, 2], max: Duration::from_millis(8) };
+        let late = Lateness {
+            counts: vec![15, 2],
+            max: Duration::from_millis(8),
+        };
         assert!(totals.iter().all(|minute| minute.lateness == late), "{totals:?}");
         totals.iter().map(|minute| minute.paid).collect::<Vec<_>>()
     };
@@ -104,7 +137,13 @@ async fn the_work_of_a_minute_counts_once_before_and_after_it_is_summed_up() {
     }
     world.execute("delete from process_minutes where minute < (select max(minute) - interval '1 minute' from process_minutes)").await;
     assert_eq!(shown().await, all);
-    assert_eq!(world.number("select count(*) from minute_totals where outbox_rows = 5").await, 3, "backlogs stay");
+    assert_eq!(
+        world
+            .number("select count(*) from minute_totals where outbox_rows = 5")
+            .await,
+        3,
+        "backlogs stay"
+    );
     world.close().await;
 }
 
@@ -112,8 +151,14 @@ async fn the_work_of_a_minute_counts_once_before_and_after_it_is_summed_up() {
 async fn a_locked_table_does_not_hold_up_the_process_that_counts_it() {
     let world = World::without_broker().await;
     let mut locked = world.pool.begin().await.unwrap();
-    sqlx::raw_sql("lock table parked in access exclusive mode").execute(&mut *locked).await.unwrap();
-    let refusal = store::record_minute(&world.client(1, Purpose::Shop)).await.unwrap_err().to_string();
+    sqlx::raw_sql("lock table parked in access exclusive mode")
+        .execute(&mut *locked)
+        .await
+        .unwrap();
+    let refusal = store::record_minute(&world.client(1, Purpose::Shop))
+        .await
+        .unwrap_err()
+        .to_string();
     assert!(refusal.contains("lock timeout"), "{refusal}");
     locked.rollback().await.unwrap();
     world.close().await;

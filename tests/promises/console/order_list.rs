@@ -9,9 +9,17 @@ use super::stage::Stage;
 
 /// Returns the order IDs in the section of a page that has this heading.
 pub(super) fn ids(page: &str, section: &str) -> Vec<String> {
-    let Some((_, section)) = page.split_once(&format!("<h2 id=\"{section}\">")) else { return Vec::new() };
-    let rows = section.split("</section>").next().unwrap().split("<th scope=\"row\"><a ").skip(1);
-    rows.map(|row| row.split(['>', '<']).nth(1).unwrap().to_owned()).collect()
+    let Some((_, section)) = page.split_once(&format!("<h2 id=\"{section}\">")) else {
+        return Vec::new();
+    };
+    let rows = section
+        .split("</section>")
+        .next()
+        .unwrap()
+        .split("<th scope=\"row\"><a ")
+        .skip(1);
+    rows.map(|row| row.split(['>', '<']).nth(1).unwrap().to_owned())
+        .collect()
 }
 
 /// Returns the path of the next page.
@@ -28,8 +36,14 @@ async fn walk(stage: &Stage, query: &str) -> Vec<String> {
         assert!(!page.contains("Cannot load") && all.len() < 5_000, "{current}: {page}");
         path = next_page(&page);
         let listed = ids(&page, "list");
-        assert!(path.is_none() || listed.len() == 50, "only the last page is short: {current}");
-        assert!(all.is_empty() || !listed.is_empty(), "no link leads to an empty page: {current}");
+        assert!(
+            path.is_none() || listed.len() == 50,
+            "only the last page is short: {current}"
+        );
+        assert!(
+            all.is_empty() || !listed.is_empty(),
+            "no link leads to an empty page: {current}"
+        );
         all.extend(listed);
     }
     all
@@ -43,9 +57,15 @@ async fn assert_lists(world: &World, stage: &Stage, filters: &[(&str, &str)]) {
                 "select id::text from orders where {condition}
                  order by payment_deadline is null, payment_deadline >= '9000-01-01Z', payment_deadline {direction}, orders.id {direction}"
             );
-            let expected: Vec<String> =
-                sqlx::query_scalar(sqlx::AssertSqlSafe(query)).fetch_all(&world.pool).await.unwrap();
-            assert_eq!(walk(stage, &format!("show={filter}&sort={sort}")).await, expected, "{filter}, {sort}");
+            let expected: Vec<String> = sqlx::query_scalar(sqlx::AssertSqlSafe(query))
+                .fetch_all(&world.pool)
+                .await
+                .unwrap();
+            assert_eq!(
+                walk(stage, &format!("show={filter}&sort={sort}")).await,
+                expected,
+                "{filter}, {sort}"
+            );
         }
     }
 }
@@ -72,8 +92,14 @@ const FILTERS: [(&str, &str); 8] = [
     ("paid", "status = 'paid'"),
     ("cancelled", "status::text = 'cancelled'"),
     ("overdue", "status = 'pending' and payment_deadline < now()"),
-    ("due-1h", "status = 'pending' and payment_deadline between now() and now() + interval '1 hour'"),
-    ("due-1d", "status = 'pending' and payment_deadline between now() and now() + interval '1 day'"),
+    (
+        "due-1h",
+        "status = 'pending' and payment_deadline between now() and now() + interval '1 hour'",
+    ),
+    (
+        "due-1d",
+        "status = 'pending' and payment_deadline between now() and now() + interval '1 day'",
+    ),
 ];
 
 #[tokio::test(flavor = "multi_thread")]
@@ -84,7 +110,10 @@ async fn each_filter_lists_its_orders_once_with_the_overdue_ones_on_top() {
         insert_orders(&world, 400).await;
         let stage = Stage::with(&world, &["run", "--only", "console"], &[]).await;
         let first = stage.page("/console/orders").await;
-        assert!(!first.contains("Pending past their deadline") && ids(&first, "list").len() == 50, "{first}");
+        assert!(
+            !first.contains("Pending past their deadline") && ids(&first, "list").len() == 50,
+            "{first}"
+        );
         let late = "update orders set payment_deadline = now() - amount_minor * interval '1 minute'
                     where status = 'pending' and amount_minor <= 240";
         world.execute(late).await;
@@ -92,7 +121,10 @@ async fn each_filter_lists_its_orders_once_with_the_overdue_ones_on_top() {
         let on_top = ids(&stage.page("/console/orders?show=paid").await, "overdue");
         assert_eq!((on_top.len(), on_top[0].as_str()), (10, "order_240"));
         let damaged = stage.page("/console/orders?after=yesterday-ish&after_id=1").await;
-        assert!(damaged.contains("Cannot load") && damaged.contains("First page"), "{damaged}");
+        assert!(
+            damaged.contains("Cannot load") && damaged.contains("First page"),
+            "{damaged}"
+        );
         stage.end().await;
         world.close().await;
     }
@@ -135,12 +167,18 @@ async fn parked_orders_are_listed_once_also_if_they_are_unknown() {
     let mut expected = walk(&stage, "show=all").await;
     expected.retain(|id| id["order_".len()..].parse::<u32>().unwrap() <= 71);
     let undated = expected.split_off(64);
-    let mut last: Vec<String> = undated.into_iter().chain((10..70).map(|n| format!("unknown_{n}"))).collect();
+    let mut last: Vec<String> = undated
+        .into_iter()
+        .chain((10..70).map(|n| format!("unknown_{n}")))
+        .collect();
     last.sort();
     let latest_first = [expected.clone(), last.iter().rev().cloned().collect()].concat();
     assert_eq!(walk(&stage, "show=parked").await, latest_first);
     expected.reverse();
-    assert_eq!(walk(&stage, "show=parked&sort=earliest").await, [expected, last].concat());
+    assert_eq!(
+        walk(&stage, "show=parked&sort=earliest").await,
+        [expected, last].concat()
+    );
     stage.end().await;
     world.close().await;
 }
@@ -173,7 +211,12 @@ async fn use_own_table(world: &World, count: u32) {
 async fn orders_behind_a_view_are_listed_whatever_their_status_and_deadline() {
     let world = World::bare(&[]).await;
     use_own_table(&world, 420).await;
-    world.execute(&format!("alter database \"{}\" set timezone = 'America/Los_Angeles'", world.vhost)).await;
+    world
+        .execute(&format!(
+            "alter database \"{}\" set timezone = 'America/Los_Angeles'",
+            world.vhost
+        ))
+        .await;
     let stage = Stage::with(&world, &["run", "--only", "console"], &[]).await;
     assert_lists(&world, &stage, &FILTERS).await;
     stage.end().await;
@@ -186,16 +229,30 @@ pub(super) async fn assert_pages_read_little(world: &World, table: &str) {
         "select to_json(payment_deadline at time zone 'UTC') #>> '{}', id::text from orders where status = 'closed'
                   order by payment_deadline offset (select count(*) / 2 from orders where status = 'closed') limit 1";
     let (deadline, id) = sqlx::query_as(middle).fetch_one(&world.pool).await.unwrap();
-    let positions =
-        [None, Some(PageCursor { deadline, id }), Some(PageCursor { deadline: String::new(), id: "5".into() })];
+    let positions = [
+        None,
+        Some(PageCursor { deadline, id }),
+        Some(PageCursor {
+            deadline: String::new(),
+            id: "5".into(),
+        }),
+    ];
     let statuses = [OrderStatus::Pending, OrderStatus::Closed, OrderStatus::Cancelled].map(OrderFilter::Status);
     let client = world.client(1, Purpose::Shop);
     for filter in statuses.into_iter().chain([OrderFilter::All]) {
         for (after, is_latest_first) in positions.iter().flat_map(|after| [(after, true), (after, false)]) {
-            let request = ListRequest { filter, is_latest_first, after: after.clone(), orders_max: 50 };
+            let request = ListRequest {
+                filter,
+                is_latest_first,
+                after: after.clone(),
+                orders_max: 50,
+            };
             let list = async { assert!(!store::list_orders(&client, &request).await.unwrap().lacks_index) };
             let (rows, entries) = read_by(&client, table, list).await;
-            assert!(rows + entries < 1_000, "{request:?} has read {rows} rows and {entries} index entries");
+            assert!(
+                rows + entries < 1_000,
+                "{request:?} has read {rows} rows and {entries} index entries"
+            );
         }
     }
 }
@@ -206,13 +263,22 @@ async fn a_large_table_of_a_shop_is_not_scanned_and_the_page_names_the_missing_i
     use_own_table(&world, 200_000).await;
     let stage = Stage::with(&world, &["run", "--only", "console"], &[]).await;
     let page = stage.page("/console/orders").await;
-    assert_eq!(ids(&page, "list"), ids(&stage.page("/console/orders?show=pending&sort=latest").await, "list"));
-    let advice = page.split_once("Ended orders are not listed").unwrap_or_else(|| panic!("{page}")).1;
+    assert_eq!(
+        ids(&page, "list"),
+        ids(&stage.page("/console/orders?show=pending&sort=latest").await, "list")
+    );
+    let advice = page
+        .split_once("Ended orders are not listed")
+        .unwrap_or_else(|| panic!("{page}"))
+        .1;
     let create = advice.split('`').nth(1).unwrap().replace("&#39;", "'");
     world.execute(&create).await;
     world.execute("analyze sales").await;
     let page = stage.page("/console/orders?show=closed").await;
-    assert!(!page.contains("not listed") && ids(&page, "list").len() == 50, "after `{create}`: {page}");
+    assert!(
+        !page.contains("not listed") && ids(&page, "list").len() == 50,
+        "after `{create}`: {page}"
+    );
     stage.end().await;
     assert_pages_read_little(&world, "sales").await;
     world.close().await;
@@ -225,30 +291,62 @@ async fn pending_orders_of_a_shops_service_are_listed_by_that_service() {
     let all: Vec<String> = (0..130).map(|n| format!("A-{n}")).collect();
     // Twelve are overdue, 60 are due within an hour, and the others later.
     for (n, id) in (0..).zip(&all) {
-        shop.order(id, n + [-600, 1_800, 7_200][usize::from(n >= 12) + usize::from(n >= 72)]);
+        shop.order(
+            id,
+            n + [-600, 1_800, 7_200][usize::from(n >= 12) + usize::from(n >= 72)],
+        );
     }
     shop.page_max(7);
     let ended = "insert into orders (id, status, amount_minor, currency, payment_deadline, closed_at)
                  values ('A-closed', 'closed', 1, 'CNY', now(), now())";
     world.execute(ended).await;
     let url = server.url_of("/shop");
-    let environment =
-        [("OVERDUE_SHOP_URL", url.as_str()), ("OVERDUE_SHOP_KEY_ID", SHOP_KEY.0), ("OVERDUE_SHOP_SECRET", SHOP_KEY.1)];
+    let environment = [
+        ("OVERDUE_SHOP_URL", url.as_str()),
+        ("OVERDUE_SHOP_KEY_ID", SHOP_KEY.0),
+        ("OVERDUE_SHOP_SECRET", SHOP_KEY.1),
+    ];
     let stage = Stage::with(&world, &["run", "--only", "console"], &environment).await;
     let first = stage.page("/console/orders").await;
-    assert_eq!((ids(&first, "overdue"), ids(&first, "list")), (all[..10].to_vec(), vec!["A-closed".to_owned()]));
-    assert!(first.contains("19.99 CNY") && first.contains("Orders that Overdue has loaded"), "{first}");
+    assert_eq!(
+        (ids(&first, "overdue"), ids(&first, "list")),
+        (all[..10].to_vec(), vec!["A-closed".to_owned()])
+    );
+    assert!(
+        first.contains("19.99 CNY") && first.contains("Orders that Overdue has loaded"),
+        "{first}"
+    );
     assert_eq!(walk(&stage, "show=pending").await, all);
     assert_eq!(walk(&stage, "show=due-1h").await, all[12..72]);
     let calls = shop.calls("/orders/overdue");
-    assert!(stage.page("/console/orders?show=overdue&after_id=A-1").await.contains("no valid deadline"));
-    assert_eq!(shop.calls("/orders/overdue"), calls, "a damaged link does not reach the service");
+    assert!(
+        stage
+            .page("/console/orders?show=overdue&after_id=A-1")
+            .await
+            .contains("no valid deadline")
+    );
+    assert_eq!(
+        shop.calls("/orders/overdue"),
+        calls,
+        "a damaged link does not reach the service"
+    );
     shop.fails("/orders/load", Fault::Status(503), usize::MAX);
-    assert_eq!(walk(&stage, "show=overdue").await, all[..12], "orders are listed without their amounts");
-    assert_eq!(world.number("select count(*) from orders").await, 1, "a list stores nothing");
+    assert_eq!(
+        walk(&stage, "show=overdue").await,
+        all[..12],
+        "orders are listed without their amounts"
+    );
+    assert_eq!(
+        world.number("select count(*) from orders").await,
+        1,
+        "a list stores nothing"
+    );
     shop.fails("/orders/overdue", Fault::Status(503), usize::MAX);
     let page = stage.page("/console/orders").await;
-    assert!(page.contains("Cannot load") && ids(&page, "list") == ["A-closed"], "{page}");
+    assert!(
+        page.contains("Cannot load") && ids(&page, "list") == ["A-closed"],
+        "{page}"
+    );
     stage.end().await;
     world.close().await;
 }

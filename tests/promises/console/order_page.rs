@@ -11,23 +11,46 @@ use super::stage::{Stage, park};
 
 /// Returns the titles in a section of the page.
 pub(super) fn titles(page: &str, section: &str) -> Vec<String> {
-    let section = page.split_once(&format!("<h2 id=\"{section}\">")).unwrap().1.split("</section>").next().unwrap();
-    section.split("<span class=\"title\">").skip(1).map(|rest| text(rest.split("</span>").next().unwrap())).collect()
+    let section = page
+        .split_once(&format!("<h2 id=\"{section}\">"))
+        .unwrap()
+        .1
+        .split("</section>")
+        .next()
+        .unwrap();
+    section
+        .split("<span class=\"title\">")
+        .skip(1)
+        .map(|rest| text(rest.split("</span>").next().unwrap()))
+        .collect()
 }
 
 /// Returns the first four cells of each payment, and the name of the time in the fifth.
 fn payments(page: &str) -> Vec<String> {
-    let table = page.split_once("<h2 id=\"payments\">").unwrap().1.split("</table>").next().unwrap();
+    let table = page
+        .split_once("<h2 id=\"payments\">")
+        .unwrap()
+        .1
+        .split("</table>")
+        .next()
+        .unwrap();
     let row = |row: &str| {
         let (cells, since) = row.split_once("<time").unwrap();
-        format!("{} | {}", text(cells), text(since.split_once("class=\"detail\">").unwrap().1))
+        format!(
+            "{} | {}",
+            text(cells),
+            text(since.split_once("class=\"detail\">").unwrap().1)
+        )
     };
     table.split("<th scope=\"row\">").skip(1).map(row).collect()
 }
 
 /// Removes tags and surplus white space.
 fn text(html: &str) -> String {
-    let parts: Vec<&str> = html.split('<').map(|part| part.split_once('>').map_or(part, |(_, text)| text)).collect();
+    let parts: Vec<&str> = html
+        .split('<')
+        .map(|part| part.split_once('>').map_or(part, |(_, text)| text))
+        .collect();
     parts.join(" ").split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
@@ -43,7 +66,13 @@ async fn a_message_is_published_before_it_is_received() {
     world.becomes(&order.id, "closed").await;
     gate.open().await;
     let path = format!("/console/orders/{}", order.id);
-    let expected = ["order created", "timeout message published", "received by a worker", "closed", "event published"];
+    let expected = [
+        "order created",
+        "timeout message published",
+        "received by a worker",
+        "closed",
+        "event published",
+    ];
     let history = async || titles(&stage.page(&path).await, "story");
     eventually("all steps are stored", async || {
         let history = history().await;
@@ -60,7 +89,10 @@ async fn a_message_is_published_before_it_is_received() {
 async fn a_message_is_forwarded_before_it_arrives_and_parked_after_it_was_received() {
     let mut world = World::new().await;
     world.stock("tea", 5).await;
-    let (order, foreign) = (world.order("tea", Duration::from_hours(24)).await, world.foreign().await);
+    let (order, foreign) = (
+        world.order("tea", Duration::from_hours(24)).await,
+        world.foreign().await,
+    );
     let mut url = world.amqp_url.clone();
     let proxy = Proxy::before(&mut url).await;
     std::mem::swap(&mut world.amqp_url, &mut url);
@@ -87,7 +119,10 @@ async fn a_message_is_forwarded_before_it_arrives_and_parked_after_it_was_receiv
                   insert into parked (reason, orders, routing_key, body, fingerprint, first_at, last_at)
                   values ('unknown_order', '{lost}', 'now.payment', '', '', '2026-01-01 10:00:00Z', '2026-01-01 10:00:00.4Z')";
     world.execute(parked).await;
-    assert_eq!(titles(&stage.page("/console/orders/lost").await, "story"), ["received by a worker", "message parked"]);
+    assert_eq!(
+        titles(&stage.page("/console/orders/lost").await, "story"),
+        ["received by a worker", "message parked"]
+    );
     stage.end().await;
     world.close().await;
 }
@@ -102,8 +137,18 @@ async fn a_parked_message_is_requeued_before_a_worker_can_receive_it() {
         rows.iter().map(|row| row.id).collect()
     };
     let table = ParkedTable::new(world.client(1, Purpose::Shop));
-    table.requeue(&ParkedFilter::default(), (0, i64::MAX), 10, "alice", publish).await.unwrap();
-    assert_eq!(world.number(&format!("select count(*) from parked where changed_at < '{published_at}'")).await, 3);
+    table
+        .requeue(&ParkedFilter::default(), (0, i64::MAX), 10, "alice", publish)
+        .await
+        .unwrap();
+    assert_eq!(
+        world
+            .number(&format!(
+                "select count(*) from parked where changed_at < '{published_at}'"
+            ))
+            .await,
+        3
+    );
     world.close().await;
 }
 
@@ -134,16 +179,33 @@ async fn each_payment_has_a_row_and_money_under_way_is_a_next_step() {
     assert_eq!(payments(&page().await), rows);
     let refunding = "Payment second is being refunded (19.99 CNY):";
     let stuck = "No worker is running, so no refund proceeds.";
-    assert_eq!(titles(&page().await, "next"), [stuck, &format!("{refunding} the refund is requested at alipay.")]);
-    assert!(!titles(&page().await, "story").contains(&"refund succeeded".to_owned()), "accepted money is kept");
-    world.execute("update refunds set state = 'processing' where refund_no = 'overdue-2'").await;
-    assert_eq!(titles(&page().await, "next")[1], format!("{refunding} alipay is queried until the money has arrived."));
+    assert_eq!(
+        titles(&page().await, "next"),
+        [stuck, &format!("{refunding} the refund is requested at alipay.")]
+    );
+    assert!(
+        !titles(&page().await, "story").contains(&"refund succeeded".to_owned()),
+        "accepted money is kept"
+    );
+    world
+        .execute("update refunds set state = 'processing' where refund_no = 'overdue-2'")
+        .await;
+    assert_eq!(
+        titles(&page().await, "next")[1],
+        format!("{refunding} alipay is queried until the money has arrived.")
+    );
 
     // The refund succeeds while the page is loaded. The gateway's clock is behind.
     let mut locked = world.pool.begin().await.unwrap();
-    sqlx::raw_sql("lock table order_trail in access exclusive mode").execute(&mut *locked).await.unwrap();
+    sqlx::raw_sql("lock table order_trail in access exclusive mode")
+        .execute(&mut *locked)
+        .await
+        .unwrap();
     let succeed = async {
-        eventually("the page has read the timeline", async || world.waiting_for_locks().await > 0).await;
+        eventually("the page has read the timeline", async || {
+            world.waiting_for_locks().await > 0
+        })
+        .await;
         let update =
             "update refunds set state = 'succeeded', succeeded_at = created_at - interval '1 s', updated_at = now()
                       where refund_no = 'overdue-2'";
@@ -151,12 +213,18 @@ async fn each_payment_has_a_row_and_money_under_way_is_a_next_step() {
         locked.rollback().await.unwrap();
     };
     let (meanwhile, ()) = tokio::join!(page(), succeed);
-    assert!(!meanwhile.contains("None: the order has ended"), "its history lacks the end of the refund: {meanwhile}");
+    assert!(
+        !meanwhile.contains("None: the order has ended"),
+        "its history lacks the end of the refund: {meanwhile}"
+    );
     let ended = page().await;
     assert_eq!(payments(&ended)[1], "alipay second refunded 2026 | refunded");
     assert_eq!(titles(&ended, "story").last().unwrap(), "refund succeeded");
     assert_eq!(titles(&ended, "next"), ["None: the order has ended."]);
-    assert_eq!(payments(&stage.page("/console/orders/in_shop").await), ["– – paid cash-1 | paid"]);
+    assert_eq!(
+        payments(&stage.page("/console/orders/in_shop").await),
+        ["– – paid cash-1 | paid"]
+    );
     stage.end().await;
     world.close().await;
 }

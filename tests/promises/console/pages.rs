@@ -16,24 +16,39 @@ async fn the_story_of_an_order_has_its_late_payment_and_its_refund_and_who_did_w
     let (world, simulator) = (World::with_timeouts(&["2s"]).await, simulator().await);
     world.stock("tea", 5).await;
     let environment = tests::wechat_environment(&simulator);
-    let environment: Vec<(&str, &str)> = environment.iter().map(|(name, value)| (*name, value.as_str())).collect();
+    let environment: Vec<(&str, &str)> = environment
+        .iter()
+        .map(|(name, value)| (*name, value.as_str()))
+        .collect();
     let stage = Stage::with(&world, &["run"], &environment).await;
     let order = world.order_at_gateway(&simulator, &[]).await;
     let path = format!("/console/orders/{}", order.id);
-    stage.done("order-close", &[("order", order.id.as_str()), ("why", "asked by phone")]).await;
+    stage
+        .done(
+            "order-close",
+            &[("order", order.id.as_str()), ("why", "asked by phone")],
+        )
+        .await;
     world.becomes(&order.id, "closed").await;
     // What the gateway has said is on record before anything comes after it.
     stage.shows(&path, "gateway queried").await;
     // The customer pays all the same.
     simulator.ledger().pay_closed(order.id.as_str());
     let (headers, body) = simulator.notification(order.id.as_str());
-    let notify = stage.client.post(format!("{}/payments/wechat/notify", stage.base)).headers(headers).body(body);
+    let notify = stage
+        .client
+        .post(format!("{}/payments/wechat/notify", stage.base))
+        .headers(headers)
+        .body(body);
     eventually("the notification is accepted", async || {
         notify.try_clone().unwrap().send().await.unwrap().status().is_success()
     })
     .await;
     eventually("the money is back", async || {
-        world.number("select count(*) from refunds where state = 'succeeded'").await == 1
+        world
+            .number("select count(*) from refunds where state = 'succeeded'")
+            .await
+            == 1
     })
     .await;
     for step in [
@@ -54,7 +69,13 @@ async fn the_story_of_an_order_has_its_late_payment_and_its_refund_and_who_did_w
         stage.shows(&path, step).await;
     }
     let history = titles(&stage.page(&path).await, "story");
-    let steps = ["order created", "gateway queried", "closed", "payment notification", "late payment: refund recorded"];
+    let steps = [
+        "order created",
+        "gateway queried",
+        "closed",
+        "payment notification",
+        "late payment: refund recorded",
+    ];
     let places = steps.map(|step| history.iter().position(|title| title == step).expect(step));
     assert!(places.is_sorted(), "{history:?}");
     stage.end().await;
@@ -68,15 +89,32 @@ async fn whatever_an_id_has_in_it_has_a_page() {
     let stage = Stage::new(&world).await;
     for id in [".", "..", "a.b", "a:b", "close", "list", "-", "~x"] {
         let Ok(order) = OrderId::new(id) else { continue };
-        let new = NewOrder { id: order, ..world.new_order(&[("tea", 1)], Duration::from_secs(3600)) };
+        let new = NewOrder {
+            id: order,
+            ..world.new_order(&[("tea", 1)], Duration::from_secs(3600))
+        };
         world.create(&new).await.unwrap();
         // As a browser goes: a segment of dots leads up.
-        let found = stage.get(&format!("/console/orders?id={}", id.replace(':', "%3A"))).send().await.unwrap();
+        let found = stage
+            .get(&format!("/console/orders?id={}", id.replace(':', "%3A")))
+            .send()
+            .await
+            .unwrap();
         let page = stage.page(&redirect(&found)).await;
-        assert!(page.contains("order created") && page.contains(&format!("Order {id}")), "{id}: {page}");
+        assert!(
+            page.contains("order created") && page.contains(&format!("Order {id}")),
+            "{id}: {page}"
+        );
     }
     // What can be no ID is told of, whatever is in it.
-    for odd in ["SO%2F2024%2F001", "%23x", "%3Cscript%3E", "%E8%AE%A2%E5%8D%95", "a%00b", "%FF"] {
+    for odd in [
+        "SO%2F2024%2F001",
+        "%23x",
+        "%3Cscript%3E",
+        "%E8%AE%A2%E5%8D%95",
+        "a%00b",
+        "%FF",
+    ] {
         let response = stage.get(&format!("/console/orders/{odd}")).send().await.unwrap();
         let (status, page) = (response.status(), response.text().await.unwrap());
         assert!(
@@ -96,7 +134,11 @@ async fn the_picture_on_the_first_page_links_each_part_to_its_page_without_a_scr
     let world = World::new().await;
     let stage = Stage::new(&world).await;
     let page = stage.page("/console").await;
-    let picture = page.split("<svg").nth(1).and_then(|rest| rest.split("</svg>").next()).expect("a picture");
+    let picture = page
+        .split("<svg")
+        .nth(1)
+        .and_then(|rest| rest.split("</svg>").next())
+        .expect("a picture");
     for (part, path) in [
         ("Outbox", "/console/processes"),
         ("Lanes", "/console/lanes"),
@@ -106,7 +148,9 @@ async fn the_picture_on_the_first_page_links_each_part_to_its_page_without_a_scr
         ("Parked", "/console/parked"),
     ] {
         let link = format!("<a href=\"{}\"", path.trim_start_matches('/'));
-        let is_linked = picture.split("</a>").any(|card| card.contains(&link) && card.contains(&format!(">{part}<")));
+        let is_linked = picture
+            .split("</a>")
+            .any(|card| card.contains(&link) && card.contains(&format!(">{part}<")));
         assert!(is_linked, "{part} does not lead to {path}: {picture}");
         assert!(stage.get(path).send().await.unwrap().status().is_success(), "{path}");
     }
@@ -127,14 +171,24 @@ async fn what_others_write_is_text_and_nothing_else() {
     .execute(&world.pool)
     .await
     .unwrap();
-    stage.act(ACTS, "endpoint-stop", &[("name", "shop"), ("note", evil)]).await;
+    stage
+        .act(ACTS, "endpoint-stop", &[("name", "shop"), ("note", evil)])
+        .await;
     stage.act(ACTS, "order-look", &[("order", evil)]).await;
     let message = format!("/console/parked/{}", world.number("select id from parked").await);
-    for path in
-        ["/console", "/console/parked", "/console/parked/list", &message, "/console/gateways", "/console/actions"]
-    {
+    for path in [
+        "/console",
+        "/console/parked",
+        "/console/parked/list",
+        &message,
+        "/console/gateways",
+        "/console/actions",
+    ] {
         let page = stage.page(path).await;
-        assert!(!page.contains("<img src=x") && !page.contains('\u{202e}'), "{path}: {page}");
+        assert!(
+            !page.contains("<img src=x") && !page.contains('\u{202e}'),
+            "{path}: {page}"
+        );
     }
     stage.end().await;
     world.close().await;
@@ -144,18 +198,32 @@ async fn what_others_write_is_text_and_nothing_else() {
 async fn every_page_has_its_policy_and_is_kept_by_nobody() {
     let world = World::new().await;
     let stage = Stage::new(&world).await;
-    for path in PAGES.into_iter().chain(["/console/nowhere", "/console/assets/console.js"]) {
+    for path in PAGES
+        .into_iter()
+        .chain(["/console/nowhere", "/console/assets/console.js"])
+    {
         let response = stage.get(path).send().await.unwrap();
         let header = |name: &str| {
-            response.headers().get(name).map(|value| value.to_str().unwrap().to_owned()).unwrap_or_default()
+            response
+                .headers()
+                .get(name)
+                .map(|value| value.to_str().unwrap().to_owned())
+                .unwrap_or_default()
         };
         let policy = header("content-security-policy");
-        assert!(policy.starts_with("default-src 'none'") && !policy.contains("unsafe"), "{path}: {policy}");
+        assert!(
+            policy.starts_with("default-src 'none'") && !policy.contains("unsafe"),
+            "{path}: {policy}"
+        );
         assert_eq!(
             (header("referrer-policy"), header("x-content-type-options")),
             ("same-origin".to_owned(), "nosniff".to_owned())
         );
-        assert_eq!(header("cache-control").contains("no-store"), !path.contains("assets"), "{path}");
+        assert_eq!(
+            header("cache-control").contains("no-store"),
+            !path.contains("assets"),
+            "{path}"
+        );
         let page = response.text().await.unwrap();
         let inline = page.contains("<script>")
             || page.contains(" style=")
@@ -184,13 +252,22 @@ async fn while_the_database_is_away_the_page_says_since_when_and_shows_what_it_k
     proxy.cut();
     stage.shows("/console", "No response from the database").await;
     let page = stage.page("/console").await;
-    assert!(page.contains("Parked messages: 2 (not_json)") && page.contains("since <time"), "what it knew: {page}");
+    assert!(
+        page.contains("Parked messages: 2 (not_json)") && page.contains("since <time"),
+        "what it knew: {page}"
+    );
     assert!(!page.contains("No problems"), "it is not known");
-    assert!(!stage.page("/console/orders/A-1").await.contains("None: the order"), "nothing is made up");
+    assert!(
+        !stage.page("/console/orders/A-1").await.contains("None: the order"),
+        "nothing is made up"
+    );
     let refused = stage.act(ACTS, "doctor-run", &[]).await;
     assert_eq!(refused.status(), 409, "what cannot be written down is not done");
     proxy.pass();
-    eventually("it is back", async || !stage.page("/console").await.contains("No response from the database")).await;
+    eventually("it is back", async || {
+        !stage.page("/console").await.contains("No response from the database")
+    })
+    .await;
     stage.end().await;
     world.close().await;
 }
@@ -202,7 +279,13 @@ async fn an_endpoint_that_was_given_up_is_shown_and_tried_when_an_operator_says_
     let receiver = Receiver::start().await;
     receiver.answers(|_| Reply::status(503));
     let file = EndpointFile::with(&world, &[endpoint("shop", &receiver.url(), "concurrency = 16")]);
-    assert!(world.overdue(&["topology", "declare", "--webhooks", file.path()]).await.status.success());
+    assert!(
+        world
+            .overdue(&["topology", "declare", "--webhooks", file.path()])
+            .await
+            .status
+            .success()
+    );
     let stage = Stage::with(&world, &["run", "--webhooks", file.path()], &[]).await;
     let order = world.order("tea", Duration::from_millis(300)).await;
     for _ in 0..20 {
@@ -210,19 +293,29 @@ async fn an_endpoint_that_was_given_up_is_shown_and_tried_when_an_operator_says_
     }
     // Another look would be a minute later.
     stage.shows("/console/gateways", "circuit breaker open").await;
-    stage.shows("/console", "Circuit breaker open for endpoint shop: HTTP 503").await;
+    stage
+        .shows("/console", "Circuit breaker open for endpoint shop: HTTP 503")
+        .await;
     receiver.answers(|_| Reply::status(204));
-    stage.done("circuit-probe", &[("kind", "endpoint"), ("name", "shop")]).await;
+    stage
+        .done("circuit-probe", &[("kind", "endpoint"), ("name", "shop")])
+        .await;
     stage.shows("/console/gateways", "delivering").await;
     eventually("it is delivered to again", async || receiver.received().len() > 21).await;
     let delivered = "select count(*) from order_trail where step = 'delivered'";
     eventually("deliveries are on record", async || world.number(delivered).await > 0).await;
-    stage.shows(&format!("/console/orders/{}", order.id), "webhook failed").await;
+    stage
+        .shows(&format!("/console/orders/{}", order.id), "webhook failed")
+        .await;
     stage.end().await;
     // Nobody delivers any more, and nobody's circuit tells of it.
     world.execute("delete from processes").await;
-    let stage =
-        Stage::with(&world, &["run", "--only", "relay,worker,sweep,console", "--webhooks", file.path()], &[]).await;
+    let stage = Stage::with(
+        &world,
+        &["run", "--only", "relay,worker,sweep,console", "--webhooks", file.path()],
+        &[],
+    )
+    .await;
     world.order("tea", Duration::from_millis(300)).await;
     stage.shows("/console", "overdue.v1.webhook.shop").await;
     assert!(!stage.page("/console").await.contains("No problems"));
@@ -234,7 +327,10 @@ async fn an_endpoint_that_was_given_up_is_shown_and_tried_when_an_operator_says_
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_of_a_service_that_was_not_seen_here_is_not_called_unknown() {
     let world = World::new().await;
-    let elsewhere = [("OVERDUE_SHOP_URL", "http://127.0.0.1:9/shop"), ("OVERDUE_SHOP_SECRET", SHOP_KEY.1)];
+    let elsewhere = [
+        ("OVERDUE_SHOP_URL", "http://127.0.0.1:9/shop"),
+        ("OVERDUE_SHOP_SECRET", SHOP_KEY.1),
+    ];
     let stage = Stage::with(&world, &["run", "--only", "console"], &elsewhere).await;
     for path in ["/console/orders/A-1", "/console/orders?id=A-1"] {
         let page = stage.page(path).await;

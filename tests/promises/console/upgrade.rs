@@ -33,23 +33,41 @@ async fn the_index_of_a_large_table_is_built_while_orders_change_and_again_after
         world.execute(&insert(1, 100_000)).await;
         // An open transaction that has written orders holds the build at its start.
         let mut checkout = world.pool.begin().await.unwrap();
-        sqlx::raw_sql(sqlx::AssertSqlSafe(insert(100_001, 100_100))).execute(&mut *checkout).await.unwrap();
+        sqlx::raw_sql(sqlx::AssertSqlSafe(insert(100_001, 100_100)))
+            .execute(&mut *checkout)
+            .await
+            .unwrap();
         let mut interrupted = world.start(&["migrate"]);
         let building = "from pg_stat_activity
                         where datname = current_database() and wait_event = 'virtualxid' and query like 'create index concurrently%'";
-        eventually("the build waits", async || world.number(&format!("select count(*) {building}")).await == 1).await;
+        eventually("the build waits", async || {
+            world.number(&format!("select count(*) {building}")).await == 1
+        })
+        .await;
         world.execute(&insert(100_101, 100_200)).await;
-        assert!(world.overdue(&["migrate"]).await.status.success(), "a second program does not wait for the build");
-        world.execute(&format!("select pg_terminate_backend(pid, 30000) {building}")).await;
+        assert!(
+            world.overdue(&["migrate"]).await.status.success(),
+            "a second program does not wait for the build"
+        );
+        world
+            .execute(&format!("select pg_terminate_backend(pid, 30000) {building}"))
+            .await;
         assert!(!interrupted.ended().await.success());
         checkout.commit().await.unwrap();
         assert!(indexes(&world).await.is_empty());
         for is_built in [true, false] {
             let output = world.overdue(&["migrate"]).await;
-            assert_eq!(String::from_utf8_lossy(&output.stdout).contains("is built"), is_built, "{output:?}");
+            assert_eq!(
+                String::from_utf8_lossy(&output.stdout).contains("is built"),
+                is_built,
+                "{output:?}"
+            );
             assert_eq!(indexes(&world).await, expected);
         }
-        assert_eq!(world.number("select count(*) from pg_index where not indisvalid").await, 0);
+        assert_eq!(
+            world.number("select count(*) from pg_index where not indisvalid").await,
+            0
+        );
         world.close().await;
     }
 }
@@ -68,7 +86,10 @@ async fn the_curves_begin_with_the_closes_and_the_rights_from_before_the_upgrade
     world.execute("delete from process_minutes").await;
     let totals = store::totals(&client, Duration::from_mins(1), 60).await.unwrap();
     let late = &totals[0].lateness;
-    assert_eq!((late.counts.as_slice(), late.max.as_millis(), totals[0].paid), (&[15, 2][..], 8, None));
+    assert_eq!(
+        (late.counts.as_slice(), late.max.as_millis(), totals[0].paid),
+        (&[15, 2][..], 8, None)
+    );
     let rights = "select count(*) from unnest('{insert, update, delete}'::text[]) name
                   where has_table_privilege('pg_monitor', 'minute_totals', name)";
     assert_eq!(world.number(rights).await, 2);

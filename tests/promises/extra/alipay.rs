@@ -20,7 +20,10 @@ async fn orders_at_alipay_close_when_it_says_so_and_are_paid_when_they_were() {
         (vec![(Query(1), Mishap::PayBefore)], "paid"),
         (vec![(Query(1), Mishap::PayAfter)], "paid"),
         (vec![(Close(1), Mishap::PayAfter)], "closed"),
-        (vec![(Close(1), Mishap::PretendToClose), (Query(2), Mishap::PayBefore)], "paid"),
+        (
+            vec![(Close(1), Mishap::PretendToClose), (Query(2), Mishap::PayBefore)],
+            "paid",
+        ),
         (vec![(Query(1), Mishap::State("TRADE_SOMETHING".to_owned()))], "closed"),
     ];
     for mishap in [
@@ -48,20 +51,33 @@ async fn orders_at_alipay_close_when_it_says_so_and_are_paid_when_they_were() {
         foreign.due_now(order.id.as_str().as_bytes()).await;
     }
     for ((plan, status), order) in cases.iter().zip(&orders) {
-        eventually(&format!("{plan:?}: {status}"), async || world.status(&order.id).await == *status).await;
+        eventually(&format!("{plan:?}: {status}"), async || {
+            world.status(&order.id).await == *status
+        })
+        .await;
         let there = simulator.ledger().trade(order.id.as_str()).unwrap().state;
-        assert_eq!(there, if *status == "paid" { State::Paid } else { State::Closed }, "{plan:?}");
+        assert_eq!(
+            there,
+            if *status == "paid" { State::Paid } else { State::Closed },
+            "{plan:?}"
+        );
     }
     world.becomes(&unscanned.id, "closed").await;
     // The code can be scanned for days still.
-    let open = format!("select count(*) from payments where order_id = '{}' and state = 'open'", unscanned.id);
+    let open = format!(
+        "select count(*) from payments where order_id = '{}' and state = 'open'",
+        unscanned.id
+    );
     eventually("it is not given up", async || world.number(&open).await == 1).await;
     simulator.ledger().open(unscanned.id.as_str(), 1999, "CNY");
     assert!(simulator.ledger().pay(unscanned.id.as_str()));
     foreign.due_now(unscanned.id.as_str().as_bytes()).await;
     let back = "select count(*) from refunds where state = 'succeeded'";
     eventually("the late payment is back", async || world.number(back).await == 1).await;
-    assert_eq!((worker.counted().parked, worker.counted().gateway_circuits_open), (0, 0));
+    assert_eq!(
+        (worker.counted().parked, worker.counted().gateway_circuits_open),
+        (0, 0)
+    );
     worker.stop().await;
     world.audit().await;
     world.close().await;
@@ -74,7 +90,12 @@ async fn alipay_notifies_and_refunds_once_whatever_is_lost() {
     let gateways = gateways(&simulator, impatient());
     let (paid, late) = (
         order(&world, &simulator, &[]).await,
-        order(&world, &simulator, &[(Refund(1), Mishap::LoseAnswer), (Refund(2), Mishap::NotEnough)]).await,
+        order(
+            &world,
+            &simulator,
+            &[(Refund(1), Mishap::LoseAnswer), (Refund(2), Mishap::NotEnough)],
+        )
+        .await,
     );
     world.cancel(&late.id).await.unwrap();
     for order in [&paid, &late] {
@@ -82,7 +103,11 @@ async fn alipay_notifies_and_refunds_once_whatever_is_lost() {
     }
     for (order, credited) in [(&paid, PaymentOutcome::Paid), (&late, PaymentOutcome::Late)] {
         let (headers, body) = simulator.alipay_notification(order.id.as_str());
-        let taken = world.notifications(&gateways).take("alipay", &headers, &body).await.unwrap();
+        let taken = world
+            .notifications(&gateways)
+            .take("alipay", &headers, &body)
+            .await
+            .unwrap();
         assert_eq!(taken, NotificationOutcome::Credited(order.id.clone(), credited));
     }
     let worker = world.worker_asking(gateways.clone(), PipelineSettings::default());
@@ -91,7 +116,11 @@ async fn alipay_notifies_and_refunds_once_whatever_is_lost() {
     assert_eq!(simulator.ledger().refunds().len(), 1);
     // What it tells of a refund that we made needs nobody.
     let (headers, body) = simulator.alipay_notification(late.id.as_str());
-    let taken = world.notifications(&gateways).take("alipay", &headers, &body).await.unwrap();
+    let taken = world
+        .notifications(&gateways)
+        .take("alipay", &headers, &body)
+        .await
+        .unwrap();
     assert_eq!(taken, NotificationOutcome::Nothing);
     worker.stop().await;
     world.audit().await;
@@ -107,15 +136,36 @@ async fn settings_of_alipay_that_cannot_be_used_are_refused_with_a_sentence() {
         (&["--gateway", "alipay"], "settings of that gateway are not given"),
         (&["--alipay-app-id", "2021"], "OVERDUE_ALIPAY_PRIVATE_KEY_FILE"),
         (
-            &["--alipay-app-id", "2021", "--alipay-private-key-file", "/nowhere", "--alipay-public-key-file", &public],
+            &[
+                "--alipay-app-id",
+                "2021",
+                "--alipay-private-key-file",
+                "/nowhere",
+                "--alipay-public-key-file",
+                &public,
+            ],
             "/nowhere",
         ),
         (
-            &["--alipay-app-id", "2021", "--alipay-private-key-file", &public, "--alipay-public-key-file", &public],
+            &[
+                "--alipay-app-id",
+                "2021",
+                "--alipay-private-key-file",
+                &public,
+                "--alipay-public-key-file",
+                &public,
+            ],
             "PKCS#8",
         ),
         (
-            &["--alipay-app-id", "2021", "--alipay-private-key-file", &key, "--alipay-public-key-file", &key],
+            &[
+                "--alipay-app-id",
+                "2021",
+                "--alipay-private-key-file",
+                &key,
+                "--alipay-public-key-file",
+                &key,
+            ],
             "PUBLIC KEY",
         ),
     ];
@@ -126,9 +176,22 @@ async fn settings_of_alipay_that_cannot_be_used_are_refused_with_a_sentence() {
         assert!(error.contains(sentence), "{arguments:?}: {error}");
     }
     let odd = world
-        .overdue(&["order", "create", "A-1", "--item", "tea=1", "--amount-minor", "1", "--gateway", "alipay"])
+        .overdue(&[
+            "order",
+            "create",
+            "A-1",
+            "--item",
+            "tea=1",
+            "--amount-minor",
+            "1",
+            "--gateway",
+            "alipay",
+        ])
         .await;
-    assert!(String::from_utf8_lossy(&odd.stderr).contains("Alipay's trade numbers"), "{odd:?}");
+    assert!(
+        String::from_utf8_lossy(&odd.stderr).contains("Alipay's trade numbers"),
+        "{odd:?}"
+    );
     assert!(NOW.unix_timestamp() > 0);
     world.close().await;
 }

@@ -15,42 +15,100 @@ async fn an_order_is_created_paid_and_told_of() {
     world.stock("tea", 5).await;
     let server = Server::start(&world, &[]).await;
     let (status, created) = server.post("/orders", order("A-1", 2, 1800)).await;
-    assert_eq!((status.as_u16(), &created["status"], &created["overdue"]), (201, &json!("pending"), &json!(false)));
+    assert_eq!(
+        (status.as_u16(), &created["status"], &created["overdue"]),
+        (201, &json!("pending"), &json!(false))
+    );
     assert_eq!(world.shelf("tea").await, (3, 2));
-    problem(&server.post("/orders", order("A-1", 2, 1800)).await, 409, "order-exists");
-    problem(&server.post("/orders", order("A-2", 4, 1800)).await, 409, "not-enough-stock");
-    problem(&server.post("/orders", order("A\t2", 1, 1800)).await, 422, "illegal-order-id");
-    problem(&server.post("/orders", order("A-2", 0, 1800)).await, 422, "invalid-order");
+    problem(
+        &server.post("/orders", order("A-1", 2, 1800)).await,
+        409,
+        "order-exists",
+    );
+    problem(
+        &server.post("/orders", order("A-2", 4, 1800)).await,
+        409,
+        "not-enough-stock",
+    );
+    problem(
+        &server.post("/orders", order("A\t2", 1, 1800)).await,
+        422,
+        "illegal-order-id",
+    );
+    problem(
+        &server.post("/orders", order("A-2", 0, 1800)).await,
+        422,
+        "invalid-order",
+    );
     problem(&server.post("/orders", order("A-2", 1, 0)).await, 422, "invalid-order");
-    problem(&server.post("/orders", json!({ "id": "A-2" })).await, 400, "malformed-body");
+    problem(
+        &server.post("/orders", json!({ "id": "A-2" })).await,
+        400,
+        "malformed-body",
+    );
     let at_nowhere = json!({ "id": "A-2", "items": [{ "sku": "tea", "quantity": 1 }], "amount_minor": 1, "currency": "CNY", "gateway": "nowhere" });
     problem(&server.post("/orders", at_nowhere).await, 422, "unknown-gateway");
     problem(&server.get("/orders/A-2").await, 404, "unknown-order");
     problem(&server.get("/nothing").await, 404, "no-such-resource");
-    problem(&server.send(Method::DELETE, "/orders/A-1", &[], None).await, 405, "method-not-allowed");
+    problem(
+        &server.send(Method::DELETE, "/orders/A-1", &[], None).await,
+        405,
+        "method-not-allowed",
+    );
     let large = json!({ "id": "x".repeat(70_000) });
     problem(&server.post("/orders", large).await, 413, "body-too-large");
 
     let later = "2100-01-01T00:00:00Z";
-    problem(&server.post("/orders/A-1/extend", json!({ "payment_deadline": later })).await, 422, "invalid-order");
     problem(
-        &server.post("/orders/A-1/extend", json!({ "payment_deadline": "2020-01-01T00:00:00Z" })).await,
+        &server
+            .post("/orders/A-1/extend", json!({ "payment_deadline": later }))
+            .await,
+        422,
+        "invalid-order",
+    );
+    problem(
+        &server
+            .post(
+                "/orders/A-1/extend",
+                json!({ "payment_deadline": "2020-01-01T00:00:00Z" }),
+            )
+            .await,
         409,
         "not-later",
     );
-    let tomorrow = (time::OffsetDateTime::now_utc() + time::Duration::DAY).replace_nanosecond(0).unwrap();
+    let tomorrow = (time::OffsetDateTime::now_utc() + time::Duration::DAY)
+        .replace_nanosecond(0)
+        .unwrap();
     let tomorrow = order::Deadline::at(tomorrow).to_string();
     let extension = json!({ "payment_deadline": tomorrow, "reason": "asked for it", "operator_type": "support", "operator": "bob" });
     let (status, extended) = server.post("/orders/A-1/extend", extension).await;
-    assert_eq!((status.as_u16(), &extended["payment_deadline"]), (200, &json!(tomorrow)));
+    assert_eq!(
+        (status.as_u16(), &extended["payment_deadline"]),
+        (200, &json!(tomorrow))
+    );
 
     let (status, paid) = server.post("/orders/A-1/pay", json!({ "transaction_id": "T-1" })).await;
-    assert_eq!((status.as_u16(), &paid["status"], &paid["transaction_id"]), (200, &json!("paid"), &json!("T-1")));
-    problem(&server.post("/orders/A-1/pay", json!({})).await, 409, "order-not-pending");
-    problem(&server.post("/orders/A-1/cancel", json!({})).await, 409, "order-not-pending");
+    assert_eq!(
+        (status.as_u16(), &paid["status"], &paid["transaction_id"]),
+        (200, &json!("paid"), &json!("T-1"))
+    );
+    problem(
+        &server.post("/orders/A-1/pay", json!({})).await,
+        409,
+        "order-not-pending",
+    );
+    problem(
+        &server.post("/orders/A-1/cancel", json!({})).await,
+        409,
+        "order-not-pending",
+    );
     let (_, timeline) = server.get("/orders/A-1/timeline").await;
-    let told: Vec<&str> =
-        timeline["entries"].as_array().unwrap().iter().map(|entry| entry["what"].as_str().unwrap()).collect();
+    let told: Vec<&str> = timeline["entries"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|entry| entry["what"].as_str().unwrap())
+        .collect();
     assert_eq!(told, ["created", "deadline moved", "paid"]);
     assert_eq!(timeline["entries"][1]["operator"], "support bob");
 
@@ -71,7 +129,10 @@ async fn a_request_whose_server_died_may_be_taken_up_by_another() {
     let server = Server::start(&world, &[]).await;
     let gate = world.gate("insert on order_log").await;
     let doomed = tokio::spawn({
-        let request = server.client.post(format!("{}/orders/{}/close", server.base, order.id)).bearer_auth(TOKEN);
+        let request = server
+            .client
+            .post(format!("{}/orders/{}/close", server.base, order.id))
+            .bearer_auth(TOKEN);
         let body = json!({ "operator_type": "merchant", "operator": "alice", "reason": "r" });
         request.header("Idempotency-Key", "k-1").json(&body).send()
     });
@@ -81,8 +142,14 @@ async fn a_request_whose_server_died_may_be_taken_up_by_another() {
     world.disconnect_everybody().await;
     gate.open().await;
     let server = Server::start(&world, &[]).await;
-    problem(&server.close(order.id.as_str(), "k-1", "r").await, 409, "request-in-flight");
-    world.execute("update api_requests set claimed_until = now() - interval '1 second'").await;
+    problem(
+        &server.close(order.id.as_str(), "k-1", "r").await,
+        409,
+        "request-in-flight",
+    );
+    world
+        .execute("update api_requests set claimed_until = now() - interval '1 second'")
+        .await;
     let (status, closed) = server.close(order.id.as_str(), "k-1", "r").await;
     assert_eq!((status.as_u16(), &closed["status"]), (200, &json!("closed")));
     server.process.kill().await;
@@ -97,16 +164,27 @@ async fn without_the_token_nothing_under_orders_answers() {
     let order_id = world.overdue_order("tea").await.id;
     let server = Server::start(&world, &[]).await;
     let status = async |method: Method, path: &str, token: Option<&str>| {
-        let mut request = server.client.request(method, format!("{}{path}", server.base)).json(&order("A-1", 1, 60));
+        let mut request = server
+            .client
+            .request(method, format!("{}{path}", server.base))
+            .json(&order("A-1", 1, 60));
         if let Some(token) = token {
             request = request.bearer_auth(token);
         }
         request.send().await.unwrap().status().as_u16()
     };
-    for token in [None, Some(""), Some("a-token-for-the-test"), Some("a-token-for-the-testt")] {
+    for token in [
+        None,
+        Some(""),
+        Some("a-token-for-the-test"),
+        Some("a-token-for-the-testt"),
+    ] {
         assert_eq!(status(Method::POST, "/orders", token).await, 401);
         for action in ["pay", "cancel", "close", "extend"] {
-            assert_eq!(status(Method::POST, &format!("/orders/{order_id}/{action}"), token).await, 401);
+            assert_eq!(
+                status(Method::POST, &format!("/orders/{order_id}/{action}"), token).await,
+                401
+            );
         }
         assert_eq!(status(Method::GET, &format!("/orders/{order_id}"), token).await, 401);
     }
@@ -126,9 +204,19 @@ async fn without_the_token_nothing_under_orders_answers() {
     let taken = other.local_addr().unwrap().to_string();
     for (arguments, token, code, sentence) in [
         (&["run", "--only", "api"][..], TOKEN, 2, "the role api needs --listen"),
-        (&["run", "--only", "api", "--listen", "127.0.0.1:0"][..], "short", 2, "16 bytes or more"),
+        (
+            &["run", "--only", "api", "--listen", "127.0.0.1:0"][..],
+            "short",
+            2,
+            "16 bytes or more",
+        ),
         // The address may become free: a supervisor tries again.
-        (&["run", "--only", "api", "--listen", &taken][..], TOKEN, 10, &format!("cannot listen on {taken}")),
+        (
+            &["run", "--only", "api", "--listen", &taken][..],
+            TOKEN,
+            10,
+            &format!("cannot listen on {taken}"),
+        ),
     ] {
         let mut command = world.command(arguments);
         let output = command.env("OVERDUE_API_TOKEN", token).output().await.unwrap();
@@ -146,12 +234,22 @@ async fn a_notification_makes_an_order_paid_and_a_forged_one_does_not() {
     assert!(simulator.ledger().pay(order.id.as_str()));
     let mut environment = tests::wechat_environment(&simulator);
     environment.extend(tests::alipay_environment(&simulator));
-    let environment: Vec<(&str, &str)> = environment.iter().map(|(name, value)| (*name, value.as_str())).collect();
+    let environment: Vec<(&str, &str)> = environment
+        .iter()
+        .map(|(name, value)| (*name, value.as_str()))
+        .collect();
     let server = Server::start(&world, &environment).await;
     let (headers, body) = simulator.notification(order.id.as_str());
     let send = async |body: Vec<u8>| {
         let request = server.client.post(format!("{}/payments/wechat/notify", server.base));
-        request.headers(headers.clone()).body(body).send().await.unwrap().status().as_u16()
+        request
+            .headers(headers.clone())
+            .body(body)
+            .send()
+            .await
+            .unwrap()
+            .status()
+            .as_u16()
     };
     let mut forged = body.clone();
     let middle = forged.len() / 2;
@@ -160,13 +258,24 @@ async fn a_notification_makes_an_order_paid_and_a_forged_one_does_not() {
     assert_eq!(world.status(&order.id).await, "pending");
     assert_eq!(send(body).await, 204);
     assert_eq!(world.status(&order.id).await, "paid");
-    problem(&server.post("/payments/nowhere/notify", json!({})).await, 404, "unknown-gateway");
+    problem(
+        &server.post("/payments/nowhere/notify", json!({})).await,
+        404,
+        "unknown-gateway",
+    );
     // Alipay wants to read a word.
     simulator.ledger().open("trade_9", 1999, "CNY");
     let (headers, body) = simulator.alipay_notification("trade_9");
-    let request = server.client.post(format!("{}/payments/alipay/notify", server.base)).headers(headers).body(body);
+    let request = server
+        .client
+        .post(format!("{}/payments/alipay/notify", server.base))
+        .headers(headers)
+        .body(body);
     let taken = request.send().await.unwrap();
-    assert_eq!((taken.status().as_u16(), taken.text().await.unwrap().as_str()), (200, "success"));
+    assert_eq!(
+        (taken.status().as_u16(), taken.text().await.unwrap().as_str()),
+        (200, "success")
+    );
     server.process.kill().await;
     world.audit().await;
     world.close().await;
@@ -180,11 +289,17 @@ async fn a_process_is_ready_while_its_servers_answer() {
     let server = Server::start_with(&world, &["--only", "api"], &[]).await;
     assert_eq!(server.get("/readyz").await.0.as_u16(), 200);
     proxy.cut();
-    eventually("it is not ready", async || server.get("/readyz").await.0.as_u16() == 503).await;
+    eventually("it is not ready", async || {
+        server.get("/readyz").await.0.as_u16() == 503
+    })
+    .await;
     problem(&server.get("/orders/A-1").await, 503, "database-away");
     assert_eq!(server.get("/healthz").await.0.as_u16(), 200, "it lives all the same");
     proxy.pass();
-    eventually("it is ready again", async || server.get("/readyz").await.0.as_u16() == 200).await;
+    eventually("it is ready again", async || {
+        server.get("/readyz").await.0.as_u16() == 200
+    })
+    .await;
     server.process.kill().await;
     world.database_url = direct;
     world.close().await;
@@ -230,19 +345,37 @@ async fn a_change_that_was_made_is_not_refused_to_whoever_asks_for_it_again() {
     // It waits there until it dies. Otherwise it would wait no longer than for a lock, and the test could come too late.
     world.execute("alter function pass_gate() set lock_timeout = 0").await;
     let send = async |server: &Server| {
-        server.send(Method::POST, "/orders", &[("Idempotency-Key", "k-1")], Some(order("A-1", 1, 1800))).await
+        server
+            .send(
+                Method::POST,
+                "/orders",
+                &[("Idempotency-Key", "k-1")],
+                Some(order("A-1", 1, 1800)),
+            )
+            .await
     };
     let doomed = tokio::spawn({
         let request = server.client.post(format!("{}/orders", server.base)).bearer_auth(TOKEN);
-        request.header("Idempotency-Key", "k-1").json(&order("A-1", 1, 1800)).send()
+        request
+            .header("Idempotency-Key", "k-1")
+            .json(&order("A-1", 1, 1800))
+            .send()
     });
-    eventually("the order is there", async || world.number("select count(*) from orders").await == 1).await;
-    eventually("the answer is about to be kept", async || world.waiting_for_locks().await == 1).await;
+    eventually("the order is there", async || {
+        world.number("select count(*) from orders").await == 1
+    })
+    .await;
+    eventually("the answer is about to be kept", async || {
+        world.waiting_for_locks().await == 1
+    })
+    .await;
     server.process.kill().await;
     assert!(doomed.await.unwrap().is_err());
     world.disconnect_everybody().await;
     gate.open().await;
-    world.execute("update api_requests set claimed_until = now() - interval '1 second'").await;
+    world
+        .execute("update api_requests set claimed_until = now() - interval '1 second'")
+        .await;
     let server = Server::start(&world, &[]).await;
     let (status, created) = send(&server).await;
     assert_eq!((status.as_u16(), &created["id"]), (201, &json!("A-1")));
@@ -257,12 +390,19 @@ async fn whoever_sends_its_body_byte_by_byte_is_shown_the_door() {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     let world = World::new().await;
     let server = Server::start(&world, &[]).await;
-    let mut slow = tokio::net::TcpStream::connect(server.base.trim_start_matches("http://")).await.unwrap();
-    slow.write_all(b"POST /payments/wechat/notify HTTP/1.1\r\nhost: x\r\ncontent-length: 1000\r\n\r\nx").await.unwrap();
+    let mut slow = tokio::net::TcpStream::connect(server.base.trim_start_matches("http://"))
+        .await
+        .unwrap();
+    slow.write_all(b"POST /payments/wechat/notify HTTP/1.1\r\nhost: x\r\ncontent-length: 1000\r\n\r\nx")
+        .await
+        .unwrap();
     let mut answer = Vec::new();
     slow.read_to_end(&mut answer).await.unwrap();
     let answer = String::from_utf8_lossy(&answer);
-    assert!(answer.starts_with("HTTP/1.1 408") && answer.contains("body-too-slow"), "{answer}");
+    assert!(
+        answer.starts_with("HTTP/1.1 408") && answer.contains("body-too-slow"),
+        "{answer}"
+    );
     server.process.kill().await;
     world.close().await;
 }
@@ -282,11 +422,18 @@ async fn a_locked_order_keeps_nothing_from_others() {
     let session = world.lock(&"A-1".parse().unwrap()).await;
     // More than there are connections. Each of the others buys something of its own: stock is no lock that they share.
     let locked = (0..20).map(|_| server.post("/orders/A-1/pay", json!({})));
-    let others = (0..20)
-        .map(|number| server.post("/orders", order_of(&format!("B-{number}"), &format!("cup-{number}"), 1, 3600)));
+    let others = (0..20).map(|number| {
+        server.post(
+            "/orders",
+            order_of(&format!("B-{number}"), &format!("cup-{number}"), 1, 3600),
+        )
+    });
     let others = others.collect::<Vec<_>>();
-    let (locked, others, paid) =
-        tokio::join!(join_all(locked), join_all(others), server.post("/orders/A-2/pay", json!({})));
+    let (locked, others, paid) = tokio::join!(
+        join_all(locked),
+        join_all(others),
+        server.post("/orders/A-2/pay", json!({}))
+    );
     for answer in &locked {
         problem(answer, 503, "order-locked");
     }
@@ -297,7 +444,9 @@ async fn a_locked_order_keeps_nothing_from_others() {
 
     // What no gateway calls a payment is refused at the door; so is an order of nothing at a gateway.
     problem(
-        &server.post("/orders/B-1/pay", json!({ "transaction_id": "9".repeat(9000) })).await,
+        &server
+            .post("/orders/B-1/pay", json!({ "transaction_id": "9".repeat(9000) }))
+            .await,
         422,
         "invalid-request",
     );
@@ -326,13 +475,23 @@ async fn each_request_of_the_vectors_is_answered_as_they_say() {
         let headers: Vec<(&str, &str)> = key.iter().map(|key| ("Idempotency-Key", *key)).collect();
         let method = test["method"].as_str().unwrap().parse().unwrap();
         let body = test.get("body").cloned();
-        let (status, answer) = server.send(method, test["path"].as_str().unwrap(), &headers, body).await;
-        assert_eq!(u64::from(status.as_u16()), test["status"].as_u64().unwrap(), "{test}: {answer}");
+        let (status, answer) = server
+            .send(method, test["path"].as_str().unwrap(), &headers, body)
+            .await;
+        assert_eq!(
+            u64::from(status.as_u16()),
+            test["status"].as_u64().unwrap(),
+            "{test}: {answer}"
+        );
         if let Some(kind) = test.get("type") {
             assert_eq!(&answer["type"], kind, "{test}");
         }
     }
     assert!(tests.len() > 15);
-    assert_eq!(world.shelf("tea").await, (8, 0), "two are sold, and one order was made once");
+    assert_eq!(
+        world.shelf("tea").await,
+        (8, 0),
+        "two are sold, and one order was made once"
+    );
     world.close().await;
 }

@@ -15,7 +15,9 @@ async fn a_process_with_a_wrong_clock_leaves_the_orders_to_the_others() {
     world.stock("tea", 10).await;
     let due = world.overdue_order("tea").await;
     // The very first start fails with a wrong clock.
-    register_order_location(&world.client(1, Purpose::Shop), OrderLocation::Database).await.unwrap();
+    register_order_location(&world.client(1, Purpose::Shop), OrderLocation::Database)
+        .await
+        .unwrap();
     let mut command = world.command(&RUN);
     command.envs([("LD_PRELOAD", library.trim()), ("FAKETIME", "-7200")]);
     command.envs([("FAKETIME_DONT_FAKE_MONOTONIC", "1"), ("DONT_FAKE_MONOTONIC", "1")]);

@@ -11,10 +11,18 @@ use crate::commands::{err, out, refused};
 async fn a_missing_topology_is_refused_with_a_sentence() {
     let world = World::bare(&[]).await;
     refused(&world.overdue(&["run"]).await, 4, "overdue topology declare");
-    refused(&world.overdue(&["topology", "verify"]).await, 1, "problems in virtual host");
+    refused(
+        &world.overdue(&["topology", "verify"]).await,
+        1,
+        "problems in virtual host",
+    );
     assert_eq!(world.overdue(&["topology", "declare"]).await.status.code(), Some(0));
     assert_eq!(world.overdue(&["topology", "verify"]).await.status.code(), Some(0));
-    refused(&world.overdue(&["run", "--payment-timeouts", "45m"]).await, 4, "overdue.v1.delay.45m");
+    refused(
+        &world.overdue(&["run", "--payment-timeouts", "45m"]).await,
+        4,
+        "overdue.v1.delay.45m",
+    );
     world.close().await;
 }
 
@@ -24,7 +32,12 @@ async fn publish_names_bad_lines_and_sends_the_others() {
     world.stock("tea", 5).await;
     let (first, second) = (world.overdue_order("tea").await, world.overdue_order("tea").await);
     let mut command = world.command(&["publish", "--after", "0s"]);
-    let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut child = command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
     let input = format!("{}\n\nnot\tan id\n{}\n", first.id, second.id);
     child.stdin.take().unwrap().write_all(input.as_bytes()).await.unwrap();
     let output = child.wait_with_output().await.unwrap();
@@ -37,13 +50,24 @@ async fn publish_names_bad_lines_and_sends_the_others() {
     eventually("one message carried both", async || worker.counted().messages == 1).await;
 
     let bare = [world.overdue_order("tea").await, world.overdue_order("tea").await];
-    let output =
-        world.overdue(&["publish", "--bare", "--after", "500ms", bare[0].id.as_str(), bare[1].id.as_str()]).await;
+    let output = world
+        .overdue(&[
+            "publish",
+            "--bare",
+            "--after",
+            "500ms",
+            bare[0].id.as_str(),
+            bare[1].id.as_str(),
+        ])
+        .await;
     assert_eq!(output.status.code(), Some(0), "{}", err(&output));
     for order in &bare {
         world.becomes(&order.id, "closed").await;
     }
-    eventually("each came in a message of its own", async || worker.counted().messages == 3).await;
+    eventually("each came in a message of its own", async || {
+        worker.counted().messages == 3
+    })
+    .await;
     worker.stop().await;
     world.close().await;
 }
@@ -55,20 +79,48 @@ async fn a_small_demo_ends_clean() {
     assert_eq!(output.status.code(), Some(0), "{}{}", out(&output), err(&output));
     let text = out(&output);
     assert!(
-        ["http://127.0.0.1:", "\n60 orders\n", "Money: exact", "Stock: exact", "Audit: all"]
-            .iter()
-            .all(|part| text.contains(part)),
+        [
+            "http://127.0.0.1:",
+            "\n60 orders\n",
+            "Money: exact",
+            "Stock: exact",
+            "Audit: all"
+        ]
+        .iter()
+        .all(|part| text.contains(part)),
         "{text}"
     );
     assert!(!text.contains("too late"), "a customer came too late: {text}");
 
     let kinds = "select count(distinct (left(trade_no, 3), state)) from payments where gateway = 'stripe'";
-    assert_eq!(world.number(kinds).await, 4, "PaymentIntents and sessions are both paid and closed");
+    assert_eq!(
+        world.number(kinds).await,
+        4,
+        "PaymentIntents and sessions are both paid and closed"
+    );
 
     let mut elsewhere = world.command(&["demo", "--database-url", "postgres://u@database.test:9/x"]);
-    refused(&use_own_resolver(&mut elsewhere).output().await.unwrap(), 2, "is not on this machine");
-    let mut elsewhere = world.command(&["demo", "--shop", "mall", "--shop-database-url", "mysql://u@database.test/x"]);
-    refused(&use_own_resolver(&mut elsewhere).output().await.unwrap(), 2, "is not on this machine");
-    refused(&world.overdue(&["demo", "--shop", "mall"]).await, 2, "a virtual host of its own");
+    refused(
+        &use_own_resolver(&mut elsewhere).output().await.unwrap(),
+        2,
+        "is not on this machine",
+    );
+    let mut elsewhere = world.command(&[
+        "demo",
+        "--shop",
+        "mall",
+        "--shop-database-url",
+        "mysql://u@database.test/x",
+    ]);
+    refused(
+        &use_own_resolver(&mut elsewhere).output().await.unwrap(),
+        2,
+        "is not on this machine",
+    );
+    refused(
+        &world.overdue(&["demo", "--shop", "mall"]).await,
+        2,
+        "a virtual host of its own",
+    );
     world.close().await;
 }

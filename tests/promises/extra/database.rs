@@ -13,7 +13,9 @@ use crate::database::{ANSWER_TIMEOUT, create, execute, fact, login, number, seen
 #[tokio::test(flavor = "multi_thread")]
 async fn tables_are_found_where_the_search_path_says() {
     let world = World::with_timeouts(&["2s"]).await;
-    world.execute("alter schema public rename to shop; create schema public").await;
+    world
+        .execute("alter schema public rename to shop; create schema public")
+        .await;
     for parameters in ["search_path=shop", "options=-c%20search_path%3Dshop,public"] {
         let mut url: Url = world.database_url.parse().unwrap();
         url.set_query(Some(parameters));
@@ -23,14 +25,22 @@ async fn tables_are_found_where_the_search_path_says() {
             command
         });
         program.says("consuming").await;
-        let settings = PoolSettings { connections_max: 2, statement_timeout: ANSWER_TIMEOUT, purpose: Purpose::Shop };
+        let settings = PoolSettings {
+            connections_max: 2,
+            statement_timeout: ANSWER_TIMEOUT,
+            purpose: Purpose::Shop,
+        };
         let pool = SqlxPool::new(&DatabaseUrl::parse(&url.as_str().into()).unwrap(), &settings).unwrap();
         let mut connection = pool.get().await.unwrap();
         shop::add_stock(&mut connection, "tea", 1).await.unwrap();
-        let order =
-            shop::create(&mut connection, &world.new_order(&[("tea", 1)], Duration::from_secs(2))).await.unwrap();
+        let order = shop::create(&mut connection, &world.new_order(&[("tea", 1)], Duration::from_secs(2)))
+            .await
+            .unwrap();
         eventually("the order is closed", async || {
-            let closed = format!("select count(*) from shop.orders where id = '{}' and status = 'closed'", order.id);
+            let closed = format!(
+                "select count(*) from shop.orders where id = '{}' and status = 'closed'",
+                order.id
+            );
             world.number(&closed).await == 1
         })
         .await;
@@ -58,7 +68,10 @@ async fn variables_of_libpq_are_honoured() {
     let order = world.order("tea", Duration::from_secs(2)).await;
     world.becomes(&order.id, "closed").await;
     let named = "select count(*) from pg_stat_activity where datname = current_database() and application_name = ";
-    assert!(world.number(&format!("{named} 'till'")).await >= 3, "relay, listener and worker");
+    assert!(
+        world.number(&format!("{named} 'till'")).await >= 3,
+        "relay, listener and worker"
+    );
     assert_eq!(world.number(&format!("{named} 'overdue'")).await, 0);
     program.kill().await;
     world.close().await;
@@ -78,21 +91,34 @@ async fn of_several_hosts_the_one_that_takes_writes_is_used_wherever_it_moves() 
     process.says("does not accept writes").await;
     process.stop().await;
 
-    for (wanted, recovers) in [("standby", true), ("primary", false), ("read-only", true), ("read-write", false)] {
+    for (wanted, recovers) in [
+        ("standby", true),
+        ("primary", false),
+        ("read-only", true),
+        ("read-write", false),
+    ] {
         let url = format!(
             "postgres://{login}@127.0.0.1:{},127.0.0.1:{port},127.0.0.1:{}/{database}?sslmode=disable&target_session_attrs={wanted}",
             primary.port(),
             primary.port()
         );
-        let settings =
-            PoolSettings { connections_max: 1, statement_timeout: ANSWER_TIMEOUT, purpose: Purpose::Replica };
+        let settings = PoolSettings {
+            connections_max: 1,
+            statement_timeout: ANSWER_TIMEOUT,
+            purpose: Purpose::Replica,
+        };
         let pool = SqlxPool::new(&DatabaseUrl::parse(&url.as_str().into()).unwrap(), &settings).unwrap();
         let mut connection = pool.get().await.unwrap();
-        let in_recovery: bool =
-            sqlx::query_scalar("select pg_is_in_recovery()").fetch_one(&mut *connection).await.unwrap();
+        let in_recovery: bool = sqlx::query_scalar("select pg_is_in_recovery()")
+            .fetch_one(&mut *connection)
+            .await
+            .unwrap();
         assert_eq!(in_recovery, recovers, "a replica that is {wanted}");
     }
-    let both = format!("postgres://{login}@127.0.0.1:{port},127.0.0.1:{}/{database}?sslmode=disable", primary.port());
+    let both = format!(
+        "postgres://{login}@127.0.0.1:{port},127.0.0.1:{}/{database}?sslmode=disable",
+        primary.port()
+    );
     let mut command = world.command(&["run", "--sweep-grace", "60s", "--listen", "127.0.0.1:0"]);
     command.env("OVERDUE_DATABASE_URL", &both);
     let program = world.start_command(command);
@@ -115,9 +141,17 @@ async fn of_several_hosts_the_one_that_takes_writes_is_used_wherever_it_moves() 
     closes_at(&standby, "promoted", &program).await;
     // Requests find it, too, at once and each: no connection to where there is nothing is kept.
     for number in 0..16 {
-        eventually("the new primary takes orders", async || create(&base, &format!("p-{number}")).await == 201).await;
+        eventually("the new primary takes orders", async || {
+            create(&base, &format!("p-{number}")).await == 201
+        })
+        .await;
     }
-    assert!(join_all((0..16).map(|_| ask(&base, "p-0"))).await.iter().all(|status| *status == 200));
+    assert!(
+        join_all((0..16).map(|_| ask(&base, "p-0")))
+            .await
+            .iter()
+            .all(|status| *status == 200)
+    );
 
     execute(&mut promoted, "alter system set default_transaction_read_only = on").await;
     primary.pass();
@@ -125,9 +159,15 @@ async fn of_several_hosts_the_one_that_takes_writes_is_used_wherever_it_moves() 
     let back = world.order("tea", Duration::from_secs(2)).await;
     world.becomes(&back.id, "closed").await;
     for number in 0..16 {
-        eventually("the old primary takes orders", async || create(&base, &format!("b-{number}")).await == 201).await;
+        eventually("the old primary takes orders", async || {
+            create(&base, &format!("b-{number}")).await == 201
+        })
+        .await;
     }
-    assert_eq!(world.number("select count(*) from orders where id like 'b-%'").await, 16);
+    assert_eq!(
+        world.number("select count(*) from orders where id like 'b-%'").await,
+        16
+    );
     program.kill().await;
     drop(promoted);
     script("local", &["standby-down"]).await;
@@ -136,7 +176,11 @@ async fn of_several_hosts_the_one_that_takes_writes_is_used_wherever_it_moves() 
 
 /// Looks at an order.
 async fn ask(base: &str, id: &str) -> u16 {
-    reqwest::get(format!("{base}/orders/{id}")).await.unwrap().status().as_u16()
+    reqwest::get(format!("{base}/orders/{id}"))
+        .await
+        .unwrap()
+        .status()
+        .as_u16()
 }
 
 /// An order that is created at this server is closed there.
@@ -146,13 +190,19 @@ async fn closes_at(url: &str, id: &str, program: &Process) {
         id: order::OrderId::new(id).unwrap(),
         amount_minor: 1,
         currency: "CNY".to_owned(),
-        items: vec![shop::Item { sku: "tea".to_owned(), quantity: 1 }],
+        items: vec![shop::Item {
+            sku: "tea".to_owned(),
+            quantity: 1,
+        }],
         gateway: None,
         payment_timeout: Duration::from_secs(2),
     };
     shop::create(&mut connection, &new).await.unwrap();
     let closed = format!("select count(*) from orders where id = '{id}' and status = 'closed'");
-    eventually(&format!("{id} is closed: {}", program.log_text()), async || number(url, &closed).await == 1).await;
+    eventually(&format!("{id} is closed: {}", program.log_text()), async || {
+        number(url, &closed).await == 1
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

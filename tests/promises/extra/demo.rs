@@ -13,7 +13,10 @@ async fn the_demo_repeats_a_declaration_that_an_outage_interrupts() {
     let mut lock = world.pool.begin().await.unwrap();
     sqlx::query("lock table processes").execute(&mut *lock).await.unwrap();
     let mut demo = world.start(&["demo", "--orders", "1"]);
-    eventually("the demo waits for the table", async || world.waiting_for_locks().await > 0).await;
+    eventually("the demo waits for the table", async || {
+        world.waiting_for_locks().await > 0
+    })
+    .await;
 
     network.cut();
     lock.rollback().await.unwrap();
@@ -29,8 +32,12 @@ async fn the_final_audit_waits_for_a_relay_that_is_behind() {
     let world = World::bare(&[]).await;
     world.stock("tea", 1).await;
     world.order("tea", Duration::from_hours(1)).await;
-    world.execute("update outbox set created_at = now() - interval '1 minute'").await;
-    world.execute("update outbox set claimed_until = now() + interval '1 hour'").await;
+    world
+        .execute("update outbox set created_at = now() - interval '1 minute'")
+        .await;
+    world
+        .execute("update outbox set claimed_until = now() + interval '1 hour'")
+        .await;
 
     let mut demo = world.start(&["demo", "--orders", "1"]);
     demo.says("Waiting for the relay").await;

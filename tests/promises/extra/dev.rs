@@ -16,7 +16,10 @@ async fn start(folder: &DevFolder) -> Process {
 
 async fn wait_for_close(folder: &DevFolder) {
     let show = async || folder.second_terminal("overdue order show A-1 --json").await;
-    eventually("the order is closed", async || show().await.contains(r#""status": "closed""#)).await;
+    eventually("the order is closed", async || {
+        show().await.contains(r#""status": "closed""#)
+    })
+    .await;
 }
 
 fn ports(servers: &Servers) -> Ports {
@@ -25,7 +28,13 @@ fn ports(servers: &Servers) -> Ports {
 
 /// Waits, because a killed process keeps its ports until its last thread has exited.
 async fn wait_until_closed(ports: Ports) {
-    let ports = [ports.postgres, ports.amqp, ports.management, ports.distribution, ports.epmd];
+    let ports = [
+        ports.postgres,
+        ports.amqp,
+        ports.management,
+        ports.distribution,
+        ports.epmd,
+    ];
     let is_closed = |port| TcpStream::connect(("127.0.0.1", port)).is_err();
     eventually("no server listens", async || ports.into_iter().all(is_closed)).await;
 }
@@ -40,7 +49,9 @@ async fn the_printed_commands_close_an_order_and_ctrl_c_stops_everything() {
 
     folder.shell(commands).await;
     wait_for_close(&folder).await;
-    folder.second_terminal("overdue healthcheck --ready; overdue topology verify; overdue audit").await;
+    folder
+        .second_terminal("overdue healthcheck --ready; overdue topology verify; overdue audit")
+        .await;
 
     let second_start = folder.overdue(&["dev"]).output().await.unwrap();
     refused(&second_start, 2, &format!("as process {}", dev.id()));
@@ -49,7 +60,10 @@ async fn the_printed_commands_close_an_order_and_ctrl_c_stops_everything() {
     // A terminal signals the whole process group.
     folder.shell(&format!("kill -s INT -- -{}", dev.id())).await;
     assert!(dev.ended().await.success());
-    assert_eq!(Server::ALL.map(|server| folder.servers().process_id(server)), [None, None]);
+    assert_eq!(
+        Server::ALL.map(|server| folder.servers().process_id(server)),
+        [None, None]
+    );
     wait_until_closed(ports(&folder.servers())).await;
 }
 
@@ -98,11 +112,21 @@ async fn the_settings_of_another_deployment_are_ignored() {
     ]);
 
     let dev = DevFolder::start(command).await;
-    let settings = folder.shell("export OVERDUE_WEBHOOKS=production; eval \"$(overdue dev env)\"; env").await;
+    let settings = folder
+        .shell("export OVERDUE_WEBHOOKS=production; eval \"$(overdue dev env)\"; env")
+        .await;
 
-    assert!(dev.log_text().contains("ignoring the settings of another deployment: OVERDUE_DATABASE_URL"));
+    assert!(
+        dev.log_text()
+            .contains("ignoring the settings of another deployment: OVERDUE_DATABASE_URL")
+    );
     assert!(settings.contains("OVERDUE_PAYMENT_TIMEOUTS=7s,45m"));
-    assert_eq!(settings.lines().find(|line| line.starts_with("OVERDUE_") && line.contains("production")), None);
+    assert_eq!(
+        settings
+            .lines()
+            .find(|line| line.starts_with("OVERDUE_") && line.contains("production")),
+        None
+    );
     dev.stop().await;
 }
 
@@ -135,7 +159,9 @@ async fn a_killed_demo_leaves_no_servers() {
     let demo = Process::spawn(command, "demo");
     demo.says("Console:").await;
 
-    let mut paths = std::fs::read_dir(folder.path()).unwrap().map(|entry| entry.unwrap().path());
+    let mut paths = std::fs::read_dir(folder.path())
+        .unwrap()
+        .map(|entry| entry.unwrap().path());
     let data = paths.find(|path| path.join("state").exists()).unwrap();
     let ports = ports(&Servers::at(&data, Profile::Development).unwrap());
     demo.kill().await;

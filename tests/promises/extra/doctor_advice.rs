@@ -54,12 +54,21 @@ async fn policies_are_named_with_their_harm_and_narrowing_them_helps() {
             "queue overdue.v1.delay.30m",
             "the effective message-ttl is 1000, not 1800000",
         ),
-        ("operator-policies", json!({ "delivery-limit": 2 }), due, "the effective delivery-limit is 2, not 20"),
+        (
+            "operator-policies",
+            json!({ "delivery-limit": 2 }),
+            due,
+            "the effective delivery-limit is 2, not 20",
+        ),
     ] {
         let policy = |pattern: &str| json!({ "pattern": pattern, "definition": definition, "apply-to": "queues" });
         management(Method::PUT, &[kind, &world.vhost, "tidy"], Some(policy(".*"))).await;
         let advice = advice(&world, object, problem).await;
-        let named = if kind == "policies" { "the policy tidy" } else { "the operator policy tidy" };
+        let named = if kind == "policies" {
+            "the policy tidy"
+        } else {
+            "the operator policy tidy"
+        };
         assert!(advice.contains(named), "{advice}");
         // As the advice has it: so that it does not match overdue.*
         management(Method::PUT, &[kind, &world.vhost, "tidy"], Some(policy("^shop"))).await;
@@ -85,41 +94,90 @@ async fn bindings_and_consumers_of_others_are_named() {
     // Round and round: what is due goes into its lane again.
     let (due, lanes) = ("overdue.due", "overdue.lanes");
     channel
-        .exchange_bind(lanes.into(), due.into(), "#".into(), ExchangeBindOptions::default(), nothing())
+        .exchange_bind(
+            lanes.into(),
+            due.into(),
+            "#".into(),
+            ExchangeBindOptions::default(),
+            nothing(),
+        )
         .await
         .unwrap();
     let loops = "binding overdue.due -> overdue.lanes (#)";
     assert_eq!(advice(&world, loops, "or in a loop").await, "remove it");
     channel
-        .exchange_unbind(lanes.into(), due.into(), "#".into(), ExchangeUnbindOptions::default(), nothing())
+        .exchange_unbind(
+            lanes.into(),
+            due.into(),
+            "#".into(),
+            ExchangeUnbindOptions::default(),
+            nothing(),
+        )
         .await
         .unwrap();
     is_gone(&world, loops, "").await;
     // The same without an exchange.
     let lane = "overdue.v1.delay.5s";
-    channel.queue_bind(lane.into(), due.into(), "#".into(), QueueBindOptions::default(), nothing()).await.unwrap();
+    channel
+        .queue_bind(
+            lane.into(),
+            due.into(),
+            "#".into(),
+            QueueBindOptions::default(),
+            nothing(),
+        )
+        .await
+        .unwrap();
     advice(&world, "binding overdue.due -> overdue.v1.delay.5s (#)", "or in a loop").await;
-    channel.queue_unbind(lane.into(), due.into(), "#".into(), nothing()).await.unwrap();
+    channel
+        .queue_unbind(lane.into(), due.into(), "#".into(), nothing())
+        .await
+        .unwrap();
     // A second queue that takes letters.
     let queue = QueueDeclareOptions::default();
-    channel.queue_declare("audit-copy".into(), queue, nothing()).await.unwrap();
     channel
-        .queue_bind("audit-copy".into(), due.into(), "#".into(), QueueBindOptions::default(), nothing())
+        .queue_declare("audit-copy".into(), queue, nothing())
+        .await
+        .unwrap();
+    channel
+        .queue_bind(
+            "audit-copy".into(),
+            due.into(),
+            "#".into(),
+            QueueBindOptions::default(),
+            nothing(),
+        )
         .await
         .unwrap();
     let copies = "binding overdue.due -> audit-copy (#)";
     assert_eq!(advice(&world, copies, "copies Overdue's messages").await, "remove it");
-    channel.queue_unbind("audit-copy".into(), due.into(), "#".into(), nothing()).await.unwrap();
+    channel
+        .queue_unbind("audit-copy".into(), due.into(), "#".into(), nothing())
+        .await
+        .unwrap();
     is_gone(&world, copies, "").await;
     // Events are for everybody.
     let events = "overdue.events".into();
-    channel.queue_bind("audit-copy".into(), events, "#".into(), QueueBindOptions::default(), nothing()).await.unwrap();
+    channel
+        .queue_bind(
+            "audit-copy".into(),
+            events,
+            "#".into(),
+            QueueBindOptions::default(),
+            nothing(),
+        )
+        .await
+        .unwrap();
     // A second consumer that takes letters away.
-    let connection = Connection::connect(&world.amqp_url, ConnectionProperties::default()).await.unwrap();
+    let connection = Connection::connect(&world.amqp_url, ConnectionProperties::default())
+        .await
+        .unwrap();
     let thief = connection.create_channel().await.unwrap();
     let options = BasicConsumeOptions::default();
-    let _taking =
-        thief.basic_consume("overdue.v1.due.payment".into(), "thief".into(), options, nothing()).await.unwrap();
+    let _taking = thief
+        .basic_consume("overdue.v1.due.payment".into(), "thief".into(), options, nothing())
+        .await
+        .unwrap();
     let said = advice(&world, "queue overdue.v1.due.payment", "has a foreign consumer").await;
     assert!(said.contains("stop that consumer"), "{said}");
     connection.close(200, "OK".into()).await.unwrap();
@@ -133,8 +191,14 @@ async fn the_commands_that_it_advises_end_troubles_of_the_database() {
     let world = World::new().await;
     // Somebody else with the sweep's key.
     let mut squatter = PgConnection::connect(&world.database_url).await.unwrap();
-    sqlx::query("set application_name = 'nightly batch'").execute(&mut squatter).await.unwrap();
-    sqlx::query("select pg_advisory_lock(8031718527447950625)").execute(&mut squatter).await.unwrap();
+    sqlx::query("set application_name = 'nightly batch'")
+        .execute(&mut squatter)
+        .await
+        .unwrap();
+    sqlx::query("select pg_advisory_lock(8031718527447950625)")
+        .execute(&mut squatter)
+        .await
+        .unwrap();
     let said = advice(&world, "sweep", "application \"nightly batch\"").await;
     follow(&world, &said).await;
     is_gone(&world, "sweep", "another program").await;
@@ -183,8 +247,16 @@ async fn what_swallows_or_refuses_every_close_is_named_before_anything_is_late()
             "something discards the change (trigger shop_rule)",
             "drop trigger shop_rule on orders; drop function shop_rule",
         ),
-        (rule, "something discards the change (rule shop_rule)", "drop rule shop_rule on orders"),
-        (refusal, "closed for stocktaking", "drop trigger shop_rule on orders; drop function shop_rule"),
+        (
+            rule,
+            "something discards the change (rule shop_rule)",
+            "drop rule shop_rule on orders",
+        ),
+        (
+            refusal,
+            "closed for stocktaking",
+            "drop trigger shop_rule on orders; drop function shop_rule",
+        ),
     ] {
         world.execute(plant).await;
         let said = advice(&world, "orders", problem).await;
@@ -193,7 +265,12 @@ async fn what_swallows_or_refuses_every_close_is_named_before_anything_is_late()
         is_gone(&world, "orders", problem).await;
     }
     assert_eq!(world.status(&order.id).await, "pending", "nothing was changed");
-    assert_eq!(world.number("select count(*) from order_log where to_status = 'closed'").await, 0);
+    assert_eq!(
+        world
+            .number("select count(*) from order_log where to_status = 'closed'")
+            .await,
+        0
+    );
     world.close().await;
 }
 
@@ -201,15 +278,26 @@ async fn what_swallows_or_refuses_every_close_is_named_before_anything_is_late()
 async fn rights_that_a_role_lacks_are_named_with_the_grant() {
     let world = World::new().await;
     world.execute(&read("docs/database-roles.sql")).await;
-    assert!(look(&world, "role", "").await.is_none(), "with the file alone, nothing is missing");
+    assert!(
+        look(&world, "role", "").await.is_none(),
+        "with the file alone, nothing is missing"
+    );
     for (revoke, role, problem) in [
         (
             "revoke update (closed_at) on orders from overdue_worker",
             "role overdue_worker",
             "update (closed_at) on orders",
         ),
-        ("revoke insert on order_log from overdue_worker", "role overdue_worker", "insert on order_log"),
-        ("revoke delete on outbox from overdue_relay", "role overdue_relay", "delete on outbox"),
+        (
+            "revoke insert on order_log from overdue_worker",
+            "role overdue_worker",
+            "insert on order_log",
+        ),
+        (
+            "revoke delete on outbox from overdue_relay",
+            "role overdue_relay",
+            "delete on outbox",
+        ),
     ] {
         world.execute(revoke).await;
         let said = advice(&world, role, problem).await;
@@ -218,7 +306,9 @@ async fn rights_that_a_role_lacks_are_named_with_the_grant() {
     }
     // The worker's user keeps no row of an order in the shop's service, unless it has the role for that.
     let user = format!("{}_worker", world.vhost);
-    world.execute(&format!("create user {user} password 'tea' in role overdue_worker")).await;
+    world
+        .execute(&format!("create user {user} password 'tea' in role overdue_worker"))
+        .await;
     assert!(look(&world, &user, "").await.is_none(), "orders are here");
     // It may not read all that the doctor looks at.
     let mut url: Url = world.database_url.parse().unwrap();
@@ -227,12 +317,20 @@ async fn rights_that_a_role_lacks_are_named_with_the_grant() {
     let mut command = doctor(&world);
     command.env("OVERDUE_DATABASE_URL", url.as_str());
     let said = report(command).await;
-    let refused = said.iter().find(|[_, problem, _]| problem.contains("permission denied")).expect("it is refused");
+    let refused = said
+        .iter()
+        .find(|[_, problem, _]| problem.contains("permission denied"))
+        .expect("it is refused");
     assert!(refused[2].contains("overdue_operator"), "{refused:?}");
     let told = async || {
         let mut doctor = doctor(&world);
-        doctor.env("OVERDUE_SHOP_URL", "http://127.0.0.1:9").env("OVERDUE_SHOP_SECRET", SHOP_KEY.1);
-        report(doctor).await.into_iter().find(|[object, ..]| *object == format!("user {user}"))
+        doctor
+            .env("OVERDUE_SHOP_URL", "http://127.0.0.1:9")
+            .env("OVERDUE_SHOP_SECRET", SHOP_KEY.1);
+        report(doctor)
+            .await
+            .into_iter()
+            .find(|[object, ..]| *object == format!("user {user}"))
     };
     let [_, problem, advice] = told().await.expect("the user is named");
     assert!(problem.contains("may not write the rows"), "{problem}");
@@ -285,7 +383,10 @@ async fn views_over_other_types_work_and_a_look_up_without_an_index_is_named() {
     };
     deadline("pay_until::timestamptz").await;
     let said = advice(&world, "orders.payment_deadline", "reads all of shop.orders").await;
-    assert!(said.contains("cannot create an index on") && said.contains("pay_until at time zone 'UTC'"), "{said}");
+    assert!(
+        said.contains("cannot create an index on") && said.contains("pay_until at time zone 'UTC'"),
+        "{said}"
+    );
     deadline("pay_until at time zone 'UTC'").await;
     let said = advice(&world, "orders.payment_deadline", "reads all of shop.orders").await;
     world.execute(said.split('`').nth(1).unwrap()).await;
@@ -294,7 +395,10 @@ async fn views_over_other_types_work_and_a_look_up_without_an_index_is_named() {
     let process = world.start(&["run", "--only", "worker"]);
     world.foreign().await.due_now(b"842317").await;
     let closed = "select count(*) from shop.orders, shop.stock where id = 842317 and state = 'closed' and available = 2 and reserved = 0";
-    tests::eventually("it closes, and its stock is back", async || world.number(closed).await == 1).await;
+    tests::eventually("it closes, and its stock is back", async || {
+        world.number(closed).await == 1
+    })
+    .await;
     process.terminate().await;
     for (change, words) in [
         ("drop view orders; create view orders as select id, state as status, (amount * 100)::bigint as amount_minor, currency,

@@ -15,16 +15,32 @@ use crate::events::listen;
 async fn subscribe_quorum(foreign: &Foreign, queue: &str, pattern: &str) {
     let mut arguments = FieldTable::default();
     arguments.insert("x-queue-type".into(), AMQPValue::LongString("quorum".into()));
-    let options = QueueDeclareOptions { durable: true, ..QueueDeclareOptions::default() };
-    foreign.channel.queue_declare(queue.into(), options, arguments).await.unwrap();
+    let options = QueueDeclareOptions {
+        durable: true,
+        ..QueueDeclareOptions::default()
+    };
+    foreign
+        .channel
+        .queue_declare(queue.into(), options, arguments)
+        .await
+        .unwrap();
     let (exchange, options) = ("overdue.events".into(), QueueBindOptions::default());
-    foreign.channel.queue_bind(queue.into(), exchange, pattern.into(), options, FieldTable::default()).await.unwrap();
+    foreign
+        .channel
+        .queue_bind(queue.into(), exchange, pattern.into(), options, FieldTable::default())
+        .await
+        .unwrap();
 }
 
 /// Stops the only member of a quorum queue from answering, as if it had lost its majority, or lets it answer again.
 async fn member(world: &World, queue: &str, action: &str) {
     let member = format!("sys:{action}({{list_to_atom(\"{}_{queue}\"), node()}}).", world.vhost);
-    assert_eq!(script("local", &["rabbitmqctl", "--quiet", "eval", &member]).await.trim(), "ok");
+    assert_eq!(
+        script("local", &["rabbitmqctl", "--quiet", "eval", &member])
+            .await
+            .trim(),
+        "ok"
+    );
 }
 
 fn relay(world: &World) -> Process {
@@ -51,7 +67,10 @@ async fn events_for_a_queue_that_does_not_respond_hold_up_no_others() {
     world.execute(&paid).await;
     let process = relay(&world);
     let left = "select coalesce(sum(events), 0)::bigint from outbox where refused_type is distinct from 'order.paid'";
-    eventually("only the events of the silent queue wait", async || world.number(left).await == 0).await;
+    eventually("only the events of the silent queue wait", async || {
+        world.number(left).await == 0
+    })
+    .await;
     finds(&world, "queue stock", "does not respond; 700 events wait in the outbox").await;
     for (queue, events) in [("listener", EVENTS + 1), ("mailer", EVENTS)] {
         let received = copies(&foreign, queue).await;
@@ -63,7 +82,10 @@ async fn events_for_a_queue_that_does_not_respond_hold_up_no_others() {
     // Another relay, or the same after a restart, sends them once the queue responds.
     let process = relay(&world);
     member(&world, "stock", "resume").await;
-    eventually("all are sent", async || world.number("select count(*) from outbox").await == 0).await;
+    eventually("all are sent", async || {
+        world.number("select count(*) from outbox").await == 0
+    })
+    .await;
     assert_eq!(copies(&foreign, "stock").await.len(), EVENTS as usize);
     process.terminate().await;
     world.close().await;
@@ -76,10 +98,16 @@ async fn a_lane_that_does_not_respond_delays_only_its_own_timeouts() {
     member(&world, "overdue.v1.delay.30m", "suspend").await;
     let silent = world.order("tea", Duration::from_mins(35)).await;
     let fine = world.order("tea", Duration::from_hours(2)).await;
-    let settings = RelaySettings { confirm_timeout: Duration::from_secs(2), ..RelaySettings::default() };
+    let settings = RelaySettings {
+        confirm_timeout: Duration::from_secs(2),
+        ..RelaySettings::default()
+    };
     let relay = world.relay_with(settings);
     eventually("the other is sent", async || relay.relayed().0 == 1).await;
-    let left: Vec<String> = sqlx::query_scalar("select order_id from outbox").fetch_all(&world.pool).await.unwrap();
+    let left: Vec<String> = sqlx::query_scalar("select order_id from outbox")
+        .fetch_all(&world.pool)
+        .await
+        .unwrap();
     assert_eq!(left, [silent.id.to_string()], "not {}", fine.id);
     member(&world, "overdue.v1.delay.30m", "resume").await;
     eventually("both are sent", async || relay.relayed().0 == 2).await;

@@ -21,9 +21,17 @@ async fn nobody_needs_to_listen_and_no_timeout_waits_for_events() {
     let relay = world.relay();
     // It is with the first that go out, although all the events were there before it.
     world.foreign().await.queue_holds("overdue.v1.delay.30m", 1).await;
-    assert!(world.number("select count(*) from outbox where event is not null").await == 20_000);
+    assert!(
+        world
+            .number("select count(*) from outbox where event is not null")
+            .await
+            == 20_000
+    );
     gate.open().await;
-    eventually("all are sent", async || world.number("select count(*) from outbox").await == 0).await;
+    eventually("all are sent", async || {
+        world.number("select count(*) from outbox").await == 0
+    })
+    .await;
     eventually("the order is counted", async || relay.relayed() == (1, 0)).await;
     assert_eq!(world.status(&order.id).await, "pending");
     relay.stop().await;

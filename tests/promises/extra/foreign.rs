@@ -19,7 +19,10 @@ async fn a_cache_of_a_shops_own_drops_an_order_when_an_event_tells_of_it() {
     let mut cache = Command::new("python3")
         .arg(repository("examples/python/cache.py"))
         .arg(&server.base)
-        .envs([("OVERDUE_AMQP_URL", world.amqp_url.as_str()), ("OVERDUE_API_TOKEN", TOKEN)])
+        .envs([
+            ("OVERDUE_AMQP_URL", world.amqp_url.as_str()),
+            ("OVERDUE_API_TOKEN", TOKEN),
+        ])
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .kill_on_drop(true)
@@ -34,7 +37,9 @@ async fn a_cache_of_a_shops_own_drops_an_order_when_an_event_tells_of_it() {
         asks.write_all(format!("{id}\n").as_bytes()).await.unwrap();
         assert_eq!(next().await, expected);
     }
-    server.post(&format!("/orders/{id}/pay"), json!({ "transaction_id": "t-1" })).await;
+    server
+        .post(&format!("/orders/{id}/pay"), json!({ "transaction_id": "t-1" }))
+        .await;
     assert_eq!(next().await, format!("dropped {id}"));
     asks.write_all(format!("{id}\n").as_bytes()).await.unwrap();
     assert_eq!(next().await, "paid loaded");

@@ -28,9 +28,16 @@ async fn an_order_is_the_same_order_everywhere_whatever_it_is_called() {
         assert_eq!((status.as_u16(), created["id"].as_str()), (201, Some(id)), "{created}");
         world.becomes(&OrderId::new(id).unwrap(), "closed").await;
         let (_, shown) = server.get(&path(id)).await;
-        assert_eq!((shown["id"].as_str(), shown["status"].as_str()), (Some(id), Some("closed")), "{shown}");
+        assert_eq!(
+            (shown["id"].as_str(), shown["status"].as_str()),
+            (Some(id), Some("closed")),
+            "{shown}"
+        );
         let (status, timeline) = server.get(&format!("{}/timeline", path(id))).await;
-        assert!(status.is_success() && timeline.to_string().contains("payment timeout"), "{timeline}");
+        assert!(
+            status.is_success() && timeline.to_string().contains("payment timeout"),
+            "{timeline}"
+        );
         let shown = world.overdue(&["order", "show", "--", id]).await;
         assert!(String::from_utf8_lossy(&shown.stdout).contains("closed"), "{shown:?}");
     }

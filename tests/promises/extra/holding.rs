@@ -35,10 +35,16 @@ async fn a_pipeline_receives_more_than_it_settles_itself() {
     world.stock("tea", ORDERS).await;
     create_many(&world, ORDERS, "-10 seconds").await;
     let relay = world.relay();
-    until_none_is_left("they are sent", async || (ORDERS as u64).saturating_sub(relay.relayed().0)).await;
+    until_none_is_left("they are sent", async || {
+        (ORDERS as u64).saturating_sub(relay.relayed().0)
+    })
+    .await;
     relay.stop().await;
     let mut gate = world.gate("insert on order_log").await;
-    let worker = world.worker_with(PipelineSettings { batch_orders_max: BATCH, ..PipelineSettings::default() });
+    let worker = world.worker_with(PipelineSettings {
+        batch_orders_max: BATCH,
+        ..PipelineSettings::default()
+    });
     // At first there may be one message, and several later.
     eventually("more is held than two pipelines have in hand", async || {
         gate.let_through().await;
@@ -46,7 +52,10 @@ async fn a_pipeline_receives_more_than_it_settles_itself() {
     })
     .await;
     gate.open().await;
-    until_none_is_left("all are closed", async || (ORDERS as u64).saturating_sub(worker.counted().closed)).await;
+    until_none_is_left("all are closed", async || {
+        (ORDERS as u64).saturating_sub(worker.counted().closed)
+    })
+    .await;
     worker.stop().await;
     world.audit().await;
     world.close().await;
@@ -61,25 +70,44 @@ async fn a_worker_killed_while_it_holds_tens_of_thousands_of_orders_loses_none()
     // They are in the due queue before the worker starts.
     world.lanes = world.lanes.clone().with_margin(MINUTES);
     let relay = world.relay();
-    until_none_is_left("they are sent", async || (ORDERS as u64).saturating_sub(relay.relayed().0)).await;
+    until_none_is_left("they are sent", async || {
+        (ORDERS as u64).saturating_sub(relay.relayed().0)
+    })
+    .await;
     relay.stop().await;
     let near = "select count(*) from orders where payment_deadline < clock_timestamp() + interval '8 seconds'";
     eventually("they are due soon", async || world.number(near).await > 0).await;
     let doomed = world.start(&["run", "--only", "worker", "--listen", "127.0.0.1:0"]);
     let base = doomed.http_base().await;
     let held = async || {
-        let metrics = reqwest::get(format!("{base}/metrics")).await.unwrap().text().await.unwrap();
-        let line = metrics.lines().find_map(|line| line.strip_prefix("overdue_held_orders ")).map(str::to_owned);
+        let metrics = reqwest::get(format!("{base}/metrics"))
+            .await
+            .unwrap()
+            .text()
+            .await
+            .unwrap();
+        let line = metrics
+            .lines()
+            .find_map(|line| line.strip_prefix("overdue_held_orders "))
+            .map(str::to_owned);
         line.unwrap_or_else(|| panic!("{metrics}")).parse::<i64>().unwrap()
     };
     // Or, on a busy machine, what it has by the time that the first are due.
     let closed = "select count(*) from orders where status = 'closed'";
-    eventually("it holds most", async || held().await > ORDERS / 2 || world.number(closed).await > 0).await;
+    eventually("it holds most", async || {
+        held().await > ORDERS / 2 || world.number(closed).await > 0
+    })
+    .await;
     doomed.kill().await;
     let worker = world.worker();
     let pending = "select count(*) from orders where status = 'pending'";
     until_none_is_left("all are closed", async || world.number(pending).await.unsigned_abs()).await;
-    assert_eq!(world.number("select count(*) from order_log where to_status = 'closed'").await, ORDERS);
+    assert_eq!(
+        world
+            .number("select count(*) from order_log where to_status = 'closed'")
+            .await,
+        ORDERS
+    );
     assert_eq!(world.shelf("tea").await, (ORDERS, 0));
     world.foreign().await.queue_holds("overdue.v1.parked", 0).await;
     worker.stop().await;
@@ -96,22 +124,32 @@ async fn a_worker_that_is_restarted_again_and_again_while_it_holds_parks_no_good
         world.order("tea", Duration::from_mins(10)).await;
     }
     // Each has a message of its own.
-    world.execute("update outbox set due_at = due_at + id * interval '3 seconds'").await;
+    world
+        .execute("update outbox set due_at = due_at + id * interval '3 seconds'")
+        .await;
     let relay = world.relay();
     let network = Proxy::before(&mut world.amqp_url).await;
     for _ in 0..25 {
         let worker = world.worker();
         // A message that was sent on just before the break comes twice.
-        eventually("it holds them", async || worker.counted().held_orders >= i64::from(ORDERS)).await;
+        eventually("it holds them", async || {
+            worker.counted().held_orders >= i64::from(ORDERS)
+        })
+        .await;
         // The broker sees what it sees of a process that dies: all its connections break at once.
         network.cut();
         worker.crash().await;
         network.pass();
     }
-    world.execute("update orders set payment_deadline = clock_timestamp()").await;
+    world
+        .execute("update orders set payment_deadline = clock_timestamp()")
+        .await;
     let worker = world.worker();
     eventually("all are closed", async || {
-        world.number("select count(*) from orders where status = 'closed'").await == i64::from(ORDERS)
+        world
+            .number("select count(*) from orders where status = 'closed'")
+            .await
+            == i64::from(ORDERS)
     })
     .await;
     world.foreign().await.queue_holds("overdue.v1.parked", 0).await;
@@ -141,7 +179,11 @@ async fn a_hundred_thousand_that_are_held_keep_no_order_waiting_that_is_due() {
     let order = world.order("tea", Duration::from_secs(1)).await;
     world.becomes(&order.id, "closed").await;
     let counted = worker.counted();
-    assert_eq!((counted.orders, counted.closed, counted.held_orders), (1, 1, held), "{counted:?}");
+    assert_eq!(
+        (counted.orders, counted.closed, counted.held_orders),
+        (1, 1, held),
+        "{counted:?}"
+    );
     relay.stop().await;
     worker.stop().await;
     world.close().await;
@@ -163,7 +205,9 @@ async fn what_is_due_much_later_goes_on_without_a_look_if_the_message_is_ours() 
     let mut headers = FieldTable::default();
     headers.insert("x-overdue-until".into(), AMQPValue::LongLongInt(0));
     let written_by_us = BasicProperties::default().with_headers(headers);
-    foreign.publish("overdue.lanes", &key, body(&ours.id).as_bytes(), written_by_us).await;
+    foreign
+        .publish("overdue.lanes", &key, body(&ours.id).as_bytes(), written_by_us)
+        .await;
     foreign.queue_holds("overdue.v1.delay.30m", 1).await;
     eventually("it has gone on", async || worker.counted().sent_on == 1).await;
     assert_eq!(worker.counted().orders, 0);
@@ -175,19 +219,33 @@ async fn what_is_due_much_later_goes_on_without_a_look_if_the_message_is_ours() 
     death.insert("reason".into(), AMQPValue::LongString("expired".into()));
     death.insert("count".into(), AMQPValue::LongLongInt(1));
     death.insert("exchange".into(), AMQPValue::LongString("overdue.lanes".into()));
-    forged.insert("x-death".into(), AMQPValue::FieldArray(vec![AMQPValue::FieldTable(death)].into()));
-    for (exchange, headers) in
-        [("overdue.delay", FieldTable::default()), ("overdue.delay", forged), ("overdue.lanes", FieldTable::default())]
-    {
+    forged.insert(
+        "x-death".into(),
+        AMQPValue::FieldArray(vec![AMQPValue::FieldTable(death)].into()),
+    );
+    for (exchange, headers) in [
+        ("overdue.delay", FieldTable::default()),
+        ("overdue.delay", forged),
+        ("overdue.lanes", FieldTable::default()),
+    ] {
         let order = world.overdue_order("tea").await;
         let properties = BasicProperties::default().with_headers(headers);
-        foreign.publish(exchange, "1s.payment", body(&order.id).as_bytes(), properties).await;
+        foreign
+            .publish(exchange, "1s.payment", body(&order.id).as_bytes(), properties)
+            .await;
         world.becomes(&order.id, "closed").await;
     }
     // Nor once it has gone round: its order was locked when it first came.
     let order = world.overdue_order("tea").await;
     let transaction = world.lock(&order.id).await;
-    foreign.publish("overdue.delay", "1s.payment", body(&order.id).as_bytes(), BasicProperties::default()).await;
+    foreign
+        .publish(
+            "overdue.delay",
+            "1s.payment",
+            body(&order.id).as_bytes(),
+            BasicProperties::default(),
+        )
+        .await;
     eventually("it goes round", async || worker.counted().looked_at_again >= 1).await;
     transaction.rollback().await.unwrap();
     world.becomes(&order.id, "closed").await;

@@ -23,14 +23,27 @@ fn each_linter_rejects_a_new_file_and_skips_exempt_ones() {
         ("examples/new.js", "console.log(require('os'));\n", None),
     ] {
         let clone = tempfile::tempdir().unwrap();
-        assert!(Command::new("git").arg("init").arg(clone.path()).output().unwrap().status.success());
+        assert!(
+            Command::new("git")
+                .arg("init")
+                .arg(clone.path())
+                .output()
+                .unwrap()
+                .status
+                .success()
+        );
         fs::create_dir_all(clone.path().join(name).parent().unwrap()).unwrap();
         fs::write(clone.path().join(name), content).unwrap();
 
-        let output = Command::new(repository("scripts/lint")).current_dir(&clone).output().unwrap();
+        let output = Command::new(repository("scripts/lint"))
+            .current_dir(&clone)
+            .output()
+            .unwrap();
 
         let text = String::from_utf8_lossy(&output.stdout);
-        let failed = text.lines().find_map(|line| line.strip_suffix(&format!(" FAILED: {name}")));
+        let failed = text
+            .lines()
+            .find_map(|line| line.strip_suffix(&format!(" FAILED: {name}")));
         assert_eq!(failed, rejected_by, "{name}: {output:?}");
         assert_eq!(output.status.success(), rejected_by.is_none(), "{name}: {output:?}");
     }

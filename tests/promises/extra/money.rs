@@ -20,7 +20,9 @@ async fn every_signed_word_about_money_leaves_a_row_however_little_it_tells() {
     let (world, simulator) = scene().await;
     let gateways = gateways(&simulator, impatient());
     let order = world.order_at("http", &simulator, &[]).await;
-    world.execute("update orders set status = 'closed', closed_at = now(); update payments set state = 'closed'").await;
+    world
+        .execute("update orders set status = 'closed', closed_at = now(); update payments set state = 'closed'")
+        .await;
     let id = order.id.as_str();
     let long = "9".repeat(9_000);
     let cases = [
@@ -36,45 +38,84 @@ async fn every_signed_word_about_money_leaves_a_row_however_little_it_tells() {
     for (number, case) in cases.iter().enumerate() {
         for _ in 0..2 {
             let outcome = take(&world, &gateways, case.clone()).await;
-            let kept = matches!(outcome, NotificationOutcome::Mismatch(..) | NotificationOutcome::UnknownOrder);
+            let kept = matches!(
+                outcome,
+                NotificationOutcome::Mismatch(..) | NotificationOutcome::UnknownOrder
+            );
             assert!(kept, "{case}: {outcome:?}");
         }
-        let rows = world.number("select count(*) from refunds where state = 'needs_person'").await;
+        let rows = world
+            .number("select count(*) from refunds where state = 'needs_person'")
+            .await;
         assert_eq!(rows, i64::try_from(number + 1).unwrap(), "{case}");
     }
     let said = "select count(*) from refunds where convert_from(said, 'UTF8') like '%\"state\":\"%'";
-    assert_eq!(world.number(said).await, i64::try_from(cases.len()).unwrap(), "with the gateway's own words");
+    assert_eq!(
+        world.number(said).await,
+        i64::try_from(cases.len()).unwrap(),
+        "with the gateway's own words"
+    );
     let listed = world.overdue(&["refunds", "list"]).await;
     let table = String::from_utf8_lossy(&listed.stdout).into_owned();
-    assert!(table.contains("unknown") && table.contains("t-3") && !table.contains(&long), "{table}");
+    assert!(
+        table.contains("unknown") && table.contains("t-3") && !table.contains(&long),
+        "{table}"
+    );
     let listed = world.overdue(&["refunds", "list", "--json"]).await;
     let listed: Vec<Value> = serde_json::from_slice(&listed.stdout).unwrap();
-    assert!(listed.iter().all(|refund| refund["said"].as_str().is_some_and(|said| said.contains("trade_no"))));
+    assert!(
+        listed
+            .iter()
+            .all(|refund| refund["said"].as_str().is_some_and(|said| said.contains("trade_no")))
+    );
     let audit = world.look_at_the_books().await;
-    let found = audit.checks.iter().find(|check| check.name == "refunds_arrive").unwrap();
+    let found = audit
+        .checks
+        .iter()
+        .find(|check| check.name == "refunds_arrive")
+        .unwrap();
     assert_eq!(found.violations, i64::try_from(cases.len()).unwrap());
     // Once the gateway tells all of it, the money is no riddle any more.
     let whole =
         json!({ "trade_no": id, "state": "paid", "transaction_id": "t-3", "amount_minor": 1999, "currency": "CNY" });
     let outcome = take(&world, &gateways, whole).await;
-    assert_eq!(outcome, NotificationOutcome::Credited(order.id.clone(), PaymentOutcome::Late));
+    assert_eq!(
+        outcome,
+        NotificationOutcome::Credited(order.id.clone(), PaymentOutcome::Late)
+    );
     let resolved = "select count(*) from refunds where problem like '%is on record' and state = 'succeeded'";
-    assert_eq!(world.number(resolved).await, 2, "the word without a number, and the one with this number");
+    assert_eq!(
+        world.number(resolved).await,
+        2,
+        "the word without a number, and the one with this number"
+    );
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn refunds_that_are_not_possible_hold_up_no_other_and_reach_a_person() {
     let (world, simulator) = scene().await;
-    let gateways = gateways(&simulator, GatewaySettings { attempts_max: 3, ..impatient() });
-    let never: Vec<_> = (1..=9).map(|call| (Refund(call), Mishap::Error(400, "INVALID_REQUEST".to_owned()))).collect();
+    let gateways = gateways(
+        &simulator,
+        GatewaySettings {
+            attempts_max: 3,
+            ..impatient()
+        },
+    );
+    let never: Vec<_> = (1..=9)
+        .map(|call| (Refund(call), Mishap::Error(400, "INVALID_REQUEST".to_owned())))
+        .collect();
     let mut orders = Vec::new();
     for plan in [&never[..], &never[..], &never[..], &[]] {
         let order = world.order_at_gateway(&simulator, plan).await;
         world.cancel(&order.id).await.unwrap();
         assert!(simulator.ledger().pay(order.id.as_str()));
         let (headers, body) = simulator.notification(order.id.as_str());
-        world.notifications(&gateways).take("wechat", &headers, &body).await.unwrap();
+        world
+            .notifications(&gateways)
+            .take("wechat", &headers, &body)
+            .await
+            .unwrap();
         orders.push(order);
     }
     let worker = world.worker_asking(gateways, PipelineSettings::default());
@@ -88,7 +129,14 @@ async fn refunds_that_are_not_possible_hold_up_no_other_and_reach_a_person() {
     let again = world.overdue(&["refunds", "retry", &refund_no]).await;
     assert_eq!(again.status.code(), Some(0), "{again:?}");
     refund_becomes(&world, &orders[0].id, "needs_person").await;
-    assert_eq!(world.overdue(&["refunds", "retry", "overdue-nothing"]).await.status.code(), Some(1));
+    assert_eq!(
+        world
+            .overdue(&["refunds", "retry", "overdue-nothing"])
+            .await
+            .status
+            .code(),
+        Some(1)
+    );
     worker.stop().await;
     world.close().await;
 }
@@ -113,7 +161,11 @@ async fn the_doctor_names_refunds_that_wait_for_long_and_settings_that_differ() 
     store::register_gateways(&client, &[entry], None).await.unwrap();
     let simulator = simulator().await;
     let mut doctor = world.command(&["doctor"]);
-    let found = doctor.envs(tests::wechat_environment(&simulator)).output().await.unwrap();
+    let found = doctor
+        .envs(tests::wechat_environment(&simulator))
+        .output()
+        .await
+        .unwrap();
     let found = String::from_utf8_lossy(&found.stdout).into_owned();
     assert!(found.contains("is registered for another merchant"), "{found}");
     world.close().await;
@@ -133,11 +185,17 @@ async fn one_transaction_pays_two_orders_where_the_gateway_says_so_and_is_for_a_
     };
     for order in &orders[..2] {
         let outcome = take(&world, &gateways, paid(order, "both", true)).await;
-        assert_eq!(outcome, NotificationOutcome::Credited(order.id.clone(), PaymentOutcome::Paid));
+        assert_eq!(
+            outcome,
+            NotificationOutcome::Credited(order.id.clone(), PaymentOutcome::Paid)
+        );
         assert_eq!(world.status(&order.id).await, "paid");
     }
     let first = take(&world, &gateways, paid(&orders[2], "one", false)).await;
-    assert_eq!(first, NotificationOutcome::Credited(orders[2].id.clone(), PaymentOutcome::Paid));
+    assert_eq!(
+        first,
+        NotificationOutcome::Credited(orders[2].id.clone(), PaymentOutcome::Paid)
+    );
     for (transaction, combined) in [("one", false), ("one", true), ("both", false)] {
         let second = take(&world, &gateways, paid(&orders[3], transaction, combined)).await;
         assert_eq!(
@@ -147,9 +205,16 @@ async fn one_transaction_pays_two_orders_where_the_gateway_says_so_and_is_for_a_
         );
     }
     assert_eq!(world.status(&orders[3].id).await, "pending");
-    assert_eq!(refunds(&world, &orders[3].id, "needs_person").await, 2, "one for each transaction");
+    assert_eq!(
+        refunds(&world, &orders[3].id, "needs_person").await,
+        2,
+        "one for each transaction"
+    );
     // Both at the same moment: the table itself refuses the second, which is looked at again.
-    let (left, right) = (world.order_at("http", &simulator, &[]).await, world.order_at("http", &simulator, &[]).await);
+    let (left, right) = (
+        world.order_at("http", &simulator, &[]).await,
+        world.order_at("http", &simulator, &[]).await,
+    );
     let both = [&left, &right].map(|order| take(&world, &gateways, paid(order, "race", false)));
     let mut outcomes: Vec<PaymentOutcome> = futures_util::future::join_all(both)
         .await
@@ -176,7 +241,12 @@ async fn no_process_closes_unasked_what_the_others_ask_about() {
     let ids = ["trade-1", "trade-2"];
     for id in ids {
         let new = world.new_order(&[("tea", 1)], Duration::from_secs(3600));
-        world.create_overdue(&NewOrder { id: OrderId::new(id).unwrap(), ..new }).await;
+        world
+            .create_overdue(&NewOrder {
+                id: OrderId::new(id).unwrap(),
+                ..new
+            })
+            .await;
         simulator.ledger().open(id, 1999, "CNY");
     }
     assert!(simulator.ledger().pay(ids[0]));
@@ -188,12 +258,16 @@ async fn no_process_closes_unasked_what_the_others_ask_about() {
         foreign.due_now(id.as_str().as_bytes()).await;
     }
     eventually("they are held", async || blind.counted().gateway_held >= 2).await;
-    assert_eq!((blind.counted().closed, world.status(&ids[0]).await.as_str()), (0, "pending"));
+    assert_eq!(
+        (blind.counted().closed, world.status(&ids[0]).await.as_str()),
+        (0, "pending")
+    );
     blind.stop().await;
     // One that starts now is told.
-    for (more, sentence) in
-        [(&[][..], "no settings for that gateway"), (&["--gateway", "none"][..], "overdue gateway default none")]
-    {
+    for (more, sentence) in [
+        (&[][..], "no settings for that gateway"),
+        (&["--gateway", "none"][..], "overdue gateway default none"),
+    ] {
         let mut command = world.command(&["run", "--only", "worker"]);
         let refused = command.args(more).output().await.unwrap();
         let said = String::from_utf8_lossy(&refused.stderr).into_owned();
@@ -201,14 +275,24 @@ async fn no_process_closes_unasked_what_the_others_ask_about() {
         assert!(said.contains(sentence), "{said}");
     }
     let mut command = impatient_command(&world, &simulator, "worker");
-    let refused = command.env("OVERDUE_WECHAT_MCHID", "1900000001").output().await.unwrap();
+    let refused = command
+        .env("OVERDUE_WECHAT_MCHID", "1900000001")
+        .output()
+        .await
+        .unwrap();
     let said = String::from_utf8_lossy(&refused.stderr).into_owned();
-    assert!(refused.status.code() == Some(2) && said.contains("overdue gateway forget wechat"), "{said}");
+    assert!(
+        refused.status.code() == Some(2) && said.contains("overdue gateway forget wechat"),
+        "{said}"
+    );
     let mut doctor = world.command(&["doctor", "--gateway", "none"]);
     let found = String::from_utf8_lossy(&doctor.output().await.unwrap().stdout).into_owned();
     assert!(found.contains("paid at wechat"), "{found}");
     let listed = world.overdue(&["gateway", "list"]).await;
-    assert!(String::from_utf8_lossy(&listed.stdout).contains("merchant 1900009191"), "{listed:?}");
+    assert!(
+        String::from_utf8_lossy(&listed.stdout).contains("merchant 1900009191"),
+        "{listed:?}"
+    );
     // The right settings, without a word about the default.
     let process = start(&world, &simulator, "relay,worker,sweep", &[]).await;
     world.becomes(&ids[0], "paid").await;
@@ -240,8 +324,15 @@ async fn one_denial_parks_no_order_and_to_wait_for_a_customer_is_no_failure() {
     let denied = [(Query(1), Mishap::NotExist), (Query(2), Mishap::PayBefore)];
     let mut paying: Vec<_> = (1..=8).map(|call| (Query(call), Mishap::UserPaying)).collect();
     paying.push((Query(9), Mishap::PayBefore));
-    let orders = [world.order_at_gateway(&simulator, &denied).await, world.order_at_gateway(&simulator, &paying).await];
-    let settings = GatewaySettings { attempts_max: 3, later_max: Duration::from_secs(3600), ..impatient() };
+    let orders = [
+        world.order_at_gateway(&simulator, &denied).await,
+        world.order_at_gateway(&simulator, &paying).await,
+    ];
+    let settings = GatewaySettings {
+        attempts_max: 3,
+        later_max: Duration::from_secs(3600),
+        ..impatient()
+    };
     let worker = world.worker_asking(gateways(&simulator, settings), PipelineSettings::default());
     let foreign = world.foreign().await;
     for order in &orders {
@@ -259,9 +350,13 @@ async fn one_denial_parks_no_order_and_to_wait_for_a_customer_is_no_failure() {
 #[tokio::test(flavor = "multi_thread")]
 async fn parked_messages_of_orders_that_settle_in_another_way_are_dropped_with_a_note() {
     let (world, simulator) = scene().await;
-    let trouble: Vec<_> = (1..=2).map(|call| (Query(call), Mishap::Error(400, "TRADE_ERROR".to_owned()))).collect();
-    let (paid, stuck) =
-        (world.order_at_gateway(&simulator, &trouble).await, world.order_at_gateway(&simulator, &trouble).await);
+    let trouble: Vec<_> = (1..=2)
+        .map(|call| (Query(call), Mishap::Error(400, "TRADE_ERROR".to_owned())))
+        .collect();
+    let (paid, stuck) = (
+        world.order_at_gateway(&simulator, &trouble).await,
+        world.order_at_gateway(&simulator, &trouble).await,
+    );
     let process = start(&world, &simulator, "worker", &["--gateway-attempts-max", "2"]).await;
     let foreign = world.foreign().await;
     // One after the other, so that each is parked by itself.
@@ -276,10 +371,17 @@ async fn parked_messages_of_orders_that_settle_in_another_way_are_dropped_with_a
     world.becomes(&paid.id, "paid").await;
     let dropped = "select count(*) from parked where state = 'dropped' and changed_by = 'overdue' and note is not null";
     eventually("its message is dropped", async || world.number(dropped).await == 1).await;
-    assert_eq!(world.number("select count(*) from parked where state = 'held'").await, 1, "the other stays");
+    assert_eq!(
+        world.number("select count(*) from parked where state = 'held'").await,
+        1,
+        "the other stays"
+    );
     let id: i64 = world.number("select id from parked where state = 'dropped'").await;
     let shown = world.overdue(&["parked", "show", &id.to_string()]).await;
-    assert!(String::from_utf8_lossy(&shown.stdout).contains("settled in another way"), "{shown:?}");
+    assert!(
+        String::from_utf8_lossy(&shown.stdout).contains("settled in another way"),
+        "{shown:?}"
+    );
     process.stop().await;
     world.close().await;
 }

@@ -16,7 +16,10 @@ async fn relay_and_worker_come_back_after_the_network_to_the_broker_broke() {
         proxy.cut();
         let held = worker.counted().held;
         let meanwhile = world.order("tea", Duration::from_secs(2)).await;
-        eventually("both have noticed", async || worker.counted().held > held && relay.relayed().1 > 0).await;
+        eventually("both have noticed", async || {
+            worker.counted().held > held && relay.relayed().1 > 0
+        })
+        .await;
         proxy.pass();
         world.becomes(&meanwhile.id, "closed").await;
     }
@@ -72,7 +75,11 @@ async fn trouble_that_is_no_fault_of_the_order_is_tried_again() {
         let order = world.overdue_order("tea").await;
         foreign.due_now(order.id.as_str().as_bytes()).await;
         world.becomes(&order.id, "closed").await;
-        assert_eq!(world.number("select last_value from tries").await, 4, "{code}: in place, or by a lane");
+        assert_eq!(
+            world.number("select last_value from tries").await,
+            4,
+            "{code}: in place, or by a lane"
+        );
     }
     assert_eq!(worker.counted().parked, 0);
     world.audit().await;

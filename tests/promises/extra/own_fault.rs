@@ -30,7 +30,10 @@ async fn an_order_for_which_a_trigger_raises_whatever_code_is_parked_alone() {
         for parked in foreign.parked(2).await {
             assert_eq!(parked.reason(), "refused_by_database", "{code}");
             let detail = parked.header("x-overdue-detail").unwrap();
-            assert!(detail.contains("no goods for this one") && detail.contains(code), "{code}: {detail}");
+            assert!(
+                detail.contains("no goods for this one") && detail.contains(code),
+                "{code}: {detail}"
+            );
         }
         assert_eq!(world.shelf("tea").await, (498, 2), "{code}");
         assert_eq!(worker.counted().held, 0, "{code}: nothing was taken for an outage");
@@ -61,7 +64,10 @@ async fn an_order_whose_trigger_pretends_an_outage_delays_no_other() {
             world.becomes(&order.id, "closed").await;
         }
         assert_eq!(world.status(&bad.id).await, "pending");
-        eventually("the bad one is looked at again", async || worker.counted().looked_at_again > 0).await;
+        eventually("the bad one is looked at again", async || {
+            worker.counted().looked_at_again > 0
+        })
+        .await;
         worker.stop().await;
         world.close().await;
     }
@@ -71,8 +77,14 @@ async fn an_order_whose_trigger_pretends_an_outage_delays_no_other() {
 async fn where_every_order_fails_alike_nothing_is_parked_and_all_close_when_it_is_mended() {
     let broken = [
         // Wrong whatever the order.
-        ("alter table order_log rename to gone", "alter table gone rename to order_log"),
-        ("alter table orders rename column closed_at to shut", "alter table orders rename column shut to closed_at"),
+        (
+            "alter table order_log rename to gone",
+            "alter table gone rename to order_log",
+        ),
+        (
+            "alter table orders rename column closed_at to shut",
+            "alter table orders rename column shut to closed_at",
+        ),
         // Wrong with each row.
         (
             "create function never() returns trigger language plpgsql as $$ begin raise exception 'not today'; end $$;
@@ -107,13 +119,19 @@ async fn where_every_order_fails_alike_nothing_is_parked_and_all_close_when_it_i
         eventually("it is not ready, and says why", async || {
             let (status, text) = ready().await;
             status == 503
-                && ["order_log", "closed_at", "not today", "changed nothing"].iter().any(|word| text.contains(word))
+                && ["order_log", "closed_at", "not today", "changed nothing"]
+                    .iter()
+                    .any(|word| text.contains(word))
         })
         .await;
         let parked = async || world.number("select count(*) from parked").await;
         assert_eq!(parked().await, 0);
         world.execute(mends).await;
-        let pending = async || world.number("select count(*) from orders where status <> 'closed'").await as u64;
+        let pending = async || {
+            world
+                .number("select count(*) from orders where status <> 'closed'")
+                .await as u64
+        };
         until_none_is_left("all orders are closed", pending).await;
         eventually("it is ready again", async || ready().await.0 == 200).await;
         assert_eq!(parked().await, 0);
@@ -149,7 +167,10 @@ async fn orders_whose_stock_is_free_do_not_wait_for_those_whose_stock_is_locked(
     for order in &held {
         world.becomes(&order.id, "closed").await;
     }
-    assert_eq!((world.shelf("tea").await, world.shelf("salt").await), ((500, 0), (500, 0)));
+    assert_eq!(
+        (world.shelf("tea").await, world.shelf("salt").await),
+        ((500, 0), (500, 0))
+    );
     drop(session);
     worker.stop().await;
     world.close().await;

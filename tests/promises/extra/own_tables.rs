@@ -22,10 +22,19 @@ async fn api_and_commands_work_on_them_too() {
             let shown = world.overdue(&["order", "show", id]).await;
             assert!(String::from_utf8_lossy(&shown.stdout).contains("pending"), "{shown:?}");
         }
-        assert_eq!(server.post("/orders/842/pay", json!({ "transaction_id": "4200" })).await.0, StatusCode::OK);
+        assert_eq!(
+            server
+                .post("/orders/842/pay", json!({ "transaction_id": "4200" }))
+                .await
+                .0,
+            StatusCode::OK
+        );
         assert_eq!(server.post("/orders/843/cancel", json!({})).await.0, StatusCode::OK);
         let (status, refused) = server.post("/orders/843/pay", json!({})).await;
-        assert_eq!((status, &refused["type"]), (StatusCode::CONFLICT, &json!("urn:overdue:problem:order-not-pending")));
+        assert_eq!(
+            (status, &refused["type"]),
+            (StatusCode::CONFLICT, &json!("urn:overdue:problem:order-not-pending"))
+        );
         // The view computes the deadline. It cannot be moved, and need not be where it has passed.
         let body = json!({ "reason": "sold out", "operator_type": "merchant", "operator": "li" });
         let close = async |id: &str| {
@@ -34,7 +43,13 @@ async fn api_and_commands_work_on_them_too() {
         };
         let (status, refused) = close("844").await;
         assert_eq!(status, StatusCode::UNPROCESSABLE_ENTITY, "{refused}");
-        assert!(refused["detail"].as_str().unwrap().contains("change it in the shop's own table"), "{refused}");
+        assert!(
+            refused["detail"]
+                .as_str()
+                .unwrap()
+                .contains("change it in the shop's own table"),
+            "{refused}"
+        );
         // 202 where it takes longer.
         let (status, answer) = close("845").await;
         let closed = (status, &answer["status"]) == (StatusCode::OK, &json!("closed"));
@@ -47,11 +62,17 @@ async fn api_and_commands_work_on_them_too() {
         assert!(stock.status.success(), "{stock:?}");
         let mut connection = world.connection().await;
         let found = shop::orders_like(&mut connection, "84", 10).await.unwrap();
-        assert_eq!(found.iter().map(|line| line.id.as_str()).collect::<Vec<_>>(), ["842", "843", "844", "845"]);
+        assert_eq!(
+            found.iter().map(|line| line.id.as_str()).collect::<Vec<_>>(),
+            ["842", "843", "844", "845"]
+        );
         assert!(shop::overdue_orders(&mut connection, 10).await.unwrap().is_empty());
         drop(connection);
         let doctor = world.overdue(&["doctor"]).await;
-        assert!(matches!(doctor.status.code(), Some(0 | 1)), "it finds its way: {doctor:?}");
+        assert!(
+            matches!(doctor.status.code(), Some(0 | 1)),
+            "it finds its way: {doctor:?}"
+        );
         world.audit().await;
         world.close().await;
     }

@@ -10,7 +10,11 @@ async fn a_message_that_breaks_the_session_is_parked_alone() {
     // A property that is not UTF-8: the AMQP library hangs up when it is to read this, each time anew.
     let publish = "import pika, sys; c = pika.BlockingConnection(pika.URLParameters(sys.argv[1])); \
                    c.channel().basic_publish('overdue.due', '30m.payment', b'unreadable', pika.BasicProperties(correlation_id=b'\\xff\\xfe\\x01', delivery_mode=2)); c.close()";
-    let python = tokio::process::Command::new("python3").args(["-c", publish, &world.amqp_url]).output().await.unwrap();
+    let python = tokio::process::Command::new("python3")
+        .args(["-c", publish, &world.amqp_url])
+        .output()
+        .await
+        .unwrap();
     assert!(python.status.success(), "{}", String::from_utf8_lossy(&python.stderr));
     let mut orders = Vec::new();
     for _ in 0..20 {
@@ -60,7 +64,11 @@ async fn no_message_breaks_a_session_or_a_process_whatever_its_bytes() {
     }
     foreign.queue_holds("overdue.v1.due.payment", 0).await;
     assert!(!process.has_ended(), "{}", process.log_text());
-    assert!(!process.log_text().contains("cannot consume messages"), "{}", process.log_text());
+    assert!(
+        !process.log_text().contains("cannot consume messages"),
+        "{}",
+        process.log_text()
+    );
     process.terminate().await;
     let listed = world.overdue(&["parked", "list", "--json"]).await;
     assert_eq!(listed.status.code(), Some(0), "{listed:?}");

@@ -71,25 +71,44 @@ async fn a_fault_alone_changes_nothing() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_trade_that_appears_after_its_order_was_closed_is_found_all_the_same() {
-    let scene = Scene::asking(GatewaySettings { look_again_after: Duration::from_secs(3), ..impatient() }).await;
+    let scene = Scene::asking(GatewaySettings {
+        look_again_after: Duration::from_secs(3),
+        ..impatient()
+    })
+    .await;
     let world = &scene.world;
     // The shop says that it never called the gateway. It is wrong.
-    let (unpaid, paid) = (world.order_without_trade("wechat").await, world.order_without_trade("wechat").await);
+    let (unpaid, paid) = (
+        world.order_without_trade("wechat").await,
+        world.order_without_trade("wechat").await,
+    );
     for order in [&unpaid, &paid] {
         scene.due(order).await;
         world.becomes(&order.id, "closed").await;
     }
     // A duplicate finds the order closed and the trade missing still, and does not end the matter.
     scene.due(&unpaid).await;
-    eventually("the duplicate is handled", async || scene.worker.counted().unchanged == 1).await;
+    eventually("the duplicate is handled", async || {
+        scene.worker.counted().unchanged == 1
+    })
+    .await;
     for order in [&unpaid, &paid] {
         scene.simulator.ledger().open(order.id.as_str(), 1999, "CNY");
     }
     assert!(scene.simulator.ledger().pay(paid.id.as_str()));
-    eventually("the trade is closed at the gateway too", async || scene.ledger(&unpaid.id).0 == State::Closed).await;
-    eventually("the late payment is back", async || scene.ledger(&paid.id).0 == State::Refunded).await;
+    eventually("the trade is closed at the gateway too", async || {
+        scene.ledger(&unpaid.id).0 == State::Closed
+    })
+    .await;
+    eventually("the late payment is back", async || {
+        scene.ledger(&paid.id).0 == State::Refunded
+    })
+    .await;
     eventually("that is on record", async || {
-        world.number("select count(*) from refunds where state = 'succeeded'").await == 1
+        world
+            .number("select count(*) from refunds where state = 'succeeded'")
+            .await
+            == 1
     })
     .await;
     scene.close().await;
@@ -97,7 +116,11 @@ async fn a_trade_that_appears_after_its_order_was_closed_is_found_all_the_same()
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_a_person_must_look_at_is_parked_and_changes_nothing() {
-    let scene = Scene::asking(GatewaySettings { attempts_max: 3, ..impatient() }).await;
+    let scene = Scene::asking(GatewaySettings {
+        attempts_max: 3,
+        ..impatient()
+    })
+    .await;
     let always = |mishap: Mishap| (1..=30).map(|call| (Query(call), mishap.clone())).collect::<Vec<_>>();
     let with = |mishap: Mishap, more: &[(Call, Mishap)]| [&always(mishap)[..], more].concat();
     let pay = [(Query(1), Mishap::PayBefore)];
@@ -107,7 +130,10 @@ async fn what_a_person_must_look_at_is_parked_and_changes_nothing() {
         ("refunded_at_gateway", with(Mishap::State("REFUND".to_owned()), &[])),
         // The details must differ, or orders of one batch would share a parked message.
         ("payment_unknown", with(Mishap::State("NEW_STATE".to_owned()), &[])),
-        ("payment_unknown", with(Mishap::Error(400, "TRADE_ERROR".to_owned()), &[])),
+        (
+            "payment_unknown",
+            with(Mishap::Error(400, "TRADE_ERROR".to_owned()), &[]),
+        ),
         ("payment_unknown", with(Mishap::UserPaying, &[])),
     ];
     let mut expected = BTreeMap::new();
@@ -132,15 +158,28 @@ async fn what_a_person_must_look_at_is_parked_and_changes_nothing() {
         .iter()
         .map(|parked| {
             let body = String::from_utf8_lossy(&parked.body);
-            let id = expected.keys().find(|id| body.contains(id.as_str())).expect("one of ours");
+            let id = expected
+                .keys()
+                .find(|id| body.contains(id.as_str()))
+                .expect("one of ours");
             (id.clone(), parked.reason())
         })
         .collect();
     assert_eq!(found, expected);
-    assert_eq!(scene.world.number("select count(*) from orders where status <> 'pending'").await, 0);
+    assert_eq!(
+        scene
+            .world
+            .number("select count(*) from orders where status <> 'pending'")
+            .await,
+        0
+    );
     assert_eq!(scene.world.shelf("tea").await, (100_000 - 7, 7));
     for id in expected.keys().filter(|id| id.as_str() != long.id.as_str()) {
-        assert_eq!(scene.ledger(&OrderId::new(id).unwrap()).1[1], 0, "nothing was closed at the gateway");
+        assert_eq!(
+            scene.ledger(&OrderId::new(id).unwrap()).1[1],
+            0,
+            "nothing was closed at the gateway"
+        );
     }
     scene.worker.stop().await;
     scene.world.close().await;
@@ -166,15 +205,29 @@ async fn a_rotation_of_the_gateways_keys_holds_nobody_up() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_wrong_setting_stops_the_asking_and_changes_no_order() {
-    let settings = GatewaySettings { attempts_max: 2, calls_in_flight_max: 4, ..impatient() };
-    for code in ["SIGN_ERROR", "NO_AUTH", "PARAM_ERROR", "INVALID_REQUEST", "MCH_NOT_EXISTS", "APPID_MCHID_NOT_MATCH"] {
+    let settings = GatewaySettings {
+        attempts_max: 2,
+        calls_in_flight_max: 4,
+        ..impatient()
+    };
+    for code in [
+        "SIGN_ERROR",
+        "NO_AUTH",
+        "PARAM_ERROR",
+        "INVALID_REQUEST",
+        "MCH_NOT_EXISTS",
+        "APPID_MCHID_NOT_MATCH",
+    ] {
         let scene = Scene::asking(settings.clone()).await;
         scene.simulator.outage(Some(Mishap::Error(401, code.to_owned())));
         let orders = join_all((0..20).map(async |_| scene.order(&[]).await)).await;
         for order in &orders {
             scene.due(order).await;
         }
-        eventually("the orders are held", async || scene.worker.counted().gateway_held >= 60).await;
+        eventually("the orders are held", async || {
+            scene.worker.counted().gateway_held >= 60
+        })
+        .await;
         let held = scene.worker.counted();
         assert_eq!((held.parked, held.closed, held.paid), (0, 0, 0), "{code}");
         assert_eq!(held.gateway_circuits_open, 1, "{code}");
@@ -189,8 +242,14 @@ async fn a_wrong_setting_stops_the_asking_and_changes_no_order() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_order_that_the_gateway_cannot_stand_does_not_stop_the_others() {
-    let scene = Scene::asking(GatewaySettings { attempts_max: 3, ..impatient() }).await;
-    let poison: Vec<_> = (1..=50).map(|call| (Query(call), Mishap::Error(400, "PARAM_ERROR".to_owned()))).collect();
+    let scene = Scene::asking(GatewaySettings {
+        attempts_max: 3,
+        ..impatient()
+    })
+    .await;
+    let poison: Vec<_> = (1..=50)
+        .map(|call| (Query(call), Mishap::Error(400, "PARAM_ERROR".to_owned())))
+        .collect();
     let poisoned = scene.order(&poison).await;
     scene.due(&poisoned).await;
     let orders = join_all((0..30).map(async |_| scene.order(&[]).await)).await;
@@ -217,16 +276,26 @@ async fn one_order_that_the_gateway_cannot_stand_does_not_stop_the_others() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_slow_gateway_slows_nobody_who_does_not_need_it() {
     // Nothing ends the calls but the test.
-    let scene = Scene::asking(GatewaySettings { call_timeout: Duration::from_secs(600), ..impatient() }).await;
+    let scene = Scene::asking(GatewaySettings {
+        call_timeout: Duration::from_secs(600),
+        ..impatient()
+    })
+    .await;
     scene.simulator.outage(Some(Mishap::Hang(600_000)));
     let slow = join_all((0..300).map(async |_| scene.order(&[]).await)).await;
     for order in &slow {
         scene.due(order).await;
     }
-    eventually("the gateway is being asked", async || scene.worker.counted().gateway_calls > 0).await;
+    eventually("the gateway is being asked", async || {
+        scene.worker.counted().gateway_calls > 0
+    })
+    .await;
     let quick = join_all((0..100).map(async |_| scene.world.overdue_order("tea").await)).await;
     // One message names both kinds.
-    let both = format!(r#"{{"v":1,"orders":[{{"id":"{}"}},{{"id":"{}"}}]}}"#, slow[0].id, quick[0].id);
+    let both = format!(
+        r#"{{"v":1,"orders":[{{"id":"{}"}},{{"id":"{}"}}]}}"#,
+        slow[0].id, quick[0].id
+    );
     scene.foreign.due_now(both.as_bytes()).await;
     for order in &quick[1..] {
         scene.due(order).await;
@@ -235,7 +304,11 @@ async fn a_slow_gateway_slows_nobody_who_does_not_need_it() {
         scene.world.becomes(&order.id, "closed").await;
     }
     let pending = "select count(*) from orders where status = 'pending'";
-    assert_eq!(scene.world.number(pending).await, 300, "all of the others still wait for their gateway");
+    assert_eq!(
+        scene.world.number(pending).await,
+        300,
+        "all of the others still wait for their gateway"
+    );
     scene.worker.stop().await;
     scene.world.close().await;
 }
@@ -245,7 +318,12 @@ async fn a_slow_gateway_slows_nobody_who_does_not_need_it() {
 async fn two_thousand_orders_are_asked_side_by_side() {
     // No call may time out, or it is made again and counts twice.
     let call_timeout = Duration::from_secs(60);
-    let scene = Scene::asking(GatewaySettings { calls_in_flight_max: 128, call_timeout, ..impatient() }).await;
+    let scene = Scene::asking(GatewaySettings {
+        calls_in_flight_max: 128,
+        call_timeout,
+        ..impatient()
+    })
+    .await;
     // Much longer than a slow machine takes to make a call, so that calls pile up.
     scene.simulator.delay(Duration::from_millis(200));
     let count: u32 = 2_000;
@@ -268,7 +346,10 @@ async fn two_thousand_orders_are_asked_side_by_side() {
         let body = format!(r#"{{"v":1,"orders":[{}]}}"#, entries.join(","));
         scene.foreign.due_now(body.as_bytes()).await;
     }
-    until_none_is_left("all are closed", async || u64::from(count) - scene.worker.counted().closed).await;
+    until_none_is_left("all are closed", async || {
+        u64::from(count) - scene.worker.counted().closed
+    })
+    .await;
     let took = begun.elapsed();
     let statistics = scene.simulator.statistics();
     println!(
@@ -277,8 +358,16 @@ async fn two_thousand_orders_are_asked_side_by_side() {
         statistics.calls as f64 / took.as_secs_f64(),
         statistics.in_flight_max
     );
-    assert_eq!(statistics.calls, 3 * u64::from(count), "query, close, confirm, once each");
-    assert!(statistics.in_flight_max >= 64, "at most {} calls at a time", statistics.in_flight_max);
+    assert_eq!(
+        statistics.calls,
+        3 * u64::from(count),
+        "query, close, confirm, once each"
+    );
+    assert!(
+        statistics.in_flight_max >= 64,
+        "at most {} calls at a time",
+        statistics.in_flight_max
+    );
     assert!(statistics.in_flight_max <= 128, "more calls at a time than are allowed");
     scene.close().await;
 }
@@ -286,7 +375,11 @@ async fn two_thousand_orders_are_asked_side_by_side() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_rate_limit_is_kept() {
     let rate = NonZeroU32::new(50);
-    let scene = Scene::asking(GatewaySettings { calls_per_second_max: rate, ..impatient() }).await;
+    let scene = Scene::asking(GatewaySettings {
+        calls_per_second_max: rate,
+        ..impatient()
+    })
+    .await;
     let orders = join_all((0..50).map(async |_| scene.order(&[]).await)).await;
     let begun = std::time::Instant::now();
     for order in &orders {

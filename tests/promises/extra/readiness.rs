@@ -33,7 +33,10 @@ async fn a_queue_that_is_gone_is_named() {
     let (process, base) = start(&world).await;
     let channel = world.foreign().await.channel;
     for queue in ["overdue.v1.due.payment", "overdue.v1.delay.30m", "overdue.v1.parked"] {
-        channel.queue_delete(queue.into(), QueueDeleteOptions::default()).await.unwrap();
+        channel
+            .queue_delete(queue.into(), QueueDeleteOptions::default())
+            .await
+            .unwrap();
         is_not_ready(&base, queue).await;
         assert!(world.overdue(&["topology", "declare"]).await.status.success());
         eventually("it is ready again", async || readyz(&base).await.0 == StatusCode::OK).await;
@@ -47,7 +50,10 @@ async fn a_database_that_takes_no_writes_any_more_is_named() {
     let world = World::new().await;
     let (process, base) = start(&world).await;
     let mut admin = PgConnection::connect(&world.database_url).await.unwrap();
-    let database: String = sqlx::query_scalar("select current_database()::text").fetch_one(&mut admin).await.unwrap();
+    let database: String = sqlx::query_scalar("select current_database()::text")
+        .fetch_one(&mut admin)
+        .await
+        .unwrap();
     let set = format!("alter database {database} set default_transaction_read_only = on");
     sqlx::query(AssertSqlSafe(set)).execute(&mut admin).await.unwrap();
     world.disconnect_everybody().await;
@@ -55,7 +61,10 @@ async fn a_database_that_takes_no_writes_any_more_is_named() {
     let mut admin = PgConnection::connect(&world.database_url).await.unwrap();
     let reset =
         format!("set transaction_read_only = off; alter database {database} reset default_transaction_read_only");
-    sqlx::raw_sql(AssertSqlSafe(format!("begin; {reset}; commit"))).execute(&mut admin).await.unwrap();
+    sqlx::raw_sql(AssertSqlSafe(format!("begin; {reset}; commit")))
+        .execute(&mut admin)
+        .await
+        .unwrap();
     world.disconnect_everybody().await;
     eventually("it is ready again", async || readyz(&base).await.0 == StatusCode::OK).await;
     process.kill().await;

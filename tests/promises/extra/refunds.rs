@@ -19,7 +19,9 @@ use crate::refunds::{
 #[tokio::test(flavor = "multi_thread")]
 async fn a_notified_payment_makes_a_pending_order_paid_and_a_closed_one_refunded() {
     let (world, simulator, gateways) = scene().await;
-    let pending = world.order_at_gateway(&simulator, &[(Query(1), Mishap::PayBefore)]).await;
+    let pending = world
+        .order_at_gateway(&simulator, &[(Query(1), Mishap::PayBefore)])
+        .await;
     assert!(simulator.ledger().pay(pending.id.as_str()));
     let late = late_payment(&world, &simulator, &[]).await;
     for (order, credited) in [(&pending, PaymentOutcome::Paid), (&late, PaymentOutcome::Late)] {
@@ -28,7 +30,10 @@ async fn a_notified_payment_makes_a_pending_order_paid_and_a_closed_one_refunded
         // Sent again, as it was and signed anew.
         for _ in 0..3 {
             let again = notify(&world, &gateways, simulator.notification(order.id.as_str())).await;
-            assert_eq!(again, NotificationOutcome::Credited(order.id.clone(), PaymentOutcome::AlreadyRecorded));
+            assert_eq!(
+                again,
+                NotificationOutcome::Credited(order.id.clone(), PaymentOutcome::AlreadyRecorded)
+            );
         }
     }
     assert_eq!(world.status(&pending.id).await, "paid");
@@ -62,13 +67,23 @@ async fn notifications_in_any_order_and_number_refund_once() {
         })
         .collect();
     let notifications = world.notifications(&gateways);
-    join_all(copies.iter().map(|id| deliver(&notifications, simulator.notification(id.as_str())))).await;
+    join_all(
+        copies
+            .iter()
+            .map(|id| deliver(&notifications, simulator.notification(id.as_str()))),
+    )
+    .await;
     for order in &orders {
         refund_becomes(&world, &order.id, "succeeded").await;
         // And once more after the end.
         let id = order.id.as_str();
         notify(&world, &gateways, simulator.notification(id)).await;
-        notify(&world, &gateways, simulator.refund_notification(&refund_no(&world, &order.id).await)).await;
+        notify(
+            &world,
+            &gateways,
+            simulator.refund_notification(&refund_no(&world, &order.id).await),
+        )
+        .await;
     }
     assert_eq!(simulator.ledger().refunds().len(), 10);
     assert_eq!(world.number("select count(*) from refunds").await, 10);
@@ -107,7 +122,9 @@ async fn is_decided_by_the_first(notification_first: bool) -> bool {
         if notification {
             let (headers, body) = simulator.notification(order.id.as_str());
             let notifications = notifications.clone();
-            notifying = Some(tokio::spawn(async move { notifications.take("wechat", &headers, &body).await }));
+            notifying = Some(tokio::spawn(async move {
+                notifications.take("wechat", &headers, &body).await
+            }));
         } else {
             let (store, closing, by) = (Arc::clone(&store), closing(&order), by.clone());
             closing_it = Some(tokio::spawn(async move { store.settle(&[closing], &by, None).await }));
@@ -116,18 +133,30 @@ async fn is_decided_by_the_first(notification_first: bool) -> bool {
             notifying.as_ref().is_some_and(JoinHandle::is_finished)
                 || closing_it.as_ref().is_some_and(JoinHandle::is_finished)
         };
-        eventually("the lock is waited for", async || gave_up() || world.waiting_for_locks().await == waiting).await;
+        eventually("the lock is waited for", async || {
+            gave_up() || world.waiting_for_locks().await == waiting
+        })
+        .await;
     }
     lock.commit().await.unwrap();
     let notified = notifying.expect("one is the notification").await.unwrap();
     let closed = closing_it.expect("one is the close").await.unwrap();
-    let gave_up = matches!(&notified, Err(NotificationError::Later(..) | NotificationError::Store(_)))
-        || closed
-            .as_ref()
-            .map_or_else(is_passing, |closed| closed.items.values().any(|reply| matches!(reply, ItemReply::Locked(_))));
+    let gave_up = matches!(
+        &notified,
+        Err(NotificationError::Later(..) | NotificationError::Store(_))
+    ) || closed.as_ref().map_or_else(is_passing, |closed| {
+        closed.items.values().any(|reply| matches!(reply, ItemReply::Locked(_)))
+    });
     if !gave_up {
-        let (credited, count) = if notification_first { (PaymentOutcome::Paid, 0) } else { (PaymentOutcome::Late, 1) };
-        assert_eq!(notified.unwrap(), NotificationOutcome::Credited(order.id.clone(), credited));
+        let (credited, count) = if notification_first {
+            (PaymentOutcome::Paid, 0)
+        } else {
+            (PaymentOutcome::Late, 1)
+        };
+        assert_eq!(
+            notified.unwrap(),
+            NotificationOutcome::Credited(order.id.clone(), credited)
+        );
         assert_eq!(closed.unwrap().items.len(), count);
         let shelf = if notification_first { (999, 0) } else { (1_000, 0) };
         assert_eq!(world.shelf("tea").await, shelf);
@@ -140,7 +169,13 @@ async fn is_decided_by_the_first(notification_first: bool) -> bool {
 async fn two_workers_do_not_ask_for_the_same_refund_at_once() {
     let (world, simulator, _) = scene().await;
     // A call that is given up is made again, by the same worker.
-    let gateways = gateways(&simulator, GatewaySettings { call_timeout: Duration::from_secs(60), ..impatient() });
+    let gateways = gateways(
+        &simulator,
+        GatewaySettings {
+            call_timeout: Duration::from_secs(60),
+            ..impatient()
+        },
+    );
     let orders = join_all((0..20).map(|_| late_payment(&world, &simulator, &[(Refund(1), Mishap::Slow(500))]))).await;
     for order in &orders {
         notify(&world, &gateways, simulator.notification(order.id.as_str())).await;
@@ -161,7 +196,13 @@ async fn two_workers_do_not_ask_for_the_same_refund_at_once() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_refund_is_followed_up_until_it_arrives_or_needs_a_person() {
     let (world, simulator, _) = scene().await;
-    let gateways = gateways(&simulator, GatewaySettings { attempts_max: 8, ..impatient() });
+    let gateways = gateways(
+        &simulator,
+        GatewaySettings {
+            attempts_max: 8,
+            ..impatient()
+        },
+    );
     let abnormal = late_payment(&world, &simulator, &[(Refund(1), Mishap::Abnormal)]).await;
     let poor: Vec<_> = (1..=3).map(|call| (Refund(call), Mishap::NotEnough)).collect();
     let not_enough = late_payment(&world, &simulator, &poor).await;
@@ -172,7 +213,9 @@ async fn a_refund_is_followed_up_until_it_arrives_or_needs_a_person() {
         (Refund(4), Mishap::Html(502)),
     ];
     let flaky = late_payment(&world, &simulator, &flaky).await;
-    let never: Vec<_> = (1..=60).map(|call| (Refund(call), Mishap::Error(400, "RULE_LIMIT".to_owned()))).collect();
+    let never: Vec<_> = (1..=60)
+        .map(|call| (Refund(call), Mishap::Error(400, "RULE_LIMIT".to_owned())))
+        .collect();
     let never = late_payment(&world, &simulator, &never).await;
     for order in [&abnormal, &not_enough, &flaky, &never] {
         notify(&world, &gateways, simulator.notification(order.id.as_str())).await;
@@ -183,12 +226,17 @@ async fn a_refund_is_followed_up_until_it_arrives_or_needs_a_person() {
     refund_becomes(&world, &abnormal.id, "needs_person").await;
     refund_becomes(&world, &never.id, "needs_person").await;
 
-    let listed = world.overdue(&["refunds", "list", "--state", "needs_person", "--json"]).await;
+    let listed = world
+        .overdue(&["refunds", "list", "--state", "needs_person", "--json"])
+        .await;
     assert!(listed.status.success(), "{}", String::from_utf8_lossy(&listed.stderr));
     let listed: Vec<serde_json::Value> = serde_json::from_slice(&listed.stdout).unwrap();
     assert_eq!(listed.len(), 2);
     for refund in &listed {
-        assert!(refund["problem"].as_str().is_some_and(|problem| !problem.is_empty()), "{refund}");
+        assert!(
+            refund["problem"].as_str().is_some_and(|problem| !problem.is_empty()),
+            "{refund}"
+        );
     }
     let table = world.overdue(&["refunds", "list"]).await;
     let table = String::from_utf8_lossy(&table.stdout).into_owned();
@@ -203,8 +251,14 @@ async fn a_refund_is_followed_up_until_it_arrives_or_needs_a_person() {
     assert_eq!(world.overdue(&resolve).await.status.code(), Some(1), "once");
     // A person has completed it at the gateway, which says so.
     let refund_no = refund_no(&world, &abnormal.id).await;
-    assert_eq!(notify(&world, &gateways, simulator.refund_notification(&refund_no)).await, NotificationOutcome::Refund);
-    assert_eq!(simulator.ledger().trade(abnormal.id.as_str()).unwrap().state, State::Refunded);
+    assert_eq!(
+        notify(&world, &gateways, simulator.refund_notification(&refund_no)).await,
+        NotificationOutcome::Refund
+    );
+    assert_eq!(
+        simulator.ledger().trade(abnormal.id.as_str()).unwrap().state,
+        State::Refunded
+    );
     worker.stop().await;
     world.close().await;
 }

@@ -13,7 +13,9 @@ async fn orders_due_together_share_messages() {
     let world = World::new().await;
     world.stock("tea", 1000).await;
     join_all((0..300).map(|_| world.order("tea", LATER))).await;
-    world.execute("update outbox set due_at = (select max(due_at) from outbox)").await;
+    world
+        .execute("update outbox set due_at = (select max(due_at) from outbox)")
+        .await;
     let relay = world.relay();
     eventually("all are sent", async || relay.relayed() == (300, 0)).await;
     assert_eq!(world.number("select count(*) from outbox").await, 0);
@@ -27,9 +29,19 @@ async fn several_relays_share_the_work() {
     let world = World::new().await;
     world.stock("tea", 1000).await;
     join_all((0..400).map(|_| world.order("tea", LATER))).await;
-    let settings = RelaySettings { claim_orders_max: 10, ..RelaySettings::default() };
-    let relays = [world.relay_with(settings.clone()), world.relay_with(settings.clone()), world.relay_with(settings)];
-    eventually("all are sent", async || world.number("select count(*) from outbox").await == 0).await;
+    let settings = RelaySettings {
+        claim_orders_max: 10,
+        ..RelaySettings::default()
+    };
+    let relays = [
+        world.relay_with(settings.clone()),
+        world.relay_with(settings.clone()),
+        world.relay_with(settings),
+    ];
+    eventually("all are sent", async || {
+        world.number("select count(*) from outbox").await == 0
+    })
+    .await;
     // A relay counts what it has sent once its rows are gone.
     eventually("each order was sent by one relay", async || {
         relays.iter().map(|relay| relay.relayed().0).sum::<u64>() == 400
@@ -50,24 +62,42 @@ async fn rows_that_an_old_transaction_might_still_see_are_not_stepped_over_again
     let world = World::new().await;
     let mut old = world.pool.begin().await.unwrap();
     // It has a number and a snapshot, as a long report that writes its result.
-    sqlx::query("create table report as select count(*) from orders").execute(&mut *old).await.unwrap();
-    sqlx::query("declare slow cursor for select * from outbox").execute(&mut *old).await.unwrap();
+    sqlx::query("create table report as select count(*) from orders")
+        .execute(&mut *old)
+        .await
+        .unwrap();
+    sqlx::query("declare slow cursor for select * from outbox")
+        .execute(&mut *old)
+        .await
+        .unwrap();
     let arm = async |name: &str, orders: i64| {
         let rows = format!("select '{name}-' || n, '2030-01-01Z' from generate_series(1, {orders}) n");
-        world.execute(&format!("insert into outbox (order_id, due_at) {rows}")).await;
+        world
+            .execute(&format!("insert into outbox (order_id, due_at) {rows}"))
+            .await;
     };
     arm("dead", DEAD).await;
     world.execute("delete from outbox").await;
     // The statistics describe an empty outbox, as they usually do in production.
-    world.execute("alter table outbox set (autovacuum_enabled = off); analyze outbox").await;
-    let relay = world.relay_with(RelaySettings { claim_orders_max: CLAIM, ..RelaySettings::default() });
+    world
+        .execute("alter table outbox set (autovacuum_enabled = off); analyze outbox")
+        .await;
+    let relay = world.relay_with(RelaySettings {
+        claim_orders_max: CLAIM,
+        ..RelaySettings::default()
+    });
     arm("first", 1).await;
     eventually("the first has gone out", async || relay.relayed().0 == 1).await;
     let gone_out = Instant::now();
     // Rows of transactions that take no longer are looked for.
-    eventually("two seconds have passed", async || gone_out.elapsed() > Duration::from_secs(2)).await;
+    eventually("two seconds have passed", async || {
+        gone_out.elapsed() > Duration::from_secs(2)
+    })
+    .await;
     let read = async || {
-        world.number("select idx_tup_read from pg_stat_user_indexes where indexrelname = 'outbox_timeouts'").await
+        world
+            .number("select idx_tup_read from pg_stat_user_indexes where indexrelname = 'outbox_timeouts'")
+            .await
     };
     let before = read().await;
     let more = CLAIM * LOOKS;
@@ -88,9 +118,20 @@ async fn a_claim_keeps_its_limit_whatever_the_statistics_say() {
     world.execute("vacuum analyze outbox").await;
     world.execute("insert into outbox (order_id, due_at) select 'o' || g, now() + interval '1 hour' from generate_series(1, 3000) g").await;
     let gate = world.gate("delete on outbox").await;
-    let relay = world.relay_with(RelaySettings { claim_orders_max: 100, ..RelaySettings::default() });
-    eventually("the relay is about to delete", async || world.waiting_for_locks().await == 1).await;
-    assert_eq!(world.number("select count(*) from outbox where claimed_until is not null").await, 100);
+    let relay = world.relay_with(RelaySettings {
+        claim_orders_max: 100,
+        ..RelaySettings::default()
+    });
+    eventually("the relay is about to delete", async || {
+        world.waiting_for_locks().await == 1
+    })
+    .await;
+    assert_eq!(
+        world
+            .number("select count(*) from outbox where claimed_until is not null")
+            .await,
+        100
+    );
     gate.open().await;
     eventually("all are sent", async || relay.relayed() == (3000, 0)).await;
     relay.stop().await;

@@ -43,8 +43,15 @@ async fn what_the_service_does_not_say_closes_nothing_and_is_asked_again() {
         scene.shop.fails(path, fault.clone(), 1);
         scene.due("a").await;
         let kept = "select count(*) from orders where status = 'closed'";
-        eventually(&format!("it is closed after {path} {fault:?}"), async || scene.count(kept).await == 1).await;
-        assert_eq!((scene.shop.status("a").as_str(), scene.shop.stock()), ("closed", (1, 0)), "{path} {fault:?}");
+        eventually(&format!("it is closed after {path} {fault:?}"), async || {
+            scene.count(kept).await == 1
+        })
+        .await;
+        assert_eq!(
+            (scene.shop.status("a").as_str(), scene.shop.stock()),
+            ("closed", (1, 0)),
+            "{path} {fault:?}"
+        );
         assert_eq!(scene.announced("order.closed", "a").await, 1, "{path} {fault:?}");
         let log = "select count(*) from order_log where to_status = 'closed'";
         assert_eq!(scene.count(log).await, 1, "{path} {fault:?}");
@@ -59,10 +66,18 @@ async fn what_the_service_does_not_say_closes_nothing_and_is_asked_again() {
 async fn no_number_of_bad_answers_closes_an_order() {
     let scene = Scene::open().await;
     scene.shop.order("a", -1);
-    scene.shop.fails("/orders/load", Fault::Word("overdue".to_owned()), usize::MAX);
+    scene
+        .shop
+        .fails("/orders/load", Fault::Word("overdue".to_owned()), usize::MAX);
     scene.due("a").await;
-    eventually("it is asked again and again", async || scene.shop.calls("/orders/load") >= 3).await;
-    assert_eq!((scene.shop.status("a").as_str(), scene.shop.calls("/orders/settle")), ("pending", 0));
+    eventually("it is asked again and again", async || {
+        scene.shop.calls("/orders/load") >= 3
+    })
+    .await;
+    assert_eq!(
+        (scene.shop.status("a").as_str(), scene.shop.calls("/orders/settle")),
+        ("pending", 0)
+    );
     scene.shop.recovers();
     scene.is("a", "closed").await;
     scene.close().await;
@@ -81,7 +96,15 @@ async fn an_order_on_which_the_service_fails_is_left_alone() {
         }
         scene.shop.fails("/orders/load", fault, usize::MAX);
         let body = json!({ "v": 1, "orders": ids }).to_string();
-        scene.foreign.publish("overdue.due", "30m.payment", body.as_bytes(), BasicProperties::default()).await;
+        scene
+            .foreign
+            .publish(
+                "overdue.due",
+                "30m.payment",
+                body.as_bytes(),
+                BasicProperties::default(),
+            )
+            .await;
         eventually("all others are closed", async || scene.shop.stock() == (39, 1)).await;
         scene.shop.recovers();
         scene.is("o-7", "closed").await;
@@ -97,10 +120,22 @@ async fn a_request_that_is_too_large_or_takes_too_long_is_split() {
         for id in &ids {
             scene.shop.order(id, -1);
         }
-        scene.shop.fails("/orders/load", Fault::TooManyItems(status, 30), usize::MAX);
-        scene.shop.fails("/orders/settle", Fault::TooManyItems(status, 10), usize::MAX);
+        scene
+            .shop
+            .fails("/orders/load", Fault::TooManyItems(status, 30), usize::MAX);
+        scene
+            .shop
+            .fails("/orders/settle", Fault::TooManyItems(status, 10), usize::MAX);
         let body = json!({ "v": 1, "orders": ids }).to_string();
-        scene.foreign.publish("overdue.due", "30m.payment", body.as_bytes(), BasicProperties::default()).await;
+        scene
+            .foreign
+            .publish(
+                "overdue.due",
+                "30m.payment",
+                body.as_bytes(),
+                BasicProperties::default(),
+            )
+            .await;
         eventually("all are closed", async || scene.shop.stock() == (100, 0)).await;
         eventually("and on record", async || {
             scene.count("select count(*) from orders where status = 'closed'").await == 100
@@ -151,8 +186,15 @@ async fn the_sweep_sees_all_orders_of_a_service_with_short_pages() {
     let store = store(&world, &shop);
     let (mut seen, mut after) = (0, None);
     loop {
-        let page =
-            store.overdue(&PageRequest { grace: Duration::ZERO, after, orders_max: 512 }).await.unwrap().unwrap();
+        let page = store
+            .overdue(&PageRequest {
+                grace: Duration::ZERO,
+                after,
+                orders_max: 512,
+            })
+            .await
+            .unwrap()
+            .unwrap();
         seen += page.ids.len();
         after = page.next;
         if after.is_none() {
@@ -170,13 +212,20 @@ async fn a_service_that_wants_a_rest_from_the_sweep_closes_orders_all_the_same()
     shop.order("a", -5);
     let store = store(&world, &shop);
     shop.fails("/orders/overdue", Fault::Busy, 1);
-    let page = PageRequest { grace: Duration::ZERO, after: None, orders_max: 512 };
+    let page = PageRequest {
+        grace: Duration::ZERO,
+        after: None,
+        orders_max: 512,
+    };
     for _ in 0..2 {
         assert!(matches!(store.overdue(&page).await, Err(StoreError::Unavailable(_))));
     }
     assert_eq!(shop.calls("/orders/overdue"), 1, "it is left alone");
     let closings = load(&*store, &["a"]).await;
-    let settled = store.settle(&closings, &Actor::on_timeout("worker"), None).await.unwrap();
+    let settled = store
+        .settle(&closings, &Actor::on_timeout("worker"), None)
+        .await
+        .unwrap();
     assert!(matches!(settled.items[&id("a")], ItemReply::Done(_)), "{settled:?}");
     world.close().await;
 }

@@ -14,15 +14,23 @@ use crate::remote_payments::{notifications, trade, with_gateway};
 async fn a_notification_finds_an_order_of_the_shop_that_was_never_loaded() {
     let (scene, simulator) = with_gateway().await;
     scene.shop.order("order-1001", 1800);
-    scene.shop.change("order-1001", |order| order.payment = json!({ "gateway": "wechat", "prepay": "created" }));
+    scene.shop.change("order-1001", |order| {
+        order.payment = json!({ "gateway": "wechat", "prepay": "created" })
+    });
     simulator.ledger().open("order-1001", 1999, "CNY");
     simulator.ledger().pay("order-1001");
     let notifications = notifications(&scene, &simulator);
     let (headers, body) = simulator.notification("order-1001");
     let outcome = notifications.take("wechat", &headers, &body).await.unwrap();
-    assert_eq!(outcome, NotificationOutcome::Credited(id("order-1001"), store::PaymentOutcome::Paid));
     assert_eq!(
-        (scene.shop.status("order-1001").as_str(), scene.announced("order.paid", "order-1001").await),
+        outcome,
+        NotificationOutcome::Credited(id("order-1001"), store::PaymentOutcome::Paid)
+    );
+    assert_eq!(
+        (
+            scene.shop.status("order-1001").as_str(),
+            scene.announced("order.paid", "order-1001").await
+        ),
         ("paid", 1)
     );
     scene.close().await;
@@ -33,7 +41,10 @@ async fn a_notification_finds_an_order_of_the_shop_that_was_never_loaded() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_of_an_order_that_is_due_tomorrow_needs_no_person_today() {
     let (scene, simulator) = with_gateway().await;
-    scene.world.execute("insert into order_book (is_elsewhere) values (true)").await;
+    scene
+        .world
+        .execute("insert into order_book (is_elsewhere) values (true)")
+        .await;
     trade(&scene.shop, &simulator, "a");
     scene.shop.change("a", |order| order.payment["gateway"] = json!("http"));
     simulator.ledger().pay("trade-a");
@@ -46,7 +57,10 @@ async fn a_payment_of_an_order_that_is_due_tomorrow_needs_no_person_today() {
     };
     for hours_ago in [Some(0), Some(18), None] {
         let refused = told(hours_ago).await;
-        assert!(matches!(refused, Err(NotificationError::NotSeenYet(_))), "{hours_ago:?}: {refused:?}");
+        assert!(
+            matches!(refused, Err(NotificationError::NotSeenYet(_))),
+            "{hours_ago:?}: {refused:?}"
+        );
     }
     let for_a_person = "select count(*) from refunds where state = 'needs_person'";
     assert_eq!(scene.count(for_a_person).await, 0);
@@ -55,7 +69,10 @@ async fn a_payment_of_an_order_that_is_due_tomorrow_needs_no_person_today() {
     assert_eq!(scene.count(for_a_person).await, 1);
     scene.due("a").await;
     scene.is("a", "paid").await;
-    eventually("nobody is needed any more", async || scene.count(for_a_person).await == 0).await;
+    eventually("nobody is needed any more", async || {
+        scene.count(for_a_person).await == 0
+    })
+    .await;
     scene.close().await;
 }
 
@@ -70,7 +87,10 @@ async fn a_payment_begun_anew_under_its_number_is_asked_about() {
         let ended = format!("select count(*) from payments where order_id = '{name}' and state = 'closed'");
         eventually("its trade has ended", async || scene.count(&ended).await == 1).await;
         // Of the one before it was known until when it could appear.
-        scene.world.execute("update payments set payable_until = now() - interval '1 hour'").await;
+        scene
+            .world
+            .execute("update payments set payable_until = now() - interval '1 hour'")
+            .await;
         let now = OffsetDateTime::now_utc();
         scene.shop.change(name, |order| {
             (order.status, order.payment_deadline) = ("pending".to_owned(), now);

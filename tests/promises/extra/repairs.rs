@@ -19,7 +19,10 @@ async fn a_stock_import_is_repaired_and_what_was_parked_goes_in_again() {
         foreign.due_now(order.id.as_str().as_bytes()).await;
     }
     eventually("all are parked", async || {
-        world.number("select coalesce(sum(cardinality(orders)), 0)::bigint from parked where state = 'held'").await == 5
+        world
+            .number("select coalesce(sum(cardinality(orders)), 0)::bigint from parked where state = 'held'")
+            .await
+            == 5
     })
     .await;
     type_in(&world, "A stock import has overwritten", "").await;

@@ -27,16 +27,28 @@ async fn all_works_under_the_roles_of_the_database() {
     world.cancel(&late.id).await.unwrap();
 
     let gateway = tests::wechat_environment(&simulator);
-    let mut command =
-        world.command(&["run", "--only", "worker,sweep", "--sweep-grace", "0s", "--sweep-every", "300ms"]);
-    command.env("OVERDUE_DATABASE_URL", roles.url("worker")).envs(gateway.clone());
+    let mut command = world.command(&[
+        "run",
+        "--only",
+        "worker,sweep",
+        "--sweep-grace",
+        "0s",
+        "--sweep-every",
+        "300ms",
+    ]);
+    command
+        .env("OVERDUE_DATABASE_URL", roles.url("worker"))
+        .envs(gateway.clone());
     let worker = world.start_command(command);
     world.becomes(&order.id, "closed").await;
     world.foreign().await.due_now(paid.id.as_str().as_bytes()).await;
     world.becomes(&paid.id, "paid").await;
     world.foreign().await.due_now(late.id.as_str().as_bytes()).await;
     eventually("the money is back", async || {
-        world.number("select count(*) from refunds where state = 'succeeded'").await == 1
+        world
+            .number("select count(*) from refunds where state = 'succeeded'")
+            .await
+            == 1
     })
     .await;
     // A service that may only arm timers: its timer fires, and what it has cancelled does not. One is left to the sweep.
@@ -45,27 +57,49 @@ async fn all_works_under_the_roles_of_the_database() {
                  select overdue_cancel('sms', '2')";
     sqlx::raw_sql(calls).execute(&mut only_timers).await.unwrap();
     world.execute("insert into timers (kind, subject, due_at, state, changed_at) values ('old', '1', now(), 'cancelled', now() - interval '1 year')").await;
-    eventually("it fires", async || world.number("select count(*) from timers where state = 'fired'").await == 1).await;
-    eventually("the old one is deleted", async || world.number("select count(*) from timers").await == 2).await;
+    eventually("it fires", async || {
+        world.number("select count(*) from timers where state = 'fired'").await == 1
+    })
+    .await;
+    eventually("the old one is deleted", async || {
+        world.number("select count(*) from timers").await == 2
+    })
+    .await;
     // The sweep's process deletes what is too old, with these rights.
     world.execute("insert into order_trail (subject, step, actor, detail, at) values ('x', 'came', 'x', 'x', now() - interval '1 year');
                    insert into operator_actions (operator, role, action, subject, state, at, changed_at) values ('x', 'act', 'x', 'x', 'begun', now() - interval '2 days', now() - interval '2 days')").await;
     let client = roles.client("worker", Purpose::Shop);
     assert!(!store::delete_old_steps(&client).await.unwrap());
-    assert_eq!(world.number("select count(*) from order_trail where at < now() - interval '8 days'").await, 0);
+    assert_eq!(
+        world
+            .number("select count(*) from order_trail where at < now() - interval '8 days'")
+            .await,
+        0
+    );
     store::OperatorActions::new(client.clone()).tidy().await.unwrap();
-    assert_eq!(world.number("select count(*) from operator_actions where state = 'failed'").await, 1);
+    assert_eq!(
+        world
+            .number("select count(*) from operator_actions where state = 'failed'")
+            .await,
+        1
+    );
     store::Processes::new(client).tidy().await.unwrap();
     let missed = world.overdue_order("tea").await;
     world.becomes(&missed.id, "closed").await;
-    eventually("all is sent", async || world.number("select count(*) from outbox").await == 0).await;
+    eventually("all is sent", async || {
+        world.number("select count(*) from outbox").await == 0
+    })
+    .await;
 
     let mut command = world.command(&["run", "--only", "api", "--listen", "127.0.0.1:0"]);
     command.env("OVERDUE_DATABASE_URL", roles.url("api"));
     let api = world.start_command(command);
     let base = api.http_base().await;
     let post = async |path: &str, body: Value| {
-        let request = reqwest::Client::new().post(format!("{base}{path}")).header("Idempotency-Key", path).json(&body);
+        let request = reqwest::Client::new()
+            .post(format!("{base}{path}"))
+            .header("Idempotency-Key", path)
+            .json(&body);
         let response = request.send().await.unwrap();
         let (status, text) = (response.status(), response.text().await.unwrap());
         assert!(status.is_success(), "{path}: {status} {text}");
@@ -95,16 +129,31 @@ async fn all_works_under_the_roles_of_the_database() {
         let why = json!({ "operator_type": "support", "operator": "ann", "reason": "r" });
         post(&format!("/orders/{id}/{action}"), why).await;
     }
-    post("/orders/A-3/close", json!({ "operator_type": "merchant", "operator": "alice", "reason": "r" })).await;
+    post(
+        "/orders/A-3/close",
+        json!({ "operator_type": "merchant", "operator": "alice", "reason": "r" }),
+    )
+    .await;
     world.becomes(&order::OrderId::new("A-3").unwrap(), "closed").await;
     let timer = format!("{base}/timers/receipt/A-1");
-    let armed = reqwest::Client::new().put(&timer).json(&json!({ "after_s": 60 })).send().await.unwrap();
+    let armed = reqwest::Client::new()
+        .put(&timer)
+        .json(&json!({ "after_s": 60 }))
+        .send()
+        .await
+        .unwrap();
     assert_eq!(armed.status(), 201);
     post("/timers/receipt/A-1/fire", json!({})).await;
-    assert_eq!(reqwest::get(&timer).await.unwrap().json::<Value>().await.unwrap()["state"], "fired");
+    assert_eq!(
+        reqwest::get(&timer).await.unwrap().json::<Value>().await.unwrap()["state"],
+        "fired"
+    );
     let page = async |url: &str| reqwest::get(url).await.unwrap().text().await.unwrap();
     let url = format!("{base}/metrics");
-    eventually("the first sample is taken", async || page(&url).await.contains("overdue_outbox_rows")).await;
+    eventually("the first sample is taken", async || {
+        page(&url).await.contains("overdue_outbox_rows")
+    })
+    .await;
     let metrics = page(&url).await;
     assert!(metrics.contains("overdue_sample_failures_total 0"), "{metrics}");
 
@@ -112,27 +161,60 @@ async fn all_works_under_the_roles_of_the_database() {
     let receiver = Receiver::start().await;
     receiver.answers(|_| Reply::status(410));
     let file = EndpointFile::with(&world, &[endpoint("shop", &receiver.url(), "")]);
-    assert!(world.overdue(&["topology", "declare", "--webhooks", file.path()]).await.status.success());
-    let webhooks =
-        roles.start("webhooks", &["run", "--only", "webhooks", "--webhooks", file.path(), "--listen", "127.0.0.1:0"]);
+    assert!(
+        world
+            .overdue(&["topology", "declare", "--webhooks", file.path()])
+            .await
+            .status
+            .success()
+    );
+    let webhooks = roles.start(
+        "webhooks",
+        &[
+            "run",
+            "--only",
+            "webhooks",
+            "--webhooks",
+            file.path(),
+            "--listen",
+            "127.0.0.1:0",
+        ],
+    );
     webhooks.says("running").await;
     let event = br#"{"id":"e","type":"order.closed"}"#;
-    world.foreign().await.publish("overdue.events", "order.closed", event, BasicProperties::default()).await;
+    world
+        .foreign()
+        .await
+        .publish("overdue.events", "order.closed", event, BasicProperties::default())
+        .await;
     webhooks.says("it is stopped").await;
     receiver.answers(|_| Reply::status(204));
     let mut resume = world.command(&["webhook", "resume", "shop"]);
-    assert!(resume.env("OVERDUE_DATABASE_URL", roles.url("operator")).output().await.unwrap().status.success());
+    assert!(
+        resume
+            .env("OVERDUE_DATABASE_URL", roles.url("operator"))
+            .output()
+            .await
+            .unwrap()
+            .status
+            .success()
+    );
 
     // The console acts with its own rights.
     let pages = roles.start("console", &["run", "--only", "console", "--listen", "127.0.0.1:0"]);
     let base = pages.http_base().await;
     let act = async |action: &str, form: &str| {
-        let request = reqwest::Client::new().post(format!("{base}/console/act/{action}")).body(form.to_owned());
+        let request = reqwest::Client::new()
+            .post(format!("{base}/console/act/{action}"))
+            .body(form.to_owned());
         let response = request.send().await.unwrap();
         let (status, text) = (response.status(), response.text().await.unwrap());
         // On a busy machine it may still be under way when the page is sent.
         let (done, under_way) = ("<strong>done</strong>", "<strong>running</strong>");
-        assert!(status.is_success() && (text.contains(done) || text.contains(under_way)), "{action}: {status} {text}");
+        assert!(
+            status.is_success() && (text.contains(done) || text.contains(under_way)),
+            "{action}: {status} {text}"
+        );
         let last = "select count(*) from operator_actions where id = (select max(id) from operator_actions) and state = 'done'";
         eventually("the action is done", async || world.number(last).await == 1).await;
     };
@@ -169,11 +251,19 @@ async fn all_works_under_the_roles_of_the_database() {
 
     for arguments in [&["audit"][..], &["order", "show", "A-1"], &["refunds", "list"]] {
         let mut command = world.command(arguments);
-        let output = command.env("OVERDUE_DATABASE_URL", roles.url("operator")).output().await.unwrap();
+        let output = command
+            .env("OVERDUE_DATABASE_URL", roles.url("operator"))
+            .output()
+            .await
+            .unwrap();
         assert!(output.status.success(), "{arguments:?}: {output:?}");
     }
     for process in [relay, worker, api, webhooks, pages] {
-        assert!(!process.log_text().contains("permission denied"), "{}", process.log_text());
+        assert!(
+            !process.log_text().contains("permission denied"),
+            "{}",
+            process.log_text()
+        );
         process.kill().await;
     }
 
@@ -197,7 +287,10 @@ async fn all_works_under_the_roles_of_the_database() {
         ("webhooks", "delete from webhook_endpoints"),
         ("relay", "select overdue_arm('sms', '9', now())"),
         ("worker", "update timers set due_at = now()"),
-        ("worker", "insert into orders (id, amount_minor, currency, payment_deadline) values ('x', 1, 'CNY', now())"),
+        (
+            "worker",
+            "insert into orders (id, amount_minor, currency, payment_deadline) values ('x', 1, 'CNY', now())",
+        ),
         ("worker", "update orders set amount_minor = 0"),
         ("worker", "update orders set payment_deadline = now()"),
         ("worker", "delete from orders"),
@@ -221,13 +314,19 @@ async fn all_works_under_the_roles_of_the_database() {
         ),
         ("console", "update orders set amount_minor = 0"),
         ("console", "delete from operator_actions"),
-        ("console", "insert into order_trail (subject, step, actor, detail) values ('x', 'came', 'x', 'x')"),
+        (
+            "console",
+            "insert into order_trail (subject, step, actor, detail) values ('x', 'came', 'x', 'x')",
+        ),
         ("relay", "select * from operator_actions"),
         ("worker", "select * from order_trail"),
     ] {
         assert!(roles.is_refused(role, statement).await, "{role} may {statement}");
     }
-    assert!(!roles.is_refused("worker", "select * from orders").await, "the test can tell");
+    assert!(
+        !roles.is_refused("worker", "select * from orders").await,
+        "the test can tell"
+    );
     world.audit().await;
     roles.drop().await;
     world.close().await;

@@ -105,8 +105,15 @@ enum End {
 }
 
 impl End {
-    const ALL: [Self; 7] =
-        [Self::None, Self::Cancelled, Self::PaidInCash, Self::MarkedAsPaid, Self::Cheaper, Self::Free, Self::Deleted];
+    const ALL: [Self; 7] = [
+        Self::None,
+        Self::Cancelled,
+        Self::PaidInCash,
+        Self::MarkedAsPaid,
+        Self::Cheaper,
+        Self::Free,
+        Self::Deleted,
+    ];
 }
 
 /// What happens to one order.
@@ -155,13 +162,23 @@ fn draw(random: &mut Random, number: usize) -> Schedule {
     let is_late = end == End::None && random.in_hundred(15);
     let late = is_late.then(|| random.pick(&[Late::Plenty, Late::WithCup, Late::CupIsSold]));
     for attempt in attempts.iter_mut().filter(|_| is_late) {
-        attempt.plan.retain(|(call, _)| matches!(call, Refund(_) | RefundQuery(_)));
+        attempt
+            .plan
+            .retain(|(call, _)| matches!(call, Refund(_) | RefundQuery(_)));
         (attempt.is_scanned, attempt.is_paid_first, attempt.returned_minor) = (false, false, 0);
         (attempt.prepay, attempt.in_mini_program) = ("attempted", false);
     }
     let replaced = attempts.len() > 1 && attempts[1].gateway == attempts[0].gateway && random.in_hundred(50);
     let is_extended = end == End::None && random.in_hundred(15);
-    Schedule { id, attempts, replaced, end, is_extended, deliveries: 1 + random.below(3), late }
+    Schedule {
+        id,
+        attempts,
+        replaced,
+        end,
+        is_extended,
+        deliveries: 1 + random.below(3),
+        late,
+    }
 }
 
 fn draw_attempt(random: &mut Random, id: &str, place: usize, end: End) -> Attempt {
@@ -184,8 +201,18 @@ fn draw_attempt(random: &mut Random, id: &str, place: usize, end: End) -> Attemp
         error(202, "USERPAYING"),
     ];
     let gateway = random.pick(&["wechat", "wechat", "http", "alipay"]);
-    let calls =
-        [Query(1), Query(2), Query(3), Query(4), Query(5), Close(1), Close(2), Refund(1), Refund(2), RefundQuery(1)];
+    let calls = [
+        Query(1),
+        Query(2),
+        Query(3),
+        Query(4),
+        Query(5),
+        Close(1),
+        Close(2),
+        Refund(1),
+        Refund(2),
+        RefundQuery(1),
+    ];
     let mut plan = Vec::new();
     for call in calls {
         if random.in_hundred(20) {
@@ -220,20 +247,32 @@ fn draw_attempt(random: &mut Random, id: &str, place: usize, end: End) -> Attemp
             plan.push((Query(2), Mishap::NotExist));
         }
     }
-    let trade_no = if place == 0 { id.to_owned() } else { format!("{id}-{place}") };
+    let trade_no = if place == 0 {
+        id.to_owned()
+    } else {
+        format!("{id}-{place}")
+    };
     let is_scanned = gateway != "alipay" || random.in_hundred(50);
     let is_paid_first = !hidden && random.in_hundred(15);
     // Alipay's answers do not show a partial refund.
     let is_partly_returned = is_paid_first && gateway != "alipay" && random.in_hundred(30);
     Attempt {
         gateway,
-        trade_no: if gateway == "alipay" { trade_no.replace('-', "_") } else { trade_no },
+        trade_no: if gateway == "alipay" {
+            trade_no.replace('-', "_")
+        } else {
+            trade_no
+        },
         plan,
         in_mini_program: gateway == "wechat" && random.in_hundred(30),
         is_scanned,
         is_paid_first: is_paid_first && is_scanned,
         returned_minor: if is_partly_returned { 500 } else { 0 },
-        prepay: if hidden || random.in_hundred(20) { "attempted" } else { "created" },
+        prepay: if hidden || random.in_hundred(20) {
+            "attempted"
+        } else {
+            "created"
+        },
         notifications: if random.in_hundred(60) { 1 + random.below(3) } else { 0 },
         checkout: None,
     }
@@ -261,7 +300,13 @@ fn start(world: &World, simulators: &Simulators) -> Process {
     let mut command = impatient_command(world, &simulators.wechat, "relay,worker,sweep");
     command.envs(simulators.wechat.stripe_settings());
     if simulators.versions != Versions::V3 {
-        command.envs(simulators.wechat.wechat_v2_settings().into_iter().filter(|(name, _)| !name.ends_with("APPID")));
+        command.envs(
+            simulators
+                .wechat
+                .wechat_v2_settings()
+                .into_iter()
+                .filter(|(name, _)| !name.ends_with("APPID")),
+        );
     }
     if simulators.versions == Versions::V2 {
         for name in ["API_V3_KEY", "CERTIFICATE_FILES", "SERIAL_NO"] {
@@ -269,14 +314,16 @@ fn start(world: &World, simulators: &Simulators) -> Process {
         }
     }
 
-    command.env("OVERDUE_HTTP_GATEWAY_URL", simulators.http.service_url()).args([
-        "--log",
-        "warn",
-        "--gateway-attempts-max",
-        "500",
-        "--late-payments",
-        "accept",
-    ]);
+    command
+        .env("OVERDUE_HTTP_GATEWAY_URL", simulators.http.service_url())
+        .args([
+            "--log",
+            "warn",
+            "--gateway-attempts-max",
+            "500",
+            "--late-payments",
+            "accept",
+        ]);
     world.start_command(command)
 }
 
@@ -306,9 +353,20 @@ async fn play(world: &World, simulators: &Simulators, schedules: &[Schedule]) {
         ))
         .await;
     let mut statements = Vec::new();
-    for Schedule { id, attempts, replaced, .. } in schedules {
+    for Schedule {
+        id, attempts, replaced, ..
+    } in schedules
+    {
         for (place, attempt) in attempts.iter().enumerate() {
-            let Attempt { gateway, trade_no, plan, prepay, in_mini_program, is_paid_first, .. } = attempt;
+            let Attempt {
+                gateway,
+                trade_no,
+                plan,
+                prepay,
+                in_mini_program,
+                is_paid_first,
+                ..
+            } = attempt;
             let ledger = simulators.of(gateway).ledger();
             if attempt.is_scanned {
                 ledger.open(trade_no, PRICE, "CNY");
@@ -340,15 +398,21 @@ async fn play(world: &World, simulators: &Simulators, schedules: &[Schedule]) {
             });
         }
 
-        for intent in attempts.iter().filter_map(|attempt| attempt.checkout.as_ref()?.second_id.as_ref()) {
+        for intent in attempts
+            .iter()
+            .filter_map(|attempt| attempt.checkout.as_ref()?.second_id.as_ref())
+        {
             statements.push(format!(
                 "insert into payments (order_id, gateway, trade_no) values ('{id}', 'stripe', '{intent}')"
             ));
         }
     }
     let of = |end: End| {
-        let ids: Vec<&str> =
-            schedules.iter().filter(|schedule| schedule.end == end).map(|schedule| schedule.id.as_str()).collect();
+        let ids: Vec<&str> = schedules
+            .iter()
+            .filter(|schedule| schedule.end == end)
+            .map(|schedule| schedule.id.as_str())
+            .collect();
         ids.join("','")
     };
     let [_, cancelled, in_cash, marked, cheaper, free, deleted] = End::ALL.map(of);
@@ -365,7 +429,10 @@ async fn play(world: &World, simulators: &Simulators, schedules: &[Schedule]) {
          update inventory set available = available + {count} - p - r, reserved = r
          from (select count(*) filter (where status = 'paid') as p, count(*) filter (where status = 'pending') as r from orders) counted"
     ));
-    let with_cup = schedules.iter().filter(|schedule| schedule.has_cup()).map(|schedule| schedule.id.as_str());
+    let with_cup = schedules
+        .iter()
+        .filter(|schedule| schedule.has_cup())
+        .map(|schedule| schedule.id.as_str());
     let with_cup: Vec<&str> = with_cup.collect();
     statements.push(format!(
         "insert into inventory values ('cup', 0, {});
@@ -373,7 +440,9 @@ async fn play(world: &World, simulators: &Simulators, schedules: &[Schedule]) {
         with_cup.len(),
         with_cup.join("','")
     ));
-    world.execute(&format!("begin; {}; commit", statements.join("; "))).await;
+    world
+        .execute(&format!("begin; {}; commit", statements.join("; ")))
+        .await;
 }
 
 /// Lets the late customers pay as soon as their orders have closed. Returns the number of cups that others have bought.
@@ -390,10 +459,17 @@ async fn pay_late(world: &World, simulators: &Simulators, schedules: &[Schedule]
                            select count(*) from sold";
                 sold += world.number(buy).await;
             }
-            for Attempt { gateway, trade_no, plan, .. } in &schedule.attempts {
+            for Attempt {
+                gateway,
+                trade_no,
+                plan,
+                ..
+            } in &schedule.attempts
+            {
                 let ledger = simulators.of(gateway).ledger();
                 ledger.open(trade_no, PRICE, "CNY");
-                plan.iter().for_each(|(call, mishap)| ledger.plan(trade_no, *call, mishap.clone()));
+                plan.iter()
+                    .for_each(|(call, mishap)| ledger.plan(trade_no, *call, mishap.clone()));
                 assert!(ledger.pay(trade_no));
             }
         }
@@ -407,10 +483,15 @@ async fn pay_late(world: &World, simulators: &Simulators, schedules: &[Schedule]
 async fn check_revivals(world: &World, schedules: &[Schedule], cups_sold: i64) {
     let books = books(world).await;
     let is_paid = |schedule: &&Schedule| books[&schedule.id].status.as_deref() == Some("paid");
-    let (revived, refunded): (Vec<&Schedule>, Vec<&Schedule>) =
-        schedules.iter().filter(|schedule| schedule.late.is_some()).partition(is_paid);
+    let (revived, refunded): (Vec<&Schedule>, Vec<&Schedule>) = schedules
+        .iter()
+        .filter(|schedule| schedule.late.is_some())
+        .partition(is_paid);
     let all = shop::revived(&mut *world.connection().await, "").await.unwrap();
-    println!("{all} orders were revived; {} late ones were not, because their cup was sold", refunded.len());
+    println!(
+        "{all} orders were revived; {} late ones were not, because their cup was sold",
+        refunded.len()
+    );
     assert!(refunded.iter().all(|schedule| schedule.has_cup()));
     let cups_left = i64::try_from(refunded.len()).unwrap() - cups_sold;
     assert_eq!(world.shelf("cup").await, (cups_left, 0));
@@ -433,7 +514,10 @@ async fn notify(
     let mut left: Vec<(&Attempt, u64)> = attempts.map(|attempt| (attempt, attempt.notifications)).collect();
     while !stop.load(Ordering::Relaxed) {
         for (attempt, count) in left.iter_mut().filter(|(_, count)| *count > 0) {
-            if simulators.trade(attempt).is_some_and(|trade| trade.state == State::Paid) {
+            if simulators
+                .trade(attempt)
+                .is_some_and(|trade| trade.state == State::Paid)
+            {
                 let simulator = simulators.of(attempt.gateway);
                 let (headers, body) = match attempt.gateway {
                     "wechat" if simulators.is_v2(attempt) => simulator.v2_notification(&attempt.trade_no),
@@ -444,7 +528,11 @@ async fn notify(
                     "stripe" => simulator.stripe_notification(&attempt.trade_no),
                     _ => simulator.service_notification(&attempt.trade_no),
                 };
-                let notifications = if simulators.is_v2(attempt) { &v2_notifications } else { &notifications };
+                let notifications = if simulators.is_v2(attempt) {
+                    &v2_notifications
+                } else {
+                    &notifications
+                };
                 // What cannot be taken now comes again.
                 if notifications.take(attempt.gateway, &headers, &body).await.is_ok() {
                     *count -= 1;
@@ -460,11 +548,17 @@ async fn extend(world: &World, simulators: &Simulators, schedules: &[Schedule], 
     let mut left: Vec<&Schedule> = schedules.iter().filter(|schedule| schedule.is_extended).collect();
     while !stop.load(Ordering::Relaxed) {
         let is_queried = |schedule: &&Schedule| {
-            schedule.attempts.iter().filter_map(|attempt| simulators.trade(attempt)).any(|trade| trade.calls[0] > 0)
+            schedule
+                .attempts
+                .iter()
+                .filter_map(|attempt| simulators.trade(attempt))
+                .any(|trade| trade.calls[0] > 0)
         };
         for schedule in left.extract_if(.., |schedule| is_queried(&&**schedule)) {
             let extend = "update orders set payment_deadline = clock_timestamp() + interval '1 second'";
-            world.execute(&format!("{extend} where id = '{}' and status = 'pending'", schedule.id)).await;
+            world
+                .execute(&format!("{extend} where id = '{}' and status = 'pending'", schedule.id))
+                .await;
         }
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
@@ -476,13 +570,21 @@ async fn disagreements(world: &World, simulators: &Simulators, schedules: &[Sche
     let mut wrong = Vec::new();
     for schedule in schedules {
         let nothing = Books::default();
-        let Books { status, transaction_id, refunds, kept } = books.get(&schedule.id).unwrap_or(&nothing);
+        let Books {
+            status,
+            transaction_id,
+            refunds,
+            kept,
+        } = books.get(&schedule.id).unwrap_or(&nothing);
         let ended = status.as_deref() != Some("pending") && status.is_none() == (schedule.end == End::Deleted);
         let mut left = refunds.len();
         for attempt in &schedule.attempts {
             let Some(trade) = simulators.trade(attempt) else {
                 if !ended {
-                    wrong.push(format!("{} is {status:?}, and nobody has scanned its code", schedule.id));
+                    wrong.push(format!(
+                        "{} is {status:?}, and nobody has scanned its code",
+                        schedule.id
+                    ));
                 }
                 continue;
             };
@@ -530,7 +632,11 @@ async fn decide(world: &World) {
         // What is left of a payment can only be accepted.
         let accepts = went_back || refund_no.ends_with(|digit: char| digit.is_ascii_digit());
         let id = OrderId::new(&id).unwrap();
-        let decision = PaymentDecision { payment: Some(refund_no), reason: "a coupon".to_owned(), operator: None };
+        let decision = PaymentDecision {
+            payment: Some(refund_no),
+            reason: "a coupon".to_owned(),
+            operator: None,
+        };
         // What changes meanwhile is decided in the next round.
         let _ = if accepts {
             shop::accept_payment(&mut connection, &id, &decision).await
@@ -559,17 +665,26 @@ async fn decide(world: &World) {
 async fn cents(world: &World, simulators: &Simulators, schedules: &[Schedule]) -> [BTreeMap<&'static str, i64>; 2] {
     let mut there = BTreeMap::from([("kept", 0), ("back", 0)]);
     for attempt in schedules.iter().flat_map(|schedule| &schedule.attempts) {
-        let Some(trade) = simulators.trade(attempt) else { continue };
+        let Some(trade) = simulators.trade(attempt) else {
+            continue;
+        };
         // WeChat Pay does not report how much was returned.
-        let returned = if matches!(attempt.gateway, "http" | "stripe") { trade.returned_minor } else { 0 };
+        let returned = if matches!(attempt.gateway, "http" | "stripe") {
+            trade.returned_minor
+        } else {
+            0
+        };
         match trade.state {
             State::Paid => *there.entry("kept").or_default() += trade.amount_minor - returned,
             State::Refunded => *there.entry("back").or_default() += trade.amount_minor,
             State::NotPaid | State::Closed => {}
         }
     }
-    let sum =
-        async |query: &str| world.number(&format!("select coalesce(sum(amount_minor), 0)::bigint from {query}")).await;
+    let sum = async |query: &str| {
+        world
+            .number(&format!("select coalesce(sum(amount_minor), 0)::bigint from {query}"))
+            .await
+    };
     let accepted = "coalesce(problem, '') like '%accepted by hand%'";
     // What was accepted pays its order, whatever the order costs.
     let paid = sum(
@@ -580,7 +695,10 @@ async fn cents(world: &World, simulators: &Simulators, schedules: &[Schedule]) -
     let waiting = "state = 'needs_person' and cause is distinct from 'authorization_cancelled'";
     let kept = paid + sum(&format!("refunds where {waiting} or {accepted}")).await;
     let returned = "coalesce(problem, '') like '%returned by hand%'";
-    let back = sum(&format!("refunds where state = 'succeeded' and not {accepted} and not {returned}")).await;
+    let back = sum(&format!(
+        "refunds where state = 'succeeded' and not {accepted} and not {returned}"
+    ))
+    .await;
     [there, BTreeMap::from([("kept", kept), ("back", back)])]
 }
 
@@ -598,26 +716,39 @@ async fn random_schedules_with_stripe_end_with_ledgers_and_books_agreeing_to_the
 }
 
 async fn run_schedules(versions: Versions, has_stripe: bool) {
-    let number = |name: &str| std::env::var(name).ok().map(|text| text.parse::<u64>().expect("a whole number"));
+    let number = |name: &str| {
+        std::env::var(name)
+            .ok()
+            .map(|text| text.parse::<u64>().expect("a whole number"))
+    };
     let seed = tests::seed();
     let default = if has_stripe { STRIPE_SCHEDULES } else { SCHEDULES };
     let count = number("OVERDUE_TEST_SCHEDULES").map_or(default, |count| usize::try_from(count).unwrap());
     let mut random = Random(seed);
     let mut schedules: Vec<Schedule> = (0..count).map(|number| draw(&mut random, number)).collect();
     if has_stripe {
-        schedules.iter_mut().for_each(|schedule| move_to_stripe(&mut random, schedule));
+        schedules
+            .iter_mut()
+            .for_each(|schedule| move_to_stripe(&mut random, schedule));
     }
     let attempts = schedules.iter().flat_map(|schedule| &schedule.attempts);
     let checkouts: Vec<&Checkout> = attempts.filter_map(|attempt| attempt.checkout.as_ref()).collect();
 
-    let simulators = Arc::new(Simulators { wechat: simulator().await, http: simulator().await, versions });
+    let simulators = Arc::new(Simulators {
+        wechat: simulator().await,
+        http: simulator().await,
+        versions,
+    });
     let world = Arc::new(World::new().await);
     world.stock("tea", 1_000_000).await;
     shorten_query_pauses(&world).await;
     play(&world, &simulators, &schedules).await;
     assert!(world.overdue(&["late-payments", "accept"]).await.status.success());
     // Nothing is to be parked: whatever is drawn comes to an end by itself.
-    let settings = GatewaySettings { attempts_max: 500, ..impatient() };
+    let settings = GatewaySettings {
+        attempts_max: 500,
+        ..impatient()
+    };
     let process = || start(&world, &simulators);
     let mut processes = vec![process(), process()];
 
@@ -639,7 +770,9 @@ async fn run_schedules(versions: Versions, has_stripe: bool) {
         let mut crashes = 0;
         for chunk in deliveries.chunks(40) {
             let entries: Vec<String> = chunk.iter().map(|id| format!(r#"{{"id":"{id}"}}"#)).collect();
-            foreign.due_now(format!(r#"{{"v":1,"orders":[{}]}}"#, entries.join(",")).as_bytes()).await;
+            foreign
+                .due_now(format!(r#"{{"v":1,"orders":[{}]}}"#, entries.join(",")).as_bytes())
+                .await;
             if random.in_hundred(10) && crashes < 8 {
                 crashes += 1;
                 let victim = usize::try_from(random.below(2)).unwrap();
@@ -656,7 +789,11 @@ async fn run_schedules(versions: Versions, has_stripe: bool) {
             decide(&world).await;
             let late_left = late_left.load(Ordering::Relaxed);
             let wrong = disagreements(&world, &simulators, &schedules).await;
-            println!("{} payments do not agree yet, such as: {:?}", wrong.len(), wrong.first());
+            println!(
+                "{} payments do not agree yet, such as: {:?}",
+                wrong.len(),
+                wrong.first()
+            );
 
             if has_stripe && (1..=count / 20).contains(&wrong.len()) && restarted_at.elapsed() > RESTART_EVERY {
                 processes.remove(0).stop().await;
@@ -678,7 +815,11 @@ async fn run_schedules(versions: Versions, has_stripe: bool) {
     let attempts: usize = schedules.iter().map(|schedule| schedule.attempts.len()).sum();
     println!("{count} schedules, {attempts} attempts to pay, {crashes} crashes: {paid} paid; cents: {here:?}");
     assert_eq!(there, here, "to the cent (OVERDUE_TEST_SEED={seed})");
-    assert_eq!(world.shelf("tea").await, (1_000_000 - paid, 0), "OVERDUE_TEST_SEED={seed}");
+    assert_eq!(
+        world.shelf("tea").await,
+        (1_000_000 - paid, 0),
+        "OVERDUE_TEST_SEED={seed}"
+    );
     check_revivals(&world, &schedules, cups_sold).await;
     stripe::check_holds(&world, simulators.of("stripe").ledger(), &checkouts).await;
     // Orders that were cheaper or free had their messages parked. They have settled since.
@@ -693,7 +834,10 @@ async fn run_schedules(versions: Versions, has_stripe: bool) {
     world.foreign().await.queue_holds("overdue.v1.parked", 0).await;
     // Orders that were paid twice, once of it in cash, are all that is left for a person.
     let audit = world.look_at_the_books().await;
-    let broken = audit.checks.iter().filter(|check| check.violations > 0 && check.name != "refunds_arrive");
+    let broken = audit
+        .checks
+        .iter()
+        .filter(|check| check.violations > 0 && check.name != "refunds_arrive");
     assert_eq!(broken.count(), 0, "{audit:#?}");
     Arc::into_inner(world).expect("nobody else has it").close().await;
 }

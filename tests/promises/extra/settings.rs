@@ -13,6 +13,9 @@ async fn other_machines_are_called_through_the_proxy_and_errors_name_it() {
         .env("http_proxy", "http://127.0.0.1:9");
     let output = use_own_resolver(&mut verify).output().await.unwrap();
     let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    assert!(said.contains("through the proxy 127.0.0.1:9") && !said.contains("secret"), "{said}");
+    assert!(
+        said.contains("through the proxy 127.0.0.1:9") && !said.contains("secret"),
+        "{said}"
+    );
     world.close().await;
 }

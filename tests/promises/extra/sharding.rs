@@ -16,13 +16,22 @@ async fn a_publisher_may_use_any_shard_and_what_waits_longer_stays_in_it() {
         let order = world.order("tea", Duration::from_secs(3)).await;
         world.execute("delete from outbox where event is null").await;
         // It comes two seconds early, and goes round once more.
-        foreign.publish("overdue.delay", key, order.id.as_str().as_bytes(), BasicProperties::default()).await;
+        foreign
+            .publish(
+                "overdue.delay",
+                key,
+                order.id.as_str().as_bytes(),
+                BasicProperties::default(),
+            )
+            .await;
         world.becomes(&order.id, "closed").await;
     }
     eventually("the worker has counted them", async || worker.counted().closed == 3).await;
     assert!(worker.counted().waiting >= 3, "each came early: {:?}", worker.counted());
     // A shard that there is not: for a person.
-    foreign.publish("overdue.delay", "1s.payment.7", b"o-x", BasicProperties::default()).await;
+    foreign
+        .publish("overdue.delay", "1s.payment.7", b"o-x", BasicProperties::default())
+        .await;
     foreign.parked(1).await;
     world.audit().await;
     worker.stop().await;
@@ -40,7 +49,9 @@ async fn shards_are_added_while_orders_wait() {
 
     world.spread(3).await;
     let management = Management::new(&env("OVERDUE_MANAGEMENT_URL").into()).unwrap();
-    let verified = verify(&broker::Topology::new(&world.lanes), &world.broker(), Some(&management)).await.unwrap();
+    let verified = verify(&broker::Topology::new(&world.lanes), &world.broker(), Some(&management))
+        .await
+        .unwrap();
     assert!(verified.findings.is_empty(), "{:?}", verified.findings);
     let (relay, worker) = (world.relay(), world.worker());
     let mut after = Vec::new();

@@ -20,8 +20,9 @@ async fn stock_is_exact_under_a_random_mix() {
     let foreign = world.foreign().await;
     let customer = async |number: u64| {
         let mut dice = Dice(seed ^ number.wrapping_mul(0x9E37_79B9_7F4A_7C15));
-        let items: Vec<(&str, i64)> =
-            (0..=dice.roll(3)).map(|_| (skus[dice.roll(7) as usize].as_str(), 1 + dice.roll(4) as i64)).collect();
+        let items: Vec<(&str, i64)> = (0..=dice.roll(3))
+            .map(|_| (skus[dice.roll(7) as usize].as_str(), 1 + dice.roll(4) as i64))
+            .collect();
         let order = world.order_of(&items, Duration::from_secs(2 + dice.roll(2))).await;
         // Some act well in time, some about when the deadline passes, some after it.
         tokio::time::sleep(Duration::from_millis(dice.roll(3500))).await;
@@ -30,7 +31,11 @@ async fn stock_is_exact_under_a_random_mix() {
             1 => drop(world.cancel(&order.id).await),
             2 => {
                 let extend = "update orders set payment_deadline = payment_deadline + interval '1 second' where id = $1 and status = 'pending'";
-                sqlx::query(extend).bind(order.id.as_str()).execute(&world.pool).await.unwrap();
+                sqlx::query(extend)
+                    .bind(order.id.as_str())
+                    .execute(&world.pool)
+                    .await
+                    .unwrap();
             }
             3 => foreign.due_now(order.id.as_str().as_bytes()).await,
             _ => {}
@@ -38,7 +43,10 @@ async fn stock_is_exact_under_a_random_mix() {
     };
     join_all((0..400).map(customer)).await;
     eventually("every order is settled", async || {
-        world.number("select count(*) from orders where status = 'pending'").await == 0
+        world
+            .number("select count(*) from orders where status = 'pending'")
+            .await
+            == 0
     })
     .await;
     world.audit().await;

@@ -10,7 +10,10 @@ use crate::sweep::{AT_ONCE, Sweeping, rounds};
 async fn the_sweep_asks_gateways_and_one_that_is_down_stops_nobody_else() {
     let (world, simulator) = (World::new().await, simulator().await);
     world.stock("tea", 1_000).await;
-    let (paid, unpaid) = (world.order_at_gateway(&simulator, &[]).await, world.order_at_gateway(&simulator, &[]).await);
+    let (paid, unpaid) = (
+        world.order_at_gateway(&simulator, &[]).await,
+        world.order_at_gateway(&simulator, &[]).await,
+    );
     assert!(simulator.ledger().pay(paid.id.as_str()));
     simulator.outage(Some(Mishap::Error(503, "SYSTEM_ERROR".to_owned())));
     let plain = world.overdue_order("tea").await;
@@ -19,7 +22,10 @@ async fn the_sweep_asks_gateways_and_one_that_is_down_stops_nobody_else() {
     eventually("two orders are stuck", async || sweep.counted().stuck == 2).await;
     let calls = sweep.counted().gateway_calls;
     rounds(&sweep, 5).await;
-    assert!(sweep.counted().gateway_calls <= calls + 1, "not asked for the same orders in each round");
+    assert!(
+        sweep.counted().gateway_calls <= calls + 1,
+        "not asked for the same orders in each round"
+    );
     assert_eq!(
         (world.status(&paid.id).await, world.status(&unpaid.id).await),
         ("pending".to_owned(), "pending".to_owned())
@@ -32,7 +38,10 @@ async fn the_sweep_asks_gateways_and_one_that_is_down_stops_nobody_else() {
     world.becomes(&paid.id, "paid").await;
     world.becomes(&unpaid.id, "closed").await;
     // Their deadlines lay in the past from the first, so no message of theirs was lost.
-    eventually("both are counted", async || sweep.counted().moved == 2 && sweep.counted().stuck == 0).await;
+    eventually("both are counted", async || {
+        sweep.counted().moved == 2 && sweep.counted().stuck == 0
+    })
+    .await;
     assert_eq!(sweep.counted().rescued, 0);
     sweep.stop().await;
     world.audit().await;
@@ -47,15 +56,24 @@ async fn a_trade_that_was_missing_when_the_sweep_closed_its_order_is_looked_for_
     let gateways = gateways(&simulator, impatient());
     let sweep = Sweeping::start(&world, gateways.clone(), AT_ONCE);
     world.becomes(&order.id, "closed").await;
-    let armed = format!("select count(*) from outbox where event is null and order_id = '{}'", order.id);
+    let armed = format!(
+        "select count(*) from outbox where event is null and order_id = '{}'",
+        order.id
+    );
     eventually("a second look is armed", async || world.number(&armed).await == 1).await;
     sweep.stop().await;
     // The prepay was on its way, and the customer has paid.
     simulator.ledger().open(order.id.as_str(), 1999, "CNY");
     assert!(simulator.ledger().pay(order.id.as_str()));
-    let (relay, worker) = (world.relay(), world.worker_asking(gateways, PipelineSettings::default()));
+    let (relay, worker) = (
+        world.relay(),
+        world.worker_asking(gateways, PipelineSettings::default()),
+    );
     eventually("the money goes back", async || {
-        world.number("select count(*) from refunds where state = 'succeeded'").await == 1
+        world
+            .number("select count(*) from refunds where state = 'succeeded'")
+            .await
+            == 1
     })
     .await;
     worker.stop().await;

@@ -36,14 +36,24 @@ async fn timers_are_armed_and_cancelled_from_a_shell() {
     assert_eq!(kinds, ["sms", "receipt"], "those that are due first first");
     assert!(run(&["list", "--limit", "1"], 0).await.contains("more than 1"));
     run(&["cancel", "sms", "842317"], 0).await;
-    assert!(run(&["cancel", "sms", "1"], 1).await.contains("timer sms:1 does not exist"));
+    assert!(
+        run(&["cancel", "sms", "1"], 1)
+            .await
+            .contains("timer sms:1 does not exist")
+    );
     assert!(!run(&["list"], 0).await.contains("sms"), "those that are armed");
-    assert!(run(&["list", "--subject", "842317"], 0).await.contains("sms"), "all of a subject");
+    assert!(
+        run(&["list", "--subject", "842317"], 0).await.contains("sms"),
+        "all of a subject"
+    );
     for (arguments, words) in [
         (&["arm", "Receipt", "1", "--after", "1s"][..], "a letter first"),
         (&["arm", "receipt", "a\tb", "--after", "1s"], "not allowed"),
         (&["arm", "receipt", "1"], "--after"),
-        (&["arm", "receipt", "1", "--due-at", "9999-01-01T00:00:00Z"], "cannot be due at"),
+        (
+            &["arm", "receipt", "1", "--due-at", "9999-01-01T00:00:00Z"],
+            "cannot be due at",
+        ),
         (&["list", "--subject", "a\tb"], "not allowed"),
         (&["arm", "receipt", "1", "--after", "1s", "--data", "{"], "not JSON"),
     ] {
@@ -52,7 +62,11 @@ async fn timers_are_armed_and_cancelled_from_a_shell() {
     let worker = [world.relay(), world.worker()];
     run(&["arm", "sms", "842317", "--after", "0s"], 0).await;
     becomes(&world, "sms:842317", TimerState::Fired).await;
-    assert!(run(&["cancel", "sms", "842317"], 1).await.contains("has already fired at"));
+    assert!(
+        run(&["cancel", "sms", "842317"], 1)
+            .await
+            .contains("has already fired at")
+    );
     for roles in worker {
         roles.stop().await;
     }
@@ -74,7 +88,9 @@ async fn commands_arm_and_cancel_and_bad_ones_are_parked_alone() {
         let mut compressed = GzEncoder::new(Vec::new(), Compression::default());
         compressed.write_all(body.to_string().as_bytes()).unwrap();
         let properties = BasicProperties::default().with_content_encoding("gzip".into());
-        foreign.publish("overdue.commands", "", &compressed.finish().unwrap(), properties).await;
+        foreign
+            .publish("overdue.commands", "", &compressed.finish().unwrap(), properties)
+            .await;
     };
     send(json!({ "v": 1, "arm": [
         { "kind": "receipt", "subject": "1", "due": AT, "data": { "n": 2 }, "version": 2 },
@@ -93,10 +109,18 @@ async fn commands_arm_and_cancel_and_bad_ones_are_parked_alone() {
     send(json!({ "v": 1, "cancel": [{ "kind": "sms", "subject": "1" }] })).await;
     becomes(&world, "sms:1", TimerState::Cancelled).await;
     let armed = look(&world, "receipt:1").await.unwrap();
-    assert_eq!((armed.state, armed.revision, armed.data.as_deref()), (TimerState::Armed, 1, Some(r#"{"n":2}"#)));
+    assert_eq!(
+        (armed.state, armed.revision, armed.data.as_deref()),
+        (TimerState::Armed, 1, Some(r#"{"n":2}"#))
+    );
     assert_eq!(look(&world, "receipt:3").await.unwrap().state, TimerState::Cancelled);
-    foreign.publish("overdue.commands", "x", b"nonsense", BasicProperties::default()).await;
-    eventually("the bad ones are parked", async || world.number("select count(*) from parked").await == 4).await;
+    foreign
+        .publish("overdue.commands", "x", b"nonsense", BasicProperties::default())
+        .await;
+    eventually("the bad ones are parked", async || {
+        world.number("select count(*) from parked").await == 4
+    })
+    .await;
     let reasons = "select string_agg(reason, ' ' order by reason) from parked";
     let reasons: String = sqlx::query_scalar(reasons).fetch_one(&world.pool).await.unwrap();
     assert_eq!(reasons, "illegal_command illegal_command not_json unexpected_timer");
@@ -115,27 +139,48 @@ async fn commands_that_no_queue_takes_and_commands_that_all_fail_alike_are_not_l
     let world = World::new().await;
     let foreign = world.foreign().await;
     let (queue, nothing) = ("overdue.v1.commands", lapin::types::FieldTable::default());
-    foreign.channel.queue_unbind(queue.into(), "overdue.commands".into(), "".into(), nothing).await.unwrap();
+    foreign
+        .channel
+        .queue_unbind(queue.into(), "overdue.commands".into(), "".into(), nothing)
+        .await
+        .unwrap();
     let arm = |subject: &str| json!({ "v": 1, "arm": [{ "kind": "sms", "subject": subject, "due": AT }] }).to_string();
-    foreign.publish("overdue.commands", "", arm("1").as_bytes(), BasicProperties::default()).await;
+    foreign
+        .publish("overdue.commands", "", arm("1").as_bytes(), BasicProperties::default())
+        .await;
     let worker = world.start(&["run", "--only", "worker"]);
     let held = "select count(*) from parked where state = 'held' and reason = 'unroutable'";
     eventually("it is parked", async || world.number(held).await == 1).await;
-    broker::declare(&broker::Topology::new(&world.lanes), &world.broker()).await.unwrap();
+    broker::declare(&broker::Topology::new(&world.lanes), &world.broker())
+        .await
+        .unwrap();
     assert!(world.overdue(&["parked", "requeue", "--all"]).await.status.success());
     becomes(&world, "sms:1", TimerState::Armed).await;
 
     // A rule that is wrong for all parks none.
-    world.execute("alter table timers add constraint wrong check (subject not like 'x%') not valid").await;
+    world
+        .execute("alter table timers add constraint wrong check (subject not like 'x%') not valid")
+        .await;
     for number in 0..20 {
         foreign
-            .publish("overdue.commands", "", arm(&format!("x-{number}")).as_bytes(), BasicProperties::default())
+            .publish(
+                "overdue.commands",
+                "",
+                arm(&format!("x-{number}")).as_bytes(),
+                BasicProperties::default(),
+            )
             .await;
     }
     worker.says("every order or timer fails").await;
-    assert_eq!(world.number("select count(*) from parked where state = 'held'").await, 0);
+    assert_eq!(
+        world.number("select count(*) from parked where state = 'held'").await,
+        0
+    );
     world.execute("alter table timers drop constraint wrong").await;
-    eventually("all are armed", async || world.number("select count(*) from timers").await == 21).await;
+    eventually("all are armed", async || {
+        world.number("select count(*) from timers").await == 21
+    })
+    .await;
     worker.kill().await;
     world.close().await;
 }
@@ -148,11 +193,22 @@ async fn a_hundred_thousand_timers_of_one_instant_fire_once_each() {
     let roles = [world.relay(), world.worker()];
     assert_eq!(world.number(all).await, 100_000);
     let fired = "select count(*) from timers where state = 'fired'";
-    until_none_is_left("all have fired", async || (100_000 - world.number(fired).await).unsigned_abs()).await;
+    until_none_is_left("all have fired", async || {
+        (100_000 - world.number(fired).await).unsigned_abs()
+    })
+    .await;
     let unsent = "select count(*) from outbox";
     until_none_is_left("all is sent", async || world.number(unsent).await.unsigned_abs()).await;
-    eventually("each counts once", async || roles[1].timers(OutcomeKind::Fired) == 100_000).await;
-    assert_eq!(world.number("select count(*) from timers where fired_at < due_at").await, 0);
+    eventually("each counts once", async || {
+        roles[1].timers(OutcomeKind::Fired) == 100_000
+    })
+    .await;
+    assert_eq!(
+        world
+            .number("select count(*) from timers where fired_at < due_at")
+            .await,
+        0
+    );
     assert_eq!(world.number("select count(*) from parked").await, 0);
     for roles in roles {
         roles.stop().await;
@@ -167,17 +223,36 @@ async fn an_order_tells_of_its_timers_and_the_books_of_those_that_are_late() {
     let order = world.order("tea", Duration::from_secs(1800)).await;
     let server = Server::start(&world, &[]).await;
     let remind = json!({ "after_s": 60, "data": null });
-    server.send(Method::PUT, &format!("/timers/remind/{}", order.id), &[], Some(remind)).await;
-    server.send(Method::POST, &format!("/timers/remind/{}/fire", order.id), &[], None).await;
-    server.send(Method::PUT, &format!("/timers/sms/{}", order.id), &[], Some(json!({ "due_at": AT }))).await;
+    server
+        .send(Method::PUT, &format!("/timers/remind/{}", order.id), &[], Some(remind))
+        .await;
+    server
+        .send(Method::POST, &format!("/timers/remind/{}/fire", order.id), &[], None)
+        .await;
+    server
+        .send(
+            Method::PUT,
+            &format!("/timers/sms/{}", order.id),
+            &[],
+            Some(json!({ "due_at": AT })),
+        )
+        .await;
     let (_, timeline) = server.get(&format!("/orders/{}/timeline", order.id)).await;
     let told: Vec<(&str, bool)> = timeline["entries"]
         .as_array()
         .unwrap()
         .iter()
-        .map(|entry| (entry["what"].as_str().unwrap(), entry["detail"].as_str().unwrap().contains(AT)))
+        .map(|entry| {
+            (
+                entry["what"].as_str().unwrap(),
+                entry["detail"].as_str().unwrap().contains(AT),
+            )
+        })
         .collect();
-    assert_eq!(told, [("created", false), ("timer fired", false), ("timer armed", true)]);
+    assert_eq!(
+        told,
+        [("created", false), ("timer fired", false), ("timer armed", true)]
+    );
     world.audit().await;
     world
         .execute(
@@ -202,7 +277,9 @@ async fn a_parked_timer_is_sent_in_again_or_dropped_once_it_has_fired() {
     let world = World::new().await;
     let due = TimerDue::After(Duration::ZERO);
     for name in ["recipt:1", "recipt:2"] {
-        arm_timer(&mut *world.connection().await, &name.parse().unwrap(), due, None).await.unwrap();
+        arm_timer(&mut *world.connection().await, &name.parse().unwrap(), due, None)
+            .await
+            .unwrap();
     }
     let relay = world.relay();
     let mut command = world.command(&["run", "--only", "worker"]);
@@ -228,7 +305,10 @@ async fn a_parked_timer_is_sent_in_again_or_dropped_once_it_has_fired() {
         .await;
     let dropped = "select count(*) from parked where state = 'dropped' and changed_by = 'overdue'";
     eventually("it is dropped", async || world.number(dropped).await == 1).await;
-    assert_eq!(world.number("select count(*) from parked where state = 'held'").await, 1);
+    assert_eq!(
+        world.number("select count(*) from parked where state = 'held'").await,
+        1
+    );
     worker.kill().await;
     relay.stop().await;
     world.close().await;

@@ -11,8 +11,10 @@ use crate::tls::tls_url;
 async fn both_servers_are_reached_over_verified_tls() {
     let world = World::with_timeouts(&["2s"]).await;
     world.stock("tea", 5).await;
-    let (database, amqp) =
-        (tls_url("OVERDUE_TEST_TLS_DATABASE_URL", &world), tls_url("OVERDUE_TEST_TLS_AMQP_URL", &world));
+    let (database, amqp) = (
+        tls_url("OVERDUE_TEST_TLS_DATABASE_URL", &world),
+        tls_url("OVERDUE_TEST_TLS_AMQP_URL", &world),
+    );
     assert!(database.contains("sslmode=verify-full") && amqp.starts_with("amqps://"));
     let mut command = world.command(&["run"]);
     command
@@ -77,13 +79,20 @@ async fn the_worker_verifies_as_much_as_sslmode_says() {
         let url = format!("{base}?sslmode={mode}{root}");
         let url = DatabaseUrl::parse(&url.as_str().into()).unwrap();
         let statement_timeout = Duration::from_secs(5);
-        let settings = PoolSettings { connections_max: 1, statement_timeout, purpose: Purpose::Shop };
+        let settings = PoolSettings {
+            connections_max: 1,
+            statement_timeout,
+            purpose: Purpose::Shop,
+        };
         let by_tokio = Client::new(&url, &settings).unwrap().probe().await;
         let by_sqlx = SqlxPool::new(&url, &settings).unwrap().get().await.map(drop);
         for (driver, outcome) in [("tokio-postgres", by_tokio), ("sqlx", by_sqlx)] {
             assert_eq!(outcome.is_ok(), expected, "{driver}, {mode}{root}: {outcome:?}");
             let error = outcome.err().map(|error| error.to_string()).unwrap_or_default();
-            assert!(expected || error.contains("certificate"), "{driver}, {mode}{root}: {error}");
+            assert!(
+                expected || error.contains("certificate"),
+                "{driver}, {mode}{root}: {error}"
+            );
         }
     }
     std::fs::remove_file(wrong).unwrap();

@@ -17,7 +17,12 @@ use crate::topology::{live, standard};
 async fn importing_the_file_and_declaring_are_the_same() {
     let declared = World::new().await;
     let imported = World::bare(&[]).await;
-    management(Method::POST, &["definitions", &imported.vhost], Some(standard().definitions(&imported.vhost))).await;
+    management(
+        Method::POST,
+        &["definitions", &imported.vhost],
+        Some(standard().definitions(&imported.vhost)),
+    )
+    .await;
     let both = (live(&declared.vhost).await, live(&imported.vhost).await);
     assert_eq!(both.0["queues"].as_array().map(Vec::len), Some(52));
     assert_eq!(both.0, both.1);
@@ -46,12 +51,23 @@ async fn verify_names_everything_that_is_off() {
     let foreign = world.foreign().await;
     let nothing = FieldTable::default;
     let lane = "overdue.v2.foreign.5s";
-    foreign.channel.queue_unbind(lane.into(), "overdue.delay".into(), "5s.payment".into(), nothing()).await.unwrap();
+    foreign
+        .channel
+        .queue_unbind(lane.into(), "overdue.delay".into(), "5s.payment".into(), nothing())
+        .await
+        .unwrap();
     management(Method::DELETE, &["queues", &world.vhost, "overdue.v1.delay.2m"], None).await;
     // A classic queue in the place of a quorum queue.
     management(Method::DELETE, &["queues", &world.vhost, "overdue.v1.delay.2h"], None).await;
-    let options = QueueDeclareOptions { durable: true, ..QueueDeclareOptions::default() };
-    foreign.channel.queue_declare("overdue.v1.delay.2h".into(), options, nothing()).await.unwrap();
+    let options = QueueDeclareOptions {
+        durable: true,
+        ..QueueDeclareOptions::default()
+    };
+    foreign
+        .channel
+        .queue_declare("overdue.v1.delay.2h".into(), options, nothing())
+        .await
+        .unwrap();
     management(Method::DELETE, &["exchanges", &world.vhost, "overdue.events"], None).await;
     // A policy that sets what the arguments leave open: waiting orders would vanish.
     let policy = json!({ "pattern": "30s$", "apply-to": "queues", "definition": { "expires": 3600000 } });
@@ -61,7 +77,11 @@ async fn verify_names_everything_that_is_off() {
     management(Method::PUT, &["policies", &world.vhost, "hasty"], Some(policy)).await;
     // A way past the lanes.
     let (due, delay) = ("overdue.v1.due.payment".into(), "overdue.delay".into());
-    foreign.channel.queue_bind(due, delay, "#".into(), QueueBindOptions::default(), nothing()).await.unwrap();
+    foreign
+        .channel
+        .queue_bind(due, delay, "#".into(), QueueBindOptions::default(), nothing())
+        .await
+        .unwrap();
 
     let expected = [
         "exchange overdue.events: is missing",
@@ -76,7 +96,10 @@ async fn verify_names_everything_that_is_off() {
     ];
     // The management API lags behind the broker by some seconds.
     for text in expected {
-        eventually(text, async || findings().await.iter().any(|finding| finding.starts_with(text))).await;
+        eventually(text, async || {
+            findings().await.iter().any(|finding| finding.starts_with(text))
+        })
+        .await;
     }
     world.close().await;
 }
@@ -89,10 +112,20 @@ async fn what_earlier_versions_bound_is_named_and_removed_by_declaring() {
     assert!(world.overdue(&["topology", "declare"]).await.status.success());
     let before = live(&world.vhost).await;
     let channel = world.foreign().await.channel;
-    for (source, key) in [("overdue.delay", "30m.payment"), ("overdue.delay", "30m.*"), ("overdue.lanes", "30m.#")] {
+    for (source, key) in [
+        ("overdue.delay", "30m.payment"),
+        ("overdue.delay", "30m.*"),
+        ("overdue.lanes", "30m.#"),
+    ] {
         let lane = "overdue.v1.delay.30m".into();
         channel
-            .queue_bind(lane, source.into(), key.into(), QueueBindOptions::default(), FieldTable::default())
+            .queue_bind(
+                lane,
+                source.into(),
+                key.into(),
+                QueueBindOptions::default(),
+                FieldTable::default(),
+            )
             .await
             .unwrap();
         let binding = format!("binding {source} -> overdue.v1.delay.30m ({key}): belongs to an earlier version");
@@ -127,26 +160,60 @@ async fn what_waits_in_the_lanes_of_an_earlier_version_comes_out() {
         arguments.insert(name.into(), value);
     }
     let (lane, key) = ("overdue.v1.foreign.5s", "5s.payment");
-    let (options, nothing) =
-        (QueueDeclareOptions { durable: true, ..QueueDeclareOptions::default() }, FieldTable::default);
-    foreign.channel.queue_declare(lane.into(), options, arguments).await.unwrap();
+    let (options, nothing) = (
+        QueueDeclareOptions {
+            durable: true,
+            ..QueueDeclareOptions::default()
+        },
+        FieldTable::default,
+    );
+    foreign
+        .channel
+        .queue_declare(lane.into(), options, arguments)
+        .await
+        .unwrap();
     let options = QueueBindOptions::default();
-    foreign.channel.queue_bind(lane.into(), "overdue.delay".into(), key.into(), options, nothing()).await.unwrap();
+    foreign
+        .channel
+        .queue_bind(lane.into(), "overdue.delay".into(), key.into(), options, nothing())
+        .await
+        .unwrap();
     let order = world.overdue_order("tea").await;
-    foreign.publish("overdue.delay", key, order.id.as_str().as_bytes(), BasicProperties::default()).await;
+    foreign
+        .publish(
+            "overdue.delay",
+            key,
+            order.id.as_str().as_bytes(),
+            BasicProperties::default(),
+        )
+        .await;
     foreign.queue_holds(lane, 1).await;
     declare(&standard(), &world.broker()).await.unwrap();
     let later = world.overdue_order("tea").await;
-    foreign.publish("overdue.delay", key, later.id.as_str().as_bytes(), BasicProperties::default()).await;
+    foreign
+        .publish(
+            "overdue.delay",
+            key,
+            later.id.as_str().as_bytes(),
+            BasicProperties::default(),
+        )
+        .await;
     let worker = world.worker();
     for order in [order, later] {
         world.becomes(&order.id, "closed").await;
     }
-    eventually("both messages of the first have come", async || worker.counted().messages == 3).await;
+    eventually("both messages of the first have come", async || {
+        worker.counted().messages == 3
+    })
+    .await;
     foreign.queue_holds(lane, 0).await;
     world.audit().await;
     worker.stop().await;
-    foreign.channel.queue_delete(lane.into(), QueueDeleteOptions::default()).await.unwrap();
+    foreign
+        .channel
+        .queue_delete(lane.into(), QueueDeleteOptions::default())
+        .await
+        .unwrap();
     world.close().await;
 }
 
@@ -157,14 +224,25 @@ async fn a_change_of_two_steps_is_printed_as_the_commands_to_type() {
     let channel = world.foreign().await.channel;
     let lane = "overdue.v1.delay.2h";
     management(Method::DELETE, &["queues", &world.vhost, lane], None).await;
-    let options = QueueDeclareOptions { durable: true, ..QueueDeclareOptions::default() };
-    channel.queue_declare(lane.into(), options, FieldTable::default()).await.unwrap();
+    let options = QueueDeclareOptions {
+        durable: true,
+        ..QueueDeclareOptions::default()
+    };
+    channel
+        .queue_declare(lane.into(), options, FieldTable::default())
+        .await
+        .unwrap();
     let (publish, properties) = (BasicPublishOptions::default(), BasicProperties::default());
-    channel.basic_publish("".into(), lane.into(), publish, b"waits", properties).await.unwrap();
+    channel
+        .basic_publish("".into(), lane.into(), publish, b"waits", properties)
+        .await
+        .unwrap();
     // With settings that no longer have the lane of 45 minutes.
     let verify = async || {
         let mut command = world.command(&["topology", "verify"]);
-        command.env("OVERDUE_PAYMENT_TIMEOUTS", "30m").env("OVERDUE_MANAGEMENT_URL", env("OVERDUE_MANAGEMENT_URL"));
+        command
+            .env("OVERDUE_PAYMENT_TIMEOUTS", "30m")
+            .env("OVERDUE_MANAGEMENT_URL", env("OVERDUE_MANAGEMENT_URL"));
         let output = command.output().await.unwrap();
         (output.status.code(), String::from_utf8(output.stdout).unwrap())
     };
@@ -185,7 +263,10 @@ async fn a_change_of_two_steps_is_printed_as_the_commands_to_type() {
     .await;
     // What a process of before reads is not to be deleted, however empty it is.
     let options = BasicConsumeOptions::default();
-    let of_before = channel.basic_consume(old[0].into(), "".into(), options, FieldTable::default()).await.unwrap();
+    let of_before = channel
+        .basic_consume(old[0].into(), "".into(), options, FieldTable::default())
+        .await
+        .unwrap();
     eventually("its consumer is seen", async || {
         let (_, said) = verify().await;
         said.contains("processes with its settings still read it") && !said.contains(&delete(old[0]))
@@ -203,7 +284,10 @@ async fn a_change_of_two_steps_is_printed_as_the_commands_to_type() {
     assert!(!said.contains(&delete(lane)), "{said}");
     in_hand.reject(BasicRejectOptions { requeue: true }).await.unwrap();
 
-    channel.queue_purge(lane.into(), QueuePurgeOptions::default()).await.unwrap();
+    channel
+        .queue_purge(lane.into(), QueuePurgeOptions::default())
+        .await
+        .unwrap();
     eventually("it can be replaced", async || {
         let (_, said) = verify().await;
         let delete = format!("to repair this, run:\n    # stop all processes of Overdue first, and verify again if any ran: messages that they had not acknowledged return to the queue, and messages that they publish while it is replaced are lost\n    {}\n    overdue topology declare\n", delete(lane));
@@ -211,7 +295,10 @@ async fn a_change_of_two_steps_is_printed_as_the_commands_to_type() {
     })
     .await;
     for queue in old.iter().chain([&lane]) {
-        channel.queue_delete((*queue).into(), QueueDeleteOptions::default()).await.unwrap();
+        channel
+            .queue_delete((*queue).into(), QueueDeleteOptions::default())
+            .await
+            .unwrap();
     }
     assert!(
         world

@@ -21,10 +21,13 @@ async fn collector() -> (String, Arc<Mutex<Vec<Value>>>) {
                 let mut buffer = vec![0; 64 * 1024];
                 while let Ok(read @ 1..) = stream.read(&mut buffer).await {
                     bytes.extend_from_slice(&buffer[..read]);
-                    let Some(head) = bytes.windows(4).position(|window| window == b"\r\n\r\n") else { continue };
+                    let Some(head) = bytes.windows(4).position(|window| window == b"\r\n\r\n") else {
+                        continue;
+                    };
                     let text = String::from_utf8_lossy(&bytes[..head]).to_lowercase();
-                    let length =
-                        text.lines().find_map(|line| line.strip_prefix("content-length: ")?.trim().parse().ok());
+                    let length = text
+                        .lines()
+                        .find_map(|line| line.strip_prefix("content-length: ")?.trim().parse().ok());
                     let length: usize = length.unwrap_or(0);
                     if bytes.len() < head + 4 + length {
                         continue;
@@ -33,7 +36,9 @@ async fn collector() -> (String, Arc<Mutex<Vec<Value>>>) {
                     bytes.drain(..head + 4 + length);
                     for resource in body["resourceSpans"].as_array().into_iter().flatten() {
                         for scope in resource["scopeSpans"].as_array().into_iter().flatten() {
-                            kept.lock().unwrap().extend(scope["spans"].as_array().into_iter().flatten().cloned());
+                            kept.lock()
+                                .unwrap()
+                                .extend(scope["spans"].as_array().into_iter().flatten().cloned());
                         }
                     }
                     let answer = b"HTTP/1.1 200 OK\r\ncontent-type: application/json\r\ncontent-length: 2\r\n\r\n{}";
@@ -65,18 +70,29 @@ async fn one_trace_leads_from_the_request_to_the_close() {
     let trace = "4bf92f3577b34da6a3ce929d0e0e4736";
     let order = serde_json::json!({ "id": "T-1", "items": [{ "sku": "tea", "quantity": 1 }], "amount_minor": 1, "currency": "CNY", "payment_timeout_s": 2 });
     let request = reqwest::Client::new().post(format!("{base}/orders")).json(&order);
-    let response = request.header("traceparent", format!("00-{trace}-00f067aa0ba902b7-01")).send().await.unwrap();
+    let response = request
+        .header("traceparent", format!("00-{trace}-00f067aa0ba902b7-01"))
+        .send()
+        .await
+        .unwrap();
     assert!(response.status().is_success());
     world.becomes(&order::OrderId::new("T-1").unwrap(), "closed").await;
     for name in ["request", "send timeout", "settle batch"] {
         eventually(&format!("the trace has the span {name:?}"), async || {
-            named(&spans.lock().unwrap(), name).iter().any(|span| span["traceId"] == trace)
+            named(&spans.lock().unwrap(), name)
+                .iter()
+                .any(|span| span["traceId"] == trace)
         })
         .await;
     }
     // Each is a child of the one before.
     let all = spans.lock().unwrap().clone();
-    let of = |name: &str| named(&all, name).into_iter().find(|span| span["traceId"] == trace).unwrap();
+    let of = |name: &str| {
+        named(&all, name)
+            .into_iter()
+            .find(|span| span["traceId"] == trace)
+            .unwrap()
+    };
     assert_eq!(of("request")["parentSpanId"], "00f067aa0ba902b7");
     assert_eq!(of("send timeout")["parentSpanId"], of("request")["spanId"]);
     assert_eq!(of("settle batch")["parentSpanId"], of("send timeout")["spanId"]);

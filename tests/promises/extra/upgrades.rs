@@ -19,7 +19,9 @@ async fn a_program_works_on_a_newer_schema_that_lets_it() {
     let world = World::new().await;
     assert!(world.overdue(&["migrate"]).await.status.success());
     let known = world.number("select max(version) from overdue_migrations").await;
-    let oldest = world.number("select oldest_program from overdue_migrations order by version desc limit 1").await;
+    let oldest = world
+        .number("select oldest_program from overdue_migrations order by version desc limit 1")
+        .await;
     assert!((18..=known).contains(&oldest), "{oldest}");
     world.stock("tea", 5).await;
     world.execute("alter table orders add column gift boolean").await;
@@ -30,11 +32,20 @@ async fn a_program_works_on_a_newer_schema_that_lets_it() {
     let order = world.order("tea", Duration::from_secs(1)).await;
     world.becomes(&order.id, "closed").await;
     // A release that is rolled back brings its own `migrate`.
-    for arguments in [&["migrate"][..], &["audit"], &["order", "show", order.id.as_str()], &["refunds", "list"]] {
+    for arguments in [
+        &["migrate"][..],
+        &["audit"],
+        &["order", "show", order.id.as_str()],
+        &["refunds", "list"],
+    ] {
         let output = world.overdue(arguments).await;
         assert!(output.status.success(), "{arguments:?}: {output:?}");
     }
-    assert_eq!(world.number("select max(version) from overdue_migrations").await, 9001, "nothing is taken back");
+    assert_eq!(
+        world.number("select max(version) from overdue_migrations").await,
+        9001,
+        "nothing is taken back"
+    );
     roles.kill().await;
 
     // What needs a newer program, and what says nothing of programs.
@@ -44,7 +55,10 @@ async fn a_program_works_on_a_newer_schema_that_lets_it() {
             let refused = world.overdue(&[command]).await;
             let said = String::from_utf8_lossy(&refused.stderr).into_owned();
             assert_eq!(refused.status.code(), Some(4), "{command}: {said}");
-            assert!(said.contains("ahead: it has version 9001") && said.contains("run a newer overdue"), "{said}");
+            assert!(
+                said.contains("ahead: it has version 9001") && said.contains("run a newer overdue"),
+                "{said}"
+            );
         }
     }
     world.close().await;

@@ -8,8 +8,10 @@ use tests::{EndpointFile, World, endpoint, env, eventually, read, repository};
 
 /// Prometheus' own tool; fetched where it is missing.
 fn promtool() -> Command {
-    let found =
-        Command::new(repository("scripts/unpacked")).args(["prometheus", "/usr/bin/promtool"]).output().unwrap();
+    let found = Command::new(repository("scripts/unpacked"))
+        .args(["prometheus", "/usr/bin/promtool"])
+        .output()
+        .unwrap();
     assert!(found.status.success(), "{}", String::from_utf8_lossy(&found.stderr));
     Command::new(String::from_utf8(found.stdout).unwrap().trim())
 }
@@ -22,7 +24,9 @@ fn assert_success(output: &Output) {
 
 fn alerts(text: &str, mark: &str) -> BTreeSet<String> {
     let names = text.lines().filter_map(|line| line.trim_start().strip_prefix(mark));
-    names.map(|name| name.split([' ', ',']).next().unwrap_or_default().to_owned()).collect()
+    names
+        .map(|name| name.split([' ', ',']).next().unwrap_or_default().to_owned())
+        .collect()
 }
 
 #[test]
@@ -31,7 +35,10 @@ fn every_alert_fires_on_what_it_is_for() {
     for arguments in [["check", "rules", "alerts.yml"], ["test", "rules", "alerts.test.yml"]] {
         assert_success(&promtool().args(arguments).current_dir(&directory).output().unwrap());
     }
-    let (rules, tests) = (read("deploy/prometheus/alerts.yml"), read("deploy/prometheus/alerts.test.yml"));
+    let (rules, tests) = (
+        read("deploy/prometheus/alerts.yml"),
+        read("deploy/prometheus/alerts.test.yml"),
+    );
     let rules = alerts(&rules, "- alert: ");
     assert!(rules.len() > 10);
     assert_eq!(rules, alerts(&tests, "alertname: "), "each is fired");
@@ -40,7 +47,10 @@ fn every_alert_fires_on_what_it_is_for() {
 /// The names of our metrics in a text.
 fn metrics(text: &str) -> BTreeSet<String> {
     let word = |c: char| !(c.is_ascii_alphanumeric() || c == '_');
-    text.split(word).filter(|name| name.starts_with("overdue_")).map(str::to_owned).collect()
+    text.split(word)
+        .filter(|name| name.starts_with("overdue_"))
+        .map(str::to_owned)
+        .collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -64,9 +74,15 @@ async fn alerts_and_dashboard_name_metrics_that_there_are() {
     .await;
     let there = metrics(&text);
     let dashboard: Value = serde_json::from_str(&read("deploy/grafana/overdue.json")).unwrap();
-    for (file, text) in [("alerts", read("deploy/prometheus/alerts.yml")), ("dashboard", dashboard.to_string())] {
+    for (file, text) in [
+        ("alerts", read("deploy/prometheus/alerts.yml")),
+        ("dashboard", dashboard.to_string()),
+    ] {
         let missing: Vec<String> = metrics(&text).difference(&there).cloned().collect();
-        assert!(missing.is_empty(), "the {file} look at metrics that there are not: {missing:?}");
+        assert!(
+            missing.is_empty(),
+            "the {file} look at metrics that there are not: {missing:?}"
+        );
     }
     // Names and units by Prometheus' conventions.
     let mut linter = promtool()

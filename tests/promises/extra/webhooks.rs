@@ -23,7 +23,13 @@ async fn judged(program: &str, arguments: &[&str], delivery: &Value) -> String {
         .stderr(Stdio::piped())
         .spawn()
         .unwrap_or_else(|error| panic!("{program}: {error}"));
-    child.stdin.take().unwrap().write_all(delivery.to_string().as_bytes()).await.unwrap();
+    child
+        .stdin
+        .take()
+        .unwrap()
+        .write_all(delivery.to_string().as_bytes())
+        .await
+        .unwrap();
     let output = child.wait_with_output().await.unwrap();
     assert!(output.status.success(), "{program}: {output:?}");
     String::from_utf8(output.stdout).unwrap().trim().to_owned()
@@ -65,8 +71,10 @@ async fn what_is_signed_is_verified_by_libraries_of_others_and_what_is_not_is_re
     let seed = "whsk_nWGxne/9WmC6hEr0kuwsxERJxWl7MmkZcDusAxyuf2A=";
     let public = "11qYAYKxCrfVS/7TyWQHOg7hcvPapiMlrwIaaPcHURo=";
     // While a key is being changed both sign.
-    let text = endpoint("shop", &receiver.url(), "")
-        .replace(&format!("[\"{ENDPOINT_KEY}\"]"), &format!("[\"{ENDPOINT_KEY}\", \"{OLD_KEY}\", \"{seed}\"]"));
+    let text = endpoint("shop", &receiver.url(), "").replace(
+        &format!("[\"{ENDPOINT_KEY}\"]"),
+        &format!("[\"{ENDPOINT_KEY}\", \"{OLD_KEY}\", \"{seed}\"]"),
+    );
     let file = EndpointFile::with(&world, &[text]);
     let process = start(&world, &file, &[]).await;
     announce(&world, one("payment-timeout:A.1:2026")).await;
@@ -88,13 +96,29 @@ async fn what_is_signed_is_verified_by_libraries_of_others_and_what_is_not_is_re
     for (program, arguments) in [("python3", ["-c", PYTHON]), ("node", ["-e", NODE])] {
         let judged = async |delivery: &Value| judged(program, &arguments, delivery).await;
         assert_eq!(judged(&delivery).await, "ok", "{program}");
-        assert_eq!(judged(&with("/key", json!(OLD_KEY))).await, "ok", "{program}: the key before");
+        assert_eq!(
+            judged(&with("/key", json!(OLD_KEY))).await,
+            "ok",
+            "{program}: the key before"
+        );
         for (what, changed) in [
-            ("another key", with("/key", json!("whsec_AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"))),
+            (
+                "another key",
+                with("/key", json!("whsec_AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA")),
+            ),
             ("altered", with("/body", json!(body.replace("closed", "paid")))),
             ("another event's", with("/headers/webhook-id", json!("evt_0"))),
-            ("stale", with("/headers/webhook-timestamp", json!((timestamp - 3600).to_string()))),
-            ("forged", with("/headers/webhook-signature", json!("v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE="))),
+            (
+                "stale",
+                with("/headers/webhook-timestamp", json!((timestamp - 3600).to_string())),
+            ),
+            (
+                "forged",
+                with(
+                    "/headers/webhook-signature",
+                    json!("v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE="),
+                ),
+            ),
         ] {
             let said = judged(&changed).await;
             assert!(said.starts_with("refused"), "{program} takes what is {what}: {said}");
@@ -116,12 +140,18 @@ async fn what_fails_comes_again_by_a_lane_with_the_same_id_and_what_is_refused_i
     let process = start(&world, &file, &[]).await;
     let foreign = world.foreign().await;
     let of = |id: &str| -> Vec<String> {
-        let all = receiver.received().into_iter().filter(|received| received.event()["id"] == id);
+        let all = receiver
+            .received()
+            .into_iter()
+            .filter(|received| received.event()["id"] == id);
         all.map(|received| received.header("webhook-id").to_owned()).collect()
     };
     let elsewhere = Receiver::start().await;
     let location = vec![("location", elsewhere.url())];
-    for (id, reply) in [("redirected", Reply::Status(302, location, Duration::ZERO)), ("dropped", Reply::HangsUp)] {
+    for (id, reply) in [
+        ("redirected", Reply::Status(302, location, Duration::ZERO)),
+        ("dropped", Reply::HangsUp),
+    ] {
         receiver.answers(move |_| reply.clone());
         announce(&world, one(id)).await;
         // For about five seconds.
@@ -184,10 +214,24 @@ async fn an_endpoint_that_is_away_is_given_up_for_a_while_and_spends_no_attempts
     announce(&world, (0..200).map(|number| format!("e-{number}"))).await;
     process.says("deliveries to an endpoint are paused").await;
     let base = process.http_base().await;
-    let metrics = async || reqwest::get(format!("{base}/metrics")).await.unwrap().text().await.unwrap();
-    assert!(metrics().await.contains("overdue_webhook_circuit_open{endpoint=\"shop\"} 1"));
+    let metrics = async || {
+        reqwest::get(format!("{base}/metrics"))
+            .await
+            .unwrap()
+            .text()
+            .await
+            .unwrap()
+    };
+    assert!(
+        metrics()
+            .await
+            .contains("overdue_webhook_circuit_open{endpoint=\"shop\"} 1")
+    );
     // Some probes later ten attempts are spent, and no more.
-    eventually("it was probed some times", async || counted(&metrics().await, "probed") >= 3).await;
+    eventually("it was probed some times", async || {
+        counted(&metrics().await, "probed") >= 3
+    })
+    .await;
     assert_eq!(counted(&metrics().await, "retried"), 10);
     receiver.answers(|_| Reply::status(204));
     process.says("answers again").await;
@@ -196,7 +240,11 @@ async fn an_endpoint_that_is_away_is_given_up_for_a_while_and_spends_no_attempts
         ids.len() == 200
     })
     .await;
-    assert!(metrics().await.contains("overdue_webhook_circuit_open{endpoint=\"shop\"} 0"));
+    assert!(
+        metrics()
+            .await
+            .contains("overdue_webhook_circuit_open{endpoint=\"shop\"} 0")
+    );
     assert_eq!(world.number("select count(*) from parked").await, 0);
     process.stop().await;
     world.close().await;
@@ -205,8 +253,12 @@ async fn an_endpoint_that_is_away_is_given_up_for_a_while_and_spends_no_attempts
 /// How many deliveries ended like this, whatever the endpoint.
 fn counted(metrics: &str, outcome: &str) -> u64 {
     let end = format!("outcome=\"{outcome}\"}} ");
-    let lines = metrics.lines().filter(|line| line.starts_with("overdue_webhook_deliveries_total"));
-    lines.filter_map(|line| line.split_once(&end)?.1.parse::<u64>().ok()).sum()
+    let lines = metrics
+        .lines()
+        .filter(|line| line.starts_with("overdue_webhook_deliveries_total"));
+    lines
+        .filter_map(|line| line.split_once(&end)?.1.parse::<u64>().ok())
+        .sum()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -220,12 +272,29 @@ async fn what_a_hostile_receiver_does_harms_nobody() {
     });
     let process = start(&world, &file, &["--listen", "127.0.0.1:0"]).await;
     let base = process.http_base().await;
-    let metrics = async || reqwest::get(format!("{base}/metrics")).await.unwrap().text().await.unwrap();
+    let metrics = async || {
+        reqwest::get(format!("{base}/metrics"))
+            .await
+            .unwrap()
+            .text()
+            .await
+            .unwrap()
+    };
     announce(&world, ["flood", "sleep", "fine"].into_iter().map(str::to_owned)).await;
     // A flood is an answer: what comes after its head is not read.
-    eventually("the flood and the fine one are delivered", async || counted(&metrics().await, "delivered") == 2).await;
-    eventually("the sleeper is tried again", async || counted(&metrics().await, "retried") == 1).await;
-    assert!(!process.log_text().contains("of-the-shop"), "no URL in the log: {}", process.log_text());
+    eventually("the flood and the fine one are delivered", async || {
+        counted(&metrics().await, "delivered") == 2
+    })
+    .await;
+    eventually("the sleeper is tried again", async || {
+        counted(&metrics().await, "retried") == 1
+    })
+    .await;
+    assert!(
+        !process.log_text().contains("of-the-shop"),
+        "no URL in the log: {}",
+        process.log_text()
+    );
     let status = std::fs::read_to_string(format!("/proc/{}/status", process.id())).unwrap();
     let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap();
     let peak_kb: u64 = peak.trim().trim_end_matches(" kB").parse().unwrap();
@@ -245,13 +314,20 @@ async fn an_endpoint_that_wants_nothing_more_is_stopped_until_an_operator_says_g
     process.says("its events wait in its queue").await;
     let stopped = "select count(*) from webhook_endpoints where name = 'shop' and reason like '%410%'";
     assert_eq!(world.number(stopped).await, 1);
-    assert_eq!(world.number("select count(*) from outbox where event = 'endpoint.stopped'").await, 1);
+    assert_eq!(
+        world
+            .number("select count(*) from outbox where event = 'endpoint.stopped'")
+            .await,
+        1
+    );
     assert_eq!(receiver.received().len(), 1, "nothing more is sent");
     // Another process learns of it, too.
     process.kill().await;
     let process = start(&world, &file, &[]).await;
     process.says("its events wait in its queue").await;
-    let listed = world.overdue(&["webhook", "list", "--webhooks", file.path(), "--json"]).await;
+    let listed = world
+        .overdue(&["webhook", "list", "--webhooks", file.path(), "--json"])
+        .await;
     let listed: Value = serde_json::from_slice(&listed.stdout).unwrap();
     assert!(
         listed[0]["stopped"]["reason"].as_str().unwrap().contains("410") && !listed.to_string().contains("of-the-shop"),
@@ -262,9 +338,18 @@ async fn an_endpoint_that_wants_nothing_more_is_stopped_until_an_operator_says_g
     let resumed = world.overdue(&["webhook", "resume", "shop"]).await;
     assert!(resumed.status.success(), "{resumed:?}");
     eventually("all have arrived", async || arrived(&receiver).len() == 20).await;
-    assert_eq!(world.overdue(&["webhook", "resume", "shop"]).await.status.code(), Some(1));
+    assert_eq!(
+        world.overdue(&["webhook", "resume", "shop"]).await.status.code(),
+        Some(1)
+    );
     // By hand.
-    assert!(world.overdue(&["webhook", "stop", "shop", "--reason", "maintenance"]).await.status.success());
+    assert!(
+        world
+            .overdue(&["webhook", "stop", "shop", "--reason", "maintenance"])
+            .await
+            .status
+            .success()
+    );
     process.says("an endpoint is stopped").await;
     process.stop().await;
     world.close().await;
@@ -273,8 +358,13 @@ async fn an_endpoint_that_wants_nothing_more_is_stopped_until_an_operator_says_g
 #[tokio::test(flavor = "multi_thread")]
 async fn exhausted_and_refused_events_are_sent_again_by_endpoint_type_and_time() {
     let (world, receiver) = (World::new().await, Receiver::start().await);
-    let file =
-        EndpointFile::with(&world, &[endpoint("shop", &receiver.url(), ""), endpoint("crm", &receiver.url(), "")]);
+    let file = EndpointFile::with(
+        &world,
+        &[
+            endpoint("shop", &receiver.url(), ""),
+            endpoint("crm", &receiver.url(), ""),
+        ],
+    );
     // While every event is refused, the endpoint is at fault: only one that takes others can refuse an event.
     receiver.answers(|received| {
         let is_fine = received.event()["id"].as_str().is_some_and(|id| id.starts_with("fine"));
@@ -293,13 +383,22 @@ async fn exhausted_and_refused_events_are_sent_again_by_endpoint_type_and_time()
     })
     .await;
     receiver.answers(|_| Reply::status(204));
-    let attempts = || receiver.received().iter().filter(|received| received.event()["id"] != "fine").count();
+    let attempts = || {
+        receiver
+            .received()
+            .iter()
+            .filter(|received| received.event()["id"] != "fine")
+            .count()
+    };
     let before = attempts();
     for (selection, code) in [
         (&["--endpoint", "shop", "--event", "order.paid"][..], 1),
         (&["--endpoint", "nobody"], 1),
         (&["--endpoint", "shop", "--older-than", "1h"], 1),
-        (&["--endpoint", "shop", "--event", "order.closed", "--newer-than", "1h"], 0),
+        (
+            &["--endpoint", "shop", "--event", "order.closed", "--newer-than", "1h"],
+            0,
+        ),
     ] {
         let requeued = world.overdue(&[&["parked", "requeue"], selection].concat()).await;
         assert_eq!(requeued.status.code(), Some(code), "{selection:?}: {requeued:?}");
@@ -311,7 +410,11 @@ async fn exhausted_and_refused_events_are_sent_again_by_endpoint_type_and_time()
     headers.insert("x-overdue-attempt".into(), lapin::types::AMQPValue::LongUInt(9));
     receiver.answers(|_| Reply::status(500));
     let properties = BasicProperties::default().with_headers(headers);
-    world.foreign().await.publish("overdue.lanes", "now.webhook.shop", br#"{"id":"last"}"#, properties).await;
+    world
+        .foreign()
+        .await
+        .publish("overdue.lanes", "now.webhook.shop", br#"{"id":"last"}"#, properties)
+        .await;
     let exhausted = "select count(*) from parked where reason = 'webhook_exhausted' and attempts = 10 and headers->>'x-overdue-endpoint' = 'shop'";
     eventually("it is parked", async || world.number(exhausted).await == 1).await;
     for roles in roles {
@@ -328,7 +431,9 @@ async fn private_addresses_are_refused_before_anything_is_sent() {
     let public = |name: &str, url: &str| endpoint(name, url, "").replace("allow_private = true\n", "");
     for url in [&receiver.url(), "http://localhost:1/"] {
         let file = EndpointFile::with(&world, &[public("shop", url)]);
-        let run = world.overdue(&["run", "--only", "webhooks", "--webhooks", file.path()]).await;
+        let run = world
+            .overdue(&["run", "--only", "webhooks", "--webhooks", file.path()])
+            .await;
         let said = String::from_utf8(run.stderr).unwrap();
         let is_refused = run.status.code() == Some(2) && said.contains("not a public address");
         assert!(is_refused && !said.contains("whsec_"), "{url}: {said}");
@@ -416,7 +521,9 @@ async fn what_has_no_id_is_sent_again_with_the_one_that_it_was_given() {
     let file = EndpointFile::with(&world, &[endpoint("shop", &receiver.url(), "")]);
     let process = start(&world, &file, &[]).await;
     let foreign = world.foreign().await;
-    foreign.publish("overdue.events", "order.closed", b"{}", BasicProperties::default()).await;
+    foreign
+        .publish("overdue.events", "order.closed", b"{}", BasicProperties::default())
+        .await;
     eventually("it was sent again", async || receiver.received().len() == 2).await;
     let sent = receiver.received();
     assert_eq!(sent[0].header("webhook-id"), sent[1].header("webhook-id"));

@@ -15,7 +15,11 @@ async fn an_authorization_is_released_only_if_all_its_orders_have_ended_unpaid()
     let cancelled = shop.checkout("cs_cancelled").await;
 
     let kept = ["pi_pending", "pi_paid", "pi_joint"];
-    assert!(kept.iter().chain(&["cs_cancelled"]).all(|trade_no| shop.ledger().authorize(trade_no)));
+    assert!(
+        kept.iter()
+            .chain(&["cs_cancelled"])
+            .all(|trade_no| shop.ledger().authorize(trade_no))
+    );
     shop.world.pay(&paid, Some("pi_paid")).await.unwrap();
     shop.world.cancel(&part).await.unwrap();
     shop.world.cancel(&cancelled).await.unwrap();
@@ -23,7 +27,8 @@ async fn an_authorization_is_released_only_if_all_its_orders_have_ended_unpaid()
 
     let process = shop.start();
     trade_becomes(&shop.simulator, "cs_cancelled", State::Closed).await;
-    shop.sweep_until(0, "payments where state = 'open' and under_way_at is null").await;
+    shop.sweep_until(0, "payments where state = 'open' and under_way_at is null")
+        .await;
 
     assert_eq!(kept.map(|trade_no| shop.state(trade_no)), [State::NotPaid; 3]);
     assert_eq!(shop.count("refunds").await, 0);
@@ -42,9 +47,15 @@ async fn an_operator_learns_of_a_race_even_if_the_response_is_lost() {
 
     let process = shop.start();
     shop.world.becomes(&id, "closed").await;
-    assert_eq!(shop.count("refunds where state = 'needs_person' and cause = 'authorization_cancelled'").await, 1);
+    assert_eq!(
+        shop.count("refunds where state = 'needs_person' and cause = 'authorization_cancelled'")
+            .await,
+        1
+    );
 
-    shop.world.execute("update refunds set state = 'succeeded', succeeded_at = now(), resolution = 'resolved'").await;
+    shop.world
+        .execute("update refunds set state = 'succeeded', succeeded_at = now(), resolution = 'resolved'")
+        .await;
     shop.finish(process).await;
 }
 

@@ -14,7 +14,9 @@ fn start_with_key(shop: &StripeShop, key: &str) -> Process {
 /// Runs a command, and checks its exit code and a part of its output.
 async fn assert_output(shop: &StripeShop, arguments: &[&str], key: &str, exit_code: i32, expected: &str) {
     let mut command = shop.world.command(arguments);
-    command.envs(shop.simulator.stripe_settings()).env("OVERDUE_STRIPE_KEY", key);
+    command
+        .envs(shop.simulator.stripe_settings())
+        .env("OVERDUE_STRIPE_KEY", key);
     let output = command.output().await.unwrap();
 
     let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
@@ -33,7 +35,14 @@ async fn a_key_of_the_other_mode_closes_nothing_and_can_be_corrected() {
 
     let process = start_with_key(&shop, STRIPE_LIVE_KEY);
     process.says("trade_missing").await;
-    assert_output(&shop, &["doctor"], STRIPE_LIVE_KEY, 1, "belongs to another account or mode").await;
+    assert_output(
+        &shop,
+        &["doctor"],
+        STRIPE_LIVE_KEY,
+        1,
+        "belongs to another account or mode",
+    )
+    .await;
     process.stop().await;
     assert_eq!(shop.count("payments where state = 'open'").await, 2);
 
@@ -51,8 +60,17 @@ async fn a_key_of_another_account_closes_nothing() {
     shop.let_a_week_pass().await;
 
     let process = start_with_key(&shop, STRIPE_OTHER_ACCOUNT_KEY);
-    process.says("orders wait because their payment gateway is unavailable").await;
-    assert_output(&shop, &["doctor"], STRIPE_OTHER_ACCOUNT_KEY, 1, "belongs to the account").await;
+    process
+        .says("orders wait because their payment gateway is unavailable")
+        .await;
+    assert_output(
+        &shop,
+        &["doctor"],
+        STRIPE_OTHER_ACCOUNT_KEY,
+        1,
+        "belongs to the account",
+    )
+    .await;
 
     assert_eq!(shop.world.status(&id).await, "pending");
     process.stop().await;
@@ -70,7 +88,9 @@ async fn after_a_change_of_account_the_one_with_the_trade_decides() {
 
     let mut command = shop.command();
     command.env("OVERDUE_STRIPE_KEY", STRIPE_LIVE_KEY);
-    command.env("OVERDUE_PREVIOUS_STRIPE_KEY", STRIPE_KEY).env("OVERDUE_PREVIOUS_STRIPE_ACCOUNT", STRIPE_ACCOUNT);
+    command
+        .env("OVERDUE_PREVIOUS_STRIPE_KEY", STRIPE_KEY)
+        .env("OVERDUE_PREVIOUS_STRIPE_ACCOUNT", STRIPE_ACCOUNT);
     command.env("OVERDUE_PREVIOUS_STRIPE_BASE_URL", shop.simulator.url());
     let process = shop.world.start_command(command);
 
@@ -85,8 +105,22 @@ async fn commands_check_the_key_and_reject_stripe_as_the_default() {
 
     assert_output(&shop, &["gateway", "check"], STRIPE_KEY, 0, "request to create refunds").await;
     assert_output(&shop, &["gateway", "check"], "pk_test_1", 2, "is a publishable key").await;
-    assert_output(&shop, &["run", "--gateway", "stripe"], STRIPE_KEY, 2, "cannot be the default").await;
-    assert_output(&shop, &["gateway", "default", "stripe"], STRIPE_KEY, 2, "cannot be the default").await;
+    assert_output(
+        &shop,
+        &["run", "--gateway", "stripe"],
+        STRIPE_KEY,
+        2,
+        "cannot be the default",
+    )
+    .await;
+    assert_output(
+        &shop,
+        &["gateway", "default", "stripe"],
+        STRIPE_KEY,
+        2,
+        "cannot be the default",
+    )
+    .await;
     shop.world.close().await;
 }
 
@@ -98,7 +132,9 @@ async fn the_database_rejects_a_missing_id_and_a_client_secret() {
     let id = shop.checkout("cs_test_a1").await;
 
     for trade_no in [None, Some("pi_1_secret_2")] {
-        let begin = sqlx::query("select overdue_begin_payment($1, 'stripe', $2)").bind(id.as_str()).bind(trade_no);
+        let begin = sqlx::query("select overdue_begin_payment($1, 'stripe', $2)")
+            .bind(id.as_str())
+            .bind(trade_no);
         let error = begin.execute(&mut *shop.world.connection().await).await.unwrap_err();
         assert!(error.to_string().contains("record its ID"), "{error}");
     }

@@ -52,9 +52,11 @@ async fn the_intent_of_a_session_is_closed_through_its_session() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_shop_may_store_any_id_of_its_payment() {
     let shop = StripeShop::open().await;
-    for (session, stored) in
-        [("cs_1", "cs_1".to_owned()), ("cs_2", stripe_intent_id("cs_2")), ("cs_3", stripe_charge_id("cs_3"))]
-    {
+    for (session, stored) in [
+        ("cs_1", "cs_1".to_owned()),
+        ("cs_2", stripe_intent_id("cs_2")),
+        ("cs_3", stripe_charge_id("cs_3")),
+    ] {
         let id = shop.checkout(session).await;
         shop.record(&id, &stripe_intent_id(session)).await;
         shop.ledger().pay(session);
@@ -76,12 +78,20 @@ async fn a_payment_is_not_decided_until_its_other_ids_are_stored() {
     shop.ledger().pay("pi_1");
     shop.world.pay(&id, Some(&stripe_charge_id("pi_1"))).await.unwrap();
 
-    shop.world.execute("alter table received_payments add constraint fault check (other_ids is null)").await;
+    shop.world
+        .execute("alter table received_payments add constraint fault check (other_ids is null)")
+        .await;
     let response = shop.notify("pi_1").await;
-    assert_eq!(shop.count("refunds").await, 0, "the charge was taken for a different payment");
+    assert_eq!(
+        shop.count("refunds").await,
+        0,
+        "the charge was taken for a different payment"
+    );
     assert!(response.is_err());
 
-    shop.world.execute("alter table received_payments drop constraint fault").await;
+    shop.world
+        .execute("alter table received_payments drop constraint fault")
+        .await;
     shop.notify("pi_1").await.unwrap();
     assert_eq!(shop.count("received_payments where outcome = 'applied'").await, 1);
     shop.world.close().await;
@@ -103,10 +113,20 @@ async fn a_wrong_amount_under_two_ids_has_one_entry_without_personal_data() {
     // The sweep may have locked the trade. Stripe repeats a rejected event.
     eventually("the event is accepted", async || shop.notify("cs_1").await.is_ok()).await;
 
-    assert_eq!(shop.count("refunds where cause = 'wrong_amount' and said is not null").await, 1);
+    assert_eq!(
+        shop.count("refunds where cause = 'wrong_amount' and said is not null")
+            .await,
+        1
+    );
     assert_eq!(shop.count("received_payments").await, 1);
     for private in ["_secret_", "Jenny", gateway_sim::STRIPE_KEY] {
-        assert_eq!(shop.count(&format!("refunds r where r::text || encode(said, 'escape') ~ '{private}'")).await, 0);
+        assert_eq!(
+            shop.count(&format!(
+                "refunds r where r::text || encode(said, 'escape') ~ '{private}'"
+            ))
+            .await,
+            0
+        );
         assert!(!process.log_text().contains(private), "{private}");
     }
     process.stop().await;
@@ -162,7 +182,10 @@ async fn an_event_of_another_system_causes_no_call_and_no_record() {
     shop.ledger().open("pi_subscription", 999, "USD");
     shop.ledger().pay("pi_subscription");
 
-    assert_eq!(shop.notify("pi_subscription").await.unwrap(), NotificationOutcome::Nothing);
+    assert_eq!(
+        shop.notify("pi_subscription").await.unwrap(),
+        NotificationOutcome::Nothing
+    );
     assert_eq!(shop.simulator.statistics().calls, 0);
     assert_eq!(shop.count("received_payments").await, 0);
     shop.world.close().await;

@@ -42,7 +42,9 @@ async fn a_failure_after_the_success_is_found_without_an_event() {
     fail_refund(&shop);
     eventually("the refund needs an operator", async || {
         shop.world.execute("update refunds set next_attempt_at = now()").await;
-        shop.count("refunds where state = 'needs_person' and obstacle = 'refund_reversed'").await == 1
+        shop.count("refunds where state = 'needs_person' and obstacle = 'refund_reversed'")
+            .await
+            == 1
     })
     .await;
 
@@ -59,9 +61,15 @@ async fn an_event_reports_a_failure_after_the_success() {
     process.stop().await;
 
     let refund_no = fail_refund(&shop);
-    shop.deliver(shop.simulator.stripe_refund_notification(&refund_no)).await.unwrap();
+    shop.deliver(shop.simulator.stripe_refund_notification(&refund_no))
+        .await
+        .unwrap();
 
-    assert_eq!(shop.count("refunds where state = 'needs_person' and obstacle = 'refund_reversed'").await, 1);
+    assert_eq!(
+        shop.count("refunds where state = 'needs_person' and obstacle = 'refund_reversed'")
+            .await,
+        1
+    );
     shop.world.close().await;
 }
 

@@ -18,7 +18,10 @@ impl StripeShop {
     pub(super) async fn open() -> Self {
         let world = World::new().await;
         world.stock("tea", 100).await;
-        Self { world, simulator: simulator().await }
+        Self {
+            world,
+            simulator: simulator().await,
+        }
     }
 
     pub(super) fn ledger(&self) -> &Ledger {
@@ -53,7 +56,9 @@ impl StripeShop {
     }
 
     pub(super) async fn record(&self, id: &OrderId, trade_no: &str) {
-        self.world.execute(&format!("select overdue_begin_payment('{id}', 'stripe', '{trade_no}')")).await;
+        self.world
+            .execute(&format!("select overdue_begin_payment('{id}', 'stripe', '{trade_no}')"))
+            .await;
     }
 
     /// Makes all orders and trades a week old, and the orders overdue.
@@ -69,7 +74,10 @@ impl StripeShop {
     }
 
     pub(super) async fn wait_for_rows(&self, count: i64, rows: &str) {
-        eventually(&format!("{count} rows are in {rows}"), async || self.count(rows).await == count).await;
+        eventually(&format!("{count} rows are in {rows}"), async || {
+            self.count(rows).await == count
+        })
+        .await;
     }
 
     /// As `wait_for_rows`, while skipping the pauses between the sweep's queries.
@@ -92,7 +100,10 @@ impl StripeShop {
         &self,
         (headers, body): (HeaderMap, Vec<u8>),
     ) -> Result<NotificationOutcome, NotificationError> {
-        self.world.notifications(&gateways(&self.simulator, impatient())).take("stripe", &headers, &body).await
+        self.world
+            .notifications(&gateways(&self.simulator, impatient()))
+            .take("stripe", &headers, &body)
+            .await
     }
 
     /// Stops the program, and checks the audit.

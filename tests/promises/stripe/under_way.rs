@@ -51,9 +51,16 @@ async fn neither_the_sweep_nor_a_read_repeats_the_query_for_hours() {
     let (shop, id) = waiting_for_debit().await;
     let store = shop.world.store();
 
-    let page = PageRequest { grace: Duration::ZERO, after: None, orders_max: 10 };
+    let page = PageRequest {
+        grace: Duration::ZERO,
+        after: None,
+        orders_max: 10,
+    };
     assert_eq!(store.overdue(&page).await.unwrap().unwrap().ids, []);
-    assert_eq!(shop.count("payments where ask_at > now() + interval '5 hours'").await, 1);
+    assert_eq!(
+        shop.count("payments where ask_at > now() + interval '5 hours'").await,
+        1
+    );
 
     let gateways = gateways(&shop.simulator, impatient());
     let reads = PassiveClose::new(&SharedStore::new(store), &gateways, CancellationToken::new());
@@ -71,7 +78,9 @@ async fn a_waiting_order_raises_an_alarm_only_if_its_last_report_is_old() {
     shop.world.audit().await;
     assert_eq!(store::orders_unclear_at_gateway(&client).await.unwrap(), 0);
 
-    shop.world.execute("update payments set under_way_at = now() - interval '1 day'").await;
+    shop.world
+        .execute("update payments set under_way_at = now() - interval '1 day'")
+        .await;
     assert_eq!(store::orders_unclear_at_gateway(&client).await.unwrap(), 1);
     shop.world.close().await;
 }
@@ -92,7 +101,9 @@ async fn orders_in_a_service_wait_too() {
     let service = ShopService::default();
     for id in ["unpaid", "debit"] {
         service.order(id, 3600);
-        service.change(id, |order| order.payment = json!({ "gateway": "stripe", "trade_no": format!("cs_{id}") }));
+        service.change(id, |order| {
+            order.payment = json!({ "gateway": "stripe", "trade_no": format!("cs_{id}") })
+        });
         shop.ledger().open(&format!("cs_{id}"), 1999, "CNY");
     }
     shop.ledger().begin_debit("cs_debit");
@@ -101,7 +112,9 @@ async fn orders_in_a_service_wait_too() {
     let process = shop.world.start_command(with_service(shop.command(), &server));
     process.says("sweeping as the leader").await;
     for id in ["unpaid", "debit"] {
-        service.change(id, |order| order.payment_deadline = OffsetDateTime::now_utc() + Duration::from_secs(1));
+        service.change(id, |order| {
+            order.payment_deadline = OffsetDateTime::now_utc() + Duration::from_secs(1)
+        });
     }
 
     shop.wait_for_rows(1, "payments where under_way_at is not null").await;
@@ -124,15 +137,22 @@ async fn a_watch_reports_no_problem_and_releases_nothing() {
     let mut command = shop.command();
     command.arg("--watch");
     let process = shop.world.start_command(command);
-    shop.wait_for_rows(2, "watched_orders where under_way_at is not null").await;
+    shop.wait_for_rows(2, "watched_orders where under_way_at is not null")
+        .await;
 
     shop.ledger().pay("pi_debit");
     let charge = stripe_charge_id("pi_debit");
     let pay = format!("update orders set status = 'paid', paid_at = now(), transaction_id = '{charge}'");
     shop.world.execute(&format!("{pay} where id = '{debit}'")).await;
-    shop.wait_for_rows(1, "watched_orders where transaction_id = 'pi_debit'").await;
+    shop.wait_for_rows(1, "watched_orders where transaction_id = 'pi_debit'")
+        .await;
 
-    assert!(WatchReport::of(shop.world.command(&["watch"])).await.ids("would_park").is_empty());
+    assert!(
+        WatchReport::of(shop.world.command(&["watch"]))
+            .await
+            .ids("would_park")
+            .is_empty()
+    );
     assert!(shop.ledger().pay("pi_hold"), "the authorization can still be captured");
     process.stop().await;
     shop.world.close().await;

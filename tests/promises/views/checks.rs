@@ -25,12 +25,25 @@ async fn the_watch_finds_a_failing_trigger_of_the_shop_and_changes_nothing() {
     let before = world.digests().await;
 
     let obstacles = report(&world).await.obstacles();
-    assert!(obstacles.contains("shop.record()") && obstacles.contains("search_path"), "{obstacles}");
+    assert!(
+        obstacles.contains("shop.record()") && obstacles.contains("search_path"),
+        "{obstacles}"
+    );
 
-    world.execute("alter function shop.record() set search_path = shop, pg_temp").await;
+    world
+        .execute("alter function shop.record() set search_path = shop, pg_temp")
+        .await;
     let report = report(&world).await;
-    assert!(report.0["verified"].to_string().contains("ended the order A and moved its items"), "{report:#?}");
-    assert!(report.0["not_verified"].to_string().contains("stock on hand"), "{report:#?}");
+    assert!(
+        report.0["verified"]
+            .to_string()
+            .contains("ended the order A and moved its items"),
+        "{report:#?}"
+    );
+    assert!(
+        report.0["not_verified"].to_string().contains("stock on hand"),
+        "{report:#?}"
+    );
     assert_eq!(world.digests().await, before);
     world.close().await;
 }
@@ -59,14 +72,20 @@ async fn a_close_that_cannot_be_tried_is_not_verified() {
     let roles = DatabaseRoles::create(&world).await;
     let assert_not_verified = async |role: &str, reason: &str| {
         let evidence = store::try_closing(&roles.client(role, Purpose::Shop)).await.unwrap();
-        assert!(evidence.failed.is_empty() && format!("{:?}", evidence.not_verified).contains(reason), "{evidence:?}");
+        assert!(
+            evidence.failed.is_empty() && format!("{:?}", evidence.not_verified).contains(reason),
+            "{evidence:?}"
+        );
     };
 
     assert_not_verified("operator", "cannot update").await;
     assert_not_verified("console", "cannot update").await;
 
     let mut checkout = world.pool.begin().await.unwrap();
-    sqlx::query("select from shop.inventory for update").execute(&mut *checkout).await.unwrap();
+    sqlx::query("select from shop.inventory for update")
+        .execute(&mut *checkout)
+        .await
+        .unwrap();
     assert_not_verified("worker", "rows are locked").await;
     checkout.rollback().await.unwrap();
 
@@ -89,12 +108,21 @@ async fn shops_with_another_stock_model_are_sent_to_the_shop_file() {
     world.execute("update shop.orders set status = 'paid'").await;
     let evidence = store::view_assumptions(&client).await.unwrap();
     assert!(evidence.failed[0].advice.contains("docs/shop-file.md"), "{evidence:?}");
-    assert!(evidence.not_verified.iter().any(|finding| finding.object == "orders.paid_at"), "{evidence:?}");
+    assert!(
+        evidence
+            .not_verified
+            .iter()
+            .any(|finding| finding.object == "orders.paid_at"),
+        "{evidence:?}"
+    );
 
     let computed = "drop view inventory;
         create view inventory as select sku_id, available - reserved as available, reserved from shop.inventory";
     world.execute(computed).await;
     let advice = store::view_findings(&client).await.unwrap().remove(0).advice;
-    assert!(advice.contains("docs/shop-file.md") && !advice.contains("plain column"), "{advice}");
+    assert!(
+        advice.contains("docs/shop-file.md") && !advice.contains("plain column"),
+        "{advice}"
+    );
     world.close().await;
 }

@@ -8,10 +8,17 @@ async fn stock_returns_through_the_trigger_of_the_manual_after_a_migration() {
     let blocks = |heading| code_blocks(&section("docs/own-tables.md", heading), "sql");
     let example = blocks("Example");
     let mut world = World::without_broker().await;
-    world.execute(&format!("drop schema public cascade; create schema public; {}", example[0])).await;
+    world
+        .execute(&format!(
+            "drop schema public cascade; create schema public; {}",
+            example[0]
+        ))
+        .await;
     world.database_url = world.database_url_in("timeouts");
     assert!(world.overdue(&["migrate"]).await.status.success());
-    world.execute(&format!("{} {}", example[1].replace(" concurrently", ""), example[2])).await;
+    world
+        .execute(&format!("{} {}", example[1].replace(" concurrently", ""), example[2]))
+        .await;
 
     let own_trigger = "create table history (sku text);
         create function record_stock_change() returns trigger language plpgsql as $$ begin
@@ -24,6 +31,11 @@ async fn stock_returns_through_the_trigger_of_the_manual_after_a_migration() {
 
     let cancelled = world.overdue(&["order", "cancel", "1"]).await;
     assert!(cancelled.status.success(), "{cancelled:?}");
-    assert_eq!(world.number("select count(*) from stock, history where available = 10 and reserved = 0").await, 1);
+    assert_eq!(
+        world
+            .number("select count(*) from stock, history where available = 10 and reserved = 0")
+            .await,
+        1
+    );
     world.close().await;
 }

@@ -70,10 +70,15 @@ async fn racing<T>(world: &World, update: &str, change: impl Future<Output = T>)
 
 /// Makes the order due and closes it. Like a worker, it retries after a lock or statement timeout.
 async fn close(world: &World) -> Result<(), StoreError> {
-    world.execute("update shop.orders set payment_deadline = now() - interval '1 minute'").await;
+    world
+        .execute("update shop.orders set payment_deadline = now() - interval '1 minute'")
+        .await;
 
     loop {
-        let reply = world.store().close_due(&[order()], &Actor::on_timeout("worker"), None).await;
+        let reply = world
+            .store()
+            .close_due(&[order()], &Actor::on_timeout("worker"), None)
+            .await;
         match reply.map(|mut reply| reply.items.remove(&order())) {
             Ok(Some(ItemReply::Locked(_))) | Err(StoreError::Slow(_)) => {}
             result => return result.map(drop),
@@ -83,13 +88,21 @@ async fn close(world: &World) -> Result<(), StoreError> {
 
 /// Records a payment of the order that a gateway has confirmed, with the same retries.
 async fn record_payment(world: &World, trade: &str) -> Result<PaymentOutcome, StoreError> {
-    let amount = Money { minor: 1999, currency: "CNY".to_owned() };
+    let amount = Money {
+        minor: 1999,
+        currency: "CNY".to_owned(),
+    };
     let paid_at = Some(OffsetDateTime::now_utc());
     let payments = [Payment {
         id: order(),
         gateway: "wechat".to_owned(),
         trade_no: trade.to_owned(),
-        receipt: Receipt { transaction_id: trade.to_owned(), paid_at, amount, combined: false },
+        receipt: Receipt {
+            transaction_id: trade.to_owned(),
+            paid_at,
+            amount,
+            combined: false,
+        },
         refund_no: format!("overdue-{trade}"),
     }];
 

@@ -23,8 +23,12 @@ async fn a_concurrent_change_of_the_status_wins() {
     let paid = racing(&world, &set("closed"), world.pay(&id, None)).await;
     assert!(matches!(paid, Err(NotPending { .. })), "{paid:?}");
 
-    let reopened =
-        racing(&world, &set("paid"), shop::reopen(&mut *world.connection().await, &id, DAY, "test", None)).await;
+    let reopened = racing(
+        &world,
+        &set("paid"),
+        shop::reopen(&mut *world.connection().await, &id, DAY, "test", None),
+    )
+    .await;
     assert!(matches!(reopened, Err(NotClosed { .. })), "{reopened:?}");
 
     assert_eq!(world.shelf("tea").await, (98, 2));
@@ -36,7 +40,9 @@ async fn a_deadline_is_confirmed_only_as_it_was_stored() {
     let (world, id) = (shop_with_views().await, order());
     let tomorrow = OffsetDateTime::now_utc().replace_nanosecond(0).unwrap() + DAY;
     let with_fraction = Deadline::at(tomorrow + Duration::from_millis(300));
-    let rounded = shop::extend(&mut *world.connection().await, &id, with_fraction, "test", None).await.unwrap();
+    let rounded = shop::extend(&mut *world.connection().await, &id, with_fraction, "test", None)
+        .await
+        .unwrap();
     assert_eq!(rounded.instant(), tomorrow);
 
     set_trigger(&world, "orders", "status = new.status where id = old.id").await;
@@ -68,11 +74,19 @@ async fn without_payment_details_the_only_payment_is_accepted_and_a_second_needs
     let world = shop_with_views().await;
     world.execute("update shop.orders set status = 'paid'").await;
 
-    assert_eq!(record_payment(&world, "first").await, Ok(PaymentOutcome::AlreadyRecorded));
+    assert_eq!(
+        record_payment(&world, "first").await,
+        Ok(PaymentOutcome::AlreadyRecorded)
+    );
     assert_eq!(world.number("select count(*) from refunds").await, 0);
 
     assert_eq!(record_payment(&world, "second").await, Ok(PaymentOutcome::Disputed));
-    assert_eq!(world.number("select count(*) from refunds where state <> 'needs_person'").await, 0);
+    assert_eq!(
+        world
+            .number("select count(*) from refunds where state <> 'needs_person'")
+            .await,
+        0
+    );
     world.close().await;
 }
 
@@ -81,14 +95,23 @@ async fn without_a_time_of_payment_only_an_order_that_overdue_has_closed_is_refu
     for (ended_by_shop, refunds) in [(Some("cancelled"), 0), (Some("closed"), 0), (None, 1)] {
         let world = shop_with_views().await;
         match ended_by_shop {
-            Some(status) => world.execute(&format!("update shop.orders set status = '{status}'")).await,
+            Some(status) => {
+                world
+                    .execute(&format!("update shop.orders set status = '{status}'"))
+                    .await
+            }
             None => close(&world).await.unwrap(),
         }
 
         record_payment(&world, "first").await.unwrap();
 
         assert_eq!(world.number("select count(*) from refunds").await, 1);
-        assert_eq!(world.number("select count(*) from refunds where state <> 'needs_person'").await, refunds);
+        assert_eq!(
+            world
+                .number("select count(*) from refunds where state <> 'needs_person'")
+                .await,
+            refunds
+        );
         world.close().await;
     }
 }

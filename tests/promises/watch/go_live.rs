@@ -23,11 +23,17 @@ async fn start(world: &World, settings: &[&str]) -> Process {
 }
 
 async fn is_watching(world: &World) -> bool {
-    world.number("select count(*) from watch_mode where ended_at is null").await == 1
+    world
+        .number("select count(*) from watch_mode where ended_at is null")
+        .await
+        == 1
 }
 
 async fn wait_for_heartbeats(world: &World, count: i64) {
-    eventually("heartbeats", async || world.number("select count(*) from processes").await == count).await;
+    eventually("heartbeats", async || {
+        world.number("select count(*) from processes").await == count
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -47,9 +53,20 @@ async fn only_go_live_ends_a_stored_watch_and_running_processes_then_close() {
 
     wait_for_heartbeats(&world, 2).await;
     let text = run(&world, &["go-live"], 0).await;
-    assert!(text.contains("1 order that came due in the last hour would close at once\n    due\n"), "{text}");
+    assert!(
+        text.contains("1 order that came due in the last hour would close at once\n    due\n"),
+        "{text}"
+    );
     world.becomes(&"due".parse().unwrap(), "closed").await;
-    assert!(reqwest::get(&metrics).await.unwrap().text().await.unwrap().contains("overdue_watching 0"));
+    assert!(
+        reqwest::get(&metrics)
+            .await
+            .unwrap()
+            .text()
+            .await
+            .unwrap()
+            .contains("overdue_watching 0")
+    );
     assert!(run(&world, &["go-live"], 0).await.contains("live already"));
 
     tokio::join!(sweep.stop(), worker.stop());
@@ -85,12 +102,23 @@ async fn blockers_keep_the_watch_unless_an_operator_forces_its_end() {
     world.stock("tea", 10).await;
     let roles = DatabaseRoles::create(&world).await;
     let as_role = async |role: &str, arguments: &[&str]| {
-        world.command(arguments).env("OVERDUE_DATABASE_URL", roles.url(role)).output().await.unwrap().status.code()
+        world
+            .command(arguments)
+            .env("OVERDUE_DATABASE_URL", roles.url(role))
+            .output()
+            .await
+            .unwrap()
+            .status
+            .code()
     };
     assert_eq!(as_role("relay", &["watch", "start"]).await, Some(3));
     assert_eq!(as_role("operator", &["watch", "start"]).await, Some(0));
 
-    assert!(run(&world, &["go-live"], 1).await.contains("has not seen an order that it would close"));
+    assert!(
+        run(&world, &["go-live"], 1)
+            .await
+            .contains("has not seen an order that it would close")
+    );
     assert!(is_watching(&world).await);
 
     assert_eq!(as_role("operator", &["go-live", "--force"]).await, Some(0));
@@ -150,7 +178,10 @@ async fn the_report_of_an_earlier_watch_stays_available() {
 
     run(&world, &["watch", "start"], 0).await;
     assert!(report(&world).await.has("would_close", &[]));
-    assert_eq!(WatchReport::of(world.command(&["watch", "--number", "1"])).await.0, first.0);
+    assert_eq!(
+        WatchReport::of(world.command(&["watch", "--number", "1"])).await.0,
+        first.0
+    );
     assert!(run(&world, &["watch", "--number", "3"], 1).await.contains("no watch 3"));
     world.close().await;
 }

@@ -31,8 +31,14 @@ async fn random_orders(world: &World, simulator: &Simulator) -> Expected {
     let (mut random, mut expected, mut rows) = (fastrand::Rng::with_seed(seed), Expected::default(), Vec::new());
     for number in 0..ORDERS {
         let id = format!("order_{number}");
-        let status = random.choice(["pending", "pending", "pending", "paid", "cancelled", "closed"]).unwrap();
-        let gateway = if random.u8(..20) == 0 { random.choice(["wechat", "alipay", "http"]).unwrap() } else { "none" };
+        let status = random
+            .choice(["pending", "pending", "pending", "paid", "cancelled", "closed"])
+            .unwrap();
+        let gateway = if random.u8(..20) == 0 {
+            random.choice(["wechat", "alipay", "http"]).unwrap()
+        } else {
+            "none"
+        };
         // One trade in four has not reached its gateway.
         let exists = gateway != "none" && random.u8(..4) > 0;
         if exists {
@@ -48,7 +54,9 @@ async fn random_orders(world: &World, simulator: &Simulator) -> Expected {
             _ => {}
         }
         let (due_in_s, sku, quantity) = (random.i32(-600..5), random.u8(..20), random.u8(1..4));
-        rows.push(format!("('{id}', '{status}', {due_in_s}, '{gateway}', {has_message}, 'sku-{sku}', {quantity})"));
+        rows.push(format!(
+            "('{id}', '{status}', {due_in_s}, '{gateway}', {has_message}, 'sku-{sku}', {quantity})"
+        ));
     }
     let rows = rows.join(", ");
     let statements = format!(
@@ -70,7 +78,9 @@ async fn random_orders(world: &World, simulator: &Simulator) -> Expected {
 /// Returns all that the gateways have, but for the number of queries.
 fn ledger(simulator: &Simulator) -> String {
     let trades = simulator.ledger().trades().into_iter();
-    let trades: Vec<_> = trades.map(|(no, trade)| (no, trade.state, trade.calls[1], trade.calls[2])).collect();
+    let trades: Vec<_> = trades
+        .map(|(no, trade)| (no, trade.state, trade.calls[1], trade.calls[2]))
+        .collect();
     format!("{trades:?} {:?}", simulator.ledger().refunds())
 }
 
@@ -87,7 +97,10 @@ async fn ten_thousand_random_orders_and_their_trades_stay_as_they_are() {
         "select (select count(*) from outbox) + count(*) from orders o left join watched_orders w on w.order_id = o.id
                 where w.status is distinct from o.status or o.status = 'pending' and w.decision is null
                    or o.status <> 'pending' and w.next_query_at < now() + interval '5 minutes'";
-    until_none_is_left("orders that the watch has yet to see", async || world.number(left).await.unsigned_abs()).await;
+    until_none_is_left("orders that the watch has yet to see", async || {
+        world.number(left).await.unsigned_abs()
+    })
+    .await;
 
     let report = report(&world).await;
     assert_eq!(report.ids("would_close"), expected.unpaid);
@@ -97,7 +110,10 @@ async fn ten_thousand_random_orders_and_their_trades_stay_as_they_are() {
     ended.sort();
     assert_eq!(ended, Vec::from_iter(expected.closed_although_paid.clone()));
     let pending = expected.unpaid.len() + expected.paid_at_gateway.len();
-    assert_eq!([&report.0["pending"]["seen"], &report.0["pending"]["in_shop"]], [pending; 2]);
+    assert_eq!(
+        [&report.0["pending"]["seen"], &report.0["pending"]["in_shop"]],
+        [pending; 2]
+    );
     process.stop().await;
     assert_eq!(world.digests().await, tables);
     assert_eq!(ledger(&simulator), trades);
@@ -108,7 +124,11 @@ async fn ten_thousand_random_orders_and_their_trades_stay_as_they_are() {
     until_none_is_left("pending orders", async || world.number(pending).await.unsigned_abs()).await;
     for (status, expected) in [("closed", &expected.unpaid), ("paid", &expected.paid_at_gateway)] {
         let find = "select order_id from order_log where from_status = 'pending' and to_status = $1";
-        let found: Vec<String> = sqlx::query_scalar(find).bind(status).fetch_all(&world.pool).await.unwrap();
+        let found: Vec<String> = sqlx::query_scalar(find)
+            .bind(status)
+            .fetch_all(&world.pool)
+            .await
+            .unwrap();
         assert_eq!(&found.into_iter().collect::<BTreeSet<_>>(), expected, "{status}");
     }
     process.kill().await;
@@ -142,7 +162,11 @@ async fn api_console_commands_and_repairs_change_nothing_while_timers_go_on() {
         problem(&answer, 503, "watching");
     }
     let (headers, body) = simulator.notification(&due);
-    let notified = api.client.post(format!("{}/payments/wechat/notify", api.base)).headers(headers).body(body);
+    let notified = api
+        .client
+        .post(format!("{}/payments/wechat/notify", api.base))
+        .headers(headers)
+        .body(body);
     assert_eq!(notified.send().await.unwrap().status(), 503);
 
     for (action, form) in [
@@ -152,7 +176,10 @@ async fn api_console_commands_and_repairs_change_nothing_while_timers_go_on() {
         ("refund-retry", vec![("refund_no", "overdue-1")]),
     ] {
         let page = stage.done(action, &form).await;
-        assert!(page.contains("changes no order, stock, payment or refund"), "{action}: {page}");
+        assert!(
+            page.contains("changes no order, stock, payment or refund"),
+            "{action}: {page}"
+        );
     }
     for command in [
         "order create new --item tea=1".to_owned(),
@@ -165,15 +192,24 @@ async fn api_console_commands_and_repairs_change_nothing_while_timers_go_on() {
     ] {
         let output = world.overdue(&command.split(' ').collect::<Vec<_>>()).await;
         let errors = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.code() == Some(1) && errors.contains(store::WATCHING), "{command}: {errors}");
+        assert!(
+            output.status.code() == Some(1) && errors.contains(store::WATCHING),
+            "{command}: {errors}"
+        );
     }
 
     let foreign = world.foreign().await;
     foreign.subscribe("listener", "#").await;
-    world.execute("select overdue_arm('review', 'A-1', now() + interval '3 seconds')").await;
+    world
+        .execute("select overdue_arm('review', 'A-1', now() + interval '3 seconds')")
+        .await;
     assert!(String::from_utf8_lossy(&foreign.take("listener", 1).await[0].body).contains("timer.review"));
     assert_eq!(world.digests().await, before);
-    assert!(!stage.process.log_text().contains("cannot settle the stock"), "{}", stage.process.log_text());
+    assert!(
+        !stage.process.log_text().contains("cannot settle the stock"),
+        "{}",
+        stage.process.log_text()
+    );
     stage.end().await;
     api.process.kill().await;
     world.close().await;
@@ -192,7 +228,9 @@ async fn close_and_revive(world: &World, revived: &OrderId, deleted: &OrderId) {
         ))
         .await;
     assert_eq!(
-        world.number("select (select count(*) from unreserved_orders) + (select count(*) from freed_stock)").await,
+        world
+            .number("select (select count(*) from unreserved_orders) + (select count(*) from freed_stock)")
+            .await,
         2
     );
 }
@@ -203,25 +241,54 @@ async fn the_database_refuses_every_process_that_still_closes_but_not_the_shop()
     let world = World::new().await;
     world.stock("tea", 10).await;
     let order = world.overdue_order("tea").await;
-    assert!(store::switch_mode(&world.client(1, Purpose::Shop), Mode::Watching, store::SILENT_AFTER).await.unwrap());
-    let refusal = world.store().close_due(&[order.id], &Actor::on_timeout("worker"), None).await.unwrap_err();
+    assert!(
+        store::switch_mode(&world.client(1, Purpose::Shop), Mode::Watching, store::SILENT_AFTER)
+            .await
+            .unwrap()
+    );
+    let refusal = world
+        .store()
+        .close_due(&[order.id], &Actor::on_timeout("worker"), None)
+        .await
+        .unwrap_err();
     assert_eq!(refusal, StoreError::Misconfigured(store::WATCHING.to_owned()));
 
     // Sessions in which `aa13692` and `2ad2fce` settle orders.
     let mut old = sqlx::PgConnection::connect(&world.database_url).await.unwrap();
     let settings = "set enable_material = off; set enable_mergejoin = off; set lock_timeout = 300";
     sqlx::raw_sql(settings).execute(&mut old).await.unwrap();
-    for table in ["orders", "order_items", "inventory", "payments", "refunds", "order_log", "idempotency_keys"] {
-        let refusal = sqlx::raw_sql(AssertSqlSafe(format!("delete from {table}"))).execute(&mut old).await.unwrap_err();
+    for table in [
+        "orders",
+        "order_items",
+        "inventory",
+        "payments",
+        "refunds",
+        "order_log",
+        "idempotency_keys",
+    ] {
+        let refusal = sqlx::raw_sql(AssertSqlSafe(format!("delete from {table}")))
+            .execute(&mut old)
+            .await
+            .unwrap_err();
         assert_eq!(refusal.as_database_error().unwrap().code().unwrap(), "OV007", "{table}");
     }
     // Older programs do not start, even after another migration.
     assert!(world.overdue(&["migrate"]).await.status.success());
-    assert_eq!(world.number("select max(oldest_program) from overdue_migrations").await, 29);
+    assert_eq!(
+        world.number("select max(oldest_program) from overdue_migrations").await,
+        29
+    );
 
     insert_order(&world, "of-the-shop", "1 hour").await;
-    assert!(store::switch_mode(&world.client(1, Purpose::Shop), Mode::Closing, store::SILENT_AFTER).await.unwrap());
-    assert_eq!(world.number("select max(oldest_program) from overdue_migrations").await, 18);
+    assert!(
+        store::switch_mode(&world.client(1, Purpose::Shop), Mode::Closing, store::SILENT_AFTER)
+            .await
+            .unwrap()
+    );
+    assert_eq!(
+        world.number("select max(oldest_program) from overdue_migrations").await,
+        18
+    );
     old.close().await.unwrap();
     world.close().await;
 }

@@ -23,7 +23,10 @@ async fn watching(world: &World, settings: &[&str]) -> Process {
 
 async fn has_listed(world: &World) {
     let listed = "select count(*) from watch_mode where listed_at is not null and ended_at is null";
-    tests::eventually("the watch has listed the pending orders", async || world.number(listed).await == 1).await;
+    tests::eventually("the watch has listed the pending orders", async || {
+        world.number(listed).await == 1
+    })
+    .await;
 }
 
 async fn report(world: &World) -> WatchReport {

@@ -12,34 +12,60 @@ use crate::rights::DatabaseRoles;
 #[tokio::test(flavor = "multi_thread")]
 async fn views_are_watched_by_users_who_may_only_read_them() {
     let world = world_over("bigint").await;
-    world.execute("create index on shop.orders (state, (pay_until at time zone 'UTC'), (no::text))").await;
+    world
+        .execute("create index on shop.orders (state, (pay_until at time zone 'UTC'), (no::text))")
+        .await;
     let roles = DatabaseRoles::create(&world).await;
     let worker = format!("{}_worker", world.vhost);
-    world.execute(&format!("revoke update on orders, inventory from {worker}")).await;
-    let [unpaid, closed, later] =
-        [order(&world, "1", -60).await, order(&world, "2", -60).await, order(&world, "3", 3600).await];
+    world
+        .execute(&format!("revoke update on orders, inventory from {worker}"))
+        .await;
+    let [unpaid, closed, later] = [
+        order(&world, "1", -60).await,
+        order(&world, "2", -60).await,
+        order(&world, "3", 3600).await,
+    ];
     let before = world.digests().await;
     let start = |role, only, mode| roles.start(role, &[&["run", "--only", only, mode], &SWEEPING[..]].concat());
-    let processes = [start("worker", "worker,sweep", "--watch"), start("relay", "relay", "--watch")];
+    let processes = [
+        start("worker", "worker,sweep", "--watch"),
+        start("relay", "relay", "--watch"),
+    ];
     has_recorded(&world, 2, "decision = 'close'").await;
     has_recorded(&world, 3, "has_timeout").await;
     for command in [&["stock", "add", "tea", "1"][..], &["order", "cancel", later.as_str()]] {
         let output = world.overdue(command).await;
-        assert!(String::from_utf8_lossy(&output.stderr).contains(store::WATCHING), "{output:?}");
+        assert!(
+            String::from_utf8_lossy(&output.stderr).contains(store::WATCHING),
+            "{output:?}"
+        );
     }
     let mut command = world.command(&["watch"]);
     command.env("OVERDUE_DATABASE_URL", roles.url("operator"));
     let report = WatchReport::of(command).await;
-    assert!(report.has("would_close", &[unpaid.as_str(), closed.as_str()]), "{report:#?}");
-    assert!(report.obstacles().contains("cannot close orders: permission denied"), "{}", report.obstacles());
+    assert!(
+        report.has("would_close", &[unpaid.as_str(), closed.as_str()]),
+        "{report:#?}"
+    );
+    assert!(
+        report.obstacles().contains("cannot close orders: permission denied"),
+        "{}",
+        report.obstacles()
+    );
     assert_eq!(report.0["stock"]["changes"][0]["change"], "87 -> 88");
     assert_eq!(world.digests().await, before);
 
     // A job that stores no time of its close.
-    world.execute("update shop.orders set state = 'closed' where no = 2").await;
-    world.execute("update shop.stock set available = available + 1, reserved = reserved - 1").await;
+    world
+        .execute("update shop.orders set state = 'closed' where no = 2")
+        .await;
+    world
+        .execute("update shop.stock set available = available + 1, reserved = reserved - 1")
+        .await;
     has_recorded(&world, 1, "status = 'closed' and ended_at > decided_at").await;
-    world.execute(&format!("grant update on orders, inventory to {worker}")).await;
+    world
+        .execute(&format!("grant update on orders, inventory to {worker}"))
+        .await;
     let problems = "select count(closing_problem) from watch_mode";
     eventually("the rights are found", async || world.number(problems).await == 0).await;
     for process in processes {
@@ -65,9 +91,13 @@ async fn a_service_is_only_read_and_its_orders_get_no_rows_until_the_switch() {
         world.start_command(command)
     };
     // Orders without a reported payment are paid at the default gateway under their ID.
-    for (id, due_in_s) in
-        [("unpaid-1", -1), ("missed-1", -1), ("closed-1", -1), ("old-order", -7200), ("later-1", 3600)]
-    {
+    for (id, due_in_s) in [
+        ("unpaid-1", -1),
+        ("missed-1", -1),
+        ("closed-1", -1),
+        ("old-order", -7200),
+        ("later-1", 3600),
+    ] {
         shop.order(id, due_in_s);
         simulator.ledger().open(id, 1999, "CNY");
     }
@@ -102,7 +132,9 @@ async fn a_service_is_only_read_and_its_orders_get_no_rows_until_the_switch() {
     assert_eq!(world.digests().await, before);
 
     let process = start("--watch=false");
-    process.says("1 orders were due in the last hour and close at once; 1 are older").await;
+    process
+        .says("1 orders were due in the last hour and close at once; 1 are older")
+        .await;
     let ended = || (shop.status("unpaid-1"), shop.status("missed-1")) == ("closed".to_owned(), "paid".to_owned());
     eventually("both are settled", async || ended()).await;
     eventually("the old one is held", async || {
@@ -111,12 +143,28 @@ async fn a_service_is_only_read_and_its_orders_get_no_rows_until_the_switch() {
     .await;
     // A round requests two pages. Only the orders that have just ended may still be loaded.
     let (lists, loads) = (shop.calls("/orders/overdue"), shop.calls("/orders/load"));
-    eventually("twenty rounds pass", async || shop.calls("/orders/overdue") > lists + 40).await;
-    assert!(shop.calls("/orders/load") < loads + 15, "the held order is loaded in every round");
-    assert_eq!(world.overdue(&["order", "close-old", "--without-stock"]).await.status.code(), Some(2));
+    eventually("twenty rounds pass", async || {
+        shop.calls("/orders/overdue") > lists + 40
+    })
+    .await;
+    assert!(
+        shop.calls("/orders/load") < loads + 15,
+        "the held order is loaded in every round"
+    );
+    assert_eq!(
+        world
+            .overdue(&["order", "close-old", "--without-stock"])
+            .await
+            .status
+            .code(),
+        Some(2)
+    );
     assert_eq!(shop.status("old-order"), "pending");
     let output = world.overdue(&["order", "close-old"]).await;
-    assert!(String::from_utf8_lossy(&output.stdout).contains("close 1 orders"), "{output:?}");
+    assert!(
+        String::from_utf8_lossy(&output.stdout).contains("close 1 orders"),
+        "{output:?}"
+    );
     eventually("the old one closes", async || shop.status("old-order") == "closed").await;
     assert_eq!(shop.status("later-1"), "pending");
     process.stop().await;
@@ -133,8 +181,15 @@ async fn orders_of_a_service_that_lists_none_close_at_the_switch_although_their_
     world.foreign().await.due_now(b"due").await;
     has_recorded(&world, 1, "decision = 'close' and has_timeout").await;
     let report = WatchReport::of(with_service(world.command(&["watch"]), &server)).await;
-    assert_eq!((&report.0["pending"]["in_shop"], &report.0["pending"]["close_at_once"]), (&json!(null), &json!(1)));
-    assert!(report.obstacles().contains("cannot list overdue orders"), "{}", report.obstacles());
+    assert_eq!(
+        (&report.0["pending"]["in_shop"], &report.0["pending"]["close_at_once"]),
+        (&json!(null), &json!(1))
+    );
+    assert!(
+        report.obstacles().contains("cannot list overdue orders"),
+        "{}",
+        report.obstacles()
+    );
     process.stop().await;
 
     let process = world.start_command(with_service(world.command(&["run"]), &server));

@@ -14,7 +14,10 @@ use crate::console::stage::Stage;
 /// Returns the exit code and the text of `overdue watch`.
 async fn text(world: &World) -> (Option<i32>, String) {
     let output = world.overdue(&["watch"]).await;
-    (output.status.code(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
+    (
+        output.status.code(),
+        String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned(),
+    )
 }
 
 /// Starts a watch that queries the simulated gateways, and waits until it has listed the pending orders.
@@ -37,16 +40,24 @@ async fn each_difference_to_the_shops_job_is_reported_with_its_order() {
     }
     let [closed, forgotten, closed_paid, paid_late, paid_after_close, missed] =
         std::array::from_fn(|n| ids[n].as_str());
-    world.execute("update orders set payment_deadline = now() + interval '1 hour'").await;
+    world
+        .execute("update orders set payment_deadline = now() + interval '1 hour'")
+        .await;
     let process = watching_at_gateways(&world, &simulator).await;
     world.watch_began_yesterday().await;
     has_recorded(&world, 6, "status = 'pending'").await;
     assert!(simulator.ledger().pay(closed_paid) && simulator.ledger().pay(missed));
-    world.execute("update orders set payment_deadline = now() - interval '5 minutes'").await;
+    world
+        .execute("update orders set payment_deadline = now() - interval '5 minutes'")
+        .await;
     has_recorded(&world, 6, "decision is not null").await;
 
     assert!(simulator.ledger().pay(paid_late), "the trade is still open");
-    world.execute(&format!("update orders set status = 'paid', paid_at = now() where id = '{paid_late}'")).await;
+    world
+        .execute(&format!(
+            "update orders set status = 'paid', paid_at = now() where id = '{paid_late}'"
+        ))
+        .await;
     world.execute("update inventory set reserved = reserved - 1").await;
     for id in [closed, closed_paid, paid_after_close] {
         close_by_job(&world, id).await;
@@ -66,17 +77,29 @@ async fn each_difference_to_the_shops_job_is_reported_with_its_order() {
     })
     .await;
     has_recorded(&world, 2, "status = 'pending'").await;
-    eventually("the job is overdue, too", async || report(&world).await.has("never_closed", &[forgotten])).await;
+    eventually("the job is overdue, too", async || {
+        report(&world).await.has("never_closed", &[forgotten])
+    })
+    .await;
 
     let report = report(&world).await;
-    assert!(report.has("would_close", &[closed, forgotten, paid_late, paid_after_close]), "{report:#?}");
+    assert!(
+        report.has("would_close", &[closed, forgotten, paid_late, paid_after_close]),
+        "{report:#?}"
+    );
     assert!(report.has("also_closed", &[closed, paid_after_close]), "{report:#?}");
     assert!(report.has("closed_although_paid", &[closed_paid]), "{report:#?}");
     assert!(report.has("paid_after_close", &[paid_after_close]), "{report:#?}");
-    assert!(report.has("paid_afterwards", &[paid_late, paid_after_close]), "{report:#?}");
+    assert!(
+        report.has("paid_afterwards", &[paid_late, paid_after_close]),
+        "{report:#?}"
+    );
     assert!(report.has("missed_payments", &[missed]), "{report:#?}");
     let job_s = "select extract(epoch from max(closed_at - payment_deadline) * 1000)::bigint from orders where transaction_id is null";
-    assert_eq!((report.0["job_delays"]["max_s"].as_f64().unwrap() * 1000.0).round() as i64, world.number(job_s).await);
+    assert_eq!(
+        (report.0["job_delays"]["max_s"].as_f64().unwrap() * 1000.0).round() as i64,
+        world.number(job_s).await
+    );
     assert_eq!(report.obstacles().lines().count(), 1, "{}", report.obstacles());
     assert_eq!(simulator.ledger().trade(closed).unwrap().state, State::NotPaid);
 
@@ -98,7 +121,13 @@ async fn each_difference_to_the_shops_job_is_reported_with_its_order() {
     }
     let stage = Stage::with(&world, &["run", "--watch", "--only", "console"], &[]).await;
     let page = stage.page("/console/watch").await;
-    for part in ["Overdue only watches", "Never closed by your job: 1", &transaction, "97 -&#62; 98", "speak against"] {
+    for part in [
+        "Overdue only watches",
+        "Never closed by your job: 1",
+        &transaction,
+        "97 -&#62; 98",
+        "speak against",
+    ] {
         assert!(page.contains(part), "{part}: {page}");
     }
     assert!(!stage.page("/console").await.contains("past their deadline"));
@@ -117,13 +146,19 @@ async fn a_watch_without_findings_says_so_after_it_has_seen_a_due_order() {
     has_recorded(&world, 1, "has_timeout").await;
     let early = report(&world).await;
     assert!(early.obstacles().contains("has not seen an order"), "{early:#?}");
-    assert_eq!([&early.0["pending"]["seen"], &early.0["pending"]["with_timeout"]], [1, 1]);
+    assert_eq!(
+        [&early.0["pending"]["seen"], &early.0["pending"]["with_timeout"]],
+        [1, 1]
+    );
 
     // A deadline before the start of the watch counts for no delay, however busy the machine is.
     world.set_deadline(&order.id, -600.0).await;
     has_recorded(&world, 1, "decision = 'close'").await;
     let (code, text) = text(&world).await;
-    assert!(code == Some(0) && text.ends_with("\nnothing speaks against switching over\n"), "{text}");
+    assert!(
+        code == Some(0) && text.ends_with("\nnothing speaks against switching over\n"),
+        "{text}"
+    );
     process.stop().await;
     world.close().await;
 }
@@ -137,21 +172,43 @@ async fn missing_messages_parked_orders_silent_gateways_and_wrong_stock_speak_ag
     let short = world.order_without_trade("wechat").await.id.to_string();
     simulator.ledger().open(&short, 5, "CNY");
     simulator.ledger().pay(&short);
-    world.execute(&format!("insert into outbox (order_id, due_at) values ('{short}', now())")).await;
+    world
+        .execute(&format!(
+            "insert into outbox (order_id, due_at) values ('{short}', now())"
+        ))
+        .await;
     has_recorded(&world, 2, "decision = 'close' or problem like 'payment_mismatch%'").await;
     simulator.outage(Some(Mishap::Html(502)));
     let unanswered = world.order_at_gateway(&simulator, &[]).await.id.to_string();
-    world.execute(&format!("insert into outbox (order_id, due_at) values ('{unanswered}', now())")).await;
+    world
+        .execute(&format!(
+            "insert into outbox (order_id, due_at) values ('{unanswered}', now())"
+        ))
+        .await;
     world.execute("update inventory set reserved = 0").await;
-    eventually("the gateway is missed", async || report(&world).await.ids("unanswered").contains(&unanswered)).await;
+    eventually("the gateway is missed", async || {
+        report(&world).await.ids("unanswered").contains(&unanswered)
+    })
+    .await;
 
     let found = report(&world).await;
-    assert!(found.has("without_timeout", &["unarmed"]) && found.has("would_park", &[&short]), "{found:#?}");
-    for part in ["without a message", "would need an operator", "no usable answer", "less reserved stock"] {
+    assert!(
+        found.has("without_timeout", &["unarmed"]) && found.has("would_park", &[&short]),
+        "{found:#?}"
+    );
+    for part in [
+        "without a message",
+        "would need an operator",
+        "no usable answer",
+        "less reserved stock",
+    ] {
         assert!(found.obstacles().contains(part), "{part}: {}", found.obstacles());
     }
     simulator.outage(None);
-    eventually("the gateway answers", async || report(&world).await.has("unanswered", &[])).await;
+    eventually("the gateway answers", async || {
+        report(&world).await.has("unanswered", &[])
+    })
+    .await;
     let recent = tests::WatchReport::of(world.command(&["watch", "--since", "1ms"])).await;
     assert!(recent.has("without_timeout", &[]), "{recent:#?}");
     process.stop().await;
@@ -162,14 +219,33 @@ async fn missing_messages_parked_orders_silent_gateways_and_wrong_stock_speak_ag
 async fn an_outage_of_the_gateway_does_not_hide_that_an_order_would_be_parked() {
     let world = World::bare(&[]).await;
     let log = WatchLog::new(world.client(1, Purpose::Settle));
-    let obstacle = |id: &str, kind, detail: &str| Obstacle { id: id.parse().unwrap(), kind, detail: detail.to_owned() };
-    let (parked, silent) = (|id| obstacle(id, Order, "payment_mismatch"), |id| obstacle(id, Gateway, "HTTP 502"));
-    log.record_obstacles(&[parked("a"), silent("b"), silent("c"), parked("c")]).await.unwrap();
-    log.record_obstacles(&[silent("a"), parked("b"), silent("d")]).await.unwrap();
+    let obstacle = |id: &str, kind, detail: &str| Obstacle {
+        id: id.parse().unwrap(),
+        kind,
+        detail: detail.to_owned(),
+    };
+    let (parked, silent) = (
+        |id| obstacle(id, Order, "payment_mismatch"),
+        |id| obstacle(id, Gateway, "HTTP 502"),
+    );
+    log.record_obstacles(&[parked("a"), silent("b"), silent("c"), parked("c")])
+        .await
+        .unwrap();
+    log.record_obstacles(&[silent("a"), parked("b"), silent("d")])
+        .await
+        .unwrap();
     let recorded = "select order_id || ' ' || problem_kind || ' ' || problem from watched_orders order by order_id";
     assert_eq!(
-        sqlx::query_scalar::<_, String>(recorded).fetch_all(&world.pool).await.unwrap(),
-        ["a order payment_mismatch", "b order payment_mismatch", "c order payment_mismatch", "d gateway HTTP 502"]
+        sqlx::query_scalar::<_, String>(recorded)
+            .fetch_all(&world.pool)
+            .await
+            .unwrap(),
+        [
+            "a order payment_mismatch",
+            "b order payment_mismatch",
+            "c order payment_mismatch",
+            "d gateway HTTP 502"
+        ]
     );
     world.close().await;
 }
@@ -178,10 +254,14 @@ async fn an_outage_of_the_gateway_does_not_hide_that_an_order_would_be_parked() 
 async fn faults_of_orders_that_the_shop_has_ended_speak_against_it_too() {
     let (world, simulator) = (World::new().await, simulator().await);
     world.stock("tea", 20).await;
-    let (disputed, plain) =
-        (world.order_at_gateway(&simulator, &[]).await, world.order_at_gateway(&simulator, &[]).await);
+    let (disputed, plain) = (
+        world.order_at_gateway(&simulator, &[]).await,
+        world.order_at_gateway(&simulator, &[]).await,
+    );
     let (disputed, plain) = (disputed.id.as_str(), plain.id.as_str());
-    world.execute("update orders set payment_deadline = now() + interval '1 hour'").await;
+    world
+        .execute("update orders set payment_deadline = now() + interval '1 hour'")
+        .await;
     let process = watching_at_gateways(&world, &simulator).await;
     world.watch_began_yesterday().await;
     simulator.ledger().open("unarmed", 1999, "CNY");
@@ -191,11 +271,15 @@ async fn faults_of_orders_that_the_shop_has_ended_speak_against_it_too() {
     world.execute(unarmed).await;
     has_recorded(&world, 1, "was_due and not has_timeout").await;
     // The end of an order with a trade causes a message, which is no timeout.
-    world.execute("update orders set status = 'cancelled' where id = 'unarmed'").await;
+    world
+        .execute("update orders set status = 'cancelled' where id = 'unarmed'")
+        .await;
 
     let pay = async |id: &str, transaction: &str| {
         let paid = format!("status = 'paid', paid_at = now(), transaction_id = '{transaction}'");
-        world.execute(&format!("update orders set {paid} where id = '{id}'")).await;
+        world
+            .execute(&format!("update orders set {paid} where id = '{id}'"))
+            .await;
         world.execute("update inventory set reserved = reserved - 1").await;
     };
     assert!(simulator.ledger().pay(disputed) && simulator.ledger().pay(plain));
@@ -205,7 +289,11 @@ async fn faults_of_orders_that_the_shop_has_ended_speak_against_it_too() {
     // Alipay does not know these trades, which the answers of WeChat Pay must not hide.
     for id in (0..5).map(|n| format!("A{n}")) {
         insert_order(&world, &id, "1 hour").await;
-        world.execute(&format!("insert into payments (order_id, gateway) values ('{id}', 'alipay')")).await;
+        world
+            .execute(&format!(
+                "insert into payments (order_id, gateway) values ('{id}', 'alipay')"
+            ))
+            .await;
         pay(&id, &id).await;
     }
     has_recorded(
@@ -215,11 +303,20 @@ async fn faults_of_orders_that_the_shop_has_ended_speak_against_it_too() {
     )
     .await;
     insert_order(&world, "without-items", "1 hour").await;
-    world.execute("delete from order_items where order_id = 'without-items'").await;
+    world
+        .execute("delete from order_items where order_id = 'without-items'")
+        .await;
 
     let found = report(&world).await;
-    assert!(found.has("without_timeout", &["unarmed"]) && found.has("would_park", &[disputed]), "{found:#?}");
-    for part in ["another transaction, own-1", "payment gateway alipay", "no pending order has items"] {
+    assert!(
+        found.has("without_timeout", &["unarmed"]) && found.has("would_park", &[disputed]),
+        "{found:#?}"
+    );
+    for part in [
+        "another transaction, own-1",
+        "payment gateway alipay",
+        "no pending order has items",
+    ] {
         assert!(found.obstacles().contains(part), "{part}: {}", found.obstacles());
     }
     assert!(text(&world).await.1.contains("wechat has the trades of 2 of 2 orders"));

@@ -8,7 +8,10 @@ use super::{NOT_SWEEPING, SWEEPING, close_by_job, has_listed, has_recorded, inse
 async fn is_refused(world: &World, arguments: &[&str], reason: &str) {
     let output = world.overdue(arguments).await;
     let errors = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.code() == Some(2) && errors.contains(reason), "{arguments:?}: {errors}");
+    assert!(
+        output.status.code() == Some(2) && errors.contains(reason),
+        "{arguments:?}: {errors}"
+    );
 }
 
 async fn closing(world: &World, settings: &[&str]) -> Process {
@@ -20,8 +23,12 @@ async fn closing(world: &World, settings: &[&str]) -> Process {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_process_does_not_start_beside_one_in_the_other_mode() {
     let world = World::new().await;
-    let is_known =
-        async || eventually("a heartbeat", async || world.number("select count(*) from processes").await == 1).await;
+    let is_known = async || {
+        eventually("a heartbeat", async || {
+            world.number("select count(*) from processes").await == 1
+        })
+        .await
+    };
     let process = closing(&world, &["--only", "relay"]).await;
     is_known().await;
     is_refused(&world, &["run", "--watch"], "closes orders").await;
@@ -63,7 +70,11 @@ async fn a_start_that_fails_does_not_end_the_watch() {
     let world = World::bare(&[]).await;
     let process = watching(&world, &["--only", "sweep"]).await;
     process.stop().await;
-    assert_eq!(world.overdue(&["run"]).await.status.code(), Some(4), "the topology is missing");
+    assert_eq!(
+        world.overdue(&["run"]).await.status.code(),
+        Some(4),
+        "the topology is missing"
+    );
     is_refused(&world, &["demo"], "watches a shop").await;
     assert_eq!(world.number("select count(ended_at) from watch_mode").await, 0);
     world.close().await;
@@ -83,14 +94,23 @@ async fn later_orders_close_by_messages_those_of_the_last_hour_at_once_and_older
     close_by_job(&world, by_job.as_str()).await;
     has_recorded(&world, 1, "order_id = 'recent' and decision = 'close'").await;
     let before = report(&world).await;
-    assert_eq!([&before.0["pending"]["close_at_once"], &before.0["pending"]["held"]], [1, 2]);
+    assert_eq!(
+        [&before.0["pending"]["close_at_once"], &before.0["pending"]["held"]],
+        [1, 2]
+    );
     process.stop().await;
 
     // Messages from the time of the watch close no old order.
-    world.execute(&format!("insert into outbox (order_id, due_at) values ('old', now()), ('{logged}', now())")).await;
+    world
+        .execute(&format!(
+            "insert into outbox (order_id, due_at) values ('old', now()), ('{logged}', now())"
+        ))
+        .await;
     insert_order(&world, "soon", "5 seconds").await;
     let process = closing(&world, &NOT_SWEEPING).await;
-    process.says("1 orders were due in the last hour and close at once; 2 are older").await;
+    process
+        .says("1 orders were due in the last hour and close at once; 2 are older")
+        .await;
     let closed = "select count(*) from order_log where to_status = 'closed' and actor = 'worker' and order_id in ('recent', 'soon')";
     eventually("both close by messages", async || world.number(closed).await == 2).await;
     // Once a batch has closed, the next ones skip the load.
@@ -98,17 +118,31 @@ async fn later_orders_close_by_messages_those_of_the_last_hour_at_once_and_older
     let last = world.overdue_order("tea").await.id;
     world.foreign().await.due_now(last.as_str().as_bytes()).await;
     world.becomes(&last, "closed").await;
-    assert_eq!(world.number("select count(*) from orders where status = 'pending'").await, 3);
+    assert_eq!(
+        world
+            .number("select count(*) from orders where status = 'pending'")
+            .await,
+        3
+    );
     let doctor = world.overdue(&["doctor"]).await;
-    assert!(String::from_utf8_lossy(&doctor.stdout).contains("2 were overdue before"), "{doctor:?}");
+    assert!(
+        String::from_utf8_lossy(&doctor.stdout).contains("2 were overdue before"),
+        "{doctor:?}"
+    );
     assert_eq!(report(&world).await.0["held"], 2);
     world.audit().await;
     process.stop().await;
 
     let process = closing(&world, &SWEEPING).await;
     let output = world.overdue(&["order", "close-old", "--with-stock"]).await;
-    assert!(String::from_utf8_lossy(&output.stdout).contains("close 2 orders"), "{output:?}");
-    eventually("only the later order holds stock", async || world.shelf("tea").await == (99, 1)).await;
+    assert!(
+        String::from_utf8_lossy(&output.stdout).contains("close 2 orders"),
+        "{output:?}"
+    );
+    eventually("only the later order holds stock", async || {
+        world.shelf("tea").await == (99, 1)
+    })
+    .await;
     world.audit().await;
     process.stop().await;
     world.close().await;
@@ -128,7 +162,10 @@ async fn on_the_way_back_a_refund_that_has_begun_is_completed_and_no_other_begin
     let refunded = late().await;
     world.execute("update payments set ask_at = now()").await;
     let process = world.start_command(impatient_command(&world, &simulator, "sweep"));
-    eventually("a refund has begun", async || world.number("select count(*) from refunds").await == 1).await;
+    eventually("a refund has begun", async || {
+        world.number("select count(*) from refunds").await == 1
+    })
+    .await;
     process.stop().await;
     // No message leads to this order.
     let unseen = late().await;
@@ -139,8 +176,17 @@ async fn on_the_way_back_a_refund_that_has_begun_is_completed_and_no_other_begin
     let process = world.start_command(command);
     has_listed(&world).await;
     let kept = late().await;
-    world.execute(&format!("insert into outbox (order_id, due_at) values ('{kept}', now())")).await;
-    has_recorded(&world, 2, &format!("order_id in ('{kept}', '{unseen}') and transaction_id is not null")).await;
+    world
+        .execute(&format!(
+            "insert into outbox (order_id, due_at) values ('{kept}', now())"
+        ))
+        .await;
+    has_recorded(
+        &world,
+        2,
+        &format!("order_id in ('{kept}', '{unseen}') and transaction_id is not null"),
+    )
+    .await;
     let succeeded = "select count(*) from refunds where state = 'succeeded'";
     eventually("the refund arrives", async || world.number(succeeded).await == 1).await;
     let state = |id: &order::OrderId| simulator.ledger().trade(id.as_str()).unwrap().state;
@@ -156,7 +202,9 @@ async fn a_first_watch_lets_wrong_settings_of_a_gateway_be_corrected() {
     world.stock("tea", 10).await;
     let start = async |merchant: Option<&str>| {
         let mut command = impatient_command(&world, &simulator, "sweep");
-        command.args(["--watch", "--gateway", "wechat"]).envs(merchant.map(|number| ("OVERDUE_WECHAT_MCHID", number)));
+        command
+            .args(["--watch", "--gateway", "wechat"])
+            .envs(merchant.map(|number| ("OVERDUE_WECHAT_MCHID", number)));
         let process = world.start_command(command);
         process.says("running").await;
         process
@@ -181,11 +229,18 @@ async fn the_start_of_the_first_watch_does_not_deadlock_with_a_checkout() {
     let world = World::new().await;
     world.stock("tea", 10).await;
     let mut checkout = world.pool.begin().await.unwrap();
-    sqlx::raw_sql("update inventory set available = 9, reserved = 1").execute(&mut *checkout).await.unwrap();
+    sqlx::raw_sql("update inventory set available = 9, reserved = 1")
+        .execute(&mut *checkout)
+        .await
+        .unwrap();
     let process = world.start(&["run", "--watch", "--only", "sweep"]);
     process.says("another transaction holds a row locked").await;
     let guarded = "select count(*) from pg_trigger where tgname = 'watch_guard' and tgrelid = 'orders'::regclass";
-    assert_eq!(world.number(guarded).await, 1, "the table of orders is not kept locked while the stock is waited for");
+    assert_eq!(
+        world.number(guarded).await,
+        1,
+        "the table of orders is not kept locked while the stock is waited for"
+    );
     let order = "insert into orders (id, amount_minor, currency, payment_deadline) values ('A-1', 1, 'CNY', now())";
     sqlx::raw_sql(order).execute(&mut *checkout).await.unwrap();
     checkout.commit().await.unwrap();

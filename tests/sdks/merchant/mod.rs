@@ -20,15 +20,26 @@ pub(crate) struct Merchant {
 impl Merchant {
     pub(crate) fn start(gateway: &Gateway) -> Self {
         let modules = repository("target/applications/sdks/node_modules");
-        assert!(modules.is_dir(), "the SDKs are missing: run `scripts/applications sdks`");
+        assert!(
+            modules.is_dir(),
+            "the SDKs are missing: run `scripts/applications sdks`"
+        );
 
         let mut command = Command::new("node");
-        command.arg(repository("tests/sdks/merchant/main.js")).arg(gateway.account.protocol().module);
+        command
+            .arg(repository("tests/sdks/merchant/main.js"))
+            .arg(gateway.account.protocol().module);
 
         // The developer's own credentials and proxies must not reach the SDKs.
-        command.env_clear().envs(std::env::vars_os().filter(|(name, _)| name == "PATH" || name == "HOME"));
-        command.envs(&gateway.settings).env("KEYS_DIRECTORY", gateway.keys.path());
-        command.env("NODE_PATH", modules).env("NODE_EXTRA_CA_CERTS", gateway.keys.path().join("ca.crt"));
+        command
+            .env_clear()
+            .envs(std::env::vars_os().filter(|(name, _)| name == "PATH" || name == "HOME"));
+        command
+            .envs(&gateway.settings)
+            .env("KEYS_DIRECTORY", gateway.keys.path());
+        command
+            .env("NODE_PATH", modules)
+            .env("NODE_EXTRA_CA_CERTS", gateway.keys.path().join("ca.crt"));
         // Alipay's SDK sends the local time without a zone.
         command.env("TZ", "Asia/Shanghai");
 
@@ -45,7 +56,8 @@ impl Merchant {
     }
 
     pub(crate) async fn create(&mut self, trade_no: &str, notify_url: &str) {
-        self.call("create", &json!({ "tradeNo": trade_no, "notifyUrl": notify_url })).await;
+        self.call("create", &json!({ "tradeNo": trade_no, "notifyUrl": notify_url }))
+            .await;
     }
 
     /// Queries a trade, and returns the gateway's name of its state.
@@ -64,14 +76,25 @@ impl Merchant {
     /// Calls a function that must fail with an error that contains `expected`.
     pub(crate) async fn assert_fails(&mut self, function: &str, arguments: &Value, expected: &str) {
         let outcome = self.exchange(function, arguments).await;
-        assert!(outcome["error"].to_string().contains(expected), "{function} must fail with {expected}: {outcome}");
+        assert!(
+            outcome["error"].to_string().contains(expected),
+            "{function} must fail with {expected}: {outcome}"
+        );
     }
 
     async fn exchange(&mut self, function: &str, arguments: &Value) -> Value {
         let request = format!("{}\n", json!([function, arguments]));
-        self.process.stdin.as_mut().unwrap().write_all(request.as_bytes()).await.unwrap();
+        self.process
+            .stdin
+            .as_mut()
+            .unwrap()
+            .write_all(request.as_bytes())
+            .await
+            .unwrap();
 
-        let line = timeout(Duration::from_mins(2), self.output.next_line()).await.expect("the SDK responds");
+        let line = timeout(Duration::from_mins(2), self.output.next_line())
+            .await
+            .expect("the SDK responds");
         serde_json::from_str(&line.unwrap().expect("the merchant is running")).unwrap()
     }
 }

@@ -51,13 +51,21 @@ pub(super) struct Shop {
 
 impl Shop {
     pub(super) async fn start(settings: Vec<(&str, String)>) -> Self {
-        let settings: HashMap<_, _> = settings.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
+        let settings: HashMap<_, _> = settings
+            .into_iter()
+            .map(|(name, value)| (name.to_owned(), value))
+            .collect();
         let overdue = Overdue::with_settings("stripe", settings.clone()).await;
 
         let mut command = python("merchant.py");
-        command.envs(settings).env("OVERDUE_DATABASE_URL", &overdue.world.database_url);
+        command
+            .envs(settings)
+            .env("OVERDUE_DATABASE_URL", &overdue.world.database_url);
 
-        Self { overdue, merchant: Merchant::spawn(command) }
+        Self {
+            overdue,
+            merchant: Merchant::spawn(command),
+        }
     }
 
     /// Creates an order that is due in an hour.
@@ -67,7 +75,10 @@ impl Shop {
 
     /// Begins a payment with the example, and returns the ID that it has recorded.
     pub(super) async fn begin(&mut self, flow: Flow, order: &OrderId) -> String {
-        let url_or_secret = self.merchant.call("example", &json!([flow.example_function(), order.as_str()])).await;
+        let url_or_secret = self
+            .merchant
+            .call("example", &json!([flow.example_function(), order.as_str()]))
+            .await;
 
         sqlx::query_scalar("select trade_no from payments where order_id = $1 and strpos($2, trade_no) > 0")
             .bind(order.as_str())
@@ -127,16 +138,29 @@ impl Shop {
 
         let output = self.overdue.world.overdue(&["order", "cancel", order.as_str()]).await;
         assert!(output.status.success(), "{output:?}");
-        eventually("the hold is released", async || self.intent_status(intent).await == "canceled").await;
+        eventually("the hold is released", async || {
+            self.intent_status(intent).await == "canceled"
+        })
+        .await;
 
         let open = format!("select count(*) from payments where order_id = '{order}' and state = 'open'");
-        eventually("the release is recorded", async || self.overdue.world.number(&open).await == 0).await;
+        eventually("the release is recorded", async || {
+            self.overdue.world.number(&open).await == 0
+        })
+        .await;
         self.assert_no_rows(&["refunds"]).await;
     }
 
     pub(super) async fn assert_no_rows(&self, tables: &[&str]) {
         for table in tables {
-            assert_eq!(self.overdue.world.number(&format!("select count(*) from {table}")).await, 0, "{table}");
+            assert_eq!(
+                self.overdue
+                    .world
+                    .number(&format!("select count(*) from {table}"))
+                    .await,
+                0,
+                "{table}"
+            );
         }
     }
 

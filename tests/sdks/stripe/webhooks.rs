@@ -46,7 +46,13 @@ async fn events_of_a_session_and_its_payment_intent_count_once() {
     }
 
     shop.assert_paid_by(&order, &intent).await;
-    assert_eq!(shop.overdue.world.number("select count(*) from received_payments").await, 1);
+    assert_eq!(
+        shop.overdue
+            .world
+            .number("select count(*) from received_payments")
+            .await,
+        1
+    );
     shop.assert_no_rows(&["refunds"]).await;
 
     shop.finish().await;
@@ -57,7 +63,10 @@ async fn foreign_payments_are_acknowledged_and_ignored() {
     let stripe = simulator().await;
     let mut shop = Shop::start(stripe.stripe_settings()).await;
 
-    for (flow, id) in [(Flow::PaymentIntent, "pi_subscription"), (Flow::Checkout, "cs_test_otherSite")] {
+    for (flow, id) in [
+        (Flow::PaymentIntent, "pi_subscription"),
+        (Flow::Checkout, "cs_test_otherSite"),
+    ] {
         stripe.ledger().open(id, 500, "USD");
         assert!(stripe.ledger().pay(id));
 
@@ -83,11 +92,20 @@ async fn the_sdk_verifies_webhooks_of_the_simulator() {
         let body = String::from_utf8(body).unwrap();
         let signature = headers["stripe-signature"].to_str().unwrap();
 
-        let event = shop.merchant.call("verify", &json!([body, signature, STRIPE_WEBHOOK_SECRET])).await;
+        let event = shop
+            .merchant
+            .call("verify", &json!([body, signature, STRIPE_WEBHOOK_SECRET]))
+            .await;
         assert_eq!(event["type"], success_event_type(flow));
         assert_eq!(event["data"]["object"]["id"], id);
 
-        shop.merchant.assert_fails("verify", &json!([body, signature, "whsec_wrong"]), "SignatureVerification").await;
+        shop.merchant
+            .assert_fails(
+                "verify",
+                &json!([body, signature, "whsec_wrong"]),
+                "SignatureVerification",
+            )
+            .await;
     }
 
     shop.finish().await;

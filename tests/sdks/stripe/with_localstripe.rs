@@ -40,11 +40,20 @@ async fn a_second_payment_is_refunded_once_although_the_worker_is_killed() {
 
     localstripe.says("withholding the response").await;
     assert_eq!(shop.refunds(&second).await.len(), 1);
-    assert_eq!(shop.overdue.world.number("select count(*) from refunds where state <> 'succeeded'").await, 1);
+    assert_eq!(
+        shop.overdue
+            .world
+            .number("select count(*) from refunds where state <> 'succeeded'")
+            .await,
+        1
+    );
     shop.overdue = shop.overdue.kill_and_restart().await;
 
     // Ends the lease of the killed worker.
-    shop.overdue.world.execute("update refunds set next_attempt_at = now() where state <> 'succeeded'").await;
+    shop.overdue
+        .world
+        .execute("update refunds set next_attempt_at = now() where state <> 'succeeded'")
+        .await;
     shop.assert_refunded_once(&second).await;
     assert!(shop.refunds(&first).await.is_empty());
 
@@ -57,7 +66,11 @@ async fn a_hold_lasts_until_the_order_is_cancelled() {
     let order = shop.order().await;
     let intent = shop.begin(Flow::PaymentIntent, &order).await;
 
-    shop.sdk("payment_intents.update", json!([intent, { "capture_method": "manual" }])).await;
+    shop.sdk(
+        "payment_intents.update",
+        json!([intent, { "capture_method": "manual" }]),
+    )
+    .await;
     confirm(&mut shop, &intent).await;
     shop.assert_held_until_cancelled(&order, &intent).await;
 
@@ -69,7 +82,14 @@ async fn a_webhook_pays_an_order_before_its_deadline() {
     let (localstripe, mut shop) = start(&[]).await;
     let url = format!("{}/_config/webhooks/overdue", localstripe.http_base().await);
     let endpoint = json!({ "url": shop.overdue.notify_url, "secret": STRIPE_WEBHOOK_SECRET });
-    http_client().post(url).json(&endpoint).send().await.unwrap().error_for_status().unwrap();
+    http_client()
+        .post(url)
+        .json(&endpoint)
+        .send()
+        .await
+        .unwrap()
+        .error_for_status()
+        .unwrap();
 
     let order = shop.order().await;
     let intent = shop.begin(Flow::PaymentIntent, &order).await;
@@ -99,6 +119,10 @@ async fn start(arguments: &[&str]) -> (Process, Shop) {
 
 /// Confirms a PaymentIntent with a valid card, in two calls because localstripe's `confirm` accepts no card.
 async fn confirm(shop: &mut Shop, intent: &str) {
-    shop.sdk("payment_intents.update", json!([intent, { "payment_method": "pm_card_visa" }])).await;
+    shop.sdk(
+        "payment_intents.update",
+        json!([intent, { "payment_method": "pm_card_visa" }]),
+    )
+    .await;
     shop.sdk("payment_intents.confirm", json!([intent])).await;
 }

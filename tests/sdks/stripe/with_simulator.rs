@@ -11,7 +11,10 @@ async fn the_api_version_equals_that_of_the_sdk() {
     let stripe = simulator().await;
     let mut shop = Shop::start(stripe.stripe_settings()).await;
 
-    assert_eq!(shop.merchant.call("api_version", &json!([])).await, payment::Stripe::API_VERSION);
+    assert_eq!(
+        shop.merchant.call("api_version", &json!([])).await,
+        payment::Stripe::API_VERSION
+    );
 
     shop.finish().await;
 }
@@ -24,7 +27,9 @@ async fn the_example_closes_a_payment_that_it_cannot_record() {
     shop.overdue.expire(&order, "closed").await;
 
     for flow in Flow::ALL {
-        shop.merchant.assert_fails("example", &json!([flow.example_function(), order.as_str()]), "OV001").await;
+        shop.merchant
+            .assert_fails("example", &json!([flow.example_function(), order.as_str()]), "OV001")
+            .await;
 
         let created = shop.sdk(&format!("{}.list", flow.sdk_service()), json!([])).await;
         assert_eq!(created["data"][0]["status"], flow.closed_status());
@@ -63,9 +68,17 @@ async fn a_declined_customer_cannot_pay_after_the_close() {
     let intent = shop.begin(Flow::PaymentIntent, &order).await;
     let confirm = |card| json!(["payment_intents.confirm", [intent, { "payment_method": card }]]);
 
-    shop.merchant.assert_fails("sdk", &confirm("pm_card_visa_chargeDeclined"), "CardError card_declined").await;
+    shop.merchant
+        .assert_fails(
+            "sdk",
+            &confirm("pm_card_visa_chargeDeclined"),
+            "CardError card_declined",
+        )
+        .await;
     shop.overdue.expire(&order, "closed").await;
-    shop.merchant.assert_fails("sdk", &confirm("pm_card_visa"), "payment_intent_unexpected_state").await;
+    shop.merchant
+        .assert_fails("sdk", &confirm("pm_card_visa"), "payment_intent_unexpected_state")
+        .await;
 
     shop.finish().await;
 }
@@ -79,7 +92,11 @@ async fn second_payments_are_refunded() {
         let first = shop.begin(Flow::PaymentIntent, &order).await;
         let second = shop.begin(flow, &order).await;
 
-        shop.sdk("payment_intents.confirm", json!([first, { "payment_method": "pm_card_visa" }])).await;
+        shop.sdk(
+            "payment_intents.confirm",
+            json!([first, { "payment_method": "pm_card_visa" }]),
+        )
+        .await;
         assert!(stripe.ledger().pay(&second));
         shop.overdue.world.pay(&order, Some(&first)).await.unwrap();
 

@@ -12,10 +12,21 @@ use crate::shop::Shop;
 /// Runs the command, and the shop's statements after the first line of progress. Returns exit code and output.
 async fn run(world: &World, shop: &Shop, options: &[&str], statements: &str) -> (Option<i32>, String) {
     let mut command = shop.command(world, &["shop", "compare", &shop.file(), "--grace", "1s"]);
-    let mut child = command.args(options).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut child = command
+        .args(options)
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
 
     let mut progress = BufReader::new(child.stderr.take().unwrap()).lines();
-    while !progress.next_line().await.unwrap().expect("progress").starts_with("waiting for") {}
+    while !progress
+        .next_line()
+        .await
+        .unwrap()
+        .expect("progress")
+        .starts_with("waiting for")
+    {}
     commit(shop, statements).await;
 
     let output = child.wait_with_output().await.unwrap();
@@ -30,7 +41,10 @@ async fn the_newest_order_is_compared_by_default() {
 
     let (code, text) = run(&world, &shop, &[], OWN_CLOSE).await;
     assert_eq!(code, Some(0), "{text}");
-    assert!(text.starts_with("Orders: 9\n") && text.contains("100 -> 102") && text.contains("Not verified:"), "{text}");
+    assert!(
+        text.starts_with("Orders: 9\n") && text.contains("100 -> 102") && text.contains("Not verified:"),
+        "{text}"
+    );
     world.close().await;
 }
 
@@ -39,11 +53,20 @@ async fn a_difference_exits_with_1_and_is_listed_in_json() {
     let world = World::without_broker().await;
     let shop = small_shop(&world).await;
 
-    let (code, text) = run(&world, &shop, &["9", "--json"], &OWN_CLOSE.replace("status = 2", "status = 6")).await;
+    let (code, text) = run(
+        &world,
+        &shop,
+        &["9", "--json"],
+        &OWN_CLOSE.replace("status = 2", "status = 6"),
+    )
+    .await;
     let report: Value = serde_json::from_str(&text).unwrap();
 
     assert_eq!((code, &report["result"]), (Some(1), &json!("different")));
-    assert_eq!(report["only_shop"][0]["columns"], json!([{ "column": "status", "before": "0", "after": "6" }]));
+    assert_eq!(
+        report["only_shop"][0]["columns"],
+        json!([{ "column": "status", "before": "0", "after": "6" }])
+    );
     assert_eq!(report["only_file"][0]["columns"][0]["after"], "2");
     world.close().await;
 }
@@ -53,8 +76,15 @@ async fn the_time_limit_exits_with_5_and_names_the_waiting_orders() {
     let world = World::without_broker().await;
     let shop = small_shop(&world).await;
 
-    let output = shop.command(&world, &["shop", "compare", &shop.file(), "--timeout", "1ms"]).output().await.unwrap();
+    let output = shop
+        .command(&world, &["shop", "compare", &shop.file(), "--timeout", "1ms"])
+        .output()
+        .await
+        .unwrap();
     assert_eq!(output.status.code(), Some(5));
-    assert!(String::from_utf8_lossy(&output.stdout).contains("at the time limit: 9, 10, 11"), "{output:?}");
+    assert!(
+        String::from_utf8_lossy(&output.stdout).contains("at the time limit: 9, 10, 11"),
+        "{output:?}"
+    );
     world.close().await;
 }

@@ -17,16 +17,26 @@ fn own_close(expected: &str) -> String {
     let mut rows: BTreeMap<_, Vec<String>> = BTreeMap::new();
 
     for line in expected.lines().filter(|line| !line.starts_with("close ")) {
-        let [table, key, column, value] = line.splitn(4, ' ').collect::<Vec<_>>()[..] else { panic!("{line}") };
-        let value = if value == "now" { NOW.to_owned() } else { format!("'{value}'") };
+        let [table, key, column, value] = line.splitn(4, ' ').collect::<Vec<_>>()[..] else {
+            panic!("{line}")
+        };
+        let value = if value == "now" {
+            NOW.to_owned()
+        } else {
+            format!("'{value}'")
+        };
         if column != "id" && !NOT_SET_BY_SHOPS.contains(&column) {
-            rows.entry((table, key)).or_default().push(format!("{column} = {value}"));
+            rows.entry((table, key))
+                .or_default()
+                .push(format!("{column} = {value}"));
         }
     }
 
     // The reverse order makes the shop insert its rows in another sequence than the file.
     let statements = rows.into_iter().rev().map(|((table, key), values)| {
-        let key_column = table.strip_prefix("tz_").map_or("id".to_owned(), |name| format!("{name}_id"));
+        let key_column = table
+            .strip_prefix("tz_")
+            .map_or("id".to_owned(), |name| format!("{name}_id"));
         match key.starts_with('+') {
             true => format!("insert into {table} set {}", values.join(", ")),
             false => format!("update {table} set {} where {key_column} = {key}", values.join(", ")),
@@ -48,7 +58,9 @@ fn wrong_files(file: &ShopFile) -> Vec<(ShopFile, String)> {
             dropped.close.steps[step_index].changes.remove(index);
             variants.push((dropped, table.clone()));
 
-            for (sign, opposite) in [("+ :", "- :"), ("- :", "+ :")].into_iter().filter(|(sign, _)| text.contains(sign))
+            for (sign, opposite) in [("+ :", "- :"), ("- :", "+ :")]
+                .into_iter()
+                .filter(|(sign, _)| text.contains(sign))
             {
                 let mut inverted = file.clone();
                 inverted.close.steps[step_index].changes[index].statement =
@@ -62,12 +74,22 @@ fn wrong_files(file: &ShopFile) -> Vec<(ShopFile, String)> {
 
 async fn compare_on_fresh_tables(shop: &Shop, file: ShopFile) -> CloseComparison {
     let name = shop.name;
-    shop.execute(&format!("drop database {name}; create database {name}; use {name}; {}", shop_tables(name))).await;
+    shop.execute(&format!(
+        "drop database {name}; create database {name}; use {name}; {}",
+        shop_tables(name)
+    ))
+    .await;
 
     let expected = read(&format!("tests/shops/tables/{name}.expected"));
-    let due: Vec<_> =
-        expected.lines().filter_map(|line| line.strip_prefix("close ")?.split(' ').next()).map(id).collect();
-    compare_with(&*database(file, &shop.url()), &due, async |_| commit(shop, &own_close(&expected)).await).await
+    let due: Vec<_> = expected
+        .lines()
+        .filter_map(|line| line.strip_prefix("close ")?.split(' ').next())
+        .map(id)
+        .collect();
+    compare_with(&*database(file, &shop.url()), &due, async |_| {
+        commit(shop, &own_close(&expected)).await
+    })
+    .await
 }
 
 async fn assert_only_the_right_file_passes(name: &'static str, variants: usize) {
@@ -83,7 +105,10 @@ async fn assert_only_the_right_file_passes(name: &'static str, variants: usize) 
     for (file, table) in wrong {
         let comparison = compare_on_fresh_tables(&shop, file).await;
         assert_eq!(comparison.result, Agreement::Different, "{table}: {comparison:#?}");
-        assert!(comparison.diff.only_shop.iter().any(|row| row.table == table), "{table}: {comparison:#?}");
+        assert!(
+            comparison.diff.only_shop.iter().any(|row| row.table == table),
+            "{table}: {comparison:#?}"
+        );
     }
     world.close().await;
 }

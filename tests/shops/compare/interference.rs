@@ -8,7 +8,10 @@ use crate::shop::id;
 
 fn assert_not_verified(comparison: &CloseComparison, reason: &str) {
     assert_eq!(comparison.result, Agreement::NotVerified, "{comparison:#?}");
-    assert!(comparison.evidence.failed.is_empty() && not_verified(comparison).contains(reason), "{comparison:#?}");
+    assert!(
+        comparison.evidence.failed.is_empty() && not_verified(comparison).contains(reason),
+        "{comparison:#?}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -17,7 +20,10 @@ async fn a_purchase_during_the_wait_is_not_blamed_on_the_file() {
     let shop = small_shop(&world).await;
 
     let purchase = "insert into orders (id) values (12); update skus set stock = stock - 5 where id = 1";
-    assert_not_verified(&compare(&shop, &format!("{purchase}; {OWN_CLOSE}")).await, "other orders");
+    assert_not_verified(
+        &compare(&shop, &format!("{purchase}; {OWN_CLOSE}")).await,
+        "other orders",
+    );
     world.close().await;
 }
 
@@ -45,7 +51,10 @@ async fn an_order_that_is_paid_proves_nothing() {
     let world = World::without_broker().await;
     let shop = small_shop(&world).await;
 
-    assert_not_verified(&compare(&shop, "update orders set status = 1 where id = 9").await, "meets `paid`");
+    assert_not_verified(
+        &compare(&shop, "update orders set status = 1 where id = 9").await,
+        "meets `paid`",
+    );
     world.close().await;
 }
 
@@ -73,8 +82,10 @@ async fn the_wait_holds_no_locks_and_a_rebuilt_table_is_not_verified() {
 
     let comparison = compare_with(&*shop.database(), &[id("9")], async |_| {
         assert_eq!(shop.tables().await, before);
-        shop.execute("set innodb_lock_wait_timeout = 1; select * from orders, skus for update").await;
-        shop.execute("set lock_wait_timeout = 20; alter table skus force, algorithm = copy").await;
+        shop.execute("set innodb_lock_wait_timeout = 1; select * from orders, skus for update")
+            .await;
+        shop.execute("set lock_wait_timeout = 20; alter table skus force, algorithm = copy")
+            .await;
         commit(&shop, OWN_CLOSE).await;
     })
     .await;

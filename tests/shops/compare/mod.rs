@@ -29,7 +29,12 @@ async fn small_shop(world: &World) -> Shop {
 async fn compare_with(file: &dyn Connector, ids: &[OrderId], own_close: impl AsyncFnOnce(&Notify)) -> CloseComparison {
     let polled = Notify::new();
     let on_wait = |_: &[OrderId], _| polled.notify_one();
-    let request = CompareRequest { ids, timeout: Duration::from_mins(1), grace: Duration::ZERO, on_wait: &on_wait };
+    let request = CompareRequest {
+        ids,
+        timeout: Duration::from_mins(1),
+        grace: Duration::ZERO,
+        on_wait: &on_wait,
+    };
 
     let shop = async {
         polled.notified().await;
@@ -53,10 +58,19 @@ async fn commit(shop: &Shop, statements: &str) {
 
 /// Returns a line such as `skus.stock 100 -> 102` per changed column.
 fn lines(rows: &[RowChange]) -> Vec<String> {
-    let columns = rows.iter().flat_map(|row| row.columns.iter().map(move |change| (row, change)));
-    columns.map(|(row, change)| format!("{}.{} {}", row.table, change.column, row.describe(change))).collect()
+    let columns = rows
+        .iter()
+        .flat_map(|row| row.columns.iter().map(move |change| (row, change)));
+    columns
+        .map(|(row, change)| format!("{}.{} {}", row.table, change.column, row.describe(change)))
+        .collect()
 }
 
 fn not_verified(comparison: &CloseComparison) -> String {
-    comparison.evidence.not_verified.iter().map(|finding| format!("{finding}\n")).collect()
+    comparison
+        .evidence
+        .not_verified
+        .iter()
+        .map(|finding| format!("{finding}\n"))
+        .collect()
 }

@@ -26,9 +26,17 @@ async fn changes_in_unmentioned_tables_of_any_shape_are_found() {
     assert_eq!(comparison.result, Agreement::Different);
     assert_eq!(
         lines(&comparison.diff.only_shop),
-        ["customers.points 0 -> 30", "key less.note twice", "mixed.note null -> 茶", "no_snapshot.n 5 -> 4"]
+        [
+            "customers.points 0 -> 30",
+            "key less.note twice",
+            "mixed.note null -> 茶",
+            "no_snapshot.n 5 -> 4"
+        ]
     );
-    assert_eq!(comparison.diff.hints[0], "update `customers` set `points` = `points` + 30 where `id` = 1");
+    assert_eq!(
+        comparison.diff.hints[0],
+        "update `customers` set `points` = `points` + 30 where `id` = 1"
+    );
     world.close().await;
 }
 
@@ -41,7 +49,10 @@ async fn stock_that_the_shop_does_not_return_is_a_change_of_the_file_only() {
 
     assert_eq!(comparison.result, Agreement::Different);
     assert_eq!(lines(&comparison.diff.both), ["orders.status 0 -> 2"]);
-    assert_eq!(lines(&comparison.diff.only_file), ["skus.stock 100 -> 102", "skus.worth 200 -> 204"]);
+    assert_eq!(
+        lines(&comparison.diff.only_file),
+        ["skus.stock 100 -> 102", "skus.worth 200 -> 204"]
+    );
     world.close().await;
 }
 
@@ -57,11 +68,16 @@ async fn changes_by_visible_and_hidden_triggers_count_for_both() {
 
     for url in [shop.url(), shop.clerk_url()] {
         shop.reopen_orders().await;
-        let comparison =
-            compare_with(&*shop.database_at(&url), &[id("9")], async |_| commit(&shop, OWN_CLOSE).await).await;
+        let comparison = compare_with(&*shop.database_at(&url), &[id("9")], async |_| {
+            commit(&shop, OWN_CLOSE).await
+        })
+        .await;
 
         assert_eq!(comparison.result, Agreement::Same, "{comparison:#?}");
-        assert!(lines(&comparison.diff.both).contains(&"ledger.note 102".to_owned()), "{comparison:#?}");
+        assert!(
+            lines(&comparison.diff.both).contains(&"ledger.note 102".to_owned()),
+            "{comparison:#?}"
+        );
     }
     world.close().await;
 }
@@ -70,7 +86,8 @@ async fn changes_by_visible_and_hidden_triggers_count_for_both() {
 async fn generated_ids_times_and_serial_numbers_are_not_differences() {
     let world = World::without_broker().await;
     let shop = small_shop(&world).await;
-    shop.execute("alter table ledger add at int; alter table coupons add ledger_id int").await;
+    shop.execute("alter table ledger add at int; alter table coupons add ledger_id int")
+        .await;
     let log = "insert into ledger (order_id, note, at) values (:order_id, uuid(), unix_timestamp())";
     let link = "update coupons set ledger_id = last_insert_id() where id = :item";
     shop.set_steps(&step(ITEMS, &[RESTOCK, log, link]));
@@ -80,7 +97,10 @@ async fn generated_ids_times_and_serial_numbers_are_not_differences() {
     let comparison = compare(&shop, &format!("{OWN_CLOSE}; {own_log}")).await;
 
     assert_eq!(comparison.result, Agreement::Same, "{comparison:#?}");
-    assert!(not_verified(&comparison).contains("ledger.note: both write a generated value"), "{comparison:#?}");
+    assert!(
+        not_verified(&comparison).contains("ledger.note: both write a generated value"),
+        "{comparison:#?}"
+    );
     world.close().await;
 }
 
@@ -102,13 +122,19 @@ async fn only_the_declared_tables_and_columns_are_ignored() {
 async fn steps_that_the_order_does_not_need_are_named() {
     let world = World::without_broker().await;
     let shop = small_shop(&world).await;
-    let unused = step(&format!("{ITEMS} and quantity > 9"), &["update skus set sold = 1 where id = :sku"]);
+    let unused = step(
+        &format!("{ITEMS} and quantity > 9"),
+        &["update skus set sold = 1 where id = :sku"],
+    );
     shop.set_steps(&(unused + &step(ITEMS, &[RESTOCK])));
 
     let comparison = compare(&shop, OWN_CLOSE).await;
 
     assert_eq!(comparison.result, Agreement::Same);
-    assert!(not_verified(&comparison).contains("line 13: `rows` found nothing"), "{comparison:#?}");
+    assert!(
+        not_verified(&comparison).contains("line 13: `rows` found nothing"),
+        "{comparison:#?}"
+    );
     world.close().await;
 }
 

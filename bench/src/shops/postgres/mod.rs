@@ -43,7 +43,9 @@ pub(crate) async fn measure(
             name: format!("{name}_odd"),
             what: format!("{name} in PostgreSQL: 100 orders/s for {seconds} s, due after 3 to 30 s"),
             beside: "",
-            runs: calibration.repeat(runs, async || flow(servers, &shop, seconds).await).await?,
+            runs: calibration
+                .repeat(runs, async || flow(servers, &shop, seconds).await)
+                .await?,
         });
         shop.close().await;
     }
@@ -67,7 +69,13 @@ async fn burst(servers: &Servers, shop: &World) -> Result<Run> {
 async fn flow(servers: &Servers, shop: &World, seconds: u32) -> Result<Run> {
     let stage = Stage::set(servers).await;
     let watched = start(&stage, &environment(shop)).await?;
-    stage.until("Overdue searches for orders", "select count(searched_to) from order_book", 1).await;
+    stage
+        .until(
+            "Overdue searches for orders",
+            "select count(searched_to) from order_book",
+            1,
+        )
+        .await;
 
     let orders = 100 * seconds;
     let mut customers = tokio::time::interval(Duration::from_millis(10));
@@ -77,7 +85,10 @@ async fn flow(servers: &Servers, shop: &World, seconds: u32) -> Result<Run> {
     }
 
     stage.settled(&watched, orders.into()).await?;
-    let run = Run { lateness: Some(stage.lateness("").await?), ..Run::default() };
+    let run = Run {
+        lateness: Some(stage.lateness("").await?),
+        ..Run::default()
+    };
     stage.close(Some(watched)).await?;
     tables::check_closed(&shop.pool).await?;
     Ok(run)
@@ -85,5 +96,8 @@ async fn flow(servers: &Servers, shop: &World, seconds: u32) -> Result<Run> {
 
 fn environment(shop: &World) -> [(&'static str, String); 2] {
     let file = repository("bench/src/shops/postgres/shop.toml");
-    [("OVERDUE_SHOP_FILE", file.display().to_string()), ("OVERDUE_SHOP_DATABASE_URL", shop.database_url.clone())]
+    [
+        ("OVERDUE_SHOP_FILE", file.display().to_string()),
+        ("OVERDUE_SHOP_DATABASE_URL", shop.database_url.clone()),
+    ]
 }

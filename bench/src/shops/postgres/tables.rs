@@ -18,9 +18,15 @@ pub(super) async fn renew(pool: &PgPool, deadline: OffsetDateTime) -> Result<()>
         update shop.stock set allocated = taken.quantity
         from (select sku, sum(quantity) as quantity from shop.lines where order_id > $1 group by 1) taken
         where id = taken.sku";
-    query(statement).bind(i64::from(ORDERS - WAITING)).bind(deadline).execute(pool).await?;
+    query(statement)
+        .bind(i64::from(ORDERS - WAITING))
+        .bind(deadline)
+        .execute(pool)
+        .await?;
 
-    sqlx::raw_sql("vacuum analyze shop.orders, shop.stock").execute(pool).await?;
+    sqlx::raw_sql("vacuum analyze shop.orders, shop.stock")
+        .execute(pool)
+        .await?;
     Ok(())
 }
 
@@ -53,7 +59,11 @@ pub(super) async fn close_in_loop(pool: &PgPool) -> Result<f64> {
         query(close).bind(&ids).execute(&mut *transaction).await?;
         for (_, sku, quantity) in lines {
             let release = "update shop.stock set allocated = allocated - $1 where id = $2";
-            query(release).bind(quantity).bind(sku).execute(&mut *transaction).await?;
+            query(release)
+                .bind(quantity)
+                .bind(sku)
+                .execute(&mut *transaction)
+                .await?;
         }
         for id in ids {
             let log = "insert into shop.history (order_id, note) values ($1, 'expired')";

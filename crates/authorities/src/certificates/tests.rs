@@ -7,7 +7,14 @@ const SERVER: &str = include_str!("../../samples/server.pem");
 /// Returns the number of usable certificates, and the reasons why the others cannot be used.
 fn parsed(text: &str) -> Result<(usize, String), String> {
     let (usable, unusable): (Vec<_>, Vec<_>) = certificates(text.as_bytes())?.into_iter().partition(Result::is_ok);
-    Ok((usable.len(), unusable.into_iter().filter_map(Result::err).collect::<Vec<_>>().join("; ")))
+    Ok((
+        usable.len(),
+        unusable
+            .into_iter()
+            .filter_map(Result::err)
+            .collect::<Vec<_>>()
+            .join("; "),
+    ))
 }
 
 #[test]

@@ -58,7 +58,11 @@ pub(crate) async fn alarms(
         && let Some(skew) = skew(broker, clock + at.elapsed(), requested_at.elapsed())
     {
         let problem = format!("differs from the database's by {} s", skew.whole_seconds());
-        findings.push(Finding::new("clock of the broker", problem, "synchronize the clocks of all machines by NTP"));
+        findings.push(Finding::new(
+            "clock of the broker",
+            problem,
+            "synchronize the clocks of all machines by NTP",
+        ));
     }
     Ok(findings)
 }
@@ -77,7 +81,11 @@ async fn stuck_queues(
     vhost: &str,
 ) -> Result<(Vec<QueueState>, HashSet<String>), ManagementError> {
     let holding = |queues: &[QueueState]| -> HashSet<String> {
-        queues.iter().filter(|queue| queue.held() > 0).map(|queue| queue.name.clone()).collect()
+        queues
+            .iter()
+            .filter(|queue| queue.held() > 0)
+            .map(|queue| queue.name.clone())
+            .collect()
     };
     let mut queues = management.queues(vhost).await?;
     let mut stuck = holding(&queues);
@@ -95,7 +103,11 @@ async fn stuck_queues(
 
 fn node_findings(node: &Node) -> Vec<Finding> {
     let checks = [
-        (node.running == Some(false), "does not run", "start it, because quorum queues need a majority of their nodes"),
+        (
+            node.running == Some(false),
+            "does not run",
+            "start it, because quorum queues need a majority of their nodes",
+        ),
         (
             node.mem_alarm,
             "has its memory alarm on: it blocks publishers",
@@ -114,7 +126,9 @@ fn node_findings(node: &Node) -> Vec<Finding> {
     ];
     let object = format!("node {}", node.name);
     let found = checks.into_iter().filter(|(is_faulty, ..)| *is_faulty);
-    found.map(|(_, problem, advice)| Finding::new(&object, problem, advice)).collect()
+    found
+        .map(|(_, problem, advice)| Finding::new(&object, problem, advice))
+        .collect()
 }
 
 #[cfg(test)]
@@ -127,7 +141,12 @@ mod tests {
     fn a_slow_response_does_not_count_as_a_wrong_clock() {
         let now = OffsetDateTime::UNIX_EPOCH;
         let is_wrong = |skew_s: i64, response_s: u64| {
-            skew(now + time::Duration::seconds(skew_s), now, Duration::from_secs(response_s)).is_some()
+            skew(
+                now + time::Duration::seconds(skew_s),
+                now,
+                Duration::from_secs(response_s),
+            )
+            .is_some()
         };
         assert!(is_wrong(6, 0) && is_wrong(-6, 0) && is_wrong(-60, 8));
         assert!(!is_wrong(5, 0) && !is_wrong(-6, 1) && !is_wrong(-12, 8));

@@ -26,14 +26,29 @@ pub(crate) struct BrokerState {
 /// Settings that arguments and policies can change, each with the harm of a wrong value.
 const CHECKED_ARGUMENTS: [(&str, &str); 12] = [
     ("message-ttl", "messages leave the queue at the wrong time"),
-    ("dead-letter-exchange", "messages are misrouted or lost when they expire in the lane"),
+    (
+        "dead-letter-exchange",
+        "messages are misrouted or lost when they expire in the lane",
+    ),
     ("dead-letter-routing-key", "messages are not routed to their due queue"),
-    ("dead-letter-strategy", "messages may be lost when they expire in the lane"),
-    ("overflow", "messages may be lost when they expire in the lane, and a full queue drops its oldest messages"),
-    ("delivery-limit", "messages are parked too early, or a message that crashes workers is never parked"),
+    (
+        "dead-letter-strategy",
+        "messages may be lost when they expire in the lane",
+    ),
+    (
+        "overflow",
+        "messages may be lost when they expire in the lane, and a full queue drops its oldest messages",
+    ),
+    (
+        "delivery-limit",
+        "messages are parked too early, or a message that crashes workers is never parked",
+    ),
     ("expires", "the queue is deleted with all its messages"),
     ("max-length", "a full queue refuses new messages, or drops its oldest"),
-    ("max-length-bytes", "a full queue refuses new messages, or drops its oldest"),
+    (
+        "max-length-bytes",
+        "a full queue refuses new messages, or drops its oldest",
+    ),
     // RabbitMQ 4.3 and later.
     ("delayed-retry-type", LATE_REDELIVERY),
     ("delayed-retry-min", LATE_REDELIVERY),
@@ -71,24 +86,35 @@ impl BrokerState {
         for flag in ["quorum_queue", "stream_queue"] {
             findings.extend(self.flag_finding(flag));
         }
-        for binding in
-            topology.bindings.iter().filter(|binding| !self.bindings.iter().any(|live| is_same(binding, live)))
+        for binding in topology
+            .bindings
+            .iter()
+            .filter(|binding| !self.bindings.iter().any(|live| is_same(binding, live)))
         {
             let object = binding_label(binding.source, &binding.queue, &binding.routing_key);
             findings.push(Finding::new(object, "is missing", DECLARE));
         }
         for binding in &self.bindings {
             let (problem, advice) = if topology.retired.iter().any(|retired| is_same(retired, binding)) {
-                ("belongs to an earlier version, and routes messages to the wrong lane", DECLARE)
+                (
+                    "belongs to an earlier version, and routes messages to the wrong lane",
+                    DECLARE,
+                )
             } else {
-                let Some(problem) = foreign_binding_problem(topology, binding) else { continue };
+                let Some(problem) = foreign_binding_problem(topology, binding) else {
+                    continue;
+                };
                 (problem, "remove it")
             };
             let object = binding_label(&binding.source, &binding.destination, &binding.routing_key);
             findings.push(Finding::new(object, problem, advice));
         }
         findings.extend(self.exchanges.iter().filter_map(exchange_finding));
-        findings.extend(self.consumers.iter().filter_map(|consumer| consumer_finding(topology, consumer)));
+        findings.extend(
+            self.consumers
+                .iter()
+                .filter_map(|consumer| consumer_finding(topology, consumer)),
+        );
         findings.extend(topology.queues.iter().flat_map(|queue| self.queue_findings(queue)));
         findings
     }
@@ -110,7 +136,10 @@ impl BrokerState {
         if self.nodes < 2 || numbers_of(&self.version) < Some((4, 3, 0)) {
             return None;
         }
-        let mut consumed = self.queues.iter().filter(|live| is_due_queue(&live.name) && topology.has_queue(&live.name));
+        let mut consumed = self
+            .queues
+            .iter()
+            .filter(|live| is_due_queue(&live.name) && topology.has_queue(&live.name));
         consumed.find(is_late)?;
         let problem = "redelivers the messages that workers held through a crashed node only after 60 s, unless its nodes have a shorter consumer_disconnected_timeout";
         let advice = format!(
@@ -147,7 +176,9 @@ impl BrokerState {
 
     /// Returns the settings of a queue that differ from the topology.
     fn queue_findings(&self, queue: &Queue) -> Vec<Finding> {
-        let Some(live) = self.queues.iter().find(|live| live.name == queue.name) else { return Vec::new() };
+        let Some(live) = self.queues.iter().find(|live| live.name == queue.name) else {
+            return Vec::new();
+        };
         let object = format!("queue {}", queue.name);
         let mut findings = Vec::new();
         for (name, harm) in CHECKED_ARGUMENTS {
@@ -175,8 +206,10 @@ impl BrokerState {
 /// Returns advice for a wrong setting of a queue.
 fn advice(queue: &QueueState, by_policy: bool) -> String {
     let policies = [("policy", &queue.policy), ("operator policy", &queue.operator_policy)];
-    let named: Vec<String> =
-        policies.iter().filter_map(|(kind, name)| Some(format!("the {kind} {}", name.as_ref()?))).collect();
+    let named: Vec<String> = policies
+        .iter()
+        .filter_map(|(kind, name)| Some(format!("the {kind} {}", name.as_ref()?)))
+        .collect();
     if by_policy && !named.is_empty() {
         return format!("narrow {} so that it does not match overdue.*", named.join(" and "));
     }
@@ -186,7 +219,10 @@ fn advice(queue: &QueueState, by_policy: bool) -> String {
 /// Returns a finding if a policy applies to one of Overdue's exchanges. If it sets an alternate exchange, the broker
 /// reports messages that fit no lane as routed.
 fn exchange_finding(exchange: &ExchangeState) -> Option<Finding> {
-    let policy = exchange.policy.as_ref().filter(|_| exchange.name.starts_with("overdue."))?;
+    let policy = exchange
+        .policy
+        .as_ref()
+        .filter(|_| exchange.name.starts_with("overdue."))?;
     let problem = "has a policy: if it sets an alternate exchange, messages that fit no lane count as published";
     let advice = format!("narrow the policy {policy} so that it does not match overdue.*, or apply it to queues only");
     Some(Finding::new(format!("exchange {}", exchange.name), problem, advice))
@@ -258,7 +294,11 @@ mod tests {
     #[test]
     fn a_short_consumer_timeout_is_named_with_its_policy() {
         let topology = Topology::new(&order::Lanes::standard(&[]));
-        let queue = topology.queues.iter().find(|queue| queue.name == "overdue.v1.due.payment").unwrap();
+        let queue = topology
+            .queues
+            .iter()
+            .find(|queue| queue.name == "overdue.v1.due.payment")
+            .unwrap();
         let findings = |timeout_ms: i64| {
             let state = json!({
                 "name": queue.name, "arguments": queue.arguments, "policy": "hasty",
@@ -266,13 +306,24 @@ mod tests {
             });
             let queues = vec![serde_json::from_value(state).unwrap()];
             let (version, bindings, exchanges, consumers) = ("4.0.5".to_owned(), Vec::new(), Vec::new(), Vec::new());
-            let state = BrokerState { version, nodes: 1, feature_flags: None, bindings, queues, exchanges, consumers };
+            let state = BrokerState {
+                version,
+                nodes: 1,
+                feature_flags: None,
+                bindings,
+                queues,
+                exchanges,
+                consumers,
+            };
             state.queue_findings(queue)
         };
         assert_eq!(findings(CONSUMER_TIMEOUT_MIN_MS), []);
         let found = findings(10_000);
         assert_eq!(found.len(), 1, "{found:?}");
-        assert!(found[0].problem.contains("the effective consumer-timeout is 10000 ms"), "{found:?}");
+        assert!(
+            found[0].problem.contains("the effective consumer-timeout is 10000 ms"),
+            "{found:?}"
+        );
         assert!(found[0].advice.contains("narrow the policy hasty"), "{found:?}");
     }
 
@@ -297,9 +348,16 @@ mod tests {
             };
             state.late_return_note(&topology, "shop").map(|note| note.advice)
         };
-        assert!(notes("4.3.6", 3, json!([])).unwrap().contains("set_policy --vhost shop"));
+        assert!(
+            notes("4.3.6", 3, json!([]))
+                .unwrap()
+                .contains("set_policy --vhost shop")
+        );
         assert!(notes("4.3.6", 3, json!({ "consumer-disconnected-timeout": 60_000 })).is_some());
-        assert_eq!(notes("4.3.6", 3, json!({ "consumer-disconnected-timeout": 1_000 })), None);
+        assert_eq!(
+            notes("4.3.6", 3, json!({ "consumer-disconnected-timeout": 1_000 })),
+            None
+        );
         assert_eq!(notes("4.3.6", 1, json!([])), None);
         assert_eq!(notes("4.2.9", 3, json!([])), None);
     }

@@ -21,7 +21,9 @@ pub async fn declare(topology: &Topology, broker: &Broker) -> Result<(), BrokerE
         let missing = missing_queues(topology, &inspection).await?;
         let declared = declare_on(topology, &inspection.channel().await?).await;
         let declared = declared.map_err(|error| broker.error(&error));
-        let Err(BrokerError::QueueLimit(refusal)) = declared else { return declared };
+        let Err(BrokerError::QueueLimit(refusal)) = declared else {
+            return declared;
+        };
         // The queue limit was reached, so the queues that this call has created are deleted again. Otherwise they would
         // use up the limit, and a smaller topology could not be declared either. They are not bound yet, so they have
         // no messages.
@@ -30,7 +32,10 @@ pub async fn declare(topology: &Topology, broker: &Broker) -> Result<(), BrokerE
             let deleted = channel.queue_delete(queue.into(), QueueDeleteOptions::default()).await;
             deleted.map_err(|error| broker.error(&error))?;
         }
-        Err(BrokerError::QueueLimit(format!("{refusal}, and this topology has {}", topology.queues.len())))
+        Err(BrokerError::QueueLimit(format!(
+            "{refusal}, and this topology has {}",
+            topology.queues.len()
+        )))
     })
     .await
 }
@@ -63,26 +68,50 @@ async fn declare_on(topology: &Topology, channel: &Channel) -> Result<(), lapin:
     for binding in &topology.bindings {
         let (queue, source) = (binding.queue.as_str().into(), binding.source.into());
         let key = binding.routing_key.as_str().into();
-        channel.queue_bind(queue, source, key, QueueBindOptions::default(), FieldTable::default()).await?;
+        channel
+            .queue_bind(queue, source, key, QueueBindOptions::default(), FieldTable::default())
+            .await?;
     }
     // The old bindings are removed last, so that a message that is published meanwhile waits in two lanes, and never in
     // none.
     for binding in &topology.retired {
         let (queue, source) = (binding.queue.as_str().into(), binding.source.into());
-        channel.queue_unbind(queue, source, binding.routing_key.as_str().into(), FieldTable::default()).await?;
+        channel
+            .queue_unbind(
+                queue,
+                source,
+                binding.routing_key.as_str().into(),
+                FieldTable::default(),
+            )
+            .await?;
     }
     Ok(())
 }
 
 pub(crate) async fn declare_exchange(exchange: &Exchange, channel: &Channel) -> Result<(), lapin::Error> {
-    let kind = if exchange.kind == "fanout" { ExchangeKind::Fanout } else { ExchangeKind::Topic };
-    let options = ExchangeDeclareOptions { durable: true, ..ExchangeDeclareOptions::default() };
-    channel.exchange_declare(exchange.name.into(), kind, options, field_table(&exchange.arguments)).await
+    let kind = if exchange.kind == "fanout" {
+        ExchangeKind::Fanout
+    } else {
+        ExchangeKind::Topic
+    };
+    let options = ExchangeDeclareOptions {
+        durable: true,
+        ..ExchangeDeclareOptions::default()
+    };
+    channel
+        .exchange_declare(exchange.name.into(), kind, options, field_table(&exchange.arguments))
+        .await
 }
 
 pub(crate) async fn declare_queue(queue: &Queue, channel: &Channel) -> Result<(), lapin::Error> {
-    let options = QueueDeclareOptions { durable: true, ..QueueDeclareOptions::default() };
-    channel.queue_declare(queue.name.as_str().into(), options, field_table(&queue.arguments)).await.map(drop)
+    let options = QueueDeclareOptions {
+        durable: true,
+        ..QueueDeclareOptions::default()
+    };
+    channel
+        .queue_declare(queue.name.as_str().into(), options, field_table(&queue.arguments))
+        .await
+        .map(drop)
 }
 
 fn field_table(arguments: &Arguments) -> FieldTable {

@@ -31,9 +31,16 @@ pub async fn diagnose(
 ) -> Result<Verification, BrokerError> {
     let clock = clock.map(|clock| (clock, Instant::now()));
     let mut verification = verify(topology, broker, management).await?;
-    let Verification { findings, unchecked, .. } = &mut verification;
-    inspect(broker, "doctor", async |inspection| check_consuming(&inspection, topology, findings).await).await?;
-    let publishing = inspect(broker, "doctor", async |inspection| check_publishing(&inspection, findings).await);
+    let Verification {
+        findings, unchecked, ..
+    } = &mut verification;
+    inspect(broker, "doctor", async |inspection| {
+        check_consuming(&inspection, topology, findings).await
+    })
+    .await?;
+    let publishing = inspect(broker, "doctor", async |inspection| {
+        check_publishing(&inspection, findings).await
+    });
     // A broker that is low on memory or disk does not reply to publishers.
     match timeout(PUBLISH_TIMEOUT, publishing).await {
         Ok(outcome) => outcome?,
@@ -57,9 +64,14 @@ async fn check_publishing(inspection: &Inspection<'_>, findings: &mut Vec<Findin
     for exchange in [LANES_EXCHANGE, PARKED_EXCHANGE, EVENTS_EXCHANGE] {
         // `verify` has already reported a missing exchange. If the lookup is refused for lack of a right, the exchange
         // may exist, so publishing is tried all the same.
-        let found = inspection.attempt(async |channel| find_exchange(exchange, channel).await).await?;
+        let found = inspection
+            .attempt(async |channel| find_exchange(exchange, channel).await)
+            .await?;
         if !matches!(found, Err(BrokerError::Topology(_))) {
-            findings.extend(refusal(format!("exchange {exchange}"), inspection.try_publishing(exchange).await)?);
+            findings.extend(refusal(
+                format!("exchange {exchange}"),
+                inspection.try_publishing(exchange).await,
+            )?);
         }
     }
     Ok(())
@@ -71,10 +83,18 @@ async fn check_consuming(
     topology: &Topology,
     findings: &mut Vec<Finding>,
 ) -> Result<(), BrokerError> {
-    let consumed = topology.due_queues.iter().chain(&topology.webhook_queues).map(String::as_str);
+    let consumed = topology
+        .due_queues
+        .iter()
+        .chain(&topology.webhook_queues)
+        .map(String::as_str);
     for queue in consumed.chain([PARKED_QUEUE, UNREADABLE_QUEUE]) {
         let consume = async |channel: &Channel| {
-            let QueueState { messages_ready, consumers, .. } = find_queue(queue, channel).await?;
+            let QueueState {
+                messages_ready,
+                consumers,
+                ..
+            } = find_queue(queue, channel).await?;
             findings.extend(queue_finding(queue, messages_ready, consumers));
             // The right to consume is tested with `basic_get`, and only on an empty queue, so that no message is
             // delayed. A message that arrives in this very moment is returned to the queue. No role consumes
@@ -83,7 +103,10 @@ async fn check_consuming(
                 && queue != UNREADABLE_QUEUE
                 && let Some(message) = channel.basic_get(queue.into(), BasicGetOptions::default()).await?
             {
-                let back = BasicNackOptions { requeue: true, ..BasicNackOptions::default() };
+                let back = BasicNackOptions {
+                    requeue: true,
+                    ..BasicNackOptions::default()
+                };
                 channel.basic_nack(message.delivery.delivery_tag, back).await?;
             }
             Ok(())
@@ -112,9 +135,10 @@ fn queue_finding(queue: &str, messages: u64, consumers: u64) -> Option<Finding> 
             format!("has no consumer; {messages} events wait"),
             "start a process with the role webhooks; if one runs, its endpoint is stopped (`overdue webhook list`) or paused after failures (the log has the reason)",
         ),
-        _ if consumers == 0 => {
-            (format!("has no consumer; {messages} messages wait"), "start a worker, and read the log of those that run")
-        }
+        _ if consumers == 0 => (
+            format!("has no consumer; {messages} messages wait"),
+            "start a worker, and read the log of those that run",
+        ),
         _ => return None,
     };
     Some(Finding::new(format!("queue {queue}"), problem, advice))
@@ -126,9 +150,11 @@ fn refusal(object: String, outcome: Result<(), BrokerError>) -> Result<Option<Fi
         Ok(()) | Err(BrokerError::Topology(_)) => Ok(None),
         // The AMQP library may report the closed channel (`Protocol`) before the broker's reason has arrived. The
         // object exists, so the cause is a missing right in that case, too.
-        Err(BrokerError::AccessRefused(text) | BrokerError::Protocol(text)) => {
-            Ok(Some(Finding::new(object, format!("may not be used by this user ({text})"), RIGHTS_ADVICE)))
-        }
+        Err(BrokerError::AccessRefused(text) | BrokerError::Protocol(text)) => Ok(Some(Finding::new(
+            object,
+            format!("may not be used by this user ({text})"),
+            RIGHTS_ADVICE,
+        ))),
         Err(other) => Err(other),
     }
 }

@@ -41,12 +41,22 @@ pub async fn diagnose_events(
             Some(_) => "run `overdue doctor` again when the management API responds, which then names the queue",
             None => "set OVERDUE_MANAGEMENT_URL and run `overdue doctor` again, which then names the queue",
         };
-        return Ok(refused.iter().map(|(event_type, events)| unnamed(event_type, *events, &[], advice)).collect());
+        return Ok(refused
+            .iter()
+            .map(|(event_type, events)| unnamed(event_type, *events, &[], advice))
+            .collect());
     };
     let bound = bound_queues(&queues, &bindings);
     let mut silent = BTreeSet::new();
-    for queue in bound.iter().filter(|queue| queue.fault().is_none() && queue.refused(refused).next().is_some()) {
-        if inspect(broker, "doctor", async |inspection| is_silent(&inspection, &queue.state.name).await).await? {
+    for queue in bound
+        .iter()
+        .filter(|queue| queue.fault().is_none() && queue.refused(refused).next().is_some())
+    {
+        if inspect(broker, "doctor", async |inspection| {
+            is_silent(&inspection, &queue.state.name).await
+        })
+        .await?
+        {
             silent.insert(queue.state.name.as_str());
         }
     }
@@ -78,7 +88,11 @@ pub async fn event_queue_faults(management: &Management, vhost: &str) -> Result<
     let fault = |queue: BoundQueue<'_>| {
         let (problem, _) = queue.fault()?;
         let patterns = queue.patterns.into_iter().map(str::to_owned).collect();
-        Some(EventQueueFault { queue: queue.state.name.clone(), problem, patterns })
+        Some(EventQueueFault {
+            queue: queue.state.name.clone(),
+            problem,
+            patterns,
+        })
     };
     Ok(bound_queues(&queues, &bindings).into_iter().filter_map(fault).collect())
 }
@@ -119,7 +133,11 @@ impl BoundQueue<'_> {
 
     /// Returns the reason why the queue accepts no messages, with advice, if the management API shows one.
     fn fault(&self) -> Option<(String, &'static str)> {
-        let QueueState { messages_ready, message_bytes_ready, .. } = *self.state;
+        let QueueState {
+            messages_ready,
+            message_bytes_ready,
+            ..
+        } = *self.state;
         let limit = |name, value: u64| self.state.effective(name).as_u64().filter(|limit| value >= *limit);
         if self.state.has_no_majority() {
             let advice = "start the nodes of its members, or delete the queue and declare it again if they are lost";
@@ -154,12 +172,19 @@ fn bound_queues<'a>(queues: &'a [QueueState], bindings: &'a [BindingState]) -> V
             }
         }
     }
-    let bound = |state: &'a QueueState| Some(BoundQueue { state, patterns: patterns.remove(state.name.as_str())? });
+    let bound = |state: &'a QueueState| {
+        Some(BoundQueue {
+            state,
+            patterns: patterns.remove(state.name.as_str())?,
+        })
+    };
     queues.iter().filter_map(bound).collect()
 }
 
 fn any_matches(patterns: &[impl AsRef<str>], event_type: &str) -> bool {
-    patterns.iter().any(|pattern| topic_matches(pattern.as_ref(), event_type))
+    patterns
+        .iter()
+        .any(|pattern| topic_matches(pattern.as_ref(), event_type))
 }
 
 /// Returns a finding for each faulty queue, and then one for each type in `refused` that none of these queues explains.
@@ -172,15 +197,32 @@ fn findings(bound: &[BoundQueue<'_>], refused: &RefusedEvents, silent: &BTreeSet
             let advice = "restart the node that leads it, or delete the queue and declare it again";
             silent.contains(name).then(|| ("does not respond".to_owned(), advice))
         };
-        let Some((problem, advice)) = queue.fault().or_else(does_not_respond) else { continue };
+        let Some((problem, advice)) = queue.fault().or_else(does_not_respond) else {
+            continue;
+        };
         let events: i64 = queue.refused(refused).map(|(_, events)| events).sum();
         explained.extend(queue.refused(refused).map(|(event_type, _)| event_type));
-        let problem = if events == 0 { problem } else { format!("{problem}; {events} events wait in the outbox") };
-        findings.push(Finding::new(format!("queue {name}"), problem, format!("{advice}. {AFTERWARDS}")));
+        let problem = if events == 0 {
+            problem
+        } else {
+            format!("{problem}; {events} events wait in the outbox")
+        };
+        findings.push(Finding::new(
+            format!("queue {name}"),
+            problem,
+            format!("{advice}. {AFTERWARDS}"),
+        ));
     }
-    for (event_type, events) in refused.iter().filter(|(event_type, _)| !explained.contains(event_type.as_str())) {
+    for (event_type, events) in refused
+        .iter()
+        .filter(|(event_type, _)| !explained.contains(event_type.as_str()))
+    {
         let is_bound = |queue: &&BoundQueue<'_>| any_matches(&queue.patterns, event_type);
-        let names: Vec<&str> = bound.iter().filter(is_bound).map(|queue| queue.state.name.as_str()).collect();
+        let names: Vec<&str> = bound
+            .iter()
+            .filter(is_bound)
+            .map(|queue| queue.state.name.as_str())
+            .collect();
         let advice = format!("check the limits and the nodes of these queues. {AFTERWARDS}");
         findings.push(unnamed(event_type, *events, &names, &advice));
     }
@@ -189,7 +231,11 @@ fn findings(bound: &[BoundQueue<'_>], refused: &RefusedEvents, silent: &BTreeSet
 
 /// Returns the finding for waiting events whose faulty queue could not be identified. `queues` are the candidates.
 fn unnamed(event_type: &str, events: i64, queues: &[&str], advice: &str) -> Finding {
-    let queues = if queues.is_empty() { String::new() } else { format!(" ({})", queues.join(" or ")) };
+    let queues = if queues.is_empty() {
+        String::new()
+    } else {
+        format!(" ({})", queues.join(" or "))
+    };
     let problem = format!("{events} events wait in the outbox, because a queue did not accept them{queues}");
     Finding::new(format!("events {event_type}"), problem, advice)
 }
@@ -218,7 +264,10 @@ mod tests {
     /// Returns the objects and problems of the findings for one queue with these properties, and one healthy queue.
     fn problems(archive: Value, silent: &[&str]) -> Vec<String> {
         let mut queue = json!({ "name": "archive", "messages_ready": 7 });
-        queue.as_object_mut().unwrap().extend(archive.as_object().unwrap().clone());
+        queue
+            .as_object_mut()
+            .unwrap()
+            .extend(archive.as_object().unwrap().clone());
         let queues: Vec<QueueState> = serde_json::from_value(json!([queue, { "name": "mailer" }])).unwrap();
         let binding = |source, destination, destination_type, key| json!({ "source": source, "destination": destination, "destination_type": destination_type, "routing_key": key });
         let bindings = json!([
@@ -228,8 +277,15 @@ mod tests {
         ]);
         let bindings: Vec<BindingState> = serde_json::from_value(bindings).unwrap();
         let refused = RefusedEvents::from([("order.closed".to_owned(), 20)]);
-        let found = findings(&bound_queues(&queues, &bindings), &refused, &silent.iter().copied().collect());
-        found.into_iter().map(|finding| format!("{}: {}", finding.object, finding.problem)).collect()
+        let found = findings(
+            &bound_queues(&queues, &bindings),
+            &refused,
+            &silent.iter().copied().collect(),
+        );
+        found
+            .into_iter()
+            .map(|finding| format!("{}: {}", finding.object, finding.problem))
+            .collect()
     }
 
     #[test]
@@ -241,9 +297,15 @@ mod tests {
         let nodes = json!({ "members": ["a", "b", "c"], "online": ["a"] });
         let lost = "queue archive: does not respond, because too few of its nodes run";
         assert_eq!(problems(nodes, &[]), [format!("{lost}; {waiting}")]);
-        assert_eq!(problems(json!({}), &["archive"]), [format!("queue archive: does not respond; {waiting}")]);
+        assert_eq!(
+            problems(json!({}), &["archive"]),
+            [format!("queue archive: does not respond; {waiting}")]
+        );
         let unknown = "because a queue did not accept them (archive or mailer)";
-        assert_eq!(problems(json!({}), &[]), [format!("events order.closed: {waiting}, {unknown}")]);
+        assert_eq!(
+            problems(json!({}), &[]),
+            [format!("events order.closed: {waiting}, {unknown}")]
+        );
         let dropping = json!({ "arguments": { "x-max-length": 7, "x-overflow": "drop-head" } });
         assert!(problems(dropping, &[])[0].starts_with("events order.closed"));
     }

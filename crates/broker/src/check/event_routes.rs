@@ -18,7 +18,12 @@ pub struct EventRoutes {
 impl EventRoutes {
     /// Loads the routes.
     pub async fn load(management: &Management, vhost: &str) -> Result<Self, ManagementError> {
-        let queues = management.queues(vhost).await?.into_iter().map(|queue| queue.name).collect();
+        let queues = management
+            .queues(vhost)
+            .await?
+            .into_iter()
+            .map(|queue| queue.name)
+            .collect();
         let mut bindings = management.bindings(vhost).await?;
         bindings.retain(|binding| binding.source == EVENTS_EXCHANGE);
         Ok(Self { bindings, queues })
@@ -30,7 +35,11 @@ impl EventRoutes {
     /// [`crate::OutgoingMessage::directly_to`]).
     #[must_use]
     pub fn queues(&self, event_type: &str) -> Option<BTreeSet<&str>> {
-        let bound = || self.bindings.iter().filter(|binding| topic_matches(&binding.routing_key, event_type));
+        let bound = || {
+            self.bindings
+                .iter()
+                .filter(|binding| topic_matches(&binding.routing_key, event_type))
+        };
         let is_addressable =
             !self.queues.contains(event_type) && bound().all(|binding| binding.destination_type == "queue");
         is_addressable.then(|| bound().map(|binding| binding.destination.as_str()).collect())
@@ -55,9 +64,20 @@ mod tests {
             binding("order.paid", "queue", "order.paid"),
             binding("copies", "exchange", "timer.#"),
         ];
-        let routes = EventRoutes { bindings, queues: ["mailer", "order.paid"].map(str::to_owned).into() };
+        let routes = EventRoutes {
+            bindings,
+            queues: ["mailer", "order.paid"].map(str::to_owned).into(),
+        };
         assert_eq!(routes.queues("order.closed"), Some(["mailer"].into()));
-        assert_eq!(routes.queues("order.paid"), None, "the queue of this name would get each event twice");
-        assert_eq!(routes.queues("timer.receipt"), None, "the queues behind the other exchange are not known");
+        assert_eq!(
+            routes.queues("order.paid"),
+            None,
+            "the queue of this name would get each event twice"
+        );
+        assert_eq!(
+            routes.queues("timer.receipt"),
+            None,
+            "the queues behind the other exchange are not known"
+        );
     }
 }

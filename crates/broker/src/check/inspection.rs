@@ -35,7 +35,11 @@ pub(super) async fn inspect<T>(
     work: impl AsyncFnOnce(Inspection<'_>) -> Result<T, BrokerError>,
 ) -> Result<T, BrokerError> {
     let connection = broker.connect(purpose).await?;
-    let outcome = work(Inspection { broker, connection: &connection }).await;
+    let outcome = work(Inspection {
+        broker,
+        connection: &connection,
+    })
+    .await;
     close(&connection).await;
     outcome
 }
@@ -62,7 +66,11 @@ impl Inspection<'_> {
         let publish = async |channel: &Channel| {
             channel.tx_select().await?;
             let (options, properties) = (BasicPublishOptions::default(), BasicProperties::default());
-            drop(channel.basic_publish(exchange.into(), "doctor.nowhere".into(), options, b"", properties).await?);
+            drop(
+                channel
+                    .basic_publish(exchange.into(), "doctor.nowhere".into(), options, b"", properties)
+                    .await?,
+            );
             channel.tx_rollback().await
         };
         self.attempt(publish).await?
@@ -76,8 +84,17 @@ impl Inspection<'_> {
     ) -> Result<Vec<QueueState>, BrokerError> {
         // Each object is a pair: the name under which a refusal is remembered, and the queue's name, or `None` for an
         // exchange.
-        let mut objects: Vec<_> = topology.exchanges.iter().map(|exchange| (exchange.name, None)).collect();
-        objects.extend(topology.queues.iter().map(|queue| (group_of_queue(&queue.name), Some(&queue.name))));
+        let mut objects: Vec<_> = topology
+            .exchanges
+            .iter()
+            .map(|exchange| (exchange.name, None))
+            .collect();
+        objects.extend(
+            topology
+                .queues
+                .iter()
+                .map(|queue| (group_of_queue(&queue.name), Some(&queue.name))),
+        );
         let (mut channel, mut queues) = (self.channel().await?, Vec::new());
         for (exchange_or_group, queue) in objects {
             if refusals.names.contains(exchange_or_group) {
@@ -102,14 +119,34 @@ impl Inspection<'_> {
 
 /// Checks by a passive declaration that an exchange exists.
 pub(super) async fn find_exchange(name: &str, channel: &Channel) -> lapin::Result<()> {
-    let options = ExchangeDeclareOptions { passive: true, ..ExchangeDeclareOptions::default() };
-    channel.exchange_declare(name.into(), ExchangeKind::Topic, options, FieldTable::default()).await
+    let options = ExchangeDeclareOptions {
+        passive: true,
+        ..ExchangeDeclareOptions::default()
+    };
+    channel
+        .exchange_declare(name.into(), ExchangeKind::Topic, options, FieldTable::default())
+        .await
 }
 
 /// Checks by a passive declaration that a queue exists. AMQP returns only its ready messages and its consumers.
 pub(super) async fn find_queue(name: &str, channel: &Channel) -> lapin::Result<QueueState> {
-    let options = QueueDeclareOptions { passive: true, ..QueueDeclareOptions::default() };
-    let found = channel.queue_declare(name.into(), options, FieldTable::default()).await?;
-    let (name, ready, consumers) = (name.to_owned(), found.message_count().into(), found.consumer_count().into());
-    Ok(QueueState { name, messages: Some(ready), messages_ready: ready, consumers, ..QueueState::default() })
+    let options = QueueDeclareOptions {
+        passive: true,
+        ..QueueDeclareOptions::default()
+    };
+    let found = channel
+        .queue_declare(name.into(), options, FieldTable::default())
+        .await?;
+    let (name, ready, consumers) = (
+        name.to_owned(),
+        found.message_count().into(),
+        found.consumer_count().into(),
+    );
+    Ok(QueueState {
+        name,
+        messages: Some(ready),
+        messages_ready: ready,
+        consumers,
+        ..QueueState::default()
+    })
 }

@@ -64,7 +64,12 @@ impl Management {
         authorities::check_url(&base).map_err(|error| ManagementError::BadUrl(error.to_string()))?;
         let client = HttpClient::new(|| reqwest::Client::builder().timeout(REPLY_TIMEOUT))
             .map_err(|error| ManagementError::BadUrl(causes(&error)))?;
-        Ok(Self { client, base, login: Box::new(Reloadable::new(login)), file: None })
+        Ok(Self {
+            client,
+            base,
+            login: Box::new(Reloadable::new(login)),
+            file: None,
+        })
     }
 
     /// Names the file that contains the URL. The file is read again when the login is refused, because the password may
@@ -148,13 +153,30 @@ impl Management {
             Ok(_) => Verdict::Accepted,
             Err(_) => Verdict::Untested,
         };
-        self.login.call(|login| self.request_as(login, path), verdict, |refused| self.changed_login(refused)).await
+        self.login
+            .call(
+                |login| self.request_as(login, path),
+                verdict,
+                |refused| self.changed_login(refused),
+            )
+            .await
     }
 
     async fn request_as(&self, login: Arc<Login>, path: &[&str]) -> Result<reqwest::Response, ManagementError> {
-        let segments: Vec<String> = path.iter().map(|s| utf8_percent_encode(s, NON_ALPHANUMERIC).to_string()).collect();
-        let url = format!("{}/api/{}", self.base.as_str().trim_end_matches('/'), segments.join("/"));
-        let request = self.client.to(&self.base).get(url).basic_auth(&login.user, Some(login.password.expose_secret()));
+        let segments: Vec<String> = path
+            .iter()
+            .map(|s| utf8_percent_encode(s, NON_ALPHANUMERIC).to_string())
+            .collect();
+        let url = format!(
+            "{}/api/{}",
+            self.base.as_str().trim_end_matches('/'),
+            segments.join("/")
+        );
+        let request = self
+            .client
+            .to(&self.base)
+            .get(url)
+            .basic_auth(&login.user, Some(login.password.expose_secret()));
         let unreachable = |error: reqwest::Error| {
             self.unreachable(causes(&error.without_url()) + &self.client.proxy_note(&self.base))
         };
@@ -170,7 +192,13 @@ impl Management {
 
 /// Returns true if the response comes from RabbitMQ: its server is Cowboy, or its request for a login names RabbitMQ.
 fn is_of_api(response: &reqwest::Response) -> bool {
-    let header = |name: &str| response.headers().get(name).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    let header = |name: &str| {
+        response
+            .headers()
+            .get(name)
+            .and_then(|value| value.to_str().ok())
+            .unwrap_or_default()
+    };
     header("server").eq_ignore_ascii_case("cowboy") || header("www-authenticate").contains("RabbitMQ")
 }
 
@@ -181,7 +209,9 @@ fn parse(url: &str) -> Result<(Url, Login), ManagementError> {
         return Err(bad("it has several lines; it must have one".to_owned()));
     }
     let advice = "write `/`, `?`, `#` and `@` in a password as %2F, %3F, %23 and %40";
-    let mut base: Url = url.parse().map_err(|error: url::ParseError| bad(format!("{error}; {advice}")))?;
+    let mut base: Url = url
+        .parse()
+        .map_err(|error: url::ParseError| bad(format!("{error}; {advice}")))?;
     if base.path().contains('@') {
         return Err(bad(advice.to_owned()));
     }
@@ -189,7 +219,10 @@ fn parse(url: &str) -> Result<(Url, Login), ManagementError> {
         return Err(bad(format!("the scheme is {}, not http or https", base.scheme())));
     }
     let decode = |text: &str| percent_decode_str(text).decode_utf8_lossy().into_owned();
-    let login = Login { user: decode(base.username()), password: decode(base.password().unwrap_or_default()).into() };
+    let login = Login {
+        user: decode(base.username()),
+        password: decode(base.password().unwrap_or_default()).into(),
+    };
     let _ = base.set_username("");
     let _ = base.set_password(None);
     Ok((base, login))

@@ -146,7 +146,13 @@ mod tests {
     #[test]
     fn messages_that_rabbitmq_delays_by_their_header_are_not_stuck() {
         let held = |queue: Value| serde_json::from_value::<QueueState>(queue).unwrap().held();
-        assert_eq!(held(json!({ "name": "a", "messages": 7, "messages_ready": 2, "messages_unacknowledged": 1 })), 4);
-        assert_eq!(held(json!({ "name": "a", "messages": 7, "messages_ready": 2, "messages_delayed": 5 })), 0);
+        assert_eq!(
+            held(json!({ "name": "a", "messages": 7, "messages_ready": 2, "messages_unacknowledged": 1 })),
+            4
+        );
+        assert_eq!(
+            held(json!({ "name": "a", "messages": 7, "messages_ready": 2, "messages_delayed": 5 })),
+            0
+        );
     }
 }

@@ -40,7 +40,11 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(5);
 impl DatabaseIdentity {
     /// Returns the keys of the mark: for any owner, for this server, for this database, and for this schema.
     fn keys(&self) -> [String; 4] {
-        let Self { server, database, schema } = self;
+        let Self {
+            server,
+            database,
+            schema,
+        } = self;
         [
             "owner".to_owned(),
             format!("owner.{server}"),
@@ -100,7 +104,9 @@ pub async fn compare_owner(
     let routed: Vec<bool> = results.into_iter().map(is_routed).collect::<Result<_, _>>()?;
     // The first result is that of `UNBOUND`. Four results per identity follow, in the order of
     // `DatabaseIdentity::keys`.
-    let [routes_every_key, of_identities @ ..] = routed.as_slice() else { return Ok(None) };
+    let [routes_every_key, of_identities @ ..] = routed.as_slice() else {
+        return Ok(None);
+    };
     Ok((!routes_every_key).then(|| of_identities.chunks(4).map(owner).collect()))
 }
 
@@ -118,20 +124,39 @@ fn owner(is_routed: &[bool]) -> VhostOwner {
 /// Marks the virtual host as that of this database, and replaces an existing mark.
 pub async fn claim_vhost(broker: &Broker, identity: &DatabaseIdentity) -> Result<(), BrokerError> {
     inspect(broker, "owner", async |inspection| {
-        replace_mark(&inspection.channel().await?, identity).await.map_err(|error| broker.error(&error))
+        replace_mark(&inspection.channel().await?, identity)
+            .await
+            .map_err(|error| broker.error(&error))
     })
     .await
 }
 
 async fn replace_mark(channel: &Channel, identity: &DatabaseIdentity) -> Result<(), lapin::Error> {
     // The bindings of the old mark are deleted with the queue.
-    channel.queue_delete(OWNER_QUEUE.into(), QueueDeleteOptions::default()).await?;
+    channel
+        .queue_delete(OWNER_QUEUE.into(), QueueDeleteOptions::default())
+        .await?;
     let arguments = json!({ "x-queue-type": "quorum", "x-message-ttl": 0 });
-    declare_queue(&Queue { name: OWNER_QUEUE.to_owned(), arguments }, channel).await?;
+    declare_queue(
+        &Queue {
+            name: OWNER_QUEUE.to_owned(),
+            arguments,
+        },
+        channel,
+    )
+    .await?;
     // The most specific key is bound first, so that a process of this database never reads half a mark as another's.
     for key in identity.keys().iter().rev() {
         let (options, arguments) = (QueueBindOptions::default(), FieldTable::default());
-        channel.queue_bind(OWNER_QUEUE.into(), LANES_EXCHANGE.into(), key.as_str().into(), options, arguments).await?;
+        channel
+            .queue_bind(
+                OWNER_QUEUE.into(),
+                LANES_EXCHANGE.into(),
+                key.as_str().into(),
+                options,
+                arguments,
+            )
+            .await?;
     }
     Ok(())
 }

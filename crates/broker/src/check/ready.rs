@@ -25,7 +25,10 @@ const BLOCKED_WITHIN: Duration = Duration::from_secs(1);
 /// [`BrokerError::Topology`] with the first object that is missing.
 pub async fn check_presence(topology: &Topology, broker: &Broker) -> Result<(), BrokerError> {
     let mut refusals = Refusals::default();
-    inspect(broker, "check", async |inspection| inspection.find_all(topology, &mut refusals).await.map(drop)).await
+    inspect(broker, "check", async |inspection| {
+        inspection.find_all(topology, &mut refusals).await.map(drop)
+    })
+    .await
 }
 
 /// Checks repeatedly whether the broker is ready for a process.
@@ -43,7 +46,12 @@ impl BrokerProbe {
     /// Creates a probe for a process that uses this topology.
     #[must_use]
     pub fn new(broker: Broker, topology: Topology) -> Self {
-        Self { broker, topology, blocked: None, refusals: Refusals::default() }
+        Self {
+            broker,
+            topology,
+            blocked: None,
+            refusals: Refusals::default(),
+        }
     }
 
     /// Checks that all exchanges and queues of the topology exist, and that the broker accepts messages.
@@ -70,7 +78,10 @@ impl BrokerProbe {
     }
 
     async fn check_with(&mut self, connection: &Connection) -> Result<(), BrokerError> {
-        let inspection = Inspection { broker: &self.broker, connection };
+        let inspection = Inspection {
+            broker: &self.broker,
+            connection,
+        };
         inspection.find_all(&self.topology, &mut self.refusals).await?;
         match timeout(BLOCKED_WITHIN, inspection.try_publishing(LANES_EXCHANGE)).await {
             // A refusal counts as ready, because a role whose user lacks this right does not publish to the lanes. The

@@ -36,7 +36,13 @@ const ALL: &str = "^overdue[.]";
 pub fn users() -> [BrokerUser; 6] {
     let kinds = TimeoutKind::ALL.map(TimeoutKind::as_str).join("|");
     let workers_read = format!("^overdue[.]v1[.](parked|commands|due[.]({kinds})([.][0-9]+)?)$");
-    let user = |name, write, read: &str| BrokerUser { name, configure: NOTHING, write, read: read.into(), tags: "" };
+    let user = |name, write, read: &str| BrokerUser {
+        name,
+        configure: NOTHING,
+        write,
+        read: read.into(),
+        tags: "",
+    };
     [
         // Services that publish order IDs themselves may not publish events, because subscribers trust every event to
         // come from Overdue.
@@ -44,13 +50,25 @@ pub fn users() -> [BrokerUser; 6] {
         // Services that only arm and cancel timers need no other right.
         user("overdue-timers", "^overdue[.]commands$", NOTHING),
         user("overdue-relay", "^overdue[.](lanes|events)$", NOTHING),
-        user("overdue-worker", "^overdue[.](lanes|parked|unreadable|commands)$", &workers_read),
+        user(
+            "overdue-worker",
+            "^overdue[.](lanes|parked|unreadable|commands)$",
+            &workers_read,
+        ),
         // The role `webhooks` writes to the lanes, because an event that could not be delivered waits in one for its
         // retry.
-        user("overdue-webhooks", "^overdue[.](lanes|parked)$", "^overdue[.]v1[.]webhook[.]"),
+        user(
+            "overdue-webhooks",
+            "^overdue[.](lanes|parked)$",
+            "^overdue[.]v1[.]webhook[.]",
+        ),
         // The commands `topology`, `doctor` and `parked` use this one. Binding a queue needs the rights to write to it
         // and to read the exchange.
-        BrokerUser { configure: ALL, tags: "monitoring", ..user("overdue-operator", ALL, ALL) },
+        BrokerUser {
+            configure: ALL,
+            tags: "monitoring",
+            ..user("overdue-operator", ALL, ALL)
+        },
     ]
 }
 

@@ -45,8 +45,10 @@ pub async fn verify(
         None => None,
     };
     let loaded = state.as_ref().and_then(|state| state.as_ref().ok());
-    let mut verification =
-        inspect(broker, "verify", async |inspection| verify_by_amqp(&inspection, topology, loaded).await).await?;
+    let mut verification = inspect(broker, "verify", async |inspection| {
+        verify_by_amqp(&inspection, topology, loaded).await
+    })
+    .await?;
     match state {
         Some(Ok(state)) => verify_state(topology, broker, &state, &mut verification),
         // A check that the user has requested and that failed must not count as passed.
@@ -57,10 +59,16 @@ pub async fn verify(
         )),
         None => {
             let advice = "give the management API's URL to check them";
-            verification.unchecked.push(format!("bindings, policies, broker version and feature flags: {advice}"));
+            verification.unchecked.push(format!(
+                "bindings, policies, broker version and feature flags: {advice}"
+            ));
         }
     }
-    if verification.findings.iter().any(|finding| finding.advice.contains(DECLARE)) {
+    if verification
+        .findings
+        .iter()
+        .any(|finding| finding.advice.contains(DECLARE))
+    {
         verification.commands.push(DECLARE.to_owned());
     }
     Ok(verification)
@@ -69,8 +77,12 @@ pub async fn verify(
 /// Adds the results of the checks that need the management API to `verification`.
 fn verify_state(topology: &Topology, broker: &Broker, state: &BrokerState, verification: &mut Verification) {
     verification.findings.extend(state.compare(topology));
-    verification.notes.extend(state.notes(topology, &quoted(broker.vhost())));
-    verification.left_over.extend(state.left_over(topology).map(|queue| left_over(broker, queue)));
+    verification
+        .notes
+        .extend(state.notes(topology, &quoted(broker.vhost())));
+    verification
+        .left_over
+        .extend(state.left_over(topology).map(|queue| left_over(broker, queue)));
     if state.feature_flags.is_none() {
         let advice = "the user has no right to list them; older brokers require the tag `administrator`";
         verification.unchecked.push(format!("feature flags: {advice}"));
@@ -96,7 +108,11 @@ fn left_over(broker: &Broker, queue: &QueueState) -> Finding {
         }
         None => "RabbitMQ has not counted its messages yet: verify again in a minute".to_owned(),
     };
-    Finding::new(format!("queue {}", queue.name), "belongs to other settings, or to another version", advice)
+    Finding::new(
+        format!("queue {}", queue.name),
+        "belongs to other settings, or to another version",
+        advice,
+    )
 }
 
 /// Returns the command that deletes a queue.
@@ -107,7 +123,11 @@ fn delete(broker: &Broker, queue: &str) -> String {
 /// Returns a word as it must stand in a shell's command.
 fn quoted(word: &str) -> String {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "/_.-".contains(c);
-    if word.chars().all(is_plain) { word.to_owned() } else { format!("'{}'", word.replace('\'', r"'\''")) }
+    if word.chars().all(is_plain) {
+        word.to_owned()
+    } else {
+        format!("'{}'", word.replace('\'', r"'\''"))
+    }
 }
 
 /// Checks that all objects exist and have the right arguments. A passive declaration shows whether an object exists. An
@@ -123,7 +143,9 @@ async fn verify_by_amqp(
             find_exchange(exchange.name, channel).await?;
             declare_exchange(exchange, channel).await
         };
-        let Err(error) = inspection.attempt(declare).await? else { continue };
+        let Err(error) = inspection.attempt(declare).await? else {
+            continue;
+        };
         let replace = || format!("delete it and run `{DECLARE}`");
         findings.push(object_finding(format!("exchange {}", exchange.name), error, replace)?);
     }
@@ -133,11 +155,16 @@ async fn verify_by_amqp(
             ready = find_queue(&queue.name, channel).await?.messages_ready;
             declare_queue(queue, channel).await
         };
-        let Err(error) = inspection.attempt(declare).await? else { continue };
+        let Err(error) = inspection.attempt(declare).await? else {
+            continue;
+        };
         // A queue with other arguments must be deleted and declared again, but not while it has messages. Only the
         // management API (`state`) can show that it is empty, because AMQP counts neither unacknowledged messages nor
         // expired ones that the next queue has not accepted.
-        let replace = || match state.and_then(|state| state.messages(&queue.name)).map(|all| all.max(ready)) {
+        let replace = || match state
+            .and_then(|state| state.messages(&queue.name))
+            .map(|all| all.max(ready))
+        {
             Some(0) => {
                 commands.push(delete(inspection.broker, &queue.name));
                 format!("stop all processes, delete the queue, which is empty, and run `{DECLARE}`")
@@ -154,7 +181,11 @@ async fn verify_by_amqp(
     if !commands.is_empty() {
         commands.insert(0, STOP_FIRST.to_owned());
     }
-    Ok(Verification { findings, commands, ..Verification::default() })
+    Ok(Verification {
+        findings,
+        commands,
+        ..Verification::default()
+    })
 }
 
 /// Returns the finding for a refused declaration. `replace` is called for an object with other arguments, and returns
@@ -169,9 +200,10 @@ fn object_finding(
             ("is missing".to_owned(), format!("run `{DECLARE}`"))
         }
         BrokerError::Topology(text) => (format!("was declared with different arguments ({text})"), replace()),
-        BrokerError::AccessRefused(text) => {
-            (format!("cannot be checked ({text})"), "verify with a user that may configure and read overdue.*".into())
-        }
+        BrokerError::AccessRefused(text) => (
+            format!("cannot be checked ({text})"),
+            "verify with a user that may configure and read overdue.*".into(),
+        ),
         other => return Err(other),
     };
     Ok(Finding::new(object, problem, advice))

@@ -4,7 +4,9 @@ use finding::Finding;
 
 /// Returns major, minor and patch version, or `None` if the text has another form, as that of a custom build may have.
 pub(crate) fn numbers_of(version: &str) -> Option<(u32, u32, u32)> {
-    let mut numbers = version.split(['.', '-', '+']).map_while(|part| part.parse::<u32>().ok());
+    let mut numbers = version
+        .split(['.', '-', '+'])
+        .map_while(|part| part.parse::<u32>().ok());
     Some((numbers.next()?, numbers.next()?, numbers.next().unwrap_or(0)))
 }
 
@@ -56,7 +58,15 @@ mod tests {
         for bad in ["2.8.7", "3.8.9", "3.9.29", "3.13.0", "3.13.2"] {
             assert!(version_finding(bad).is_some(), "{bad}");
         }
-        for good in ["3.10.8", "3.10.8+dfsg", "3.12.14", "3.13.3", "4.0.5", "4.1.0-rc.1", "unknown"] {
+        for good in [
+            "3.10.8",
+            "3.10.8+dfsg",
+            "3.12.14",
+            "3.13.3",
+            "4.0.5",
+            "4.1.0-rc.1",
+            "unknown",
+        ] {
             assert_eq!(version_finding(good), None, "{good}");
         }
     }
@@ -76,7 +86,11 @@ mod tests {
             ("4.4.0-rc.1", 0, 1),
             ("unknown", 0, 0),
         ] {
-            assert_eq!((notes(version, 1), notes(version, 3)), (of_one_node, of_three), "{version}");
+            assert_eq!(
+                (notes(version, 1), notes(version, 3)),
+                (of_one_node, of_three),
+                "{version}"
+            );
         }
     }
 }

@@ -31,8 +31,13 @@ impl Access {
     /// Reads the URL and the certificates that it names. `ca_file` contains authorities that are trusted in addition to
     /// those in the URL's `cacertfile`.
     pub(crate) fn new(url: &SecretString, ca_file: Option<&PathBuf>) -> Result<Self, BrokerError> {
-        let AmqpUrl { mut uri, hosts: nodes, ca_file: url_ca_file, identity_files, connect_timeout } =
-            url.expose_secret().parse().map_err(BrokerError::BadUrl)?;
+        let AmqpUrl {
+            mut uri,
+            hosts: nodes,
+            ca_file: url_ca_file,
+            identity_files,
+            connect_timeout,
+        } = url.expose_secret().parse().map_err(BrokerError::BadUrl)?;
         uri.query.heartbeat.get_or_insert(HEARTBEAT_S);
         let mut tls = Tls::default();
         let authorities = [url_ca_file.as_ref(), ca_file].into_iter().flatten();
@@ -49,7 +54,15 @@ impl Access {
         let files = authorities.chain(identity);
         // `tls` has just read these files without an error. A file that has vanished since counts as empty.
         let files = files.map(|file| std::fs::read(file).unwrap_or_default());
-        let sources = std::iter::once(url.expose_secret().as_bytes().to_vec()).chain(files).collect();
-        Ok(Self { uri, nodes, tls, connect_timeout, sources })
+        let sources = std::iter::once(url.expose_secret().as_bytes().to_vec())
+            .chain(files)
+            .collect();
+        Ok(Self {
+            uri,
+            nodes,
+            tls,
+            connect_timeout,
+            sources,
+        })
     }
 }

@@ -51,11 +51,17 @@ impl FromStr for AmqpUrl {
         }
         let mut hosts = vec![(host.clone(), port)];
         for other in others {
-            let url: Url = format!("amqp://{other}").parse().map_err(|error| format!("the host {other:?}: {error}"))?;
+            let url: Url = format!("amqp://{other}")
+                .parse()
+                .map_err(|error| format!("the host {other:?}: {error}"))?;
             hosts.push(host_and_port(&url, &scheme)?);
         }
         // RabbitMQ's clients have the same defaults.
-        let user = if url.username().is_empty() { "guest" } else { url.username() };
+        let user = if url.username().is_empty() {
+            "guest"
+        } else {
+            url.username()
+        };
         let userinfo = AMQPUserInfo {
             username: decoded(user, "user")?,
             password: decoded(url.password().unwrap_or("guest"), "password")?,
@@ -71,8 +77,19 @@ impl FromStr for AmqpUrl {
             Some(path) => decoded(path, "virtual host")?,
         };
         let query = AMQPQueryString::default();
-        let uri = AMQPUri { scheme, authority: AMQPAuthority { userinfo, host, port }, vhost, query };
-        let mut parsed = Self { uri, hosts, ca_file: None, identity_files: None, connect_timeout: None };
+        let uri = AMQPUri {
+            scheme,
+            authority: AMQPAuthority { userinfo, host, port },
+            vhost,
+            query,
+        };
+        let mut parsed = Self {
+            uri,
+            hosts,
+            ca_file: None,
+            identity_files: None,
+            connect_timeout: None,
+        };
         parsed.read_parameters(&url)?;
         Ok(parsed)
     }
@@ -89,7 +106,7 @@ impl AmqpUrl {
                 "frame_max" => query.frame_max = Some(number(&name, &value)?),
                 "connection_timeout" if value == "0" => {
                     return Err(
-                        "connection_timeout=0 leaves no time to connect; give the time in milliseconds".to_owned()
+                        "connection_timeout=0 leaves no time to connect; give the time in milliseconds".to_owned(),
                     );
                 }
                 "connection_timeout" => self.connect_timeout = Some(Duration::from_millis(number(&name, &value)?)),
@@ -124,7 +141,12 @@ impl AmqpUrl {
 /// Returns the start and the end of the part with user, password and hosts.
 fn authority(text: &str) -> (usize, usize) {
     let start = text.find("://").map_or(0, |colon| colon + 3);
-    (start, text[start..].find(['/', '?', '#']).map_or(text.len(), |length| start + length))
+    (
+        start,
+        text[start..]
+            .find(['/', '?', '#'])
+            .map_or(text.len(), |length| start + length),
+    )
 }
 
 /// Returns the part after the hosts: virtual host and parameters. If a password contains an unescaped `/`, `?` or `#`,
@@ -139,7 +161,10 @@ fn without_other_hosts(text: &str) -> (String, Vec<&str>) {
     let hosts_start = text[start..end].rfind('@').map_or(start, |at| start + at + 1);
     let mut all = text[hosts_start..end].split(',');
     let first = all.next().unwrap_or_default();
-    (format!("{}{first}{}", &text[..hosts_start], &text[end..]), all.collect())
+    (
+        format!("{}{first}{}", &text[..hosts_start], &text[end..]),
+        all.collect(),
+    )
 }
 
 fn host_and_port(url: &Url, scheme: &AMQPScheme) -> Result<(String, u16), String> {
@@ -154,11 +179,14 @@ fn host_and_port(url: &Url, scheme: &AMQPScheme) -> Result<(String, u16), String
 
 fn decoded(text: &str, part: &str) -> Result<String, String> {
     let text = percent_decode_str(text).decode_utf8();
-    text.map(|text| text.into_owned()).map_err(|_| format!("the {part} is not UTF-8"))
+    text.map(|text| text.into_owned())
+        .map_err(|_| format!("the {part} is not UTF-8"))
 }
 
 fn number<T: FromStr>(name: &str, value: &str) -> Result<T, String> {
-    value.parse().map_err(|_| format!("{name}={value} is not a valid number"))
+    value
+        .parse()
+        .map_err(|_| format!("{name}={value} is not a valid number"))
 }
 
 #[cfg(test)]
@@ -185,9 +213,16 @@ mod tests {
     #[test]
     fn the_nodes_of_a_cluster_are_separated_by_commas() {
         let url = parsed("amqps://a,b:p@one,two:5673,[::3],4.example:1/shop?heartbeat=7");
-        let hosts = url.hosts.iter().map(|(host, port)| (host.as_str(), *port)).collect::<Vec<_>>();
+        let hosts = url
+            .hosts
+            .iter()
+            .map(|(host, port)| (host.as_str(), *port))
+            .collect::<Vec<_>>();
         assert_eq!(hosts, [("one", 5671), ("two", 5673), ("::3", 5671), ("4.example", 1)]);
-        assert_eq!((url.uri.authority.userinfo.username.as_str(), url.uri.vhost.as_str()), ("a,b", "shop"));
+        assert_eq!(
+            (url.uri.authority.userinfo.username.as_str(), url.uri.vhost.as_str()),
+            ("a,b", "shop")
+        );
         assert_eq!(parsed("amqp://one").hosts, [("one".to_owned(), 5672)]);
         for bad in ["amqp://one,/shop", "amqp://one,two:x/shop", "amqp://,two/shop"] {
             assert!(bad.parse::<AmqpUrl>().is_err(), "{bad}");
@@ -198,7 +233,10 @@ mod tests {
     fn user_password_and_virtual_host_are_decoded() {
         let uri = parsed("amqp://a%40b:p%2Fw@h/%2Fshop").uri;
         let AMQPUserInfo { username, password } = uri.authority.userinfo;
-        assert_eq!((username.as_str(), password.as_str(), uri.vhost.as_str()), ("a@b", "p/w", "/shop"));
+        assert_eq!(
+            (username.as_str(), password.as_str(), uri.vhost.as_str()),
+            ("a@b", "p/w", "/shop")
+        );
         assert_eq!(parsed("amqp://h").uri.vhost, "/");
     }
 
@@ -210,7 +248,10 @@ mod tests {
         assert_eq!(url.ca_file, Some("ca.pem".into()));
         assert_eq!(url.identity_files, Some(("me.pem".into(), "me.key".into())));
         assert_eq!(url.connect_timeout, Some(Duration::from_millis(1500)));
-        assert_eq!((url.uri.query.heartbeat, url.uri.query.auth_mechanism), (Some(7), Some(SASLMechanism::External)));
+        assert_eq!(
+            (url.uri.query.heartbeat, url.uri.query.auth_mechanism),
+            (Some(7), Some(SASLMechanism::External))
+        );
         for (url, word) in [
             ("amqp://h/v?colour=red", "colour"),
             ("amqp://h/v?heartbeat=soon", "heartbeat=soon"),

@@ -66,7 +66,11 @@ impl Broker {
     pub fn new(settings: &BrokerSettings) -> Result<Self, BrokerError> {
         let access = Access::new(&settings.url, settings.ca_file.as_ref())?;
         let address = |(host, port): &(String, u16)| {
-            if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+            if host.contains(':') {
+                format!("[{host}]:{port}")
+            } else {
+                format!("{host}:{port}")
+            }
         };
         Ok(Self {
             node: Arc::new(AtomicUsize::new(std::process::id() as usize % access.nodes.len())),
@@ -154,7 +158,11 @@ impl Broker {
         frame_bytes_max: Option<u32>,
     ) -> Result<SharedChannel, BrokerError> {
         let slot = self.shared.slot(purpose);
-        let connect = async || self.connect_as(purpose, frame_bytes_max).await.map(SharedConnection::new);
+        let connect = async || {
+            self.connect_as(purpose, frame_bytes_max)
+                .await
+                .map(SharedConnection::new)
+        };
         let connection = slot.connection(SharedConnection::is_usable, connect).await?;
         if connection.is_blocked() {
             return Err(BrokerError::Blocked);
@@ -174,7 +182,9 @@ impl Broker {
     /// if they have changed, it tries once more.
     async fn connect_as(&self, purpose: &str, frame_bytes_max: Option<u32>) -> Result<Connection, BrokerError> {
         let connect = |access| self.connect_to_any(access, purpose, frame_bytes_max);
-        self.access.call(connect, Verdict::of_result, |tried| self.changed_access(tried)).await
+        self.access
+            .call(connect, Verdict::of_result, |tried| self.changed_access(tried))
+            .await
     }
 
     /// Tries each node in turn. If all fail, it returns the error of the last one. The refusal of a node takes
@@ -214,7 +224,8 @@ impl Broker {
         };
         // Boxed, because each caller's future would otherwise contain this large one, and take seconds longer to
         // compile.
-        self.in_time(Connection::connector(uri, guarded_runtime(), dial, properties).boxed()).await
+        self.in_time(Connection::connector(uri, guarded_runtime(), dial, properties).boxed())
+            .await
     }
 
     /// Opens a connection and a channel, and closes them again, to check that the broker can be used.

@@ -155,11 +155,23 @@ mod tests {
             (ErrorKind::InvalidConnectionState(ConnectionState::Closed), true),
             (amqp(AMQPHardError::INTERNALERROR.into(), down), true),
             (
-                amqp(AMQPHardError::CONNECTIONFORCED.into(), "CONNECTION_FORCED - broker forced connection closure"),
+                amqp(
+                    AMQPHardError::CONNECTIONFORCED.into(),
+                    "CONNECTION_FORCED - broker forced connection closure",
+                ),
                 true,
             ),
-            (amqp(AMQPHardError::NOTALLOWED.into(), "NOT_ALLOWED - connection limit (1) is reached"), true),
-            (amqp(AMQPHardError::NOTALLOWED.into(), "NOT_ALLOWED - vhost shop not found"), false),
+            (
+                amqp(
+                    AMQPHardError::NOTALLOWED.into(),
+                    "NOT_ALLOWED - connection limit (1) is reached",
+                ),
+                true,
+            ),
+            (
+                amqp(AMQPHardError::NOTALLOWED.into(), "NOT_ALLOWED - vhost shop not found"),
+                false,
+            ),
             (amqp(refused, "ACCESS_REFUSED - Login was refused"), false),
             (amqp(not_found, missing), false),
             (amqp(AMQPSoftError::NOTFOUND.into(), silent), true),

@@ -61,7 +61,12 @@ impl FrameGuard {
     pub(crate) fn new(frame_bytes_max: u32) -> Self {
         let requested = usize::try_from(frame_bytes_max).unwrap_or(0);
         let frame_bytes_max = if requested == 0 { FRAME_BYTES_MAX } else { requested };
-        Self { partial: Vec::new(), bytes_to_pass: 0, unreadable_keys: HashMap::new(), frame_bytes_max }
+        Self {
+            partial: Vec::new(),
+            bytes_to_pass: 0,
+            unreadable_keys: HashMap::new(),
+            frame_bytes_max,
+        }
     }
 
     /// Reads bytes from the broker and appends to `out` those for the library.
@@ -185,7 +190,9 @@ impl FrameGuard {
         const CLASS_WEIGHT_SIZE: usize = 12;
         let key = self.unreadable_keys.remove(&channel);
         let (start, properties) = payload.split_at_checked(CLASS_WEIGHT_SIZE)?;
-        let room = self.frame_bytes_max.saturating_sub(FRAME_HEADER + CLASS_WEIGHT_SIZE + 1);
+        let room = self
+            .frame_bytes_max
+            .saturating_sub(FRAME_HEADER + CLASS_WEIGHT_SIZE + 1);
         if key.is_none() && is_readable(properties) {
             return match properties.len() <= room {
                 true => None,

@@ -56,7 +56,9 @@ pub(crate) fn guarded_runtime() -> GuardedRuntime {
 pub(crate) async fn connect(uri: &AMQPUri, tls: &Tls, guard: FrameGuard) -> io::Result<AsyncTcpStream<GuardedStream>> {
     let runtime = Runtime::tokio_current();
     let (host, port) = (uri.authority.host.clone(), uri.authority.port);
-    let plain = runtime.tcp_connect(runtime.to_socket_addrs((host.clone(), port))).await?;
+    let plain = runtime
+        .tcp_connect(runtime.to_socket_addrs((host.clone(), port)))
+        .await?;
     let inner: Box<dyn Duplex> = match uri.scheme {
         AMQPScheme::AMQP => Box::new(plain),
         AMQPScheme::AMQPS => Box::new(tls.secure(&host, plain).await?),
@@ -68,7 +70,13 @@ pub(crate) async fn connect(uri: &AMQPUri, tls: &Tls, guard: FrameGuard) -> io::
 
 impl GuardedStream {
     fn new(inner: Box<dyn Duplex>, guard: FrameGuard) -> Self {
-        Self { inner, guard, read: vec![0; READ_BYTES], guarded: Vec::new(), consumed: 0 }
+        Self {
+            inner,
+            guard,
+            read: vec![0; READ_BYTES],
+            guarded: Vec::new(),
+            consumed: 0,
+        }
     }
 }
 

@@ -45,13 +45,21 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl SharedConnections {
     pub(crate) fn slot(&self, purpose: &'static str) -> Slot<SharedConnection> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).entry(purpose).or_default().clone()
+        self.0
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .entry(purpose)
+            .or_default()
+            .clone()
     }
 }
 
 impl<C> Default for Slot<C> {
     fn default() -> Self {
-        Self(Arc::new(tokio::sync::Mutex::new(State { connection: Weak::new(), failure: None })))
+        Self(Arc::new(tokio::sync::Mutex::new(State {
+            connection: Weak::new(),
+            failure: None,
+        })))
     }
 }
 
@@ -96,7 +104,10 @@ impl<C> Slot<C> {
 
 impl SharedConnection {
     pub(crate) fn new(connection: Connection) -> Self {
-        Self { connection, is_suspect: AtomicBool::new(false) }
+        Self {
+            connection,
+            is_suspect: AtomicBool::new(false),
+        }
     }
 
     pub(crate) fn is_usable(&self) -> bool {
@@ -163,13 +174,21 @@ mod tests {
         };
         let refused = join_all((0..9).map(|_| open(Err(BrokerError::Blocked)))).await;
         assert!(refused.iter().all(Result::is_err));
-        assert_eq!(attempts.get(), 1, "a broker that is down is not tried once per consumer");
+        assert_eq!(
+            attempts.get(),
+            1,
+            "a broker that is down is not tried once per consumer"
+        );
         let shared = join_all((0..9).map(|_| open(Ok(7)))).await;
         assert!(shared.iter().all(|connection| **connection.as_ref().unwrap() == 7));
         assert_eq!(attempts.get(), 2);
         drop(shared);
         let unusable = open(Ok(10)).await.unwrap();
         assert_eq!((*unusable, attempts.get()), (10, 3), "nobody used the last one");
-        assert_eq!((*open(Ok(8)).await.unwrap(), attempts.get()), (8, 4), "an unusable one is replaced");
+        assert_eq!(
+            (*open(Ok(8)).await.unwrap(), attempts.get()),
+            (8, 4),
+            "an unusable one is replaced"
+        );
     }
 }

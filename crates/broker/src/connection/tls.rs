@@ -35,7 +35,10 @@ impl Tls {
     /// Checks that there are authorities that could vouch for the broker.
     pub(crate) fn check_authorities(&self) -> Result<(), BrokerError> {
         match self.authorities.is_empty() && !authorities::exist() {
-            true => Err(bad(Path::new("the system's store"), &authorities::NoAuthorities.to_string())),
+            true => Err(bad(
+                Path::new("the system's store"),
+                &authorities::NoAuthorities.to_string(),
+            )),
             false => Ok(()),
         }
     }
@@ -60,14 +63,18 @@ impl Tls {
         // A failure to load the system's certificates is ignored, because the authorities from files may suffice.
         let mut config = RustlsConnectorConfig::new_with_native_certs().unwrap_or_default();
         config.add_parsable_certificates(named);
-        let Some((certificate, key)) = &self.identity else { return config.connector_with_no_client_auth() };
+        let Some((certificate, key)) = &self.identity else {
+            return config.connector_with_no_client_auth();
+        };
         let key = PrivateKeyDer::from_pem_slice(key).map_err(invalid)?;
         config.connector_with_single_cert(certificates(certificate)?, key)
     }
 }
 
 fn certificates(pem: &[u8]) -> io::Result<Vec<CertificateDer<'static>>> {
-    CertificateDer::pem_slice_iter(pem).collect::<Result<_, _>>().map_err(invalid)
+    CertificateDer::pem_slice_iter(pem)
+        .collect::<Result<_, _>>()
+        .map_err(invalid)
 }
 
 fn invalid(error: rustls_connector::rustls_pki_types::pem::Error) -> io::Error {
@@ -79,5 +86,8 @@ fn read(file: &Path) -> Result<Vec<u8>, BrokerError> {
 }
 
 fn bad(file: &Path, reason: &str) -> BrokerError {
-    BrokerError::BadCertificates { path: file.display().to_string(), reason: reason.to_owned() }
+    BrokerError::BadCertificates {
+        path: file.display().to_string(),
+        reason: reason.to_owned(),
+    }
 }

@@ -9,7 +9,11 @@ use serde_json::{Map, Value, json};
 
 /// Converts headers to JSON.
 pub(crate) fn json_of_headers(table: &FieldTable) -> Map<String, Value> {
-    table.inner().iter().map(|(name, value)| (without_nul(name.as_str()), json_of_value(value))).collect()
+    table
+        .inner()
+        .iter()
+        .map(|(name, value)| (without_nul(name.as_str()), json_of_value(value)))
+        .collect()
 }
 
 /// Converts all properties except the headers to JSON, by their names in AMQP.
@@ -103,7 +107,10 @@ fn json_to_typed_value(typed: &Map<String, Value>) -> AMQPValue {
         "D" => {
             let part = |place: usize| value.get(place).and_then(Value::as_u64).unwrap_or(0);
             let scale = u8::try_from(part(0)).unwrap_or(0);
-            AMQPValue::DecimalValue(DecimalValue { scale, value: u32::try_from(part(1)).unwrap_or(0) })
+            AMQPValue::DecimalValue(DecimalValue {
+                scale,
+                value: u32::try_from(part(1)).unwrap_or(0),
+            })
         }
         "S" => AMQPValue::LongString(bytes(text).into()),
         "x" => AMQPValue::ByteArray(bytes(text).into()),
@@ -158,7 +165,10 @@ mod tests {
             table.insert(name.into(), value);
         }
         let json = json_of_headers(&table);
-        assert!(!serde_json::to_string(&json).unwrap().contains("\\u0000"), "PostgreSQL cannot store NUL");
+        assert!(
+            !serde_json::to_string(&json).unwrap().contains("\\u0000"),
+            "PostgreSQL cannot store NUL"
+        );
         assert_eq!(json_to_headers(&json), table);
     }
 

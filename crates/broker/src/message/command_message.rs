@@ -80,8 +80,19 @@ impl CommandMessage {
             Ok((commands, bad_entries)) => (Ok(commands), bad_entries),
             Err(error) => (Err(error), Vec::new()),
         };
-        let Delivery { data: body, properties, delivery_tag: tag, .. } = delivery;
-        Self { content, bad_entries, body, properties, tag }
+        let Delivery {
+            data: body,
+            properties,
+            delivery_tag: tag,
+            ..
+        } = delivery;
+        Self {
+            content,
+            bad_entries,
+            body,
+            properties,
+            tag,
+        }
     }
 
     /// Returns the trace context, if the headers have one.
@@ -93,7 +104,10 @@ impl CommandMessage {
     /// Returns the number and results of the earlier attempts to execute the commands.
     #[must_use]
     pub fn attempts(&self) -> Attempts {
-        self.properties.headers().as_ref().map_or_else(Attempts::default, |headers| attempts(headers, ATTEMPT_HEADER))
+        self.properties
+            .headers()
+            .as_ref()
+            .map_or_else(Attempts::default, |headers| attempts(headers, ATTEMPT_HEADER))
     }
 
     /// Returns the whole message, byte for byte, to be parked.
@@ -120,7 +134,13 @@ impl CommandMessage {
     pub fn requeued_command(&self, command: &Command, attempts: &Attempts) -> OutgoingMessage {
         let mut headers = republished_headers(self.properties.headers().as_ref());
         insert_attempts(&mut headers, ATTEMPT_HEADER, attempts);
-        republished(COMMANDS_EXCHANGE, String::new(), (&self.properties, &self.body), headers, Some(command.body()))
+        republished(
+            COMMANDS_EXCHANGE,
+            String::new(),
+            (&self.properties, &self.body),
+            headers,
+            Some(command.body()),
+        )
     }
 
     /// Returns a message to be parked with this reason. `body` is its JSON body, or `None` to keep the original body.
@@ -128,7 +148,13 @@ impl CommandMessage {
         let headers = parked_headers(self.properties.headers().as_ref(), reason, detail);
         // The routing key is the name of the queue of commands. By this key, `OutgoingMessage::requeued` recognises a
         // command when an operator requeues the parked message.
-        republished(PARKED_EXCHANGE, COMMANDS_QUEUE.to_owned(), (&self.properties, &self.body), headers, body)
+        republished(
+            PARKED_EXCHANGE,
+            COMMANDS_QUEUE.to_owned(),
+            (&self.properties, &self.body),
+            headers,
+            body,
+        )
     }
 }
 
@@ -174,15 +200,22 @@ fn decode(body: &[u8]) -> Result<Decoded, DecodeError> {
         error => error,
     })?;
     let entries = |list: Option<&'_ RawValue>| -> Result<Vec<Box<RawValue>>, DecodeError> {
-        list.map_or(Ok(Vec::new()), |list| serde_json::from_str(list.get()).map_err(|_| illegal_list()))
+        list.map_or(Ok(Vec::new()), |list| {
+            serde_json::from_str(list.get()).map_err(|_| illegal_list())
+        })
     };
-    let lists = [(CommandList::Arm, entries(parts.arm)?), (CommandList::Cancel, entries(parts.cancel)?)];
+    let lists = [
+        (CommandList::Arm, entries(parts.arm)?),
+        (CommandList::Cancel, entries(parts.cancel)?),
+    ];
     let count = lists.iter().map(|(_, entries)| entries.len()).sum();
     if count == 0 {
         return Err(illegal_list());
     }
     if count > ORDERS_MAX {
-        return Err(DecodeError::IllegalCommand(format!("{count} commands; at most {ORDERS_MAX} fit into a message")));
+        return Err(DecodeError::IllegalCommand(format!(
+            "{count} commands; at most {ORDERS_MAX} fit into a message"
+        )));
     }
     let (mut commands, mut bad_entries) = (Vec::with_capacity(count), Vec::new());
     for (list, entries) in lists {
@@ -219,16 +252,25 @@ fn decode_command(list: CommandList, json: &str) -> Result<Command, DecodeError>
         CommandList::Cancel => CommandAction::Cancel,
         CommandList::Arm => {
             let due = fields.due.ok_or_else(|| illegal("`due` is missing".to_owned()))?;
-            let due: Deadline = due.parse().map_err(|error: order::BadDeadline| illegal(error.to_string()))?;
+            let due: Deadline = due
+                .parse()
+                .map_err(|error: order::BadDeadline| illegal(error.to_string()))?;
             check_timer_due(due).map_err(|error| illegal(error.to_string()))?;
             let data = fields.data.map(|data| data.get().to_owned());
             if let Some(bytes) = data.as_ref().map(String::len).filter(|bytes| *bytes > DATA_BYTES_MAX) {
-                return Err(illegal(format!("`data` has {bytes} bytes, at most {DATA_BYTES_MAX} are allowed")));
+                return Err(illegal(format!(
+                    "`data` has {bytes} bytes, at most {DATA_BYTES_MAX} are allowed"
+                )));
             }
             CommandAction::Arm { due, data }
         }
     };
-    Ok(Command { id, action, version: fields.version, json: json.into() })
+    Ok(Command {
+        id,
+        action,
+        version: fields.version,
+        json: json.into(),
+    })
 }
 
 #[cfg(test)]
@@ -245,16 +287,31 @@ mod tests {
         let (commands, bad_entries) = decode(body).unwrap();
         let names: Vec<(String, Option<i64>)> = commands.iter().map(|it| (it.id.to_string(), it.version)).collect();
         assert_eq!(names, [("sms:1".to_owned(), Some(7)), ("sms:5".to_owned(), None)]);
-        let CommandAction::Arm { data, .. } = &commands[0].action else { panic!("the first command arms a timer") };
-        assert_eq!((data.as_deref(), &commands[1].action), (Some(r#"{"a": 1}"#), &CommandAction::Cancel));
+        let CommandAction::Arm { data, .. } = &commands[0].action else {
+            panic!("the first command arms a timer")
+        };
+        assert_eq!(
+            (data.as_deref(), &commands[1].action),
+            (Some(r#"{"a": 1}"#), &CommandAction::Cancel)
+        );
         let codes: Vec<&str> = bad_entries.iter().map(|(_, bad)| bad.error.reason().code()).collect();
         assert_eq!(
             codes,
-            ["illegal_command", "illegal_timer_id", "illegal_command", "illegal_command", "illegal_command"]
+            [
+                "illegal_command",
+                "illegal_timer_id",
+                "illegal_command",
+                "illegal_command",
+                "illegal_command"
+            ]
         );
         for (list, entry) in &bad_entries {
             let alone = decode(&body_of(*list, entry.json.get())).unwrap();
-            assert_eq!((alone.0.len(), &alone.1[0].1.error), (0, &entry.error), "alone it fails alike");
+            assert_eq!(
+                (alone.0.len(), &alone.1[0].1.error),
+                (0, &entry.error),
+                "alone it fails alike"
+            );
         }
     }
 
@@ -269,7 +326,9 @@ mod tests {
             (br#"{"v":1,"arm":[],"cancel":[]}"#, "illegal_command"),
             (br#"{"v":1,"arm":{}}"#, "illegal_command"),
         ] {
-            let Err(error) = decode(body) else { panic!("{body:?} was read") };
+            let Err(error) = decode(body) else {
+                panic!("{body:?} was read")
+            };
             assert_eq!(error.reason().code(), code, "{body:?}");
         }
     }

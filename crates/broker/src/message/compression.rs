@@ -20,7 +20,10 @@ const UNSUPPORTED: [&str; 12] = [
 /// Returns the name of a message's compression, from Celery's header `compression` or else from the content encoding.
 /// Many clients write a character set as the content encoding, which `decompressed` then ignores.
 pub(crate) fn compression_of(properties: &BasicProperties) -> Option<String> {
-    let by_header = properties.headers().as_ref().and_then(|headers| text(headers, COMPRESSION_HEADER));
+    let by_header = properties
+        .headers()
+        .as_ref()
+        .and_then(|headers| text(headers, COMPRESSION_HEADER));
     // The header counts only if it holds a media type, as Celery's does, because other publishers may use the same name
     // for something else.
     by_header
@@ -31,7 +34,11 @@ pub(crate) fn compression_of(properties: &BasicProperties) -> Option<String> {
 /// Decompresses a body. With an unknown name of a compression, the body is returned unchanged, because publishers can
 /// write anything into that property. Only the first part of the name counts, because Spring writes `gzip:UTF-8`.
 pub(crate) fn decompressed<'a>(compression: Option<&str>, body: &'a [u8]) -> Result<Cow<'a, [u8]>, DecodeError> {
-    let name = compression.unwrap_or_default().split([':', ',', ';']).next().unwrap_or_default();
+    let name = compression
+        .unwrap_or_default()
+        .split([':', ',', ';'])
+        .next()
+        .unwrap_or_default();
     let name = name.trim().to_ascii_lowercase();
     let mut output = Vec::new();
     // The output is cut one byte after the maximum, by which the caller recognises a body that is too large.
@@ -101,15 +108,24 @@ mod tests {
         ] {
             assert_eq!(*decompressed(encoding, body).unwrap(), *b"842317", "{encoding:?}");
         }
-        assert!(matches!(decompressed(Some("gzip"), b"842317"), Err(DecodeError::NotCompressed(..))));
+        assert!(matches!(
+            decompressed(Some("gzip"), b"842317"),
+            Err(DecodeError::NotCompressed(..))
+        ));
         let zstd = b"\x28\xb5\x2f\xfd\x04\x58\x31\x00\x00842317";
-        assert!(matches!(decompressed(Some("zstd"), zstd), Err(DecodeError::OtherCompression(_))));
+        assert!(matches!(
+            decompressed(Some("zstd"), zstd),
+            Err(DecodeError::OtherCompression(_))
+        ));
     }
 
     #[test]
     fn decompression_stops_once_a_body_is_too_large() {
         let mut bomb = GzEncoder::new(Vec::new(), Compression::default());
         bomb.write_all(&vec![b'9'; 100 * BODY_BYTES_MAX]).unwrap();
-        assert_eq!(decompressed(Some("gzip"), &bomb.finish().unwrap()).unwrap().len(), BODY_BYTES_MAX + 1);
+        assert_eq!(
+            decompressed(Some("gzip"), &bomb.finish().unwrap()).unwrap().len(),
+            BODY_BYTES_MAX + 1
+        );
     }
 }

@@ -65,7 +65,13 @@ impl From<Event<'_>> for OutgoingMessage {
         // Texts and valid JSON can always be serialised.
         let body = serde_json::to_vec(&body).unwrap_or_default();
         let properties = BasicProperties::default().with_content_type("application/cloudevents+json".into());
-        Self { exchange: EVENTS_EXCHANGE, routing_key: event.kind.to_owned(), body, properties, mandatory: false }
-            .with_trace(event.traceparent)
+        Self {
+            exchange: EVENTS_EXCHANGE,
+            routing_key: event.kind.to_owned(),
+            body,
+            properties,
+            mandatory: false,
+        }
+        .with_trace(event.traceparent)
     }
 }

@@ -72,8 +72,12 @@ pub(crate) fn text(headers: &FieldTable, name: &str) -> Option<String> {
 /// Returns the broker's record of the last time that it dead-lettered the message. The broker puts this record first in
 /// `x-death`, ahead of any that a publisher has forged (<https://www.rabbitmq.com/docs/dlx#effects>).
 pub(crate) fn last_dead_lettering(headers: &FieldTable) -> Option<&FieldTable> {
-    let AMQPValue::FieldArray(deaths) = headers.inner().get("x-death")? else { return None };
-    let AMQPValue::FieldTable(last) = deaths.as_slice().first()? else { return None };
+    let AMQPValue::FieldArray(deaths) = headers.inner().get("x-death")? else {
+        return None;
+    };
+    let AMQPValue::FieldTable(last) = deaths.as_slice().first()? else {
+        return None;
+    };
     Some(last)
 }
 
@@ -88,7 +92,10 @@ pub(crate) fn time(headers: &FieldTable, name: &str) -> Option<OffsetDateTime> {
 /// Sets a header to a time.
 pub(crate) fn insert_time(headers: &mut FieldTable, name: &'static str, time: OffsetDateTime) {
     let ms = time.unix_timestamp_nanos() / 1_000_000;
-    headers.insert(name.into(), AMQPValue::LongLongInt(i64::try_from(ms).unwrap_or(i64::MAX)));
+    headers.insert(
+        name.into(),
+        AMQPValue::LongLongInt(i64::try_from(ms).unwrap_or(i64::MAX)),
+    );
 }
 
 /// Returns the trace context of a message, if its headers have a valid one.
@@ -101,8 +108,11 @@ pub(crate) fn traceparent(properties: &BasicProperties) -> Option<TraceParent> {
 pub(crate) fn insert_attempts(headers: &mut FieldTable, name: &'static str, attempts: &Attempts) {
     if attempts.made > 0 {
         headers.insert(name.into(), AMQPValue::LongUInt(attempts.made));
-        let history: Vec<AMQPValue> =
-            attempts.history.iter().map(|line| AMQPValue::LongString(line.as_str().into())).collect();
+        let history: Vec<AMQPValue> = attempts
+            .history
+            .iter()
+            .map(|line| AMQPValue::LongString(line.as_str().into()))
+            .collect();
         headers.insert(HISTORY_HEADER.into(), AMQPValue::FieldArray(history.into()));
     }
 }
@@ -127,7 +137,10 @@ pub(crate) fn attempts(headers: &FieldTable, name: &str) -> Attempts {
         AMQPValue::LongString(line) => Some(line.to_string().chars().take(LINE_CHARACTERS_MAX).collect()),
         _ => None,
     });
-    Attempts { made: count(headers, name).unwrap_or(0), history: lines.take(Attempts::HISTORY_MAX).collect() }
+    Attempts {
+        made: count(headers, name).unwrap_or(0),
+        history: lines.take(Attempts::HISTORY_MAX).collect(),
+    }
 }
 
 #[cfg(test)]
@@ -136,7 +149,10 @@ mod tests {
 
     #[test]
     fn attempts_are_read_as_they_were_written_and_invalid_ones_count_as_none() {
-        let three = Attempts { made: 3, history: vec!["2026-11-22T08:30:00Z user_paying".to_owned()] };
+        let three = Attempts {
+            made: 3,
+            history: vec!["2026-11-22T08:30:00Z user_paying".to_owned()],
+        };
         let mut headers = FieldTable::default();
         insert_attempts(&mut headers, ATTEMPT_HEADER, &three);
         assert_eq!(attempts(&headers, ATTEMPT_HEADER), three);

@@ -18,10 +18,9 @@ impl FromStr for IdFields {
     fn from_str(text: &str) -> Result<Self, String> {
         let names: Vec<String> = text.split(',').map(|name| name.trim().to_owned()).collect();
         match names.iter().any(String::is_empty) {
-            true => {
-                Err("it must be the name of a field, such as orderId, or a JSON pointer, such as /data/orderId"
-                    .to_owned())
-            }
+            true => Err(
+                "it must be the name of a field, such as orderId, or a JSON pointer, such as /data/orderId".to_owned(),
+            ),
             false => Ok(Self(names.into())),
         }
     }
@@ -32,9 +31,13 @@ impl IdFields {
     /// `[[842317], {}, {…}]`.
     pub(crate) fn id_in(&self, json: &str) -> Option<String> {
         self.0.iter().find_map(|name| {
-            let Some(pointer) = name.strip_prefix('/') else { return Some(id_of(field(json, name)?)?.into_owned()) };
+            let Some(pointer) = name.strip_prefix('/') else {
+                return Some(id_of(field(json, name)?)?.into_owned());
+            };
             // A JSON pointer writes `/` in a name as `~1`, and `~` as `~0`.
-            let names = pointer.split('/').map(|name| name.replace("~1", "/").replace("~0", "~"));
+            let names = pointer
+                .split('/')
+                .map(|name| name.replace("~1", "/").replace("~0", "~"));
             let mut value = json;
             for name in names {
                 value = field(value, &name)?.get();

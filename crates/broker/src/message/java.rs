@@ -24,7 +24,9 @@ pub(crate) fn java_id(body: &[u8]) -> Option<Result<String, DecodeError>> {
 /// Returns a serialised `Long`, `Integer`, `UUID` or `String` as a text, or `None` for any other object.
 fn java_value(object: &[u8]) -> Option<String> {
     for (before, length) in JAVA_NUMBERS {
-        let Some(value) = object.strip_prefix(before).filter(|value| value.len() == length) else { continue };
+        let Some(value) = object.strip_prefix(before).filter(|value| value.len() == length) else {
+            continue;
+        };
         return Some(match *value {
             [a, b, c, d] => i32::from_be_bytes([a, b, c, d]).to_string(),
             [a, b, c, d, e, f, g, h] => i64::from_be_bytes([a, b, c, d, e, f, g, h]).to_string(),
@@ -38,7 +40,11 @@ fn java_value(object: &[u8]) -> Option<String> {
     // A string is the tag `t`, a length of two bytes, and the text.
     let (&[tag, high, low], text) = object.split_first_chunk::<3>()?;
     let length = usize::from(u16::from_be_bytes([high, low]));
-    if tag == b't' && text.len() == length { modified_utf8(text) } else { None }
+    if tag == b't' && text.len() == length {
+        modified_utf8(text)
+    } else {
+        None
+    }
 }
 
 /// Decodes Java's own form of UTF-8, in which a character above U+FFFF has two halves of three bytes each.
@@ -112,7 +118,10 @@ mod tests {
                 "aced0005737200116a6176612e7574696c2e486173684d61700507dac1c31660d103000246000a6c6f6164466163746f724900097468726573686f6c6478703f40000000000001770800000002000000017400076f7264657249647372000e6a6176612e6c616e672e4c6f6e673b8be490cc8f23df0200014a000576616c7565787200106a6176612e6c616e672e4e756d62657286ac951d0b94e08b0200007870000000000000000178",
                 "java.util.HashMap",
             ),
-            ("aced00057372000753244f7264657200000000000000000200014a0002696478700000000000000001", "S$Order"),
+            (
+                "aced00057372000753244f7264657200000000000000000200014a0002696478700000000000000001",
+                "S$Order",
+            ),
         ] {
             assert!(java(hex).unwrap_err().contains(class));
         }

@@ -49,7 +49,9 @@ impl OutgoingMessage {
     /// Adds the attempts that did not settle the orders.
     #[must_use]
     pub fn with_attempts(mut self, attempts: &Attempts) -> Self {
-        self.properties = with_headers(self.properties, |headers| insert_attempts(headers, ATTEMPT_HEADER, attempts));
+        self.properties = with_headers(self.properties, |headers| {
+            insert_attempts(headers, ATTEMPT_HEADER, attempts)
+        });
         self
     }
 
@@ -98,7 +100,13 @@ impl OutgoingMessage {
 
     fn to_lanes(routing_key: String, body: Vec<u8>, content_type: &'static str) -> Self {
         let properties = BasicProperties::default().with_content_type(content_type.into());
-        Self { exchange: LANES_EXCHANGE, routing_key, body, properties, mandatory: true }
+        Self {
+            exchange: LANES_EXCHANGE,
+            routing_key,
+            body,
+            properties,
+            mandatory: true,
+        }
     }
 
     /// Limits the time in the lane to that of `hop`, which may be shorter than the lane's own.

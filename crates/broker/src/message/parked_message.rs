@@ -50,7 +50,10 @@ impl ParkedMessage {
     pub(crate) fn read(delivery: Delivery, id_fields: &IdFields) -> Self {
         let headers = delivery.properties.headers().clone().unwrap_or_default();
         let death = last_dead_lettering(&headers);
-        let death_queue = death.as_ref().and_then(|death| text(death, "queue")).unwrap_or_default();
+        let death_queue = death
+            .as_ref()
+            .and_then(|death| text(death, "queue"))
+            .unwrap_or_default();
         let endpoint = endpoint_of_queue(&death_queue);
         let left_consumed_queue = is_due_queue(&death_queue) || death_queue == COMMANDS_QUEUE || endpoint.is_some();
         // Two kinds of messages arrive through the exchange of parked messages: those that Overdue has parked, and
@@ -68,21 +71,29 @@ impl ParkedMessage {
             None if is_command => COMMANDS_QUEUE.to_owned(),
             None => without_nul(delivery.routing_key.as_str()),
         };
-        let reason = text(&headers, REASON_HEADER).filter(|_| is_from_overdue).unwrap_or_else(|| {
-            let death_reason = death.as_ref().and_then(|death| text(death, "reason"));
-            reason_of_broker(death_reason, &routing_key)
-        });
+        let reason = text(&headers, REASON_HEADER)
+            .filter(|_| is_from_overdue)
+            .unwrap_or_else(|| {
+                let death_reason = death.as_ref().and_then(|death| text(death, "reason"));
+                reason_of_broker(death_reason, &routing_key)
+            });
         let time = match death.as_ref().and_then(|death| death.inner().get("time")) {
             Some(AMQPValue::Timestamp(seconds)) if !is_from_overdue => Some(*seconds),
             _ => *delivery.properties.timestamp(),
         };
         let kind = kind_and_shard(&routing_key).map_or(TimeoutKind::Payment, |(kind, _)| kind);
         let compression = compression_of(&delivery.properties);
-        let mut attempts = if is_from_overdue { attempts(&headers, ATTEMPTS_MADE_HEADER) } else { Attempts::default() };
+        let mut attempts = if is_from_overdue {
+            attempts(&headers, ATTEMPTS_MADE_HEADER)
+        } else {
+            Attempts::default()
+        };
         attempts.history = attempts.history.iter().map(|line| without_nul(line)).collect();
         Self {
             reason: without_nul(&reason),
-            detail: text(&headers, DETAIL_HEADER).filter(|_| is_from_overdue).map(|detail| without_nul(&detail)),
+            detail: text(&headers, DETAIL_HEADER)
+                .filter(|_| is_from_overdue)
+                .map(|detail| without_nul(&detail)),
             parked_at: time.and_then(|time| OffsetDateTime::from_unix_timestamp(time.cast_signed()).ok()),
             ids: read_body(kind, &delivery.data, compression.as_deref(), id_fields)
                 .map(|decoded| decoded.ids)
@@ -127,7 +138,10 @@ impl OutgoingMessage {
             (LANES_EXCHANGE, webhook_key(REQUEUE_LANE, endpoint))
         } else {
             // The message goes to the first shard, which always exists, whereas its own shard may have been removed.
-            (LANES_EXCHANGE, routing_key(REQUEUE_LANE, kind_and_shard(key)?.0, Shard::FIRST))
+            (
+                LANES_EXCHANGE,
+                routing_key(REQUEUE_LANE, kind_and_shard(key)?.0, Shard::FIRST),
+            )
         };
         let of_parking = [REASON_HEADER, DETAIL_HEADER, ATTEMPTS_MADE_HEADER];
         let headers = without_headers(&republished_headers(Some(&json_to_headers(headers))), |name| {
@@ -147,7 +161,13 @@ impl OutgoingMessage {
         if let Some(value) = text("type") {
             requeued = requeued.with_type(value.into());
         }
-        Ok(Self { exchange, routing_key, body, properties: requeued, mandatory: true })
+        Ok(Self {
+            exchange,
+            routing_key,
+            body,
+            properties: requeued,
+            mandatory: true,
+        })
     }
 }
 
@@ -178,7 +198,11 @@ mod tests {
             (Some("delivery_limit"), "30m.payment", "delivery_limit"),
             (Some("maxlen"), "30m.payment", "maxlen"),
         ] {
-            assert_eq!(reason_of_broker(death_reason.map(str::to_owned), key), reason, "{death_reason:?} {key}");
+            assert_eq!(
+                reason_of_broker(death_reason.map(str::to_owned), key),
+                reason,
+                "{death_reason:?} {key}"
+            );
         }
     }
 }

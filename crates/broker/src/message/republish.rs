@@ -34,7 +34,10 @@ fn republished_properties(original: &BasicProperties, mut headers: FieldTable) -
             ("x-overdue-original-expiration", text(original.expiration())),
             ("x-overdue-original-user-id", text(original.user_id())),
             ("x-overdue-original-app-id", text(original.app_id())),
-            ("x-overdue-original-priority", number(original.priority().map(u64::from))),
+            (
+                "x-overdue-original-priority",
+                number(original.priority().map(u64::from)),
+            ),
             ("x-overdue-original-timestamp", number(*original.timestamp())),
         ]);
     }
@@ -74,7 +77,13 @@ pub(crate) fn republished(
             .with_content_type("application/json".into())
             .with_content_encoding("utf-8".into()),
     };
-    OutgoingMessage { exchange, routing_key, body: json.unwrap_or_else(|| body.to_vec()), properties, mandatory: true }
+    OutgoingMessage {
+        exchange,
+        routing_key,
+        body: json.unwrap_or_else(|| body.to_vec()),
+        properties,
+        mandatory: true,
+    }
 }
 
 /// Returns the original headers, with three exceptions:
@@ -136,7 +145,9 @@ pub(crate) fn is_dead_letter_header(name: &str) -> bool {
 pub(crate) fn fit_into_frame(properties: BasicProperties, frame_bytes_max: u32) -> BasicProperties {
     // Each of the other properties has at most 255 bytes.
     const OTHERS_BYTES_MAX: usize = 4 * 1024;
-    let room = usize::try_from(frame_bytes_max).unwrap_or(usize::MAX).saturating_sub(OTHERS_BYTES_MAX);
+    let room = usize::try_from(frame_bytes_max)
+        .unwrap_or(usize::MAX)
+        .saturating_sub(OTHERS_BYTES_MAX);
     match properties.headers() {
         Some(headers) if size_of_table(headers) > room => {
             let headers = smallest_headers(headers, room);
@@ -148,7 +159,11 @@ pub(crate) fn fit_into_frame(properties: BasicProperties, frame_bytes_max: u32) 
 
 /// Returns as many headers as fit into this size, the smallest first, and [`LEFT_OUT_HEADER`].
 fn smallest_headers(headers: &FieldTable, bytes_max: usize) -> FieldTable {
-    let mut by_size: Vec<_> = headers.inner().iter().map(|(name, value)| (name, value, size_of(name, value))).collect();
+    let mut by_size: Vec<_> = headers
+        .inner()
+        .iter()
+        .map(|(name, value)| (name, value, size_of(name, value)))
+        .collect();
     by_size.sort_by_key(|(.., size)| *size);
     let mut kept = FieldTable::default();
     insert_text(&mut kept, LEFT_OUT_HEADER, "too large");
@@ -218,8 +233,11 @@ mod tests {
         for name in ["x-first-death-queue", "x-last-death-reason", "x-death-note"] {
             insert_text(&mut original, name, "expired");
         }
-        let kept: Vec<String> =
-            retry_headers(Some(&original)).inner().keys().map(|name| name.as_str().to_owned()).collect();
+        let kept: Vec<String> = retry_headers(Some(&original))
+            .inner()
+            .keys()
+            .map(|name| name.as_str().to_owned())
+            .collect();
         assert_eq!(kept, ["x-death-note"]);
     }
 
@@ -228,11 +246,17 @@ mod tests {
         let mut headers = FieldTable::default();
         insert_text(&mut headers, COMPRESSION_HEADER, "application/x-gzip");
         insert_text(&mut headers, "task", "orders.close");
-        let properties =
-            BasicProperties::default().with_headers(headers.clone()).with_content_encoding("binary".into());
+        let properties = BasicProperties::default()
+            .with_headers(headers.clone())
+            .with_content_encoding("binary".into());
         assert_eq!(compression_of(&properties).as_deref(), Some("application/x-gzip"));
-        let OutgoingMessage { properties, .. } =
-            republished("", String::new(), (&properties, b"compressed"), headers, Some(b"{}".to_vec()));
+        let OutgoingMessage { properties, .. } = republished(
+            "",
+            String::new(),
+            (&properties, b"compressed"),
+            headers,
+            Some(b"{}".to_vec()),
+        );
         assert_eq!(compression_of(&properties).as_deref(), Some("utf-8"));
         assert!(properties.headers().as_ref().unwrap().contains_key("task"));
     }
@@ -240,7 +264,10 @@ mod tests {
     #[test]
     fn the_first_message_id_is_kept_however_often_a_message_is_republished() {
         let first = BasicProperties::default().with_message_id("first".into());
-        let headers = republished_properties(&first, FieldTable::default()).headers().clone().unwrap();
+        let headers = republished_properties(&first, FieldTable::default())
+            .headers()
+            .clone()
+            .unwrap();
         let second = BasicProperties::default().with_message_id("second".into());
         let headers = republished_properties(&second, headers).headers().clone().unwrap();
         assert_eq!(text(&headers, ORIGINAL_ID_HEADER).as_deref(), Some("first"));

@@ -56,7 +56,11 @@ impl TimeoutMessage {
         // Overdue's if it came directly from that exchange, or from one of the lanes behind it.
         message.is_from_overdue = delivery.exchange.as_str() == LANES_EXCHANGE
             || last_delay_queue(&message.properties).is_some_and(|queue| is_lane_queue(&queue));
-        message.earlier_deliveries = if delivery.redelivered { delivery_count(&message.properties) } else { 0 };
+        message.earlier_deliveries = if delivery.redelivered {
+            delivery_count(&message.properties)
+        } else {
+            0
+        };
         message.tag = DeliveryTag(delivery.delivery_tag);
         message
     }
@@ -66,13 +70,24 @@ impl TimeoutMessage {
     pub fn for_test(routing_key: &str, body: &[u8]) -> Self {
         let route = (TimeoutKind::Payment, Shard::FIRST);
         let properties = BasicProperties::default();
-        Self::with_body(routing_key.to_owned(), body.to_vec(), properties, "", route, &IdFields::default())
+        Self::with_body(
+            routing_key.to_owned(),
+            body.to_vec(),
+            properties,
+            "",
+            route,
+            &IdFields::default(),
+        )
     }
 
     /// Makes a test's message one that only a relay or a worker can have published.
     #[must_use]
     pub fn from_overdue(self, tag: DeliveryTag) -> Self {
-        Self { is_from_overdue: true, tag, ..self }
+        Self {
+            is_from_overdue: true,
+            tag,
+            ..self
+        }
     }
 
     /// Makes a test's message one of Overdue's that was to leave its lane at this time.
@@ -87,8 +102,13 @@ impl TimeoutMessage {
     #[must_use]
     pub fn after_attempts(mut self, made: u32) -> Self {
         self.is_from_overdue = true;
-        let attempts = Attempts { made, history: Vec::new() };
-        self.properties = with_headers(self.properties, |headers| insert_attempts(headers, ATTEMPT_HEADER, &attempts));
+        let attempts = Attempts {
+            made,
+            history: Vec::new(),
+        };
+        self.properties = with_headers(self.properties, |headers| {
+            insert_attempts(headers, ATTEMPT_HEADER, &attempts)
+        });
         self
     }
 
@@ -103,14 +123,27 @@ impl TimeoutMessage {
         id_fields: &IdFields,
     ) -> Self {
         // A message that was published directly to the queue has the queue's name as its key.
-        let route = if routing_key == queue { Ok(route_of_queue) } else { kind_and_shard(&routing_key) };
+        let route = if routing_key == queue {
+            Ok(route_of_queue)
+        } else {
+            kind_and_shard(&routing_key)
+        };
         let content = match &route {
             Ok((kind, _)) => read_body(*kind, &body, compression_of(&properties).as_deref(), id_fields),
             Err(unknown) => Err(DecodeError::UnknownKind(unknown.clone())),
         };
         let route = route.unwrap_or(route_of_queue);
         let tag = DeliveryTag(0);
-        Self { content, route, body, routing_key, properties, is_from_overdue: false, earlier_deliveries: 0, tag }
+        Self {
+            content,
+            route,
+            body,
+            routing_key,
+            properties,
+            is_from_overdue: false,
+            earlier_deliveries: 0,
+            tag,
+        }
     }
 
     /// Returns the tag by which the session acknowledges the message.
@@ -123,7 +156,9 @@ impl TimeoutMessage {
     /// to which the message was published directly.
     #[must_use]
     pub fn lane(&self) -> &str {
-        self.routing_key.split_once('.').map_or(&self.routing_key, |(lane, _)| lane)
+        self.routing_key
+            .split_once('.')
+            .map_or(&self.routing_key, |(lane, _)| lane)
     }
 
     /// Returns the size of the body in bytes.
@@ -157,7 +192,8 @@ impl TimeoutMessage {
     /// attempts.
     #[must_use]
     pub fn attempts(&self) -> Attempts {
-        self.trusted_headers().map_or_else(Attempts::default, |headers| attempts(headers, ATTEMPT_HEADER))
+        self.trusted_headers()
+            .map_or_else(Attempts::default, |headers| attempts(headers, ATTEMPT_HEADER))
     }
 
     /// Returns the time at which the message was to leave its lane. `None` for a message of a foreign publisher.
@@ -211,8 +247,14 @@ impl TimeoutMessage {
         let mut headers = retry_headers(self.properties.headers().as_ref());
         insert_attempts(&mut headers, ATTEMPT_HEADER, attempts);
         let (kind, shard) = self.route;
-        republished(LANES_EXCHANGE, routing_key(hop, kind, shard), (&self.properties, &self.body), headers, body)
-            .expiring(hop)
+        republished(
+            LANES_EXCHANGE,
+            routing_key(hop, kind, shard),
+            (&self.properties, &self.body),
+            headers,
+            body,
+        )
+        .expiring(hop)
     }
 
     /// Returns the whole message, with its own bytes and headers, to be parked.
@@ -224,7 +266,11 @@ impl TimeoutMessage {
     /// Returns a message to be parked that has only these invalid entries, byte for byte.
     #[must_use]
     pub fn parked_entries(&self, entries: &[&RawValue], reason: ParkReason, detail: &str) -> OutgoingMessage {
-        let body = if self.has_one_entry() { None } else { Some(wire::encode_entries(entries)) };
+        let body = if self.has_one_entry() {
+            None
+        } else {
+            Some(wire::encode_entries(entries))
+        };
         self.parked_with(body, reason, detail)
     }
 
@@ -233,18 +279,30 @@ impl TimeoutMessage {
     #[must_use]
     pub fn parked_ids(&self, ids: &[&TimeoutId], reason: ParkReason, detail: &str) -> OutgoingMessage {
         let ids: Vec<TimeoutId> = ids.iter().map(|id| (*id).clone()).collect();
-        let body = if self.has_one_entry() { None } else { Some(wire::encode_ids(&ids)) };
+        let body = if self.has_one_entry() {
+            None
+        } else {
+            Some(wire::encode_ids(&ids))
+        };
         self.parked_with(body, reason, detail)
     }
 
     fn has_one_entry(&self) -> bool {
-        self.content.as_ref().is_ok_and(|decoded| decoded.ids.len() + decoded.bad_entries.len() == 1)
+        self.content
+            .as_ref()
+            .is_ok_and(|decoded| decoded.ids.len() + decoded.bad_entries.len() == 1)
     }
 
     fn parked_with(&self, body: Option<Vec<u8>>, reason: ParkReason, detail: &str) -> OutgoingMessage {
         let mut headers = parked_headers(self.properties.headers().as_ref(), reason, detail);
         insert_attempts(&mut headers, ATTEMPTS_MADE_HEADER, &self.attempts());
-        republished(PARKED_EXCHANGE, self.routing_key.clone(), (&self.properties, &self.body), headers, body)
+        republished(
+            PARKED_EXCHANGE,
+            self.routing_key.clone(),
+            (&self.properties, &self.body),
+            headers,
+            body,
+        )
     }
 }
 
@@ -256,7 +314,11 @@ fn last_delay_queue(properties: &BasicProperties) -> Option<String> {
 /// Returns the number of earlier deliveries, which a quorum queue writes into a header
 /// (<https://www.rabbitmq.com/docs/quorum-queues#poison-message-handling>).
 fn delivery_count(properties: &BasicProperties) -> u32 {
-    properties.headers().as_ref().and_then(|headers| count(headers, "x-delivery-count")).unwrap_or(0)
+    properties
+        .headers()
+        .as_ref()
+        .and_then(|headers| count(headers, "x-delivery-count"))
+        .unwrap_or(0)
 }
 
 #[cfg(test)]
@@ -277,20 +339,30 @@ mod tests {
 
     #[test]
     fn a_delayed_message_keeps_its_kind_and_shard() {
-        let hop = Hop::Lane { lane: "5s".parse().unwrap(), wait_ms: 4_000 };
-        for (received_key, delayed_key) in
-            [("30m.gateway.1", "5s.gateway.1"), ("30m.payment", "5s.payment"), (QUEUE, "5s.gateway.1")]
-        {
+        let hop = Hop::Lane {
+            lane: "5s".parse().unwrap(),
+            wait_ms: 4_000,
+        };
+        for (received_key, delayed_key) in [
+            ("30m.gateway.1", "5s.gateway.1"),
+            ("30m.payment", "5s.payment"),
+            (QUEUE, "5s.gateway.1"),
+        ] {
             let message = message(received_key);
             let ids = &message.content.as_ref().unwrap().ids;
-            assert_eq!(message.delayed(ids, hop, &Attempts::default()).routing_key(), delayed_key);
+            assert_eq!(
+                message.delayed(ids, hop, &Attempts::default()).routing_key(),
+                delayed_key
+            );
         }
     }
 
     #[test]
     fn a_message_of_an_unknown_kind_is_not_read() {
         for key in ["30m.receipt", "5s.PAYMENT", "842317"] {
-            let Err(error) = &message(key).content else { panic!("{key} was read") };
+            let Err(error) = &message(key).content else {
+                panic!("{key} was read")
+            };
             assert_eq!(error.reason(), ParkReason::UnknownKind, "{key}");
         }
     }
@@ -303,14 +375,23 @@ mod tests {
             if leaves_lane {
                 let mut death = FieldTable::default();
                 insert_text(&mut death, "queue", "overdue.v2.foreign.30m");
-                headers.insert("x-death".into(), AMQPValue::FieldArray(vec![AMQPValue::FieldTable(death)].into()));
+                headers.insert(
+                    "x-death".into(),
+                    AMQPValue::FieldArray(vec![AMQPValue::FieldTable(death)].into()),
+                );
             }
             let mut message = message("30m.payment");
-            message.properties = BasicProperties::default().with_headers(headers).with_app_id("shop-7".into());
+            message.properties = BasicProperties::default()
+                .with_headers(headers)
+                .with_app_id("shop-7".into());
             message.delaying_app_id().map(str::to_owned)
         };
         assert_eq!(delaying_app_id("x-opt-delivery-time", true), Some("shop-7".to_owned()));
-        assert_eq!(delaying_app_id("x-opt-delivery-time", false), None, "the time is all that delays it");
+        assert_eq!(
+            delaying_app_id("x-opt-delivery-time", false),
+            None,
+            "the time is all that delays it"
+        );
         assert_eq!(delaying_app_id("x-opt-note", true), None);
     }
 
@@ -318,10 +399,15 @@ mod tests {
     fn a_publisher_whose_messages_overtake_is_named() {
         let overtaking_app_id = |priority| {
             let mut message = message("30m.payment");
-            message.properties = BasicProperties::default().with_priority(priority).with_app_id("shop-7".into());
+            message.properties = BasicProperties::default()
+                .with_priority(priority)
+                .with_app_id("shop-7".into());
             message.overtaking_app_id().map(str::to_owned)
         };
-        assert_eq!((overtaking_app_id(4), overtaking_app_id(5)), (None, Some("shop-7".to_owned())));
+        assert_eq!(
+            (overtaking_app_id(4), overtaking_app_id(5)),
+            (None, Some("shop-7".to_owned()))
+        );
         assert_eq!(message("30m.payment").overtaking_app_id(), None);
     }
 }

@@ -45,12 +45,26 @@ struct EventHead {
 
 impl WebhookMessage {
     pub(crate) fn read(delivery: Delivery, endpoint: &str) -> Self {
-        let Delivery { data: body, properties, delivery_tag: tag, .. } = delivery;
-        let attempts =
-            properties.headers().as_ref().map_or_else(Attempts::default, |headers| attempts(headers, ATTEMPT_HEADER));
+        let Delivery {
+            data: body,
+            properties,
+            delivery_tag: tag,
+            ..
+        } = delivery;
+        let attempts = properties
+            .headers()
+            .as_ref()
+            .map_or_else(Attempts::default, |headers| attempts(headers, ATTEMPT_HEADER));
         // A body that is not a CloudEvent is delivered all the same, and has no attributes.
         let event = serde_json::from_slice(&body).unwrap_or_default();
-        Self { endpoint: endpoint.to_owned(), event, body, properties, attempts, tag }
+        Self {
+            endpoint: endpoint.to_owned(),
+            event,
+            body,
+            properties,
+            attempts,
+            tag,
+        }
     }
 
     /// Returns the ID of the event, which is the same at each delivery. If the event has none, this is the ID of the
@@ -58,7 +72,11 @@ impl WebhookMessage {
     #[must_use]
     pub fn event_id(&self) -> String {
         let of_message = || {
-            let first = self.properties.headers().as_ref().and_then(|headers| text(headers, ORIGINAL_ID_HEADER));
+            let first = self
+                .properties
+                .headers()
+                .as_ref()
+                .and_then(|headers| text(headers, ORIGINAL_ID_HEADER));
             first.or_else(|| self.properties.message_id().as_ref().map(|id| id.as_str().to_owned()))
         };
         let of_bytes = || HEXLOWER.encode(&Sha256::digest(&self.body));
@@ -145,7 +163,11 @@ impl WebhookMessage {
     /// that `event_id` stays the same.
     fn with_event(&self, mut headers: FieldTable) -> FieldTable {
         insert_text(&mut headers, ENDPOINT_HEADER, &self.endpoint);
-        insert_text(&mut headers, EVENT_HEADER, self.event.kind.as_deref().unwrap_or_default());
+        insert_text(
+            &mut headers,
+            EVENT_HEADER,
+            self.event.kind.as_deref().unwrap_or_default(),
+        );
         if self.event.id.is_none() {
             insert_text(&mut headers, ORIGINAL_ID_HEADER, &self.event_id());
         }
@@ -153,6 +175,12 @@ impl WebhookMessage {
     }
 
     fn republished(&self, exchange: &'static str, lane: impl Display, headers: FieldTable) -> OutgoingMessage {
-        republished(exchange, webhook_key(lane, &self.endpoint), (&self.properties, &self.body), headers, None)
+        republished(
+            exchange,
+            webhook_key(lane, &self.endpoint),
+            (&self.properties, &self.body),
+            headers,
+            None,
+        )
     }
 }

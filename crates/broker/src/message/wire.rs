@@ -64,14 +64,32 @@ struct Entry<'a> {
 /// If there are none, or more than [`ORDERS_MAX`]. The caller must group them.
 #[must_use]
 pub fn encode(ids: &[(TimeoutId, Deadline)]) -> Vec<u8> {
-    assert!((1..=ORDERS_MAX).contains(&ids.len()), "{} orders in one message", ids.len());
-    json(ids.iter().map(|(id, due)| Entry { id: id.as_str(), due: Some(due.to_string()) }).collect())
+    assert!(
+        (1..=ORDERS_MAX).contains(&ids.len()),
+        "{} orders in one message",
+        ids.len()
+    );
+    json(
+        ids.iter()
+            .map(|(id, due)| Entry {
+                id: id.as_str(),
+                due: Some(due.to_string()),
+            })
+            .collect(),
+    )
 }
 
 /// Writes a body that names these orders, or timers, without their deadlines.
 #[must_use]
 pub fn encode_ids(ids: &[TimeoutId]) -> Vec<u8> {
-    json(ids.iter().map(|id| Entry { id: id.as_str(), due: None }).collect())
+    json(
+        ids.iter()
+            .map(|id| Entry {
+                id: id.as_str(),
+                due: None,
+            })
+            .collect(),
+    )
 }
 
 /// Writes a body of entries that are kept byte for byte, so that bad entries can be parked as they arrived.
@@ -129,7 +147,11 @@ fn decode_text(kind: TimeoutKind, text: &str, fields: &IdFields) -> Result<Decod
 }
 
 fn decode_id(kind: TimeoutKind, id: &str) -> Result<Decoded, DecodeError> {
-    Ok(Decoded { ids: vec![TimeoutId::parse(kind, id)?], deadlines: None, bad_entries: Vec::new() })
+    Ok(Decoded {
+        ids: vec![TimeoutId::parse(kind, id)?],
+        deadlines: None,
+        bad_entries: Vec::new(),
+    })
 }
 
 fn decode_object(kind: TimeoutKind, text: &str, fields: &IdFields) -> Result<Decoded, DecodeError> {
@@ -165,11 +187,18 @@ fn decode_entries(kind: TimeoutKind, entries: &RawValue, fields: &IdFields) -> R
                 ids.push(id);
                 deadlines.extend(deadline);
             }
-            Err(error) => bad_entries.push(BadEntry { json: (*entry).to_owned(), error }),
+            Err(error) => bad_entries.push(BadEntry {
+                json: (*entry).to_owned(),
+                error,
+            }),
         }
     }
     let deadlines = (deadlines.len() == entries.len()).then_some(deadlines);
-    Ok(Decoded { ids, deadlines, bad_entries })
+    Ok(Decoded {
+        ids,
+        deadlines,
+        bad_entries,
+    })
 }
 
 fn raw(json: &str) -> Result<&RawValue, DecodeError> {
@@ -177,7 +206,10 @@ fn raw(json: &str) -> Result<&RawValue, DecodeError> {
 }
 
 fn not_json(error: &serde_json::Error) -> DecodeError {
-    DecodeError::NotJson { line: error.line(), column: error.column() }
+    DecodeError::NotJson {
+        line: error.line(),
+        column: error.column(),
+    }
 }
 
 /// Checks that a JSON object has `"v":1`, and reads the fields that `P` declares. The version is read first, so that an
@@ -213,9 +245,13 @@ fn decode_entry(
     }
     let parts: Parts<'_> = serde_json::from_str(entry.get()).map_err(|_| DecodeError::MalformedEntry)?;
     // The `id` of a shop's own object may be that of another thing, so the configured fields take precedence.
-    let id = fields.id_in(entry.get()).or_else(|| Some(id_of(parts.id?)?.into_owned()));
+    let id = fields
+        .id_in(entry.get())
+        .or_else(|| Some(id_of(parts.id?)?.into_owned()));
     let id = id.ok_or(DecodeError::MalformedEntry)?;
-    let deadline = parts.due.and_then(|due| serde_json::from_str::<Cow<'_, str>>(due.get()).ok()?.parse().ok());
+    let deadline = parts
+        .due
+        .and_then(|due| serde_json::from_str::<Cow<'_, str>>(due.get()).ok()?.parse().ok());
     Ok((TimeoutId::parse(kind, &id)?, deadline))
 }
 

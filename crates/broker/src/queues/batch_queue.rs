@@ -39,7 +39,12 @@ impl CommandQueue {
     pub async fn open(broker: &Broker) -> Result<Self, BrokerError> {
         let subscription = Subscription::open(broker, COMMANDS_QUEUE, COMMANDS_PREFETCH).await?;
         let read = |delivery, _: &IdFields| CommandMessage::read(delivery);
-        Ok(Self { subscription, batch_bytes: MIB, read, tag: |message| message.tag })
+        Ok(Self {
+            subscription,
+            batch_bytes: MIB,
+            read,
+            tag: |message| message.tag,
+        })
     }
 }
 
@@ -47,7 +52,12 @@ impl ParkedQueue {
     /// Subscribes. The queue must exist.
     pub async fn open(broker: &Broker) -> Result<Self, BrokerError> {
         let subscription = Subscription::open(broker, PARKED_QUEUE, PARKED_PREFETCH).await?;
-        Ok(Self { subscription, batch_bytes: 4 * MIB, read: ParkedMessage::read, tag: |message| message.tag })
+        Ok(Self {
+            subscription,
+            batch_bytes: 4 * MIB,
+            read: ParkedMessage::read,
+            tag: |message| message.tag,
+        })
     }
 }
 
@@ -61,7 +71,11 @@ impl<M> BatchQueue<M> {
         while let Some(delivery) = next {
             bytes += delivery.data.len();
             messages.push((self.read)(delivery, self.subscription.broker.id_fields()));
-            next = if bytes < self.batch_bytes { self.subscription.next().now_or_never().flatten() } else { None };
+            next = if bytes < self.batch_bytes {
+                self.subscription.next().now_or_never().flatten()
+            } else {
+                None
+            };
         }
         Some(messages)
     }
@@ -73,7 +87,9 @@ impl<M> BatchQueue<M> {
 
     /// Acknowledges these messages and all before them. If that fails, the broker delivers them again.
     pub async fn ack(&self, messages: &[M]) -> Result<(), BrokerError> {
-        let Some(last) = messages.last().map(self.tag) else { return Ok(()) };
+        let Some(last) = messages.last().map(self.tag) else {
+            return Ok(());
+        };
         self.subscription.ack_up_to(last).await
     }
 

@@ -49,7 +49,10 @@ const WRITTEN_TOGETHER: usize = 30;
 
 /// Makes the broker confirm the messages of a new channel.
 pub(super) async fn confirm_messages(broker: &Broker, channel: &Channel) -> Result<(), BrokerError> {
-    channel.confirm_select(ConfirmSelectOptions::default()).await.map_err(|error| broker.error(&error))
+    channel
+        .confirm_select(ConfirmSelectOptions::default())
+        .await
+        .map_err(|error| broker.error(&error))
 }
 
 /// Publishes messages on a channel, and waits until all are confirmed.
@@ -67,7 +70,11 @@ pub(super) async fn publish_on(
         // The group is published concurrently, because each publish completes only when its frames are written. The
         // order of the messages is kept, because `join_all` polls the futures in order, and the first poll queues the
         // frames.
-        let sent = join_all(group.iter().map(|message| publish_one(channel, message, frame_bytes_max)));
+        let sent = join_all(
+            group
+                .iter()
+                .map(|message| publish_one(channel, message, frame_bytes_max)),
+        );
         for (message_id, confirm) in sent.await {
             batch.add_sent(message_id, confirm.map_err(|error| broker.error(&error))?);
         }
@@ -90,9 +97,14 @@ async fn publish_one(
         .with_timestamp(unix_seconds())
         .with_app_id("overdue".into())
         .with_message_id(message_id.as_str().into());
-    let options = BasicPublishOptions { mandatory: message.mandatory, ..BasicPublishOptions::default() };
+    let options = BasicPublishOptions {
+        mandatory: message.mandatory,
+        ..BasicPublishOptions::default()
+    };
     let (exchange, key) = (message.exchange.into(), message.routing_key.as_str().into());
-    let confirm = channel.basic_publish(exchange, key, options, &message.body, properties).await;
+    let confirm = channel
+        .basic_publish(exchange, key, options, &message.body, properties)
+        .await;
     (message_id, confirm)
 }
 
@@ -115,7 +127,11 @@ pub(super) struct Batch {
 
 impl Batch {
     pub(super) fn new(count: usize) -> Self {
-        Self { results: vec![None; count], positions: HashMap::with_capacity(count), ..Self::default() }
+        Self {
+            results: vec![None; count],
+            positions: HashMap::with_capacity(count),
+            ..Self::default()
+        }
     }
 
     fn add_sent(&mut self, message_id: String, confirm: PublisherConfirm) {
@@ -125,7 +141,9 @@ impl Batch {
 
     /// Waits for the oldest confirm, which stays in its place until it has arrived, so that a timeout loses nothing.
     async fn confirm_next(&mut self, broker: &Broker) -> Result<(), BrokerError> {
-        let Some(confirm) = self.confirms.front_mut() else { return Ok(()) };
+        let Some(confirm) = self.confirms.front_mut() else {
+            return Ok(());
+        };
         let confirmation = confirm.await.map_err(|error| broker.error(&error))?;
         self.confirms.pop_front();
         self.record_confirm(self.confirmed, confirmation);
@@ -141,7 +159,12 @@ impl Batch {
             Confirmation::Nack(_) | Confirmation::NotRequested => Err(PublishError::Refused),
         });
         if let Some(message) = confirmation.take_message() {
-            let id = message.delivery.properties.message_id().as_ref().map(|id| id.as_str().to_owned());
+            let id = message
+                .delivery
+                .properties
+                .message_id()
+                .as_ref()
+                .map(|id| id.as_str().to_owned());
             self.returned.extend(id.and_then(|id| self.positions.get(&id).copied()));
         }
     }
@@ -156,7 +179,11 @@ impl Batch {
                 _ => self.results[position] = Some(Err(error.clone())),
             }
         }
-        let unsent = if let PublishError::Unconfirmed(ms) = error { &PublishError::Unsent(*ms) } else { error };
+        let unsent = if let PublishError::Unconfirmed(ms) = error {
+            &PublishError::Unsent(*ms)
+        } else {
+            error
+        };
         for result in self.results.iter_mut().filter(|result| result.is_none()) {
             *result = Some(Err(unsent.clone()));
         }
@@ -169,10 +196,15 @@ impl Batch {
             self.results[position] = Some(Err(PublishError::Unroutable(route)));
         }
         // Every message has a result here. If one had none, it would count as not published.
-        self.results.into_iter().map(|result| result.unwrap_or(Err(PublishError::Refused))).collect()
+        self.results
+            .into_iter()
+            .map(|result| result.unwrap_or(Err(PublishError::Refused)))
+            .collect()
     }
 }
 
 fn unix_seconds() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |elapsed| elapsed.as_secs())
+    SystemTime::now()
+        .duration_since(UNIX_EPOCH)
+        .map_or(0, |elapsed| elapsed.as_secs())
 }

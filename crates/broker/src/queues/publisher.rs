@@ -34,7 +34,12 @@ impl Publisher {
     /// Creates a publisher that connects at its first call. `purpose` is shown in RabbitMQ's list of connections.
     #[must_use]
     pub fn new(broker: Broker, purpose: &'static str, confirm_timeout: Duration) -> Self {
-        Self { broker, purpose, confirm_timeout, open: None }
+        Self {
+            broker,
+            purpose,
+            confirm_timeout,
+            open: None,
+        }
     }
 
     /// Publishes all messages in their order, waits for the broker's confirms, and returns the results in the same
@@ -116,7 +121,9 @@ impl Publisher {
     }
 
     fn is_blocked(&self) -> bool {
-        self.open.as_ref().is_some_and(|open| open.connection.is_blocked() && open.channel.status().connected())
+        self.open
+            .as_ref()
+            .is_some_and(|open| open.connection.is_blocked() && open.channel.status().connected())
     }
 
     /// Closes the channel without waiting for the broker. The next call opens another.
@@ -129,7 +136,14 @@ impl Publisher {
     async fn publish_batch(&mut self, messages: &[OutgoingMessage], batch: &mut Batch) -> Result<(), BrokerError> {
         let broker = self.broker.clone();
         let open = self.channel().await?;
-        publish_on(&open.channel, &broker, open.connection.frame_bytes_max(), messages, batch).await
+        publish_on(
+            &open.channel,
+            &broker,
+            open.connection.frame_bytes_max(),
+            messages,
+            batch,
+        )
+        .await
     }
 
     async fn channel(&mut self) -> Result<&SharedChannel, BrokerError> {

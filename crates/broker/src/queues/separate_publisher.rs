@@ -27,7 +27,11 @@ impl SeparatePublisher {
     /// Creates a publisher that connects at its first call. `purpose` is shown in RabbitMQ's list of connections.
     #[must_use]
     pub fn new(broker: Broker, purpose: &'static str) -> Self {
-        Self { broker, purpose, connection: None }
+        Self {
+            broker,
+            purpose,
+            connection: None,
+        }
     }
 
     /// Publishes the messages of each group in their order, all groups at the same time. Returns the results in the
@@ -37,11 +41,20 @@ impl SeparatePublisher {
         limit: Duration,
         groups: &[Vec<OutgoingMessage>],
     ) -> Vec<Vec<Result<(), PublishError>>> {
-        let all = |error: &PublishError| groups.iter().map(|group| vec![Err(error.clone()); group.len()]).collect();
+        let all = |error: &PublishError| {
+            groups
+                .iter()
+                .map(|group| vec![Err(error.clone()); group.len()])
+                .collect()
+        };
         if groups.iter().all(Vec::is_empty) {
             return vec![Vec::new(); groups.len()];
         }
-        let connection = match self.connection.take().filter(|connection| connection.status().connected()) {
+        let connection = match self
+            .connection
+            .take()
+            .filter(|connection| connection.status().connected())
+        {
             Some(connection) => connection,
             None => match self.broker.connect_to_publish(self.purpose).await {
                 Ok(connection) => connection,
@@ -50,10 +63,21 @@ impl SeparatePublisher {
         };
         let results: Vec<Vec<Result<(), PublishError>>> = match connection.status().blocked() {
             true => all(&PublishError::Blocked),
-            false => join_all(groups.iter().map(|group| publish_group(&self.broker, &connection, limit, group))).await,
+            false => {
+                join_all(
+                    groups
+                        .iter()
+                        .map(|group| publish_group(&self.broker, &connection, limit, group)),
+                )
+                .await
+            }
         };
         // A connection with an unconfirmed message is closed later, in the background. The next call opens a new one.
-        if results.iter().flatten().any(|result| matches!(result, Err(PublishError::Unconfirmed(_)))) {
+        if results
+            .iter()
+            .flatten()
+            .any(|result| matches!(result, Err(PublishError::Unconfirmed(_))))
+        {
             tokio::spawn(async move {
                 tokio::time::sleep(OPEN_AFTER_SILENCE).await;
                 close(&connection).await;
@@ -85,7 +109,14 @@ async fn publish_group(
     let published = timeout(limit, async {
         let channel = broker.channel(connection).await?;
         confirm_messages(broker, &channel).await?;
-        publish_on(&channel, broker, connection.configuration().frame_max(), messages, &mut batch).await?;
+        publish_on(
+            &channel,
+            broker,
+            connection.configuration().frame_max(),
+            messages,
+            &mut batch,
+        )
+        .await?;
         let _ = channel.close(200, "OK".into()).await;
         Ok(())
     });

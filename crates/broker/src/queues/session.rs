@@ -76,7 +76,15 @@ impl Session {
     ) -> Result<Self, BrokerError> {
         let subscription = Subscription::open(broker, &queue, prefetch).await?;
         let (arrived, unacked) = (Vec::new(), BTreeMap::new());
-        Ok(Self { subscription, queue, route, arrived, unacked, held: Duration::ZERO, end: None })
+        Ok(Self {
+            subscription,
+            queue,
+            route,
+            arrived,
+            unacked,
+            held: Duration::ZERO,
+            end: None,
+        })
     }
 
     /// Waits for a message and receives with it the others that have arrived, or arrive within `linger`, until the
@@ -116,7 +124,8 @@ impl Session {
             self.arrived.push(message);
         }
         let now = Instant::now();
-        self.unacked.extend(self.arrived.iter().map(|message| (message.tag(), now)));
+        self.unacked
+            .extend(self.arrived.iter().map(|message| (message.tag(), now)));
         Some(std::mem::take(&mut self.arrived))
     }
 
@@ -162,12 +171,22 @@ impl Session {
         match end {
             // RabbitMQ 4.3 and later end only the subscription if messages were held for too long, and give no reason.
             SubscriptionEnd::Cancelled => {
-                let held = self.unacked.values().map(Instant::elapsed).max().unwrap_or_default().max(self.held);
-                SessionEnd { why: NO_REASON.to_owned(), consumer_timeout: (held > HELD_FOR_LONG).then_some(held) }
+                let held = self
+                    .unacked
+                    .values()
+                    .map(Instant::elapsed)
+                    .max()
+                    .unwrap_or_default()
+                    .max(self.held);
+                SessionEnd {
+                    why: NO_REASON.to_owned(),
+                    consumer_timeout: (held > HELD_FOR_LONG).then_some(held),
+                }
             }
-            SubscriptionEnd::Closed(reason) => {
-                SessionEnd { why: reason.clone(), consumer_timeout: consumer_timeout(reason) }
-            }
+            SubscriptionEnd::Closed(reason) => SessionEnd {
+                why: reason.clone(),
+                consumer_timeout: consumer_timeout(reason),
+            },
         }
     }
 
@@ -176,13 +195,22 @@ impl Session {
     pub async fn end_after(&mut self, error: &BrokerError) -> SessionEnd {
         // Messages that arrive meanwhile are dropped here, and delivered again to the next session.
         let ended = timeout(REASON_TIMEOUT, async { while self.next().await.is_some() {} }).await;
-        ended.map_or_else(|_| SessionEnd { why: error.to_string(), consumer_timeout: None }, |()| self.end())
+        ended.map_or_else(
+            |_| SessionEnd {
+                why: error.to_string(),
+                consumer_timeout: None,
+            },
+            |()| self.end(),
+        )
     }
 
     /// Returns the reason for the end after [`Session::receive`] has returned `None`.
     #[must_use]
     pub fn end(&self) -> SessionEnd {
-        let unknown = || SessionEnd { why: NO_REASON.to_owned(), consumer_timeout: None };
+        let unknown = || SessionEnd {
+            why: NO_REASON.to_owned(),
+            consumer_timeout: None,
+        };
         self.end.clone().unwrap_or_else(unknown)
     }
 

@@ -58,15 +58,28 @@ impl Subscription {
         let shared = broker.consumer_channel().await?;
         let channel = &shared.channel;
         let error = |error: lapin::Error| broker.error(&error);
-        channel.basic_qos(prefetch, BasicQosOptions::default()).await.map_err(error)?;
+        channel
+            .basic_qos(prefetch, BasicQosOptions::default())
+            .await
+            .map_err(error)?;
         let tag = format!("{CONSUMER_TAG}{}", Uuid::now_v7());
         let mut arguments = FieldTable::default();
         arguments.insert("x-consumer-timeout".into(), AMQPValue::LongLongInt(CONSUMER_TIMEOUT_MS));
         let consumer = channel
-            .basic_consume(queue.into(), tag.as_str().into(), BasicConsumeOptions::default(), arguments)
+            .basic_consume(
+                queue.into(),
+                tag.as_str().into(),
+                BasicConsumeOptions::default(),
+                arguments,
+            )
             .await
             .map_err(error)?;
-        Ok(Self { broker: broker.clone(), shared, consumer, end: None })
+        Ok(Self {
+            broker: broker.clone(),
+            shared,
+            consumer,
+            end: None,
+        })
     }
 
     /// Waits for one message. Returns `None` if the subscription has ended.
@@ -108,7 +121,10 @@ impl Subscription {
 
     /// Ends the subscription. The broker returns all messages that were not acknowledged to the queue.
     pub(crate) async fn close(self) {
-        let cancel = self.shared.channel.basic_cancel(self.consumer.tag(), BasicCancelOptions::default());
+        let cancel = self
+            .shared
+            .channel
+            .basic_cancel(self.consumer.tag(), BasicCancelOptions::default());
         if timeout(CANCEL_TIMEOUT, cancel).await.is_err() {
             self.shared.connection.suspect();
         }

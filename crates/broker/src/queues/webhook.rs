@@ -15,7 +15,10 @@ impl WebhookQueue {
     /// exist.
     pub async fn open(broker: &Broker, endpoint: &str, prefetch: u16) -> Result<Self, BrokerError> {
         let subscription = Subscription::open(broker, &webhook_queue(endpoint), prefetch).await?;
-        Ok(Self { subscription, endpoint: endpoint.to_owned() })
+        Ok(Self {
+            subscription,
+            endpoint: endpoint.to_owned(),
+        })
     }
 
     /// Waits for an event. Returns `None` if the subscription has ended.

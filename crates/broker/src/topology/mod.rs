@@ -113,8 +113,14 @@ impl Topology {
     #[must_use]
     pub fn new(lanes: &Lanes) -> Self {
         let (queues, bindings, retired, due_queues) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
-        let mut topology =
-            Self { exchanges: exchanges(), queues, bindings, retired, due_queues, webhook_queues: Vec::new() };
+        let mut topology = Self {
+            exchanges: exchanges(),
+            queues,
+            bindings,
+            retired,
+            due_queues,
+            webhook_queues: Vec::new(),
+        };
         for shard in lanes.shards().iter() {
             for lane in lanes.ours() {
                 let queue = lane_queue(lane, shard);
@@ -149,7 +155,10 @@ impl Topology {
         topology.bind(COMMANDS_EXCHANGE, COMMANDS_QUEUE, String::new());
         topology.due_queues.push(COMMANDS_QUEUE.to_owned());
         for queue in [PARKED_QUEUE, UNREADABLE_QUEUE] {
-            topology.add_queue(queue, json!({ "x-queue-type": "quorum", "x-delivery-limit": PARKED_DELIVERY_LIMIT }));
+            topology.add_queue(
+                queue,
+                json!({ "x-queue-type": "quorum", "x-delivery-limit": PARKED_DELIVERY_LIMIT }),
+            );
         }
         topology.bind(UNREADABLE_EXCHANGE, UNREADABLE_QUEUE, String::new());
         topology.bind(PARKED_EXCHANGE, PARKED_QUEUE, String::new());
@@ -189,11 +198,18 @@ impl Topology {
     }
 
     fn add_queue(&mut self, name: &str, arguments: Arguments) {
-        self.queues.push(Queue { name: name.to_owned(), arguments });
+        self.queues.push(Queue {
+            name: name.to_owned(),
+            arguments,
+        });
     }
 
     fn bind(&mut self, source: &'static str, queue: &str, routing_key: String) {
-        self.bindings.push(Binding { source, queue: queue.to_owned(), routing_key });
+        self.bindings.push(Binding {
+            source,
+            queue: queue.to_owned(),
+            routing_key,
+        });
     }
 }
 
@@ -216,11 +232,18 @@ fn exchanges() -> Vec<Exchange> {
 /// Returns the bindings of a lane of Overdue's own that `declare` removes, because earlier versions have created them:
 /// one per kind to `overdue.delay`, and those with a wildcard as the kind to `overdue.delay` and `overdue.lanes`.
 fn earlier_bindings(queue: &str, lane: Lane, shard: Shard) -> Vec<Binding> {
-    let binding = |source, routing_key| Binding { source, queue: queue.to_owned(), routing_key };
+    let binding = |source, routing_key| Binding {
+        source,
+        queue: queue.to_owned(),
+        routing_key,
+    };
     let of_every_kind = ["*", "#"].into_iter().flat_map(|word| {
         [DELAY_EXCHANGE, LANES_EXCHANGE].map(|source| binding(source, routing_key(lane, word, shard)))
     });
-    foreign_bindings(queue, lane, shard).into_iter().chain(of_every_kind).collect()
+    foreign_bindings(queue, lane, shard)
+        .into_iter()
+        .chain(of_every_kind)
+        .collect()
 }
 
 /// Returns the bindings through which foreign publishers' messages of each kind enter a lane.
@@ -298,7 +321,11 @@ mod tests {
             assert_eq!(argument("x-dead-letter-strategy"), Some(&json!("at-least-once")));
             assert_eq!(argument("x-overflow"), Some(&json!("reject-publish")));
             assert_eq!(argument("x-expires"), None, "it would delete the messages");
-            assert_eq!(argument("x-dead-letter-routing-key"), None, "messages must keep their key");
+            assert_eq!(
+                argument("x-dead-letter-routing-key"),
+                None,
+                "messages must keep their key"
+            );
         }
     }
 
@@ -306,7 +333,10 @@ mod tests {
     fn every_kind_enters_every_lane_and_has_a_due_queue() {
         let topology = Topology::new(&Lanes::standard(&[]));
         let bound = |source: &str, key: &str| {
-            topology.bindings.iter().any(|binding| binding.source == source && binding.routing_key == key)
+            topology
+                .bindings
+                .iter()
+                .any(|binding| binding.source == source && binding.routing_key == key)
         };
         for kind in TimeoutKind::ALL {
             for (source, lanes) in [(DELAY_EXCHANGE, &Lanes::FOREIGN[..]), (LANES_EXCHANGE, &Lanes::LADDER)] {
@@ -318,7 +348,11 @@ mod tests {
         }
         let any = |binding: &&Binding| binding.routing_key.ends_with('*');
         assert!(
-            topology.bindings.iter().filter(any).all(|it| it.routing_key.ends_with(".webhook.*")),
+            topology
+                .bindings
+                .iter()
+                .filter(any)
+                .all(|it| it.routing_key.ends_with(".webhook.*")),
             "a message of an unknown kind enters a lane"
         );
     }
@@ -327,12 +361,22 @@ mod tests {
     fn no_queue_has_both_own_and_foreign_messages() {
         let topology = Topology::new(&Lanes::standard(&[]).sharded(Shards::new(2).unwrap()));
         let fed_by = |source: &str| -> Vec<_> {
-            topology.bindings.iter().filter(|binding| binding.source == source).map(|binding| &binding.queue).collect()
+            topology
+                .bindings
+                .iter()
+                .filter(|binding| binding.source == source)
+                .map(|binding| &binding.queue)
+                .collect()
         };
         let (ours, foreign) = (fed_by(LANES_EXCHANGE), fed_by(DELAY_EXCHANGE));
         assert!(!foreign.is_empty() && foreign.iter().all(|queue| !ours.contains(queue)));
         let (ours, foreign) = ([ours, fed_by(DUE_EXCHANGE)].concat(), fed_by(FOREIGN_DUE_EXCHANGE));
         assert!(!foreign.is_empty() && foreign.iter().all(|queue| !ours.contains(queue)));
-        assert!(topology.retired.iter().all(|binding| !topology.bindings.contains(binding)));
+        assert!(
+            topology
+                .retired
+                .iter()
+                .all(|binding| !topology.bindings.contains(binding))
+        );
     }
 }

@@ -44,7 +44,8 @@ impl Topology {
     #[must_use]
     pub fn used_by(&self, roles: &[BrokerRole]) -> Self {
         let mut used = self.clone();
-        used.exchanges.retain(|exchange| roles.iter().any(|role| role.exchanges().contains(&exchange.name)));
+        used.exchanges
+            .retain(|exchange| roles.iter().any(|role| role.exchanges().contains(&exchange.name)));
         used.queues
             .retain(|queue| is_lane_queue(&queue.name) || roles.iter().any(|role| role.consumes(self, &queue.name)));
         used.bindings.clear();

@@ -77,7 +77,10 @@ pub fn topic_matches(pattern: &str, key: &str) -> bool {
             _ => false,
         }
     }
-    words_match(&pattern.split('.').collect::<Vec<_>>(), &key.split('.').collect::<Vec<_>>())
+    words_match(
+        &pattern.split('.').collect::<Vec<_>>(),
+        &key.split('.').collect::<Vec<_>>(),
+    )
 }
 
 /// Prefix of the names of endpoints' queues.
@@ -105,14 +108,20 @@ pub(crate) fn webhook_key(lane: impl Display, endpoint: &str) -> String {
 /// Returns the endpoint to which a routing key leads, or `None` if it leads to none.
 pub(crate) fn endpoint_of_key(routing_key: &str) -> Option<&str> {
     let (_, rest) = routing_key.split_once('.')?;
-    rest.strip_prefix(WEBHOOK)?.strip_prefix('.').filter(|endpoint| !endpoint.is_empty())
+    rest.strip_prefix(WEBHOOK)?
+        .strip_prefix('.')
+        .filter(|endpoint| !endpoint.is_empty())
 }
 
 /// Returns the kind of timeout and the shard that a routing key names. A message that was published directly to a due
 /// queue has the name of that queue as its key.
 pub(crate) fn kind_and_shard(routing_key: &str) -> Result<(TimeoutKind, Shard), UnknownKind> {
     let after_lane = || routing_key.split_once('.').map(|(_, rest)| rest);
-    let mut words = routing_key.strip_prefix(DUE_QUEUES).or_else(after_lane).unwrap_or_default().split('.');
+    let mut words = routing_key
+        .strip_prefix(DUE_QUEUES)
+        .or_else(after_lane)
+        .unwrap_or_default()
+        .split('.');
     let kind = words.next().unwrap_or_default().parse()?;
     Ok((kind, words.next().map_or(Shard::FIRST, Shard::named)))
 }
@@ -136,7 +145,12 @@ mod tests {
 
     #[test]
     fn an_unknown_kind_is_an_error() {
-        for (key, word) in [("5s.PAYMENT", "PAYMENT"), ("30m.receipt.1", "receipt"), ("842317", ""), ("", "")] {
+        for (key, word) in [
+            ("5s.PAYMENT", "PAYMENT"),
+            ("30m.receipt.1", "receipt"),
+            ("842317", ""),
+            ("", ""),
+        ] {
             assert_eq!(kind_and_shard(key), Err(UnknownKind(word.to_owned())));
         }
     }

@@ -49,13 +49,22 @@ impl ActionRequest {
 
     /// Returns the user in the form in which the order log stores an operator.
     pub(super) fn operator(&self) -> Operator {
-        Operator { kind: "operator".to_owned(), name: self.page.visitor.name.clone() }
+        Operator {
+            kind: "operator".to_owned(),
+            name: self.page.visitor.name.clone(),
+        }
     }
 
     /// Builds the row for `operator_actions`, which `execute` or `execute_in_background` stores before the action runs.
     pub(super) fn record(&self) -> NewAction {
-        let note = self.form.optional("note").map(|note| note.chars().take(1_000).collect());
-        NewAction { note, ..new_record(&self.page.visitor, Some(self.action), &self.form) }
+        let note = self
+            .form
+            .optional("note")
+            .map(|note| note.chars().take(1_000).collect());
+        NewAction {
+            note,
+            ..new_record(&self.page.visitor, Some(self.action), &self.form)
+        }
     }
 
     /// Runs a short action within the request: stores `record`, awaits `work`, and stores its result in the same row.
@@ -75,7 +84,12 @@ impl ActionRequest {
             ActionStart::AlreadyRunning(id) => return Ok(id),
         };
         let result = work.await;
-        let NewAction { operator, action, subject, .. } = record;
+        let NewAction {
+            operator,
+            action,
+            subject,
+            ..
+        } = record;
         let done = result.is_ok();
         tracing::info!(operator, action, subject, done, "operator action ended");
         record_end(&actions, id, (result, i64::from(done))).await;
@@ -108,8 +122,20 @@ impl ActionRequest {
                     }
                 }
             };
-            let NewAction { operator, action, subject, .. } = record;
-            tracing::info!(operator, action, subject, count, done = result.is_ok(), "operator action ended");
+            let NewAction {
+                operator,
+                action,
+                subject,
+                ..
+            } = record;
+            tracing::info!(
+                operator,
+                action,
+                subject,
+                count,
+                done = result.is_ok(),
+                "operator action ended"
+            );
             record_end(&actions, id, (result, count)).await;
         });
         let _ = timeout(RESPONSE_DELAY_MAX, task).await;

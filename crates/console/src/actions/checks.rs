@@ -18,8 +18,16 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(300);
 /// Runs `doctor` or `audit` in the background and stores its report. `OperatorActions::begin` starts no second run
 /// while any process is running the same check.
 pub(super) async fn run(request: &ActionRequest) -> Result<ActionId> {
-    let name = if request.action == Action::DoctorRun { "doctor" } else { "audit" };
-    let record = NewAction { subject: name.to_owned(), note: None, ..request.record() };
+    let name = if request.action == Action::DoctorRun {
+        "doctor"
+    } else {
+        "audit"
+    };
+    let record = NewAction {
+        subject: name.to_owned(),
+        note: None,
+        ..request.record()
+    };
     let (console, operator) = (Arc::clone(&request.console), record.operator.clone());
     let work = move |_, _| async move {
         let result = check(&console, name, &operator).await;
@@ -31,10 +39,28 @@ pub(super) async fn run(request: &ActionRequest) -> Result<ActionId> {
 
 async fn check(console: &Console, name: &str, operator: &str) -> Result<String> {
     let (runner, started) = (&console.context.checks, Instant::now());
-    let run = if name == "doctor" { runner.doctor() } else { runner.audit() };
-    let too_slow = || format!("not finished within {} s; run `overdue {name}` in a shell", CHECK_TIMEOUT.as_secs());
-    let ended = console.context.shutdown.run_until_cancelled(timeout(CHECK_TIMEOUT, run)).await;
-    let report = ended.ok_or(BulkError::Stopped)?.with_context(too_slow)?.map_err(Error::msg)?;
-    Checks::new(console.client()).keep(name, operator, started.elapsed(), &report).await?;
+    let run = if name == "doctor" {
+        runner.doctor()
+    } else {
+        runner.audit()
+    };
+    let too_slow = || {
+        format!(
+            "not finished within {} s; run `overdue {name}` in a shell",
+            CHECK_TIMEOUT.as_secs()
+        )
+    };
+    let ended = console
+        .context
+        .shutdown
+        .run_until_cancelled(timeout(CHECK_TIMEOUT, run))
+        .await;
+    let report = ended
+        .ok_or(BulkError::Stopped)?
+        .with_context(too_slow)?
+        .map_err(Error::msg)?;
+    Checks::new(console.client())
+        .keep(name, operator, started.elapsed(), &report)
+        .await?;
     Ok("the report is below".to_owned())
 }

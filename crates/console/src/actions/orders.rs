@@ -19,8 +19,11 @@ const EXTENSION_MINUTES_MAX: i64 = 525_600;
 /// Closes a pending order by making it due now. The usual rules then apply, so an order that was paid is not closed.
 pub(super) async fn close(request: &ActionRequest) -> Result<ActionId> {
     let (id, order, record) = prepare(request).await?;
-    let (console, operator, reason) =
-        (&request.console, request.operator(), reason(request, "closed from the console"));
+    let (console, operator, reason) = (
+        &request.console,
+        request.operator(),
+        reason(request, "closed from the console"),
+    );
     let work = async {
         console.check_orders_are_local()?;
         ensure!(order.status == "pending", "the order is {}", order.status);
@@ -28,7 +31,11 @@ pub(super) async fn close(request: &ActionRequest) -> Result<ActionId> {
         // `PassiveClose` settles the order in this process, so that the response can show the result. Without it, a
         // worker settles the order.
         if let Some(passive) = &console.context.passive {
-            let actor = Actor { name: "console".to_owned(), reason, operator: Some(operator) };
+            let actor = Actor {
+                name: "console".to_owned(),
+                reason,
+                operator: Some(operator),
+            };
             passive.settle_if_due(&id, Some(actor), CLOSE_WAIT_MAX).await;
         }
         Ok(state_text(&load(console, &id).await?))
@@ -42,11 +49,20 @@ pub(super) async fn extend(request: &ActionRequest) -> Result<ActionId> {
     let work = async {
         console.check_orders_are_local()?;
         let minutes = request.form.get("minutes").parse().unwrap_or(0);
-        ensure!((1..=EXTENSION_MINUTES_MAX).contains(&minutes), "extend by 1 to {EXTENSION_MINUTES_MAX} minutes");
+        ensure!(
+            (1..=EXTENSION_MINUTES_MAX).contains(&minutes),
+            "extend by 1 to {EXTENSION_MINUTES_MAX} minutes"
+        );
         let deadline = order.payment_deadline.checked_add(time::Duration::minutes(minutes));
         let deadline = Deadline::at(deadline.context("the new deadline is too far away")?);
-        shop::extend(&mut *console.context.pool.get().await?, &id, deadline, &reason, Some(&request.operator()))
-            .await?;
+        shop::extend(
+            &mut *console.context.pool.get().await?,
+            &id,
+            deadline,
+            &reason,
+            Some(&request.operator()),
+        )
+        .await?;
         Ok(state_text(&load(console, &id).await?))
     };
     request.execute(record, work).await
@@ -85,5 +101,11 @@ fn state_text(order: &OrderView) -> String {
 
 /// Returns the reason for the order log: the operator's text from the form field `why`, or else `default`.
 fn reason(request: &ActionRequest, default: &str) -> String {
-    request.form.optional("why").unwrap_or(default).chars().take(500).collect()
+    request
+        .form
+        .optional("why")
+        .unwrap_or(default)
+        .chars()
+        .take(500)
+        .collect()
 }

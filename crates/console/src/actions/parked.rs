@@ -30,7 +30,11 @@ pub(super) async fn run(request: &ActionRequest) -> Result<ActionId> {
         Action::ParkedRestore => (ParkedState::Dropped, ParkedState::Held, "restored"),
         _ => (ParkedState::Held, ParkedState::Dropped, "dropped"),
     };
-    record.total = Some(table.count_up_to(&selection.filter, from, selection.until, i64::MAX).await?);
+    record.total = Some(
+        table
+            .count_up_to(&selection.filter, from, selection.until, i64::MAX)
+            .await?,
+    );
     if request.action == Action::ParkedRequeue {
         return requeue_selected(request, record, table, selection).await;
     }
@@ -40,7 +44,10 @@ pub(super) async fn run(request: &ActionRequest) -> Result<ActionId> {
             Ok(count) => (Ok(format!("{count} {verb}")), signed(count)),
             Err(error) => {
                 let checked = progress.handled();
-                (Err(anyhow!("{checked} checked before this error: {error}")), signed(checked))
+                (
+                    Err(anyhow!("{checked} checked before this error: {error}")),
+                    signed(checked),
+                )
             }
         }
     };
@@ -50,9 +57,17 @@ pub(super) async fn run(request: &ActionRequest) -> Result<ActionId> {
 /// Returns the messages that an earlier action has dropped.
 async fn dropped_by(request: &ActionRequest, id: ActionId) -> Result<ParkedSelection> {
     let row = OperatorActions::new(request.console.client()).get(id).await?;
-    let row = row.filter(|row| row.action.action == Action::ParkedDrop.name()).context("no such action")?;
-    let filter = ParkedFilter { changed_by: Some(changed_by(&row.action.operator, id)), ..ParkedFilter::default() };
-    Ok(ParkedSelection { filter, until: i64::MAX })
+    let row = row
+        .filter(|row| row.action.action == Action::ParkedDrop.name())
+        .context("no such action")?;
+    let filter = ParkedFilter {
+        changed_by: Some(changed_by(&row.action.operator, id)),
+        ..ParkedFilter::default()
+    };
+    Ok(ParkedSelection {
+        filter,
+        until: i64::MAX,
+    })
 }
 
 async fn requeue_selected(
@@ -61,12 +76,23 @@ async fn requeue_selected(
     table: ParkedTable,
     selection: ParkedSelection,
 ) -> Result<ActionId> {
-    let broker = request.console.context.broker.clone().context(request.page.texts().why_no_broker)?;
+    let broker = request
+        .console
+        .context
+        .broker
+        .clone()
+        .context(request.page.texts().why_no_broker)?;
     let (operator, confirm_timeout) = (record.operator.clone(), request.console.context.confirm_timeout);
     let work = move |id, progress: Arc<BulkProgress>| async move {
         let mut publisher = Publisher::new(broker, Publisher::SHARED, confirm_timeout);
-        let RequeueResult { count, unknown, ended } =
-            requeue(&table, &mut publisher, &selection, &changed_by(&operator, id), &progress).await;
+        let RequeueResult { count, unknown, ended } = requeue(
+            &table,
+            &mut publisher,
+            &selection,
+            &changed_by(&operator, id),
+            &progress,
+        )
+        .await;
         publisher.close().await;
         let result = match (ended, unknown) {
             (Err(error), _) => Err(anyhow!("{count} requeued before this error: {error}")),

@@ -13,7 +13,10 @@ pub(super) async fn resolve(request: &ActionRequest) -> Result<ActionId> {
     let note = format!("{} ({})", required_note(request)?, request.page.visitor.name);
     let (refunds, refund_no, record) = prepare(request).await;
     let work = async {
-        ensure!(refunds.resolve(refund_no, &note).await?, "no refund {refund_no} needs an operator");
+        ensure!(
+            refunds.resolve(refund_no, &note).await?,
+            "no refund {refund_no} needs an operator"
+        );
         Ok("resolved".to_owned())
     };
     request.execute(record, work).await
@@ -22,7 +25,10 @@ pub(super) async fn resolve(request: &ActionRequest) -> Result<ActionId> {
 pub(super) async fn retry(request: &ActionRequest) -> Result<ActionId> {
     let (refunds, refund_no, record) = prepare(request).await;
     let work = async {
-        ensure!(refunds.retry(refund_no).await?, "no refund {refund_no} needs an operator and can be retried");
+        ensure!(
+            refunds.retry(refund_no).await?,
+            "no refund {refund_no} needs an operator and can be retried"
+        );
         Ok("the refund is requested again".to_owned())
     };
     request.execute(record, work).await
@@ -32,11 +38,18 @@ pub(super) async fn retry(request: &ActionRequest) -> Result<ActionId> {
 pub(super) async fn decide(request: &ActionRequest) -> Result<ActionId> {
     let reason = required_note(request)?.to_owned();
     let (refunds, refund_no, record) = prepare(request).await;
-    let decision = PaymentDecision { payment: Some(refund_no.to_owned()), reason, operator: Some(request.operator()) };
+    let decision = PaymentDecision {
+        payment: Some(refund_no.to_owned()),
+        reason,
+        operator: Some(request.operator()),
+    };
     let work = async {
         let location = registered_order_location(&request.console.client()).await?;
         let is_remote = request.console.context.shop.is_some() || location.is_some_and(|it| it.is_remote());
-        let payment = refunds.get(refund_no).await?.with_context(|| format!("no payment {refund_no}"))?;
+        let payment = refunds
+            .get(refund_no)
+            .await?
+            .with_context(|| format!("no payment {refund_no}"))?;
         let id = OrderId::new(&payment.order_id)?;
         let mut connection = request.console.context.pool.get().await?;
         if request.action == Action::PaymentAccept {
@@ -56,16 +69,31 @@ pub(super) async fn decide(request: &ActionRequest) -> Result<ActionId> {
 }
 
 fn required_note(request: &ActionRequest) -> Result<&str> {
-    request.form.optional("note").context(request.page.texts().note_required)
+    request
+        .form
+        .optional("note")
+        .context(request.page.texts().note_required)
 }
 
 /// Returns the table of refunds, the refund number from the form, and the row for `operator_actions`, which includes
 /// the refund's state before the action.
 async fn prepare(request: &ActionRequest) -> (Refunds, &str, NewAction) {
     let (refunds, refund_no) = (Refunds::new(request.console.client()), request.field("refund_no"));
-    let before = refunds.get(refund_no).await.ok().flatten().map(|refund| match refund.problem {
-        Some(problem) => format!("{}: {problem}", refund.state),
-        None => refund.state,
-    });
-    (refunds, refund_no, NewAction { before, ..request.record() })
+    let before = refunds
+        .get(refund_no)
+        .await
+        .ok()
+        .flatten()
+        .map(|refund| match refund.problem {
+            Some(problem) => format!("{}: {problem}", refund.state),
+            None => refund.state,
+        });
+    (
+        refunds,
+        refund_no,
+        NewAction {
+            before,
+            ..request.record()
+        },
+    )
 }

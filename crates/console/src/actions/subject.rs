@@ -88,6 +88,10 @@ mod tests {
         let group = Parameters::parse(b"order=A-1&reason=not_json&until=9");
         assert_eq!(subject_and_page(Action::ParkedDrop, &group).0, "not_json");
         let odd = Parameters::parse(b"order=A%00%0A-1");
-        assert_eq!(subject_and_page(Action::OrderClose, &odd).0, "A-1", "control characters are removed");
+        assert_eq!(
+            subject_and_page(Action::OrderClose, &odd).0,
+            "A-1",
+            "control characters are removed"
+        );
     }
 }

@@ -17,7 +17,12 @@ struct ActionsPage {
 }
 
 pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
-    let before = l.request.query.optional("before").and_then(|before| before.parse().ok()).unwrap_or(i64::MAX);
+    let before = l
+        .request
+        .query
+        .optional("before")
+        .and_then(|before| before.parse().ok())
+        .unwrap_or(i64::MAX);
     let rows = OperatorActions::new(console.client()).page(before, ROWS).await;
     let next = last_of_full_page(&rows).map(|last| l.link(&format!("/console/actions?before={}", last.id)));
     render(&ActionsPage { rows, next, l })

@@ -57,7 +57,12 @@ struct Rule {
 pub(crate) async fn doctor(console: ConsoleState, l: Layout) -> Response {
     let (last, report) = load_last_run(&console, "doctor").await;
     let is_running = is_under_way(&l, "doctor.run");
-    render(&DoctorPage { last, report, is_running, l })
+    render(&DoctorPage {
+        last,
+        report,
+        is_running,
+        l,
+    })
 }
 
 pub(crate) async fn audit(console: ConsoleState, l: Layout) -> Response {
@@ -69,7 +74,12 @@ pub(crate) async fn audit(console: ConsoleState, l: Layout) -> Response {
         }
         report
     };
-    render(&AuditPage { last, report: report.map(in_language), is_running, l })
+    render(&AuditPage {
+        last,
+        report: report.map(in_language),
+        is_running,
+        l,
+    })
 }
 
 /// Returns the last run of the check `name`, and its report. The run is `Ok(None)` if the check has never run. The
@@ -80,8 +90,17 @@ async fn load_last_run<T: for<'a> Deserialize<'a>>(
 ) -> (Result<Option<LastRun>, String>, Option<T>) {
     match Checks::new(console.client()).last(name).await {
         Ok(None) => (Ok(None), None),
-        Ok(Some(CheckRow { ran_at, ran_by, took, report })) => {
-            let run = LastRun { at: ran_at, by: plain(&ran_by), took: duration(took) };
+        Ok(Some(CheckRow {
+            ran_at,
+            ran_by,
+            took,
+            report,
+        })) => {
+            let run = LastRun {
+                at: ran_at,
+                by: plain(&ran_by),
+                took: duration(took),
+            };
             (Ok(Some(run)), serde_json::from_str(&report).ok())
         }
         Err(error) => (Err(error.to_string()), None),
@@ -90,6 +109,10 @@ async fn load_last_run<T: for<'a> Deserialize<'a>>(
 
 fn is_under_way(l: &Layout, action: &str) -> bool {
     let database = l.snapshot.database.value();
-    database
-        .is_some_and(|database| database.under_way.iter().any(|row| row.action.action == action && row.is_under_way()))
+    database.is_some_and(|database| {
+        database
+            .under_way
+            .iter()
+            .any(|row| row.action.action == action && row.is_under_way())
+    })
 }

@@ -32,7 +32,15 @@ struct NoAccessPage<'a> {
 
 /// Returns the page for a request whose user could not be authenticated. `path` is the requested path.
 pub(crate) fn no_access(path: &str, status: StatusCode, language: Language, why: &str) -> Response {
-    rendered(status, &NoAccessPage { language, root: to_root(path), status, why })
+    rendered(
+        status,
+        &NoAccessPage {
+            language,
+            root: to_root(path),
+            status,
+            why,
+        },
+    )
 }
 
 /// Returns the page for an action that the user may not run.
@@ -64,6 +72,17 @@ async fn page(
     // only POST, so these links lead to `back` instead.
     let request = request.with_page(back.unwrap_or("/console"));
     let back = back.map(|back| request.link(back));
-    let l = Layout { title: title.to_owned(), ..Layout::new(console, request).await }.without_refresh();
-    rendered(status, &FailurePage { l, why: plain(why), back })
+    let l = Layout {
+        title: title.to_owned(),
+        ..Layout::new(console, request).await
+    }
+    .without_refresh();
+    rendered(
+        status,
+        &FailurePage {
+            l,
+            why: plain(why),
+            back,
+        },
+    )
 }

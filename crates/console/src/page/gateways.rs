@@ -39,8 +39,12 @@ struct Row {
 }
 
 pub(crate) async fn show(l: Layout) -> Response {
-    let (gateways, endpoints) =
-        l.snapshot.database.value().map(|database| (gateways(database), endpoints(database, &l))).unwrap_or_default();
+    let (gateways, endpoints) = l
+        .snapshot
+        .database
+        .value()
+        .map(|database| (gateways(database), endpoints(database, &l)))
+        .unwrap_or_default();
     render(&GatewaysPage { gateways, endpoints, l })
 }
 
@@ -50,7 +54,10 @@ type Circuits<'a> = BTreeMap<(&'a str, &'a str), Vec<&'a CircuitState>>;
 fn circuits(database: &DatabaseState, target: CircuitTarget) -> Circuits<'_> {
     let mut circuits = Circuits::new();
     for circuit in database.circuits().filter(|circuit| circuit.target == target) {
-        circuits.entry((&circuit.name, &circuit.call)).or_default().push(circuit);
+        circuits
+            .entry((&circuit.name, &circuit.call))
+            .or_default()
+            .push(circuit);
     }
     circuits
 }
@@ -63,8 +70,16 @@ fn gateways(database: &DatabaseState) -> Vec<Row> {
             circuits.insert((&gateway.name, ""), Vec::new());
         }
     }
-    let is_default = |name: &str| database.gateways.iter().any(|gateway| gateway.name == name && gateway.is_default);
-    circuits.into_iter().map(|((name, call), states)| row(name, call, &states, is_default(name))).collect()
+    let is_default = |name: &str| {
+        database
+            .gateways
+            .iter()
+            .any(|gateway| gateway.name == name && gateway.is_default)
+    };
+    circuits
+        .into_iter()
+        .map(|((name, call), states)| row(name, call, &states, is_default(name)))
+        .collect()
 }
 
 fn endpoints(database: &DatabaseState, l: &Layout) -> Vec<Row> {
@@ -78,14 +93,20 @@ fn endpoints(database: &DatabaseState, l: &Layout) -> Vec<Row> {
             let text = fill(l.t.endpoint_stopped, &[&stopped.stopped_by, &stopped.reason]);
             (plain(&text), stopped.stopped_at)
         });
-        Row { stopped, ..row(name, call, &states, false) }
+        Row {
+            stopped,
+            ..row(name, call, &states, false)
+        }
     };
     circuits.into_iter().map(with_stop_reason).collect()
 }
 
 fn row(name: &str, call: &str, states: &[&CircuitState], is_default: bool) -> Row {
     let open: Vec<&&CircuitState> = states.iter().filter(|state| state.open_since.is_some()).collect();
-    let newest = states.iter().filter(|state| state.fault_at.is_some()).max_by_key(|state| state.fault_at);
+    let newest = states
+        .iter()
+        .filter(|state| state.fault_at.is_some())
+        .max_by_key(|state| state.fault_at);
     let in_flight: u64 = states.iter().map(|state| state.in_flight).sum();
     Row {
         name: name.to_owned(),

@@ -44,8 +44,20 @@ struct Row {
 
 pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
     let by_management = console.snapshots.by_management();
-    let names = [l.t.due_queues, l.t.lanes_ours, l.t.lanes_foreign, l.t.endpoint_queues, l.t.other_queues];
-    let mut groups: Vec<Group> = names.map(|name| Group { name, rows: Vec::new(), empty: Vec::new() }).into();
+    let names = [
+        l.t.due_queues,
+        l.t.lanes_ours,
+        l.t.lanes_foreign,
+        l.t.endpoint_queues,
+        l.t.other_queues,
+    ];
+    let mut groups: Vec<Group> = names
+        .map(|name| Group {
+            name,
+            rows: Vec::new(),
+            empty: Vec::new(),
+        })
+        .into();
     let attended = l.snapshot.database.value().map(attended_endpoints).unwrap_or_default();
     let mut queues: Vec<&QueueState> = l.snapshot.queues.value().into_iter().flatten().collect();
     queues.sort_by_key(|queue| (queue.ttl_ms().or_else(|| ttl_by_name(&queue.name)), queue.name.clone()));
@@ -67,7 +79,12 @@ pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
     }
     groups.retain(|group| !group.rows.is_empty() || !group.empty.is_empty());
     let source = if by_management { l.t.by_management } else { l.t.by_amqp };
-    render(&LanesPage { source, has_broker: console.snapshots.has_broker(), groups, l })
+    render(&LanesPage {
+        source,
+        has_broker: console.snapshots.has_broker(),
+        groups,
+        l,
+    })
 }
 
 /// Returns the row of a queue. `attended` is the result of `attended_endpoints`. `by_management` is true if the figures
@@ -82,7 +99,11 @@ fn row(queue: &QueueState, attended: &BTreeSet<String>, by_management: bool) -> 
         name: queue.name.clone(),
         ttl: ttl_ms.map_or_else(unknown, |ms| duration(Duration::from_millis(ms))),
         ready: number(queue.messages_ready),
-        unacked: if by_management { number(queue.messages_unacknowledged) } else { unknown() },
+        unacked: if by_management {
+            number(queue.messages_unacknowledged)
+        } else {
+            unknown()
+        },
         stuck: if by_management { number(queue.held()) } else { unknown() },
         consumers: number(queue.consumers),
         has_problem: has_no_consumer || is_stuck_lane,
@@ -93,7 +114,9 @@ fn row(queue: &QueueState, attended: &BTreeSet<String>, by_management: bool) -> 
 /// AMQP does not report the arguments of a queue.
 pub(super) fn ttl_by_name(queue: &str) -> Option<u64> {
     let [current, old] = FOREIGN_LANES;
-    let rest = ["overdue.v1.delay.", current, old].iter().find_map(|prefix| queue.strip_prefix(prefix))?;
+    let rest = ["overdue.v1.delay.", current, old]
+        .iter()
+        .find_map(|prefix| queue.strip_prefix(prefix))?;
     let lane = rest.split('.').next()?;
     lane.parse::<order::Lane>().ok().map(order::Lane::ttl_ms)
 }

@@ -54,7 +54,12 @@ pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
     let latencies = database.map_or_else(Vec::new, |database| latencies(database, &l));
     let closed_per_second = latencies.first().map(|latest| latest.per_second);
     let paid_per_second = database.map(|database| paid_per_second(database, l.now));
-    let facts = FlowFacts { has_broker, has_remote_orders, closed_per_second, paid_per_second };
+    let facts = FlowFacts {
+        has_broker,
+        has_remote_orders,
+        closed_per_second,
+        paid_per_second,
+    };
     let flow = FlowPicture::new(&l, &problems, &facts);
     let curves = Curves::load(&console, &l).await.to_string();
     render(&NowPage {
@@ -70,7 +75,9 @@ pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
 
 fn latencies(database: &DatabaseState, l: &Layout) -> Vec<Latency> {
     let periods = [(l.t.span_1, 1), (l.t.span_5, 5), (l.t.span_60, i64::from(MINUTES))];
-    periods.map(|(period, minutes)| latency(database, l.now, period, minutes)).into()
+    periods
+        .map(|(period, minutes)| latency(database, l.now, period, minutes))
+        .into()
 }
 
 /// Returns the latency in the last `minutes` full minutes and in the current one so far.
@@ -85,7 +92,11 @@ fn latency(database: &DatabaseState, now: OffsetDateTime, period: &'static str, 
         per_second: late.count() as f64 / seconds,
         p50: quantile(0.5),
         p99: quantile(0.99),
-        max: if late.count() == 0 { "–".to_owned() } else { duration(late.max) },
+        max: if late.count() == 0 {
+            "–".to_owned()
+        } else {
+            duration(late.max)
+        },
     }
 }
 
@@ -97,7 +108,10 @@ fn paid_per_second(database: &DatabaseState, now: OffsetDateTime) -> f64 {
 /// Returns the totals of the last `minutes` full minutes and of the current one, and the seconds that they cover.
 fn recent(database: &DatabaseState, now: OffsetDateTime, minutes: i64) -> (impl Iterator<Item = &Totals>, f64) {
     let begin = begin_of_minute(now) - time::Duration::minutes(minutes);
-    (database.minutes.iter().filter(move |minute| minute.at >= begin), (now - begin).as_seconds_f64().max(1.0))
+    (
+        database.minutes.iter().filter(move |minute| minute.at >= begin),
+        (now - begin).as_seconds_f64().max(1.0),
+    )
 }
 
 fn begin_of_minute(now: OffsetDateTime) -> OffsetDateTime {
@@ -108,8 +122,16 @@ fn begin_of_minute(now: OffsetDateTime) -> OffsetDateTime {
 fn pending(database: &DatabaseState, l: &Layout) -> Vec<PendingCount> {
     let (t, overview) = (l.t, &database.overview);
     // `held_orders` counts the orders that a worker keeps in memory until they are due.
-    let held: i64 = database.running_processes().map(|process| process.heartbeat.held_orders).sum();
-    let row = |name, count, oldest| PendingCount { name, count, href: None, oldest };
+    let held: i64 = database
+        .running_processes()
+        .map(|process| process.heartbeat.held_orders)
+        .sum();
+    let row = |name, count, oldest| PendingCount {
+        name,
+        count,
+        href: None,
+        oldest,
+    };
     let orders = |name, counted, filter| PendingCount {
         href: Some(l.link(&format!("/console/orders?show={filter}"))),
         ..row(name, count(counted, t), None)
@@ -119,7 +141,11 @@ fn pending(database: &DatabaseState, l: &Layout) -> Vec<PendingCount> {
         orders(t.due_in_an_hour, overview.due_in_an_hour, "due-1h"),
         row(t.timers_due, count(overview.timers_due, t), None),
         row(t.held_orders, number(held), None),
-        row(t.outbox_timeouts, count(overview.timeouts.count, t), overview.timeouts.oldest),
+        row(
+            t.outbox_timeouts,
+            count(overview.timeouts.count, t),
+            overview.timeouts.oldest,
+        ),
         row(t.outbox_events, count(overview.events.count, t), overview.events.oldest),
     ]
 }

@@ -66,7 +66,10 @@ const OUTBOX_AGE_MAX: Duration = Duration::from_secs(60);
 
 /// Returns all problems: the most severe first, and among equals the oldest first.
 pub(crate) fn problems(l: &Layout) -> Vec<Problem> {
-    let finder = ProblemFinder { l, marks: flow::texts(l.language()) };
+    let finder = ProblemFinder {
+        l,
+        marks: flow::texts(l.language()),
+    };
     let mut found = Vec::new();
     if let Some(database) = l.snapshot.database.value() {
         found.extend(finder.of_orders(&database.overview));
@@ -90,7 +93,14 @@ struct ProblemFinder<'a> {
 impl ProblemFinder<'_> {
     fn problem(&self, severity: Severity, text: &str, since: Option<OffsetDateTime>, page: &str) -> Problem {
         let href = self.l.link(page);
-        Problem { severity, text: plain(text), advice: String::new(), since, href, mark: None }
+        Problem {
+            severity,
+            text: plain(text),
+            advice: String::new(),
+            since,
+            href,
+            mark: None,
+        }
     }
 
     fn of_orders(&self, overview: &Overview) -> Vec<Problem> {
@@ -102,7 +112,8 @@ impl ProblemFinder<'_> {
             let text = fill(t.problem_overdue, &[&overdue_count]);
             let mark = fill(self.marks.mark_overdue, &[&overdue_count]);
             found.push(
-                self.problem(Severity::Critical, &text, overdue.oldest, "/console/orders").marked(Part::Closed, &mark),
+                self.problem(Severity::Critical, &text, overdue.oldest, "/console/orders")
+                    .marked(Part::Closed, &mark),
             );
         }
         if !overview.is_swept {
@@ -110,7 +121,10 @@ impl ProblemFinder<'_> {
             found.push(problem.marked(Part::Memory, self.marks.mark_no_sweep));
         }
         for waiting in [overview.timeouts, overview.events] {
-            if waiting.oldest.is_some_and(|oldest| self.l.now - oldest > OUTBOX_AGE_MAX) {
+            if waiting
+                .oldest
+                .is_some_and(|oldest| self.l.now - oldest > OUTBOX_AGE_MAX)
+            {
                 let text = fill(t.problem_outbox, &[&count(waiting.count, t)]);
                 let problem = self.problem(Severity::Critical, &text, waiting.oldest, "/console/processes");
                 found.push(problem.marked(Part::Outbox, self.marks.mark_outbox));
@@ -125,14 +139,17 @@ impl ProblemFinder<'_> {
     }
 
     fn of_money(&self, overview: &Overview) -> Vec<Problem> {
-        [(overview.refunds, self.l.t.problem_refunds), (overview.refunds_waiting, self.l.t.problem_refunds_waiting)]
-            .into_iter()
-            .filter(|(refunds, _)| refunds.count.number > 0)
-            .map(|(refunds, text)| {
-                let text = fill(text, &[&count(refunds.count, self.l.t)]);
-                self.problem(Severity::Warning, &text, refunds.oldest, "/console/refunds")
-            })
-            .collect()
+        [
+            (overview.refunds, self.l.t.problem_refunds),
+            (overview.refunds_waiting, self.l.t.problem_refunds_waiting),
+        ]
+        .into_iter()
+        .filter(|(refunds, _)| refunds.count.number > 0)
+        .map(|(refunds, text)| {
+            let text = fill(text, &[&count(refunds.count, self.l.t)]);
+            self.problem(Severity::Warning, &text, refunds.oldest, "/console/refunds")
+        })
+        .collect()
     }
 
     /// Returns the problems that only an operator can end: parked messages, stopped endpoints, and actions whose result
@@ -145,7 +162,10 @@ impl ProblemFinder<'_> {
                 .marked(Part::Parked, self.marks.mark_parked)
         });
         let stopped = database.stopped.iter().map(|endpoint| {
-            let text = fill(t.problem_stopped, &[&endpoint.name, &endpoint.stopped_by, &endpoint.reason]);
+            let text = fill(
+                t.problem_stopped,
+                &[&endpoint.name, &endpoint.stopped_by, &endpoint.reason],
+            );
             self.problem(Severity::Warning, &text, Some(endpoint.stopped_at), "/console/gateways")
         });
         let abandoned = database.under_way.iter().filter(|row| row.is_abandoned()).map(|row| {
@@ -158,7 +178,13 @@ impl ProblemFinder<'_> {
 
     fn of_processes(&self, database: &DatabaseState) -> Vec<Problem> {
         let mut found = Vec::new();
-        for (CircuitState { target, name, fault, .. }, since) in open_circuits(database) {
+        for (
+            CircuitState {
+                target, name, fault, ..
+            },
+            since,
+        ) in open_circuits(database)
+        {
             let fault = fault.as_deref().unwrap_or_default();
             let problem =
                 |severity, text| self.problem(severity, &fill(text, &[name, &fault]), Some(since), "/console/gateways");
@@ -170,13 +196,25 @@ impl ProblemFinder<'_> {
         }
         // `false` leaves out the check for the role `webhooks`. That role is needed only if endpoints are configured,
         // and the console has no list of them, so only `overdue doctor` reports it.
-        for Finding { object, problem, advice } in process_findings(&database.processes, false) {
+        for Finding {
+            object,
+            problem,
+            advice,
+        } in process_findings(&database.processes, false)
+        {
             // The object "processes" has two findings: that none is running, and that their versions differ.
             let none_is_running = object == "processes" && !problem.contains("version");
             let lacks_role = object.starts_with("role") || none_is_running;
-            let severity = if lacks_role { Severity::Critical } else { Severity::Minor };
+            let severity = if lacks_role {
+                Severity::Critical
+            } else {
+                Severity::Minor
+            };
             let text = format!("{object}: {problem}");
-            found.push(Problem { advice, ..self.problem(severity, &text, None, "/console/processes") });
+            found.push(Problem {
+                advice,
+                ..self.problem(severity, &text, None, "/console/processes")
+            });
         }
         found
     }
@@ -204,7 +242,13 @@ impl ProblemFinder<'_> {
 
 impl Problem {
     fn marked(self, part: Part, text: &str) -> Self {
-        Self { mark: Some(Mark { part, text: plain(text) }), ..self }
+        Self {
+            mark: Some(Mark {
+                part,
+                text: plain(text),
+            }),
+            ..self
+        }
     }
 }
 
@@ -216,13 +260,17 @@ pub(crate) const DUE_QUEUES: &str = "overdue.v1.due.";
 pub(crate) fn is_consumed(queue: &str, attended: &BTreeSet<String>) -> bool {
     queue.starts_with(DUE_QUEUES)
         || matches!(queue, "overdue.v1.commands" | "overdue.v1.parked")
-        || queue.strip_prefix("overdue.v1.webhook.").is_some_and(|endpoint| !attended.contains(endpoint))
+        || queue
+            .strip_prefix("overdue.v1.webhook.")
+            .is_some_and(|endpoint| !attended.contains(endpoint))
 }
 
 /// Returns the endpoints that are stopped, or that a running process delivers to.
 pub(crate) fn attended_endpoints(database: &DatabaseState) -> BTreeSet<String> {
     let stopped = database.stopped.iter().map(|stopped| stopped.name.clone());
-    let served = database.circuits().filter(|circuit| circuit.target == CircuitTarget::Endpoint);
+    let served = database
+        .circuits()
+        .filter(|circuit| circuit.target == CircuitTarget::Endpoint);
     stopped.chain(served.map(|circuit| circuit.name.clone())).collect()
 }
 
@@ -231,7 +279,10 @@ fn open_circuits(database: &DatabaseState) -> Vec<(&CircuitState, OffsetDateTime
     let mut open: Vec<(&CircuitState, OffsetDateTime)> = Vec::new();
     for circuit in database.circuits() {
         let Some(since) = circuit.open_since else { continue };
-        match open.iter_mut().find(|(other, _)| other.target == circuit.target && other.name == circuit.name) {
+        match open
+            .iter_mut()
+            .find(|(other, _)| other.target == circuit.target && other.name == circuit.name)
+        {
             Some((_, first)) => *first = since.min(*first),
             None => open.push((circuit, since)),
         }

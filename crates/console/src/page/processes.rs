@@ -21,7 +21,11 @@ struct ProcessesPage {
 pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
     let rescued = Processes::new(console.client()).rescued_by_hour().await;
     let rescued = rescued.map(|hours| hours.into_iter().map(|(hour, count)| (hour, number(count))).collect());
-    let rows = l.snapshot.database.value().map_or_else(Vec::new, |database| database.processes.clone());
+    let rows = l
+        .snapshot
+        .database
+        .value()
+        .map_or_else(Vec::new, |database| database.processes.clone());
     render(&ProcessesPage { rows, rescued, l })
 }
 
@@ -33,7 +37,13 @@ impl ProcessesPage {
     /// Returns the counters of a process that are above zero.
     fn counters(&self, process: &ProcessRow) -> String {
         let counters = process.heartbeat.counters.iter().filter(|(_, count)| **count > 0);
-        let counters: Vec<String> = counters.map(|(name, count)| format!("{name} {}", number(*count))).collect();
-        if counters.is_empty() { "–".to_owned() } else { counters.join(" · ") }
+        let counters: Vec<String> = counters
+            .map(|(name, count)| format!("{name} {}", number(*count)))
+            .collect();
+        if counters.is_empty() {
+            "–".to_owned()
+        } else {
+            counters.join(" · ")
+        }
     }
 }

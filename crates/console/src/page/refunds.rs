@@ -33,9 +33,17 @@ pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
     let recent = refunds.list(None, ROWS).await;
     let next = last_of_full_page(&needing).map(|last| {
         let at = last.created_at.format(&Rfc3339).unwrap_or_default();
-        l.link(&format!("/console/refunds?after={}", encode(&format!("{at}|{}", last.refund_no))))
+        l.link(&format!(
+            "/console/refunds?after={}",
+            encode(&format!("{at}|{}", last.refund_no))
+        ))
     });
-    render(&RefundsPage { needing, next, recent, l })
+    render(&RefundsPage {
+        needing,
+        next,
+        recent,
+        l,
+    })
 }
 
 impl RefundsPage {
@@ -49,7 +57,9 @@ impl RefundsPage {
     }
 
     fn advice(&self, refund: &RefundRecord) -> Option<&'static str> {
-        refund.operator_reason().map(|reason| payment_advice(reason, self.l.request.language))
+        refund
+            .operator_reason()
+            .map(|reason| payment_advice(reason, self.l.request.language))
     }
 
     fn amount(&self, refund: &RefundRecord) -> String {

@@ -23,9 +23,18 @@ pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
     let l = l.without_refresh();
     let [subject, kind] = ["subject", "kind"].map(|name| l.request.query.optional(name).map(str::to_owned));
     // With a subject the page shows all of its timers, otherwise only the next to fire.
-    let filter = TimerFilter { state: subject.is_none().then_some(TimerState::Armed), subject, kind };
+    let filter = TimerFilter {
+        state: subject.is_none().then_some(TimerState::Armed),
+        subject,
+        kind,
+    };
     let rows = load(&console, &filter).await;
-    render(&TimersPage { subject: filter.subject.unwrap_or_default(), kind: filter.kind.unwrap_or_default(), rows, l })
+    render(&TimersPage {
+        subject: filter.subject.unwrap_or_default(),
+        kind: filter.kind.unwrap_or_default(),
+        rows,
+        l,
+    })
 }
 
 async fn load(console: &Console, filter: &TimerFilter) -> Result<Vec<Timer>> {

@@ -32,9 +32,20 @@ impl WatchPage {
         fill(text, &[&number(*count)])
     }
 
-    fn pending(&self, PendingOrders { seen, in_shop, with_timeout, .. }: &PendingOrders) -> String {
+    fn pending(
+        &self,
+        PendingOrders {
+            seen,
+            in_shop,
+            with_timeout,
+            ..
+        }: &PendingOrders,
+    ) -> String {
         let in_shop = in_shop.map_or_else(|| "?".to_owned(), number);
-        fill(self.l.t.watch_pending, &[&number(*seen), &in_shop, &number(*with_timeout)])
+        fill(
+            self.l.t.watch_pending,
+            &[&number(*seen), &in_shop, &number(*with_timeout)],
+        )
     }
 
     /// Describes what the switch from watching to closing has done with the overdue orders, or would do now: recent
@@ -43,15 +54,26 @@ impl WatchPage {
     fn switch(&self, Report { period, pending, .. }: &Report) -> Option<String> {
         Some(match (period.closed_at_once.zip(period.held), pending) {
             (Some((at_once, held)), _) => fill(self.l.t.watch_switched, &[&number(at_once), &number(held)]),
-            (None, Some(now)) => fill(self.l.t.watch_switch_now, &[&number(now.close_at_once), &number(now.held)]),
+            (None, Some(now)) => fill(
+                self.l.t.watch_switch_now,
+                &[&number(now.close_at_once), &number(now.held)],
+            ),
             (None, None) => return None,
         })
     }
 
     /// Fills the median, the 99th percentile and the maximum into a text.
     fn delays(&self, delays: &Delays) -> String {
-        let text = |seconds| duration_in(Duration::try_from_secs_f64(seconds).unwrap_or_default(), self.l.language());
-        fill(self.l.t.watch_delays, &[&text(delays.p50_s), &text(delays.p99_s), &text(delays.max_s)])
+        let text = |seconds| {
+            duration_in(
+                Duration::try_from_secs_f64(seconds).unwrap_or_default(),
+                self.l.language(),
+            )
+        };
+        fill(
+            self.l.t.watch_delays,
+            &[&text(delays.p50_s), &text(delays.p99_s), &text(delays.max_s)],
+        )
     }
 
     /// Returns the groups of orders for which Overdue's decision differs from what happened in the shop, each with its
@@ -83,11 +105,19 @@ impl WatchPage {
 
     /// Returns the payment of an order and its problem, without the time of the payment.
     fn details(&self, order: &WatchedOrder) -> String {
-        let late =
-            order.paid_late_by().map(|late| fill(self.l.t.watch_late_by, &[&duration_in(late, self.l.language())]));
+        let late = order
+            .paid_late_by()
+            .map(|late| fill(self.l.t.watch_late_by, &[&duration_in(late, self.l.language())]));
         let amount = order.amount().map(|amount| amount.in_main_unit(number));
         let texts = [&order.gateway, &order.trade_no, &order.transaction_id, &order.problem].map(Clone::clone);
-        plain(&[late, amount].into_iter().chain(texts).flatten().collect::<Vec<_>>().join(" · "))
+        plain(
+            &[late, amount]
+                .into_iter()
+                .chain(texts)
+                .flatten()
+                .collect::<Vec<_>>()
+                .join(" · "),
+        )
     }
 
     /// Returns the text to show if the report's sample of how closes would change the stock has no changes to list.

@@ -9,7 +9,9 @@ use super::Language;
 /// Returns what an operator should do about a message that was parked for this reason. The text is empty for unknown
 /// reasons, which include RabbitMQ's own, such as `rejected`.
 pub(crate) fn advice(reason: &str, language: Language) -> &'static str {
-    let Ok(reason) = reason.parse::<ParkReason>() else { return "" };
+    let Ok(reason) = reason.parse::<ParkReason>() else {
+        return "";
+    };
     match language {
         Language::English => reason.advice(),
         Language::Chinese => chinese(reason),

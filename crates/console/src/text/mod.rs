@@ -69,7 +69,10 @@ impl Language {
 /// console lacks the language, or if the weight is invalid or 0, which means "not acceptable".
 fn weighted(range: &str) -> Option<(f64, Language)> {
     let (tag, parameters) = range.split_once(';').unwrap_or((range, ""));
-    let weight = parameters.trim().strip_prefix("q=").map_or(Some(1.0), |weight| weight.trim().parse().ok())?;
+    let weight = parameters
+        .trim()
+        .strip_prefix("q=")
+        .map_or(Some(1.0), |weight| weight.trim().parse().ok())?;
     let primary = tag.trim().split('-').next()?.to_ascii_lowercase();
     Some((weight, Language::parse(&primary)?)).filter(|(weight, _)| *weight > 0.0)
 }

@@ -18,20 +18,30 @@ pub async fn check(connection: &mut PgConnection) -> Result<i64, SchemaError> {
             .fetch_all(&mut *connection)
             .await?;
     if let Some((version, ..)) = applied.iter().find(|(_, success, _)| !success) {
-        return Err(SchemaError::Foreign(format!("migration {version} was applied only in part")));
+        return Err(SchemaError::Foreign(format!(
+            "migration {version} was applied only in part"
+        )));
     }
     let found = applied.last().map_or(0, |(version, ..)| *version);
     if found < needed() {
         return Err(behind(connection, found).await?);
     }
     if found > needed() && !supports_this_program(connection).await? {
-        return Err(SchemaError::Ahead { found, needed: needed() });
+        return Err(SchemaError::Ahead {
+            found,
+            needed: needed(),
+        });
     }
     let is_applied = |ours: &Migration| {
-        applied.iter().any(|(version, _, sum)| (*version, &**sum) == (ours.version, &*ours.checksum))
+        applied
+            .iter()
+            .any(|(version, _, sum)| (*version, &**sum) == (ours.version, &*ours.checksum))
     };
     if let Some(ours) = MIGRATOR.iter().find(|ours| !is_applied(ours)) {
-        return Err(SchemaError::Foreign(format!("migration {} has another content", ours.version)));
+        return Err(SchemaError::Foreign(format!(
+            "migration {} has another content",
+            ours.version
+        )));
     }
     if functions::are_outdated(connection).await? {
         return Err(SchemaError::OldFunctions);
@@ -43,7 +53,13 @@ pub async fn check(connection: &mut PgConnection) -> Result<i64, SchemaError> {
 /// instead, because `overdue migrate` would fail.
 async fn behind(connection: &mut PgConnection, found: i64) -> Result<SchemaError, sqlx::Error> {
     let encoding = unfit_encoding(connection, found).await?;
-    Ok(encoding.map_or(SchemaError::Behind { found, needed: needed() }, SchemaError::Encoding))
+    Ok(encoding.map_or(
+        SchemaError::Behind {
+            found,
+            needed: needed(),
+        },
+        SchemaError::Encoding,
+    ))
 }
 
 /// Returns an error if the session finds another table in place of one of Overdue's, in an earlier schema of its search
@@ -57,9 +73,17 @@ async fn shadowed_table(connection: &mut PgConnection) -> Result<Option<SchemaEr
          join pg_class found on found.oid = to_regclass(own.relname::text) and found.oid <> own.oid
          join pg_namespace n on n.oid = found.relnamespace
          where list.oid = to_regclass($1) order by own.relname limit 1";
-    let found: Option<(String, String, String, String)> =
-        sqlx::query_as(shadowed).bind(TABLE).bind(&names).fetch_optional(connection).await?;
-    Ok(found.map(|(found, own, schema, search_path)| SchemaError::Shadowed { found, own, schema, search_path }))
+    let found: Option<(String, String, String, String)> = sqlx::query_as(shadowed)
+        .bind(TABLE)
+        .bind(&names)
+        .fetch_optional(connection)
+        .await?;
+    Ok(found.map(|(found, own, schema, search_path)| SchemaError::Shadowed {
+        found,
+        own,
+        schema,
+        search_path,
+    }))
 }
 
 /// Returns true if this program can run on a schema with newer migrations than its own. Each migration's row has in
@@ -100,7 +124,9 @@ async fn missing(connection: &mut PgConnection) -> Result<SchemaError, sqlx::Err
         // A shop's own migrations may be in this table too. sqlx numbers them by timestamps, which the limit leaves
         // out.
         let newest = format!("select coalesce(max(version) filter (where version < 1000), 0) from {SHARED_TABLE}");
-        found = sqlx::query_scalar(AssertSqlSafe(newest)).fetch_one(&mut *connection).await?;
+        found = sqlx::query_scalar(AssertSqlSafe(newest))
+            .fetch_one(&mut *connection)
+            .await?;
     }
     behind(connection, found).await
 }

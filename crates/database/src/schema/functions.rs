@@ -24,8 +24,11 @@ pub(super) async fn are_outdated(connection: &mut PgConnection) -> Result<bool, 
             jsonb_to_record(to_jsonb(m)) as f (functions_revision bigint, functions_checksums text[])
         where m.version = 1
           and (f.functions_revision > $1 or f.functions_revision = $1 and $2 = any(f.functions_checksums)))";
-    let are_current: bool =
-        sqlx::query_scalar(are_current).bind(REVISION).bind(checksum()).fetch_one(connection).await?;
+    let are_current: bool = sqlx::query_scalar(are_current)
+        .bind(REVISION)
+        .bind(checksum())
+        .fetch_one(connection)
+        .await?;
     Ok(!are_current)
 }
 
@@ -45,19 +48,29 @@ pub(super) async fn apply(connection: &mut PgConnection) -> Result<(), sqlx::Err
     end $$";
     sqlx::raw_sql(add_columns).execute(&mut *transaction).await?;
     // A check of the bodies would lock tables, and would depend on the order of the files.
-    sqlx::raw_sql("set local check_function_bodies = off").execute(&mut *transaction).await?;
+    sqlx::raw_sql("set local check_function_bodies = off")
+        .execute(&mut *transaction)
+        .await?;
     for (_, functions) in FILES {
         sqlx::raw_sql(*functions).execute(&mut *transaction).await?;
     }
-    sqlx::raw_sql("select overdue_find_tables()").execute(&mut *transaction).await?;
+    sqlx::raw_sql("select overdue_find_tables()")
+        .execute(&mut *transaction)
+        .await?;
     let record = "update overdue_migrations
                   set functions_revision = $1, functions_checksums = functions_checksums || $2 where version = 1";
-    sqlx::query(record).bind(REVISION).bind(checksum()).execute(&mut *transaction).await?;
+    sqlx::query(record)
+        .bind(REVISION)
+        .bind(checksum())
+        .execute(&mut *transaction)
+        .await?;
     transaction.commit().await
 }
 
 fn checksum() -> String {
-    let hash = FILES.iter().fold(Sha256::new(), |hash, (_, text)| hash.chain_update(text));
+    let hash = FILES
+        .iter()
+        .fold(Sha256::new(), |hash, (_, text)| hash.chain_update(text));
     HEXLOWER.encode(&hash.finalize()[..8])
 }
 
@@ -77,13 +90,23 @@ mod tests {
 
     #[test]
     fn a_change_of_the_functions_has_a_new_revision() {
-        assert_eq!(CHECKSUMS.last(), Some(&checksum().as_str()), "raise REVISION, and add this checksum to CHECKSUMS");
+        assert_eq!(
+            CHECKSUMS.last(),
+            Some(&checksum().as_str()),
+            "raise REVISION, and add this checksum to CHECKSUMS"
+        );
     }
 
     #[test]
     fn every_file_is_applied_and_has_each_function_once() {
-        assert_eq!(super::super::names_in("migrations/functions"), FILES.iter().map(|file| file.0).collect::<Vec<_>>());
-        let (text, mut names) = (FILES.iter().map(|file| file.1).collect::<String>(), std::collections::HashSet::new());
+        assert_eq!(
+            super::super::names_in("migrations/functions"),
+            FILES.iter().map(|file| file.0).collect::<Vec<_>>()
+        );
+        let (text, mut names) = (
+            FILES.iter().map(|file| file.1).collect::<String>(),
+            std::collections::HashSet::new(),
+        );
         for definition in text.split("create or replace function ").skip(1) {
             let name = definition.split('(').next().unwrap();
             assert!(names.insert(name), "{name} stands twice");

@@ -23,18 +23,31 @@ pub async fn build_list_index(connection: &mut PgConnection) -> Result<bool, Sch
     if !sqlx::query_scalar::<_, bool>(LOCK).fetch_one(&mut *connection).await? {
         return Ok(false);
     }
-    let tables: Vec<(String, String, String, bool)> =
-        sqlx::query_as(include_str!("list_index.sql")).fetch_all(&mut *connection).await?;
+    let tables: Vec<(String, String, String, bool)> = sqlx::query_as(include_str!("list_index.sql"))
+        .fetch_all(&mut *connection)
+        .await?;
     remove_time_limits(connection).await?;
     for (table, schema, index, is_partitioned) in &tables {
-        tracing::info!(table, "building the index of ended orders; processes of this version can start meanwhile");
+        tracing::info!(
+            table,
+            "building the index of ended orders; processes of this version can start meanwhile"
+        );
         if *is_partitioned {
-            attach(connection, &format!("create index if not exists {index} on {table} {DEFINITION}")).await?;
+            attach(
+                connection,
+                &format!("create index if not exists {index} on {table} {DEFINITION}"),
+            )
+            .await?;
             continue;
         }
         let drop_invalid = format!("drop index concurrently if exists {schema}.{index}");
-        for statement in [drop_invalid, format!("create index concurrently {index} on {table} {DEFINITION}")] {
-            sqlx::raw_sql(AssertSqlSafe(statement)).execute(&mut *connection).await?;
+        for statement in [
+            drop_invalid,
+            format!("create index concurrently {index} on {table} {DEFINITION}"),
+        ] {
+            sqlx::raw_sql(AssertSqlSafe(statement))
+                .execute(&mut *connection)
+                .await?;
         }
     }
     Ok(!tables.is_empty())

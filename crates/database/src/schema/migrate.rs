@@ -34,7 +34,9 @@ pub async fn migrate(connection: &mut PgConnection) -> Result<i64, SchemaError> 
     remove_time_limits(connection).await?;
     // During a watch, the trigger `overdue_watch_guard` refuses changes by sessions that have this setting on.
     // Migrations must be able to change rows even then.
-    sqlx::raw_sql("set overdue.is_program = off").execute(&mut *connection).await?;
+    sqlx::raw_sql("set overdue.is_program = off")
+        .execute(&mut *connection)
+        .await?;
     sqlx::raw_sql(MIGRATION_LOCK).execute(&mut *connection).await?;
     limit_lock_wait(connection).await?;
     move_migration_table(connection).await?;
@@ -58,7 +60,10 @@ pub async fn migrate(connection: &mut PgConnection) -> Result<i64, SchemaError> 
             },
             Err(MigrateError::Execute(error)) => return Err(SchemaError::Database(error)),
             Err(MigrateError::ExecuteMigration(error, version)) => {
-                return Err(SchemaError::NotApplied { version, reason: reason(&error) });
+                return Err(SchemaError::NotApplied {
+                    version,
+                    reason: reason(&error),
+                });
             }
             Err(error) => return Err(SchemaError::Foreign(error.to_string())),
         }
@@ -72,18 +77,24 @@ pub async fn migrate(connection: &mut PgConnection) -> Result<i64, SchemaError> 
     }
     // The functions have the schema's name in their search path, so that path is set again in case the schema was
     // renamed.
-    sqlx::raw_sql("select overdue_find_tables()").execute(&mut *connection).await?;
+    sqlx::raw_sql("select overdue_find_tables()")
+        .execute(&mut *connection)
+        .await?;
     Ok(newest_migration(connection).await?)
 }
 
 /// Removes the time limits of a session: indexes of large tables, and the wait for another program, take longer.
 pub(super) async fn remove_time_limits(connection: &mut PgConnection) -> Result<(), sqlx::Error> {
-    sqlx::raw_sql("set statement_timeout = 0; set lock_timeout = 0").execute(&mut *connection).await?;
+    sqlx::raw_sql("set statement_timeout = 0; set lock_timeout = 0")
+        .execute(&mut *connection)
+        .await?;
     // The setting exists since PostgreSQL 17.
     let unlimited = "select set_config(name, '0', false) from pg_settings where name = 'transaction_timeout'";
     sqlx::raw_sql(unlimited).execute(&mut *connection).await?;
     // Some platforms do not support this setting.
-    let _ = sqlx::raw_sql("set client_connection_check_interval = '10s'").execute(&mut *connection).await;
+    let _ = sqlx::raw_sql("set client_connection_check_interval = '10s'")
+        .execute(&mut *connection)
+        .await;
     Ok(())
 }
 
@@ -103,7 +114,10 @@ async fn apply(connection: &mut PgConnection, version: i64) -> Result<(), Migrat
         let done = MIGRATOR.run_to(version, &mut *connection).await;
         match &done {
             Err(MigrateError::Execute(error) | MigrateError::ExecuteMigration(error, _)) if is_locked(error) => {
-                tracing::warn!(version, "a table that this migration changes is in use; the migration is repeated");
+                tracing::warn!(
+                    version,
+                    "a table that this migration changes is in use; the migration is repeated"
+                );
                 tokio::time::sleep(LOCKED_RETRY_DELAY).await;
             }
             _ => return done,
@@ -112,12 +126,17 @@ async fn apply(connection: &mut PgConnection, version: i64) -> Result<(), Migrat
 }
 
 fn reason(error: &sqlx::Error) -> String {
-    error.as_database_error().map_or_else(|| error.to_string(), |error| error.message().to_owned())
+    error
+        .as_database_error()
+        .map_or_else(|| error.to_string(), |error| error.message().to_owned())
 }
 
 pub(super) fn is_locked(error: &sqlx::Error) -> bool {
     // The codes are `lock_not_available` and `deadlock_detected`.
-    matches!(error.as_database_error().and_then(|refusal| refusal.code()).as_deref(), Some("55P03" | "40P01"))
+    matches!(
+        error.as_database_error().and_then(|refusal| refusal.code()).as_deref(),
+        Some("55P03" | "40P01")
+    )
 }
 
 /// Stores in `oldest_program` of each migration the oldest program that can run with it. Older programs do not contain
@@ -130,13 +149,20 @@ async fn record_oldest_programs(connection: &mut PgConnection) -> Result<(), sql
         let add = "alter table overdue_migrations add column if not exists oldest_program bigint";
         sqlx::query(add).execute(&mut *connection).await?;
     }
-    let (versions, oldest): (Vec<i64>, Vec<i64>) =
-        (1..).zip(FILES).map(|(version, (_, sql))| (version, oldest_program(sql).unwrap_or(version))).unzip();
+    let (versions, oldest): (Vec<i64>, Vec<i64>) = (1..)
+        .zip(FILES)
+        .map(|(version, (_, sql))| (version, oldest_program(sql).unwrap_or(version)))
+        .unzip();
     let write = "update overdue_migrations m set oldest_program = oldest.program
                  from unnest($1::bigint[], $2::bigint[]) oldest (version, program)
                  where m.version = oldest.version and m.oldest_program is distinct from oldest.program
                    and m.oldest_program is distinct from m.version";
-    sqlx::query(write).bind(&versions).bind(&oldest).execute(connection).await.map(drop)
+    sqlx::query(write)
+        .bind(&versions)
+        .bind(&oldest)
+        .execute(connection)
+        .await
+        .map(drop)
 }
 
 /// Returns the newest migration in the database, or 0.
@@ -144,7 +170,9 @@ async fn newest_migration(connection: &mut PgConnection) -> Result<i64, sqlx::Er
     if is_first_run(connection).await? {
         return Ok(0);
     }
-    sqlx::query_scalar("select coalesce(max(version), 0) from overdue_migrations").fetch_one(connection).await
+    sqlx::query_scalar("select coalesce(max(version), 0) from overdue_migrations")
+        .fetch_one(connection)
+        .await
 }
 
 async fn is_first_run(connection: &mut PgConnection) -> Result<bool, sqlx::Error> {

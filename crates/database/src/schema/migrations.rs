@@ -32,7 +32,13 @@ pub(super) const SHARED_TABLE: &str = "_sqlx_migrations";
 pub(super) static MIGRATOR: LazyLock<Migrator> = LazyLock::new(|| {
     let migration = |(version, &(name, sql)): (i64, &(&'static str, &'static str))| {
         let description = name.split_once('_').map_or(name, |(_, words)| words).replace('_', " ");
-        Migration::new(version, description.into(), MigrationType::Simple, sql.into_sql_str(), false)
+        Migration::new(
+            version,
+            description.into(),
+            MigrationType::Simple,
+            sql.into_sql_str(),
+            false,
+        )
     };
     let mut migrator = Migrator::with_migrations((1..).zip(FILES).map(migration).collect());
     migrator.dangerous_set_table_name(TABLE);
@@ -55,37 +61,52 @@ pub(super) async fn move_migration_table(connection: &mut PgConnection) -> Resul
     if has_table(connection, TABLE).await? || !has_table(connection, SHARED_TABLE).await? {
         return Ok(());
     }
-    let (versions, checksums): (Vec<i64>, Vec<&[u8]>) =
-        MIGRATOR.iter().map(|migration| (migration.version, &*migration.checksum)).unzip();
+    let (versions, checksums): (Vec<i64>, Vec<&[u8]>) = MIGRATOR
+        .iter()
+        .map(|migration| (migration.version, &*migration.checksum))
+        .unzip();
     let mut transaction = connection.begin().await?;
     let is_ours = "(version, checksum) in (select * from unnest($1::bigint[], $2::bytea[]))";
-    let count: i64 = sqlx::query_scalar(AssertSqlSafe(format!("select count(*) from {SHARED_TABLE} where {is_ours}")))
-        .bind(&versions)
-        .bind(&checksums)
-        .fetch_one(&mut *transaction)
-        .await?;
+    let count: i64 = sqlx::query_scalar(AssertSqlSafe(format!(
+        "select count(*) from {SHARED_TABLE} where {is_ours}"
+    )))
+    .bind(&versions)
+    .bind(&checksums)
+    .fetch_one(&mut *transaction)
+    .await?;
     if count == 0 {
         return Ok(());
     }
-    sqlx::query(AssertSqlSafe(format!("create table {TABLE} (like {SHARED_TABLE} including all)")))
-        .execute(&mut *transaction)
-        .await?;
+    sqlx::query(AssertSqlSafe(format!(
+        "create table {TABLE} (like {SHARED_TABLE} including all)"
+    )))
+    .execute(&mut *transaction)
+    .await?;
     let moved = format!(
         "with moved as (delete from {SHARED_TABLE} where {is_ours} returning *) insert into {TABLE} select * from moved"
     );
-    sqlx::query(AssertSqlSafe(moved)).bind(&versions).bind(&checksums).execute(&mut *transaction).await?;
+    sqlx::query(AssertSqlSafe(moved))
+        .bind(&versions)
+        .bind(&checksums)
+        .execute(&mut *transaction)
+        .await?;
     let left: i64 = sqlx::query_scalar(AssertSqlSafe(format!("select count(*) from {SHARED_TABLE}")))
         .fetch_one(&mut *transaction)
         .await?;
     if left == 0 {
-        sqlx::query(AssertSqlSafe(format!("drop table {SHARED_TABLE}"))).execute(&mut *transaction).await?;
+        sqlx::query(AssertSqlSafe(format!("drop table {SHARED_TABLE}")))
+            .execute(&mut *transaction)
+            .await?;
     }
     transaction.commit().await
 }
 
 /// Returns true if the search path leads to a table of this name.
 pub(super) async fn has_table(connection: &mut PgConnection, name: &str) -> Result<bool, sqlx::Error> {
-    sqlx::query_scalar("select to_regclass($1) is not null").bind(name).fetch_one(connection).await
+    sqlx::query_scalar("select to_regclass($1) is not null")
+        .bind(name)
+        .fetch_one(connection)
+        .await
 }
 
 #[cfg(test)]
@@ -97,7 +118,10 @@ mod tests {
         let known: Vec<&str> = FILES.iter().map(|(name, _)| *name).collect();
         assert_eq!(super::super::names_in("migrations"), known);
         for (number, name) in (1..).zip(&known) {
-            assert!(name.starts_with(&format!("{number:04}_")), "{name} has the number {number}");
+            assert!(
+                name.starts_with(&format!("{number:04}_")),
+                "{name} has the number {number}"
+            );
         }
     }
 
@@ -105,7 +129,10 @@ mod tests {
     fn new_migrations_change_no_function() {
         for (name, sql) in &FILES[32..] {
             let is_changing = sql.contains("or replace function") || sql.contains("pg_get_functiondef");
-            assert!(!is_changing, "{name}.sql changes a function: edit it in migrations/functions instead");
+            assert!(
+                !is_changing,
+                "{name}.sql changes a function: edit it in migrations/functions instead"
+            );
         }
     }
 
@@ -115,7 +142,10 @@ mod tests {
         for (version, (name, sql)) in (1..).zip(FILES).skip(18) {
             let oldest = oldest_program(sql);
             let is_fit = oldest.is_some_and(|oldest| (18..=version).contains(&oldest));
-            assert!(is_fit, "{name}.sql must begin with `{OLDEST_PROGRAM}` and the newest migration of that program");
+            assert!(
+                is_fit,
+                "{name}.sql must begin with `{OLDEST_PROGRAM}` and the newest migration of that program"
+            );
         }
         assert_eq!(oldest_program("-- oldest program: 18\ncreate table t ()"), Some(18));
         assert_eq!(oldest_program("create table t ()"), None);

@@ -27,7 +27,9 @@ pub use self::migrate::migrate;
 fn names_in(folder: &str) -> Vec<String> {
     let files = std::fs::read_dir(format!("{}/../../{folder}", env!("CARGO_MANIFEST_DIR"))).unwrap();
     let files = files.map(|entry| entry.unwrap().file_name().into_string().unwrap());
-    let mut names: Vec<String> = files.filter_map(|file| Some(file.strip_suffix(".sql")?.to_owned())).collect();
+    let mut names: Vec<String> = files
+        .filter_map(|file| Some(file.strip_suffix(".sql")?.to_owned()))
+        .collect();
     names.sort_unstable();
     names
 }

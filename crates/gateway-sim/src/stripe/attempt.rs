@@ -74,8 +74,13 @@ pub(super) async fn attempt(
 
 /// Returns the reply that is stored under the call's idempotency key, or runs `work` and stores its reply.
 fn once_per_key(state: &Shared, request: &ApiRequest<'_>, work: impl FnOnce() -> Reply) -> Reply {
-    let key = request.http.header("idempotency-key").filter(|_| request.http.method == Method::POST);
-    let Some(key) = key.map(|key| format!("{} {key}", request.key)) else { return work() };
+    let key = request
+        .http
+        .header("idempotency-key")
+        .filter(|_| request.http.method == Method::POST);
+    let Some(key) = key.map(|key| format!("{} {key}", request.key)) else {
+        return work();
+    };
     let parameters = format!("{} {:?}", request.http.uri.path(), request.form);
 
     let mut replies = state.idempotent_replies();
@@ -91,7 +96,13 @@ fn once_per_key(state: &Shared, request: &ApiRequest<'_>, work: impl FnOnce() ->
         }
         None => {
             let reply = work();
-            replies.insert(key, StoredReply { parameters, reply: reply.clone() });
+            replies.insert(
+                key,
+                StoredReply {
+                    parameters,
+                    reply: reply.clone(),
+                },
+            );
             reply
         }
     }

@@ -15,12 +15,16 @@ impl Ledger {
 
     /// Starts a bank debit, which is `processing` until [`Ledger::pay`] or [`Ledger::decline`].
     pub fn begin_debit(&self, trade_no: &str) -> bool {
-        self.change_if(trade_no, accepts_payment_method, |trade| trade.stripe.stage = StripeStage::Debit)
+        self.change_if(trade_no, accepts_payment_method, |trade| {
+            trade.stripe.stage = StripeStage::Debit
+        })
     }
 
     /// Issues a boleto, which cannot be cancelled and waits for [`Ledger::pay`] or [`Ledger::decline`].
     pub fn issue_voucher(&self, trade_no: &str) -> bool {
-        self.change_if(trade_no, accepts_payment_method, |trade| trade.stripe.stage = StripeStage::Voucher)
+        self.change_if(trade_no, accepts_payment_method, |trade| {
+            trade.stripe.stage = StripeStage::Voucher
+        })
     }
 
     /// Fails the debit or voucher, or declines a card if there is neither. A session whose debit or voucher has failed
@@ -30,7 +34,11 @@ impl Ledger {
 
         self.change_if(trade_no, can_fail, |trade| {
             let is_delayed = trade.stripe.is_submitted();
-            trade.stripe.stage = if is_delayed { StripeStage::DelayedFailure } else { StripeStage::CardDeclined };
+            trade.stripe.stage = if is_delayed {
+                StripeStage::DelayedFailure
+            } else {
+                StripeStage::CardDeclined
+            };
 
             if is_delayed && trade.stripe.is_session {
                 trade.state = State::Closed;
@@ -49,7 +57,11 @@ impl Ledger {
     }
 
     fn change_if(&self, trade_no: &str, is_allowed: fn(&TradeEntry) -> bool, edit: fn(&mut TradeEntry)) -> bool {
-        is_stripe(trade_no) && self.change(trade_no, |trade| is_allowed(trade).then(|| edit(trade))).flatten().is_some()
+        is_stripe(trade_no)
+            && self
+                .change(trade_no, |trade| is_allowed(trade).then(|| edit(trade)))
+                .flatten()
+                .is_some()
     }
 }
 

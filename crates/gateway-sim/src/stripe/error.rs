@@ -19,7 +19,10 @@ impl ApiError {
             _ => "invalid_request_error",
         };
 
-        Self { status, fields: json!({ "type": kind, "message": message.into() }) }
+        Self {
+            status,
+            fields: json!({ "type": kind, "message": message.into() }),
+        }
     }
 
     /// Returns an error with status 400 and a code.

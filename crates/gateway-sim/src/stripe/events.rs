@@ -16,7 +16,10 @@ use crate::{Ledger, STRIPE_WEBHOOK_SECRET, State, StripeStage, TradeEntry};
 pub(crate) fn notification(ledger: &Ledger, id: &str) -> (HeaderMap, Vec<u8>) {
     let trade_no = trade_no_of(id);
     let Some(trade) = ledger.trade(&trade_no) else {
-        return signed("payment_intent.succeeded", json!({ "id": id, "object": "payment_intent" }));
+        return signed(
+            "payment_intent.succeeded",
+            json!({ "id": id, "object": "payment_intent" }),
+        );
     };
 
     if let Some(charge) = objects::charge(&trade_no, &trade).filter(|_| trade.refunded_minor() > 0) {
@@ -32,7 +35,11 @@ pub(crate) fn notification(ledger: &Ledger, id: &str) -> (HeaderMap, Vec<u8>) {
 /// Returns the event for a refund in its current state.
 pub(crate) fn refund_notification(ledger: &Ledger, refund_no: &str) -> (HeaderMap, Vec<u8>) {
     let refund = refund_object(ledger, refund_no).unwrap_or_else(|| json!({ "id": refund_no, "object": "refund" }));
-    let kind = if refund["status"] == "failed" { "refund.failed" } else { "refund.updated" };
+    let kind = if refund["status"] == "failed" {
+        "refund.failed"
+    } else {
+        "refund.updated"
+    };
 
     signed(kind, refund)
 }
@@ -64,7 +71,11 @@ fn refund_object(ledger: &Ledger, refund_no: &str) -> Option<Value> {
     let entries = ledger.entries();
     let refund = entries.refunds.get(refund_no)?;
     let trade = entries.trades.get(&refund.trade_no)?;
-    let details = trade.stripe.refunds.iter().find(|details| details.refund_no == refund_no)?;
+    let details = trade
+        .stripe
+        .refunds
+        .iter()
+        .find(|details| details.refund_no == refund_no)?;
 
     Some(objects::refund(trade, refund, details))
 }

@@ -13,8 +13,16 @@ pub(super) struct Form(Vec<(String, String)>);
 
 impl Form {
     pub(super) fn parse(request: &SimRequest) -> Self {
-        let text = format!("{}&{}", request.uri.query().unwrap_or_default(), String::from_utf8_lossy(&request.body));
-        let decode = |part: &str| percent_decode_str(&part.replace('+', " ")).decode_utf8_lossy().into_owned();
+        let text = format!(
+            "{}&{}",
+            request.uri.query().unwrap_or_default(),
+            String::from_utf8_lossy(&request.body)
+        );
+        let decode = |part: &str| {
+            percent_decode_str(&part.replace('+', " "))
+                .decode_utf8_lossy()
+                .into_owned()
+        };
 
         let pairs = text.split('&').filter_map(|pair| pair.split_once('='));
         let mut pairs: Vec<_> = pairs.map(|(name, value)| (decode(name), decode(value))).collect();
@@ -23,7 +31,10 @@ impl Form {
     }
 
     pub(super) fn get(&self, name: &str) -> Option<&str> {
-        self.0.iter().find(|(key, _)| key == name).map(|(_, value)| value.as_str())
+        self.0
+            .iter()
+            .find(|(key, _)| key == name)
+            .map(|(_, value)| value.as_str())
     }
 
     pub(super) fn required(&self, name: &str) -> Result<&str, ApiError> {
@@ -56,13 +67,17 @@ impl Form {
     /// Rejects all parameters but these and `expand`.
     pub(super) fn allow_only(&self, allowed: &[&str]) -> Result<(), ApiError> {
         let mut names = self.0.iter().filter_map(|(key, _)| key.split('[').next());
-        let Some(name) = names.find(|name| *name != "expand" && !allowed.contains(name)) else { return Ok(()) };
+        let Some(name) = names.find(|name| *name != "expand" && !allowed.contains(name)) else {
+            return Ok(());
+        };
 
         Err(ApiError::invalid("parameter_unknown", format!("Received unknown parameter: {name}")).with("param", name))
     }
 
     pub(super) fn metadata(&self) -> BTreeMap<String, String> {
-        self.members("metadata[").map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
+        self.members("metadata[")
+            .map(|(key, value)| (key.to_owned(), value.to_owned()))
+            .collect()
     }
 
     /// Returns the values of `expand[]`, which the SDKs send as `expand[0]`.
@@ -71,6 +86,8 @@ impl Form {
     }
 
     fn members(&self, prefix: &'static str) -> impl Iterator<Item = (&str, &str)> {
-        self.0.iter().filter_map(move |(key, value)| Some((key.strip_prefix(prefix)?.strip_suffix(']')?, &**value)))
+        self.0
+            .iter()
+            .filter_map(move |(key, value)| Some((key.strip_prefix(prefix)?.strip_suffix(']')?, &**value)))
     }
 }

@@ -22,11 +22,18 @@ pub(super) fn create(request: &ApiRequest<'_>) -> Result<Value, ApiError> {
         trade.stripe.is_connect = form.get("transfer_data[destination]").is_some();
     });
 
-    if form.get("confirm") == Some("true") { confirm(request, &id) } else { request.query(&id, objects::intent) }
+    if form.get("confirm") == Some("true") {
+        confirm(request, &id)
+    } else {
+        request.query(&id, objects::intent)
+    }
 }
 
 pub(super) fn list(request: &ApiRequest<'_>) -> Result<Value, ApiError> {
-    let trades = request.trade_numbers().into_iter().filter_map(|no| Some((request.ledger.trade(&no)?, no)));
+    let trades = request
+        .trade_numbers()
+        .into_iter()
+        .filter_map(|no| Some((request.ledger.trade(&no)?, no)));
     let with_intent = trades.filter(|(trade, _)| objects::has_intent(trade));
 
     page(request, with_intent.map(|(trade, no)| objects::intent(&no, &trade)))
@@ -46,7 +53,11 @@ pub(super) fn confirm(request: &ApiRequest<'_>, id: &str) -> Result<Value, ApiEr
             return Err(created_by_checkout());
         }
 
-        let card = request.form.get("payment_method").map(str::to_owned).or(trade.stripe.payment_method.clone());
+        let card = request
+            .form
+            .get("payment_method")
+            .map(str::to_owned)
+            .or(trade.stripe.payment_method.clone());
         let card = card.filter(|_| accepts_payment_method(trade));
         let card = card.ok_or_else(|| unexpected_state("confirm", &trade_no, trade))?;
         trade.stripe.is_manual_capture |= request.form.get("capture_method") == Some("manual");
@@ -54,7 +65,11 @@ pub(super) fn confirm(request: &ApiRequest<'_>, id: &str) -> Result<Value, ApiEr
         if card.contains("chargeDeclined") {
             trade.stripe.stage = StripeStage::CardDeclined;
             let error = ApiError::new(402, "Your card was declined.").with("code", "card_declined");
-            return Err(with_intent(error.with("decline_code", "generic_decline"), &trade_no, trade));
+            return Err(with_intent(
+                error.with("decline_code", "generic_decline"),
+                &trade_no,
+                trade,
+            ));
         }
 
         if card.ends_with("Required") {
@@ -78,7 +93,10 @@ pub(super) fn capture(request: &ApiRequest<'_>, id: &str) -> Result<Value, ApiEr
 
         let amount_minor = request.form.number("amount_to_capture")?.unwrap_or(trade.amount_minor);
         if amount_minor > trade.amount_minor {
-            return Err(ApiError::invalid("amount_too_large", "The amount is greater than the capturable amount."));
+            return Err(ApiError::invalid(
+                "amount_too_large",
+                "The amount is greater than the capturable amount.",
+            ));
         }
 
         trade.stripe.released_minor = trade.amount_minor - amount_minor;
@@ -114,14 +132,21 @@ fn is_held(trade: &TradeEntry) -> bool {
 }
 
 fn created_by_checkout() -> ApiError {
-    ApiError::new(400, "You cannot perform this action on PaymentIntents created by Checkout.")
+    ApiError::new(
+        400,
+        "You cannot perform this action on PaymentIntents created by Checkout.",
+    )
 }
 
 fn unexpected_state(action: &str, trade_no: &str, trade: &TradeEntry) -> ApiError {
     let status = objects::intent_status(trade);
     let message = format!("You cannot {action} this PaymentIntent because it has a status of {status}.");
 
-    with_intent(ApiError::invalid("payment_intent_unexpected_state", message), trade_no, trade)
+    with_intent(
+        ApiError::invalid("payment_intent_unexpected_state", message),
+        trade_no,
+        trade,
+    )
 }
 
 fn with_intent(error: ApiError, trade_no: &str, trade: &TradeEntry) -> ApiError {

@@ -10,7 +10,10 @@ const LIMIT_MAX: i64 = 100;
 
 /// Returns the page of `objects` that `limit` and `starting_after` select.
 pub(super) fn page(request: &ApiRequest<'_>, mut objects: impl Iterator<Item = Value>) -> Result<Value, ApiError> {
-    let limit = request.form.number("limit")?.and_then(|limit| usize::try_from(limit.min(LIMIT_MAX)).ok());
+    let limit = request
+        .form
+        .number("limit")?
+        .and_then(|limit| usize::try_from(limit.min(LIMIT_MAX)).ok());
 
     if let Some(id) = request.form.get("starting_after")
         && !objects.any(|object| object["id"] == id)

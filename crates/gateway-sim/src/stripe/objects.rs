@@ -16,8 +16,10 @@ pub(super) fn new_id(prefix: &str) -> String {
 /// Replaces nested objects with their IDs, except along the paths of `expand[]`.
 pub(super) fn collapse(object: &mut Value, expansions: &[&str]) {
     for field in ["data", "payment_intent", "latest_charge"] {
-        let below: Vec<&str> =
-            expansions.iter().filter_map(|path| path.strip_prefix(field)?.strip_prefix('.')).collect();
+        let below: Vec<&str> = expansions
+            .iter()
+            .filter_map(|path| path.strip_prefix(field)?.strip_prefix('.'))
+            .collect();
 
         match object.get_mut(field) {
             Some(Value::Array(items)) => items.iter_mut().for_each(|item| collapse(item, &below)),
@@ -119,7 +121,9 @@ pub(super) fn charge(trade_no: &str, trade: &TradeEntry) -> Option<Value> {
     };
 
     // The charge of a hold or debit is created before the money arrives.
-    let paid_at = trade.paid_at.filter(|_| !matches!(trade.stripe.stage, StripeStage::Hold | StripeStage::Debit));
+    let paid_at = trade
+        .paid_at
+        .filter(|_| !matches!(trade.stripe.stage, StripeStage::Hold | StripeStage::Debit));
 
     Some(json!({
         "id": stripe_charge_id(trade_no),
@@ -203,7 +207,10 @@ fn next_action(trade: &TradeEntry) -> Value {
 }
 
 fn transfer_data(trade: &TradeEntry) -> Option<Value> {
-    trade.stripe.is_connect.then(|| json!({ "destination": "acct_connected" }))
+    trade
+        .stripe
+        .is_connect
+        .then(|| json!({ "destination": "acct_connected" }))
 }
 
 fn payment_method_details(trade: &TradeEntry) -> Value {

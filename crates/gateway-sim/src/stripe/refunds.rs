@@ -25,14 +25,25 @@ pub(super) fn payment_of(form: &Form) -> Option<String> {
 
 pub(super) fn create(request: &ApiRequest<'_>) -> Result<Value, ApiError> {
     let form = &request.form;
-    form.allow_only(&["payment_intent", "charge", "amount", "metadata", "reason", "reverse_transfer"])?;
-    let reason = form.choice("reason", &["duplicate", "fraudulent", "requested_by_customer"])?.unwrap_or_default();
+    form.allow_only(&[
+        "payment_intent",
+        "charge",
+        "amount",
+        "metadata",
+        "reason",
+        "reverse_transfer",
+    ])?;
+    let reason = form
+        .choice("reason", &["duplicate", "fraudulent", "requested_by_customer"])?
+        .unwrap_or_default();
     let payment = payment_of(form).ok_or_else(|| ApiError::missing_parameter("payment_intent"))?;
     let trade_no = request.intent(&payment)?;
 
     let entries = &mut *request.ledger.entries();
-    let trade =
-        entries.trades.get_mut(&trade_no).ok_or_else(|| ApiError::new(500, "The trade is not in the ledger."))?;
+    let trade = entries
+        .trades
+        .get_mut(&trade_no)
+        .ok_or_else(|| ApiError::new(500, "The trade is not in the ledger."))?;
     let refund = RefundEntry {
         trade_no: trade_no.clone(),
         amount_minor: accepted_amount(request, &trade_no, trade)?,
@@ -42,9 +53,18 @@ pub(super) fn create(request: &ApiRequest<'_>) -> Result<Value, ApiError> {
     };
 
     let id = objects::new_id("re");
-    let refund_no = form.get(REFUND_NO).filter(|no| !entries.refunds.contains_key(*no)).unwrap_or(&id).to_owned();
+    let refund_no = form
+        .get(REFUND_NO)
+        .filter(|no| !entries.refunds.contains_key(*no))
+        .unwrap_or(&id)
+        .to_owned();
     let created = OffsetDateTime::now_utc().unix_timestamp();
-    let details = StripeRefund { id, refund_no: refund_no.clone(), metadata: form.metadata(), created };
+    let details = StripeRefund {
+        id,
+        refund_no: refund_no.clone(),
+        metadata: form.metadata(),
+        created,
+    };
     let object = objects::refund(trade, &refund, &details);
 
     trade.add_stripe_refund(refund.effective_minor());
@@ -55,13 +75,18 @@ pub(super) fn create(request: &ApiRequest<'_>) -> Result<Value, ApiError> {
 
 /// Lists refunds, and completes those that are pending.
 pub(super) fn list(request: &ApiRequest<'_>) -> Result<Value, ApiError> {
-    request.form.allow_only(&["payment_intent", "charge", "limit", "starting_after"])?;
+    request
+        .form
+        .allow_only(&["payment_intent", "charge", "limit", "starting_after"])?;
     let numbers = match payment_of(&request.form) {
         Some(id) => vec![request.intent(&id)?],
         None => request.trade_numbers(),
     };
 
-    page(request, numbers.iter().flat_map(|trade_no| refunds_of(request.ledger, trade_no)))
+    page(
+        request,
+        numbers.iter().flat_map(|trade_no| refunds_of(request.ledger, trade_no)),
+    )
 }
 
 /// Counts a replayed request in the ledger, if it is one for a refund.
@@ -79,15 +104,27 @@ fn accepted_amount(request: &ApiRequest<'_>, trade_no: &str, trade: &TradeEntry)
     let amount_minor = request.form.number("amount")?.unwrap_or(left_minor);
 
     if !trade.was_paid() {
-        Err(ApiError::new(400, "This PaymentIntent does not have a successful charge to refund."))
+        Err(ApiError::new(
+            400,
+            "This PaymentIntent does not have a successful charge to refund.",
+        ))
     } else if left_minor == 0 {
-        Err(ApiError::invalid("charge_already_refunded", format!("Charge {charge} has already been refunded.")))
+        Err(ApiError::invalid(
+            "charge_already_refunded",
+            format!("Charge {charge} has already been refunded."),
+        ))
     } else if trade.stripe.is_disputed {
-        Err(ApiError::invalid("charge_disputed", format!("Charge {charge} has been charged back.")))
+        Err(ApiError::invalid(
+            "charge_disputed",
+            format!("Charge {charge} has been charged back."),
+        ))
     } else if amount_minor > left_minor {
         Err(ApiError::new(400, "Refund amount is greater than unrefunded amount on charge.").with("param", "amount"))
     } else if request.has(&Mishap::NotEnough) {
-        Err(ApiError::invalid("balance_insufficient", "Insufficient funds in your Stripe balance."))
+        Err(ApiError::invalid(
+            "balance_insufficient",
+            "Insufficient funds in your Stripe balance.",
+        ))
     } else {
         Ok(amount_minor)
     }
@@ -103,11 +140,25 @@ fn first_status(request: &ApiRequest<'_>, trade: &TradeEntry) -> &'static str {
 
 /// Returns the refunds of a trade, newest first. The amounts that were returned by hand follow as one refund.
 fn refunds_of(ledger: &Ledger, trade_no: &str) -> Vec<Value> {
-    let Some(trade) = ledger.trade(trade_no) else { return Vec::new() };
-    let render =
-        |details: &StripeRefund| Some(objects::refund(&trade, &ledger.query_refund(&details.refund_no)?, details));
+    let Some(trade) = ledger.trade(trade_no) else {
+        return Vec::new();
+    };
+    let render = |details: &StripeRefund| {
+        Some(objects::refund(
+            &trade,
+            &ledger.query_refund(&details.refund_no)?,
+            details,
+        ))
+    };
 
-    trade.stripe.refunds.iter().rev().filter_map(render).chain(manual_refund(trade_no, &trade)).collect()
+    trade
+        .stripe
+        .refunds
+        .iter()
+        .rev()
+        .filter_map(render)
+        .chain(manual_refund(trade_no, &trade))
+        .collect()
 }
 
 fn manual_refund(trade_no: &str, trade: &TradeEntry) -> Option<Value> {

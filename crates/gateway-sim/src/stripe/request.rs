@@ -23,7 +23,9 @@ pub(super) struct ApiRequest<'a> {
 
 impl<'a> ApiRequest<'a> {
     pub(super) fn authenticate(ledger: &'a Ledger, http: &'a SimRequest) -> Result<Self, ApiError> {
-        let key = http.header("authorization").and_then(|header| header.strip_prefix("Bearer "));
+        let key = http
+            .header("authorization")
+            .and_then(|header| header.strip_prefix("Bearer "));
         let key = key.ok_or_else(|| ApiError::new(401, "You did not provide an API key."))?;
         if ![STRIPE_KEY, STRIPE_LIVE_KEY, STRIPE_OTHER_ACCOUNT_KEY].contains(&key) {
             return Err(ApiError::new(401, format!("Invalid API Key provided: {key:.8}****")));
@@ -34,12 +36,22 @@ impl<'a> ApiRequest<'a> {
             return Err(ApiError::new(400, "The simulator requires the header Stripe-Version."));
         }
 
-        Ok(Self { ledger, http, key, form: Form::parse(http), mishaps: Vec::new() })
+        Ok(Self {
+            ledger,
+            http,
+            key,
+            form: Form::parse(http),
+            mishaps: Vec::new(),
+        })
     }
 
     /// Returns the ID of the key's account.
     pub(super) fn account(&self) -> &'static str {
-        if self.key == STRIPE_OTHER_ACCOUNT_KEY { "acct_other" } else { STRIPE_ACCOUNT }
+        if self.key == STRIPE_OTHER_ACCOUNT_KEY {
+            "acct_other"
+        } else {
+            STRIPE_ACCOUNT
+        }
     }
 
     pub(super) fn has(&self, mishap: &Mishap) -> bool {
@@ -49,7 +61,10 @@ impl<'a> ApiRequest<'a> {
     /// Opens a trade under a new ID with this prefix, and returns the ID.
     pub(super) fn open(&self, prefix: &str, amount_minor: i64, currency: &str) -> Result<String, ApiError> {
         if self.key != STRIPE_KEY {
-            return Err(ApiError::new(403, "The simulator creates objects only for the test key of its own account."));
+            return Err(ApiError::new(
+                403,
+                "The simulator creates objects only for the test key of its own account.",
+            ));
         }
 
         let id = objects::new_id(prefix);
@@ -60,7 +75,10 @@ impl<'a> ApiRequest<'a> {
     /// Returns the trade number of a PaymentIntent.
     pub(super) fn intent(&self, id: &str) -> Result<String, ApiError> {
         let trade_no = trade_no_of(id);
-        let has_intent = self.ledger.trade(&trade_no).is_some_and(|trade| objects::has_intent(&trade));
+        let has_intent = self
+            .ledger
+            .trade(&trade_no)
+            .is_some_and(|trade| objects::has_intent(&trade));
 
         self.check_visible("payment_intent", id, id.starts_with("pi_") && has_intent)?;
         Ok(trade_no)
@@ -76,7 +94,12 @@ impl<'a> ApiRequest<'a> {
 
     /// Returns the numbers of all visible trades. Generated IDs ascend, so the newest comes first.
     pub(super) fn trade_numbers(&self) -> Vec<String> {
-        self.ledger.trades().into_keys().rev().filter(|no| self.key == STRIPE_KEY && is_stripe(no)).collect()
+        self.ledger
+            .trades()
+            .into_keys()
+            .rev()
+            .filter(|no| self.key == STRIPE_KEY && is_stripe(no))
+            .collect()
     }
 
     /// Reads or changes a trade atomically.
@@ -85,7 +108,9 @@ impl<'a> ApiRequest<'a> {
         trade_no: &str,
         work: impl FnOnce(&mut TradeEntry) -> Result<T, ApiError>,
     ) -> Result<T, ApiError> {
-        self.ledger.change(trade_no, work).unwrap_or_else(|| Err(ApiError::new(500, "The trade is not in the ledger.")))
+        self.ledger
+            .change(trade_no, work)
+            .unwrap_or_else(|| Err(ApiError::new(500, "The trade is not in the ledger.")))
     }
 
     /// Returns an object of a trade as a query with the call's mishaps finds it.

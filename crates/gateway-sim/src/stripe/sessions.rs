@@ -13,7 +13,8 @@ use crate::{Mishap, State};
 /// Creates a session. Its line items need `price_data`, because the simulator has no catalogue of prices.
 pub(super) fn create(request: &ApiRequest<'_>) -> Result<Value, ApiError> {
     let form = &request.form;
-    form.choice("mode", &["payment"])?.ok_or_else(|| ApiError::missing_parameter("mode"))?;
+    form.choice("mode", &["payment"])?
+        .ok_or_else(|| ApiError::missing_parameter("mode"))?;
     let currency = form.required("line_items[0][price_data][currency]")?;
 
     let id = request.open("cs_test", total_minor(form)?, currency)?;
@@ -28,7 +29,9 @@ pub(super) fn create(request: &ApiRequest<'_>) -> Result<Value, ApiError> {
 }
 
 pub(super) fn list(request: &ApiRequest<'_>) -> Result<Value, ApiError> {
-    request.form.allow_only(&["payment_intent", "limit", "starting_after"])?;
+    request
+        .form
+        .allow_only(&["payment_intent", "limit", "starting_after"])?;
     let numbers = match request.form.get("payment_intent") {
         Some(id) => request.intent(id).into_iter().collect(),
         None => request.trade_numbers(),
@@ -51,7 +54,10 @@ pub(super) fn expire(request: &ApiRequest<'_>, id: &str) -> Result<Value, ApiErr
         if !accepts_payment_method(trade) {
             let rule = r#"Only Checkout Sessions with a status in ["open"] can be expired."#;
             let status = objects::session_status(trade);
-            return Err(ApiError::new(400, format!("{rule} This Checkout Session has a status of `{status}`.")));
+            return Err(ApiError::new(
+                400,
+                format!("{rule} This Checkout Session has a status of `{status}`."),
+            ));
         }
 
         if !request.has(&Mishap::PretendToClose) {

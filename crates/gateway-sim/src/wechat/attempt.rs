@@ -42,8 +42,15 @@ pub(super) async fn attempt<A: Api>(
     call: fn(u32) -> Call,
     work: impl Fn(&[Mishap]) -> Done,
 ) -> Option<Reply> {
-    let is_hidden = state.ledger.trade(trade_no).is_some_and(|trade| !is_visible(api, &trade));
-    let mut mishaps = if is_hidden { Vec::new() } else { state.ledger.called(trade_no, call) };
+    let is_hidden = state
+        .ledger
+        .trade(trade_no)
+        .is_some_and(|trade| !is_visible(api, &trade));
+    let mut mishaps = if is_hidden {
+        Vec::new()
+    } else {
+        state.ledger.called(trade_no, call)
+    };
     mishaps.extend(state.knobs().outage.clone());
 
     for mishap in &mishaps {
@@ -70,7 +77,11 @@ pub(super) async fn attempt<A: Api>(
         return Some(reply);
     }
 
-    let done = if is_hidden { A::not_found(call(0)) } else { work(&mishaps) };
+    let done = if is_hidden {
+        A::not_found(call(0))
+    } else {
+        work(&mishaps)
+    };
     if mishaps.contains(&Mishap::PayAfter) {
         state.ledger.pay(trade_no);
     }

@@ -42,7 +42,9 @@ pub(crate) async fn answer(state: &Shared, request: &SimRequest, path: &[&str]) 
         return Some(rejection("请使用post方法"));
     }
 
-    let Some(fields) = Fields::parse(&request.body) else { return Some(rejection("XML格式错误")) };
+    let Some(fields) = Fields::parse(&request.body) else {
+        return Some(rejection("XML格式错误"));
+    };
     match Caller::authenticate(&fields) {
         Ok(caller) => route(state, &caller, &fields, path).await,
         Err(message) => Some(rejection(message)),
@@ -58,10 +60,16 @@ async fn route(state: &Shared, caller: &Caller<'_>, request: &Fields, path: &[&s
     match path {
         ["pay", "unifiedorder"] => Some(create(state, caller, request)),
         ["pay", "orderquery"] => {
-            attempt(state, caller, trade_no, "query", Call::Query, |mishaps| query(state, trade_no, mishaps)).await
+            attempt(state, caller, trade_no, "query", Call::Query, |mishaps| {
+                query(state, trade_no, mishaps)
+            })
+            .await
         }
         ["pay", "closeorder"] => {
-            attempt(state, caller, trade_no, "close", Call::Close, |mishaps| close(state, trade_no, mishaps)).await
+            attempt(state, caller, trade_no, "close", Call::Close, |mishaps| {
+                close(state, trade_no, mishaps)
+            })
+            .await
         }
         ["secapi", "pay", "refund"] => {
             let work = |mishaps: &[Mishap]| refund(state, trade_no, request, mishaps);
@@ -82,7 +90,9 @@ fn create(state: &Shared, caller: &Caller<'_>, request: &Fields) -> Reply {
     if let Some(name) = required.iter().find(|name| request.get(name).is_empty()) {
         return rejection(&format!("缺少参数{name}"));
     }
-    let Ok(amount_minor @ 1..) = request.get("total_fee").parse() else { return rejection("invalid total_fee") };
+    let Ok(amount_minor @ 1..) = request.get("total_fee").parse() else {
+        return rejection("invalid total_fee");
+    };
 
     let format = match caller.sign_type {
         SignType::Md5 => Format::WechatV2,
@@ -90,7 +100,9 @@ fn create(state: &Shared, caller: &Caller<'_>, request: &Fields) -> Reply {
     };
     let new = NewTrade {
         amount_minor,
-        currency: Some(request.get("fee_type")).filter(|currency| !currency.is_empty()).unwrap_or("CNY"),
+        currency: Some(request.get("fee_type"))
+            .filter(|currency| !currency.is_empty())
+            .unwrap_or("CNY"),
         application: Some(caller.appid),
         only_version: Some(Version::V2),
         recipient: Recipient::at(request.get("notify_url"), format),
@@ -116,7 +128,9 @@ fn create(state: &Shared, caller: &Caller<'_>, request: &Fields) -> Reply {
 }
 
 fn query(state: &Shared, trade_no: &str, mishaps: &[Mishap]) -> Done {
-    let Some(trade) = queried_trade(state, trade_no, mishaps) else { return Done::Error(200, "ORDERNOTEXIST") };
+    let Some(trade) = queried_trade(state, trade_no, mishaps) else {
+        return Done::Error(200, "ORDERNOTEXIST");
+    };
 
     let mut result = payment(&trade).unwrap_or_default();
     result["out_trade_no"] = json!(trade_no);
@@ -157,7 +171,9 @@ fn refund(state: &Shared, trade_no: &str, fields: &Fields, mishaps: &[Mishap]) -
         return Done::Error(200, "PARAM_ERROR");
     }
 
-    let Some(trade) = state.ledger.trade(trade_no) else { return Done::Error(200, "ORDERNOTEXIST") };
+    let Some(trade) = state.ledger.trade(trade_no) else {
+        return Done::Error(200, "ORDERNOTEXIST");
+    };
     if fields.get("total_fee").parse() != Ok(trade.amount_minor) {
         return Done::Error(200, "INVALID_REQUEST");
     }
@@ -181,7 +197,9 @@ fn refund(state: &Shared, trade_no: &str, fields: &Fields, mishaps: &[Mishap]) -
 fn query_refund(state: &Shared, refund_no: &str) -> Done {
     let refund = state.ledger.query_refund(refund_no);
     let trade = refund.as_ref().and_then(|refund| state.ledger.trade(&refund.trade_no));
-    let Some((refund, trade)) = refund.zip(trade) else { return Done::Error(200, "REFUNDNOTEXIST") };
+    let Some((refund, trade)) = refund.zip(trade) else {
+        return Done::Error(200, "REFUNDNOTEXIST");
+    };
 
     let result = json!({
         "out_trade_no": refund.trade_no, "transaction_id": trade.transaction_id,
@@ -195,10 +213,16 @@ fn query_refund(state: &Shared, refund_no: &str) -> Done {
 /// Returns a notification about a trade: headers and body. Like a response, it does not name its algorithm.
 pub(crate) fn notification(state: &Shared, trade_no: &str, sign_type: SignType) -> (HeaderMap, Vec<u8>) {
     let trade = state.ledger.trade(trade_no);
-    let mut result = trade.as_ref().and_then(payment).unwrap_or_else(|| json!({ "result_code": "FAIL" }));
+    let mut result = trade
+        .as_ref()
+        .and_then(payment)
+        .unwrap_or_else(|| json!({ "result_code": "FAIL" }));
     result["out_trade_no"] = json!(trade_no);
 
-    let caller = Caller { appid: application(trade.as_ref()), sign_type };
+    let caller = Caller {
+        appid: application(trade.as_ref()),
+        sign_type,
+    };
     with_headers(&caller.signed(&result, &[]))
 }
 
@@ -210,7 +234,9 @@ pub(crate) fn refund_notification(state: &Shared, refund_no: &str) -> (HeaderMap
 
     if let Some((refund, trade)) = refund.zip(trade) {
         let outcome = json!({ "refund_status": refund_status(&refund), "success_time": refund_time(&refund) });
-        let info = Fields::default().with(&describe_refund(refund_no, &refund, &trade)).with(&outcome);
+        let info = Fields::default()
+            .with(&describe_refund(refund_no, &refund, &trade))
+            .with(&outcome);
         fields.set("req_info", &info.encrypt(API_V2_KEY));
     }
 
@@ -257,7 +283,10 @@ fn application(trade: Option<&TradeEntry>) -> &str {
 }
 
 fn with_headers(fields: &Fields) -> (HeaderMap, Vec<u8>) {
-    (header_map(&[("content-type", "text/xml".to_owned())]), fields.to_xml("xml"))
+    (
+        header_map(&[("content-type", "text/xml".to_owned())]),
+        fields.to_xml("xml"),
+    )
 }
 
 fn beijing(at: OffsetDateTime, format: StaticFormatDescription) -> Option<String> {

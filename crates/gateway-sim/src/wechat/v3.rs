@@ -24,9 +24,13 @@ pub(crate) async fn answer(state: &Shared, request: &SimRequest, path: &[&str]) 
     let text = |name: &str| body[name].as_str().unwrap_or_default().to_owned();
     match (request.method.clone(), path) {
         // Merchants with a public key have no certificates.
-        (Method::GET, ["v3", "certificates"]) if state.knobs().signer == Signer::PublicKey => {
-            Some(refused(state, 404, "RESOURCE_NOT_EXISTS", "there are no platform certificates", &[]))
-        }
+        (Method::GET, ["v3", "certificates"]) if state.knobs().signer == Signer::PublicKey => Some(refused(
+            state,
+            404,
+            "RESOURCE_NOT_EXISTS",
+            "there are no platform certificates",
+            &[],
+        )),
         (Method::GET, ["v3", "certificates"]) => Some(signed(state, 200, Some(certificates(state)), &[])),
         (Method::POST, ["v3", "pay", "transactions", "native"]) => {
             let new = NewTrade {
@@ -37,19 +41,30 @@ pub(crate) async fn answer(state: &Shared, request: &SimRequest, path: &[&str]) 
                 recipient: Recipient::at(&text("notify_url"), Format::WechatV3),
             };
             state.ledger.create(&text("out_trade_no"), new);
-            Some(signed(state, 200, Some(json!({ "code_url": "weixin://wxpay/bizpayurl?pr=sim" })), &[]))
+            Some(signed(
+                state,
+                200,
+                Some(json!({ "code_url": "weixin://wxpay/bizpayurl?pr=sim" })),
+                &[],
+            ))
         }
         (Method::GET, ["v3", "pay", "transactions", "out-trade-no", trade_no]) => {
             if request.uri.query() != Some(&format!("mchid={MCHID}")) {
                 return Some(refused(state, 400, "PARAM_ERROR", "mchid", &[]));
             }
-            attempt(state, &V3, trade_no, "query", Call::Query, |mishaps| query(state, trade_no, mishaps)).await
+            attempt(state, &V3, trade_no, "query", Call::Query, |mishaps| {
+                query(state, trade_no, mishaps)
+            })
+            .await
         }
         (Method::POST, ["v3", "pay", "transactions", "out-trade-no", trade_no, "close"]) => {
             if text("mchid") != MCHID {
                 return Some(refused(state, 400, "PARAM_ERROR", "mchid", &[]));
             }
-            attempt(state, &V3, trade_no, "close", Call::Close, |mishaps| close(state, trade_no, mishaps)).await
+            attempt(state, &V3, trade_no, "close", Call::Close, |mishaps| {
+                close(state, trade_no, mishaps)
+            })
+            .await
         }
         // A combined payment pays several trades at once. Its calls get the mishaps planned for its first trade.
         (Method::GET, ["v3", "combine-transactions", "out-trade-no", combined]) => {
@@ -74,7 +89,10 @@ pub(crate) async fn answer(state: &Shared, request: &SimRequest, path: &[&str]) 
                 reason: &text("reason"),
                 recipient: Recipient::at(&text("notify_url"), Format::WechatV3),
             };
-            attempt(state, &V3, &trade_no, "refund", Call::Refund, |mishaps| refund(state, &request, mishaps)).await
+            attempt(state, &V3, &trade_no, "refund", Call::Refund, |mishaps| {
+                refund(state, &request, mishaps)
+            })
+            .await
         }
         (Method::GET, ["v3", "refund", "domestic", "refunds", refund_no]) => {
             let trade_no = state.ledger.trade_of(refund_no).unwrap_or_default();
@@ -113,7 +131,9 @@ impl Api for V3 {
 }
 
 fn query(state: &Shared, trade_no: &str, mishaps: &[Mishap]) -> Done {
-    let Some(trade) = queried_trade(state, trade_no, mishaps) else { return Done::Error(404, "ORDER_NOT_EXIST") };
+    let Some(trade) = queried_trade(state, trade_no, mishaps) else {
+        return Done::Error(404, "ORDER_NOT_EXIST");
+    };
 
     let mut body = transaction(trade_no, &trade);
     for mishap in mishaps {
@@ -172,8 +192,14 @@ fn close_combined(state: &Shared, combined: &str, body: &Value, mishaps: &[Misha
         return Done::Success(204, None);
     }
     let states: Vec<Option<State>> = parts.keys().map(|key| state.ledger.close(key)).collect();
-    let none_is_paid = states.iter().all(|state| matches!(state, Some(State::NotPaid | State::Closed)));
-    if none_is_paid { Done::Success(204, None) } else { Done::Error(400, "ORDERPAID") }
+    let none_is_paid = states
+        .iter()
+        .all(|state| matches!(state, Some(State::NotPaid | State::Closed)));
+    if none_is_paid {
+        Done::Success(204, None)
+    } else {
+        Done::Error(400, "ORDERPAID")
+    }
 }
 
 fn close(state: &Shared, trade_no: &str, mishaps: &[Mishap]) -> Done {
@@ -201,7 +227,9 @@ fn refund(state: &Shared, request: &RefundRequest<'_>, mishaps: &[Mishap]) -> Do
 }
 
 fn describe_refund(state: &Shared, refund_no: &str, refund: Option<RefundEntry>) -> Done {
-    let Some(refund) = refund else { return Done::Error(404, "RESOURCE_NOT_EXISTS") };
+    let Some(refund) = refund else {
+        return Done::Error(404, "RESOURCE_NOT_EXISTS");
+    };
     let body = json!({
         "refund_id": format!("5000{refund_no}"), "out_refund_no": refund_no, "out_trade_no": refund.trade_no,
         "transaction_id": state.ledger.trade(&refund.trade_no).and_then(|trade| trade.transaction_id),
@@ -235,10 +263,15 @@ fn certificates(state: &Shared) -> Value {
 }
 
 pub(crate) fn notification(state: &Shared, trade_no: &str) -> (HeaderMap, Vec<u8>) {
-    let combined = trade_no.strip_prefix("combined:").and_then(|parts| parts.split(':').next());
+    let combined = trade_no
+        .strip_prefix("combined:")
+        .and_then(|parts| parts.split(':').next());
     let resource = match combined {
         Some(combined) => combined_payment(state, combined).unwrap_or_default(),
-        None => state.ledger.trade(trade_no).map_or(Value::Null, |trade| transaction(trade_no, &trade)),
+        None => state
+            .ledger
+            .trade(trade_no)
+            .map_or(Value::Null, |trade| transaction(trade_no, &trade)),
     };
     envelope(state, "TRANSACTION.SUCCESS", "transaction", &resource)
 }

@@ -17,17 +17,36 @@ impl Machine {
     fn new() -> Self {
         let root = tempfile::tempdir().unwrap();
         let directory = root.path().to_owned();
-        Self { root, search: Search { directory, named_postgres: None, named_rabbitmq: None, folders: Vec::new() } }
+        Self {
+            root,
+            search: Search {
+                directory,
+                named_postgres: None,
+                named_rabbitmq: None,
+                folders: Vec::new(),
+            },
+        }
     }
 
     fn install(&mut self, programs: &[&str], version: &str) -> PathBuf {
         let folder = self.root.path().join(self.search.folders.len().to_string());
         fs::create_dir(&folder).unwrap();
-        fs::write(folder.join("script"), format!("#!/bin/sh\necho 'postgres (PostgreSQL) {version}'\n")).unwrap();
+        fs::write(
+            folder.join("script"),
+            format!("#!/bin/sh\necho 'postgres (PostgreSQL) {version}'\n"),
+        )
+        .unwrap();
 
         // Another process writes the programs, because a file cannot run while a forked test has it open.
         for program in programs {
-            assert!(Command::new("install").args(["script", program]).current_dir(&folder).status().unwrap().success());
+            assert!(
+                Command::new("install")
+                    .args(["script", program])
+                    .current_dir(&folder)
+                    .status()
+                    .unwrap()
+                    .success()
+            );
         }
 
         self.search.folders.push(folder.clone());
@@ -52,7 +71,10 @@ fn clients_and_old_versions_are_skipped() {
     let mut machine = Machine::new();
     machine.install(&["psql"], "17.2");
     machine.install_postgres("14.9");
-    let usable = Programs { postgres: machine.install_postgres("18beta1"), rabbitmq: machine.install_rabbitmq() };
+    let usable = Programs {
+        postgres: machine.install_postgres("18beta1"),
+        rabbitmq: machine.install_rabbitmq(),
+    };
 
     assert_eq!(machine.search.programs().unwrap(), usable);
 }
@@ -78,7 +100,10 @@ fn a_missing_server_is_reported_with_an_install_command() {
 
     let error = machine.error();
 
-    assert!(error.starts_with("RabbitMQ is not installed") && error.contains("micromamba create"), "{error}");
+    assert!(
+        error.starts_with("RabbitMQ is not installed") && error.contains("micromamba create"),
+        "{error}"
+    );
 }
 
 #[test]
@@ -99,7 +124,10 @@ fn the_programs_of_the_last_start_are_preferred() {
     let mut machine = Machine::new();
     machine.install_postgres("17.2");
     machine.install_rabbitmq();
-    let last_used = Programs { postgres: machine.install_postgres("17.2"), rabbitmq: machine.install_rabbitmq() };
+    let last_used = Programs {
+        postgres: machine.install_postgres("17.2"),
+        rabbitmq: machine.install_rabbitmq(),
+    };
 
     last_used.remember(machine.root.path()).unwrap();
 
@@ -113,7 +141,11 @@ fn a_wrongly_named_folder_is_not_replaced_by_another_installation() {
     let rabbitmq = machine.install_rabbitmq();
 
     machine.search.named_rabbitmq = Some(postgres);
-    assert!(machine.error().starts_with("OVERDUE_RABBITMQ_BIN"), "{}", machine.error());
+    assert!(
+        machine.error().starts_with("OVERDUE_RABBITMQ_BIN"),
+        "{}",
+        machine.error()
+    );
 
     machine.search.named_postgres = Some(rabbitmq);
     assert!(machine.error().starts_with("OVERDUE_PG_BIN"), "{}", machine.error());

@@ -28,7 +28,10 @@ pub(crate) async fn engine_problems(
             continue;
         }
         for engine in about_table(UNSAFE_ENGINE, ["t.table_schema", "t.table_name"], &name, connection).await? {
-            let problem = format!("the table {} has the engine {engine}, which has no transactions", name.table);
+            let problem = format!(
+                "the table {} has the engine {engine}, which has no transactions",
+                name.table
+            );
             let advice = format!(
                 "without them, a close can be left half done: alter table {} engine = InnoDB",
                 name.quoted(Syntax::MySql)
@@ -47,13 +50,20 @@ async fn changed_with(name: &TableName, connection: &mut MySqlConnection) -> Res
 
     let select = "select view_definition from information_schema.views where";
     for definition in about_table(select, ["table_schema", "table_name"], name, connection).await? {
-        let Ok(view) = Statement::parse(&definition, 0, Syntax::MySql) else { continue };
+        let Ok(view) = Statement::parse(&definition, 0, Syntax::MySql) else {
+            continue;
+        };
         tables.extend(view.tables().iter().map(|table| table.name.within(database)));
     }
 
     for body in trigger_bodies(name, connection).await? {
         for change in body.split(';').filter_map(embedded_change) {
-            tables.extend(change.changed_tables(&Catalog::new()).iter().map(|table| table.name.within(database)));
+            tables.extend(
+                change
+                    .changed_tables(&Catalog::new())
+                    .iter()
+                    .map(|table| table.name.within(database)),
+            );
         }
     }
     Ok(tables)
@@ -62,7 +72,9 @@ async fn changed_with(name: &TableName, connection: &mut MySqlConnection) -> Res
 /// Returns a change that may follow words such as `begin` or `if … then`.
 fn embedded_change(part: &str) -> Option<Statement> {
     let lower_case = part.to_ascii_lowercase();
-    let starts = ["insert", "replace", "update", "delete"].into_iter().flat_map(|verb| lower_case.match_indices(verb));
+    let starts = ["insert", "replace", "update", "delete"]
+        .into_iter()
+        .flat_map(|verb| lower_case.match_indices(verb));
 
     starts
         .filter_map(|(start, _)| Statement::parse(&part[start..], 0, Syntax::MySql).ok())

@@ -24,7 +24,11 @@ pub(crate) async fn list_tables(
     connection: &mut MySqlConnection,
 ) -> Result<Vec<TableStatus>, SqlError> {
     // MySQL 8 caches the statistics for a day by default. The first assignment keeps the statement valid elsewhere.
-    run_text("set sql_notes = @@sql_notes /*!80003 , information_schema_stats_expiry = 0 */", connection).await?;
+    run_text(
+        "set sql_notes = @@sql_notes /*!80003 , information_schema_stats_expiry = 0 */",
+        connection,
+    )
+    .await?;
 
     let mut query = Query::new(LIST);
     match database {
@@ -38,7 +42,10 @@ pub(crate) async fn list_tables(
         let is_tracked = number("is_tracked") == 1 && (rows.len() as u64) < number("cache_size").unsigned_abs();
 
         TableStatus {
-            name: TableName { database: database.map(str::to_owned), table: row.at(0).to_string() },
+            name: TableName {
+                database: database.map(str::to_owned),
+                table: row.at(0).to_string(),
+            },
             qualifier: row.at(1).to_string(),
             rows: number("size").unsigned_abs(),
             has_snapshots: number("has_snapshots") == 1,

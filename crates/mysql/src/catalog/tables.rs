@@ -25,7 +25,11 @@ pub(crate) async fn table(
 
     let account = account(connection).await?;
     let definition = optional(create_statement(name, &account, connection).await)?;
-    let cascades = |event| ["CASCADE", "SET"].iter().any(|rule| definition.contains(&format!(" ON {event} {rule}")));
+    let cascades = |event| {
+        ["CASCADE", "SET"]
+            .iter()
+            .any(|rule| definition.contains(&format!(" ON {event} {rule}")))
+    };
 
     Ok(Table {
         may_be_view: definition.is_empty(),
@@ -47,7 +51,10 @@ async fn create_statement(
     // `show create table` for a view has crashed a build of MySQL 5.7.
     let select = "select 1 from information_schema.tables where table_type not like '%VIEW' and";
     let qualified = name.within(&account.database);
-    if about_table(select, ["table_schema", "table_name"], &qualified, connection).await?.is_empty() {
+    if about_table(select, ["table_schema", "table_name"], &qualified, connection)
+        .await?
+        .is_empty()
+    {
         return Ok(String::new());
     }
 
@@ -64,7 +71,11 @@ fn optional<T: Default>(result: Result<T, SqlError>) -> Result<T, SqlError> {
 }
 
 fn column(row: &Row) -> Column {
-    let type_name: String = text(row, "type").to_lowercase().chars().take_while(char::is_ascii_alphabetic).collect();
+    let type_name: String = text(row, "type")
+        .to_lowercase()
+        .chars()
+        .take_while(char::is_ascii_alphabetic)
+        .collect();
     let extra = text(row, "extra").to_lowercase();
 
     Column {
@@ -75,7 +86,9 @@ fn column(row: &Row) -> Column {
         },
         type_name,
         is_generated_id: extra.contains("auto_increment"),
-        is_derived: ["on update", "virtual", "stored", "persistent"].iter().any(|word| extra.contains(word)),
+        is_derived: ["on update", "virtual", "stored", "persistent"]
+            .iter()
+            .any(|word| extra.contains(word)),
     }
 }
 
@@ -87,16 +100,26 @@ fn indexes(parts: &[Row]) -> Vec<Index> {
     }
 
     let index = |(name, parts): (String, Vec<&Row>)| {
-        let columns: Vec<String> = parts.iter().map(|part| text(part, "column_name").to_lowercase()).collect();
+        let columns: Vec<String> = parts
+            .iter()
+            .map(|part| text(part, "column_name").to_lowercase())
+            .collect();
         Index {
             is_primary: name == "PRIMARY",
             is_unique: text(parts[0], "non_unique") == "0",
-            columns: if columns.iter().any(String::is_empty) { Vec::new() } else { columns },
+            columns: if columns.iter().any(String::is_empty) {
+                Vec::new()
+            } else {
+                columns
+            },
         }
     };
     by_name.into_iter().map(index).collect()
 }
 
 fn text(row: &Row, column: &str) -> String {
-    row.get(column).filter(|value| **value != Value::Null).map(Value::to_string).unwrap_or_default()
+    row.get(column)
+        .filter(|value| **value != Value::Null)
+        .map(Value::to_string)
+        .unwrap_or_default()
 }

@@ -16,11 +16,16 @@ pub(super) async fn triggers(
     server: &Server,
     connection: &mut MySqlConnection,
 ) -> Result<Triggers, SqlError> {
-    if !trigger_bodies(&name.within(&account.database), connection).await?.is_empty() {
+    if !trigger_bodies(&name.within(&account.database), connection)
+        .await?
+        .is_empty()
+    {
         return Ok(Triggers::Present);
     }
 
-    let is_visible = !fetch(&select_privilege(name, account, server), connection).await?.is_empty();
+    let is_visible = !fetch(&select_privilege(name, account, server), connection)
+        .await?
+        .is_empty();
     Ok(if is_visible { Triggers::Absent } else { Triggers::Hidden })
 }
 
@@ -46,7 +51,10 @@ fn select_privilege(name: &TableName, account: &Account, server: &Server) -> Que
     let matches = if server.has_partial_revokes { "=" } else { "like" };
     query.text(" union all select count(*) from information_schema.schema_privileges");
     query.text(" where cast(grantee as binary) = ").string(&grantee);
-    query.text(" and ").string(database).text(&format!(" {matches} cast(table_schema as binary)"));
+    query
+        .text(" and ")
+        .string(database)
+        .text(&format!(" {matches} cast(table_schema as binary)"));
     query.text(" having sum(privilege_type = 'TRIGGER') = count(distinct table_schema)");
 
     if !server.has_partial_revokes {

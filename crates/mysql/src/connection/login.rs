@@ -31,14 +31,23 @@ pub(super) struct Login {
 /// Logs in. With `sslmode=prefer`, a failed handshake is followed by an attempt without TLS.
 pub(super) async fn log_in(url: &MySqlUrl) -> Result<Login, SqlError> {
     match connect(url).await {
-        Ok(connection) => Ok(Login { connection, tls_failure: None }),
+        Ok(connection) => Ok(Login {
+            connection,
+            tls_failure: None,
+        }),
         Err(error) if url.tls.mode == TlsMode::Prefer && is_failed_handshake(&error) => {
-            let plain = driver_options(&url.options).ssl_mode(MySqlSslMode::Disabled).connect().await;
+            let plain = driver_options(&url.options)
+                .ssl_mode(MySqlSslMode::Disabled)
+                .connect()
+                .await;
             let cause = trace::causes(&error);
             let context = format!("the TLS handshake failed ({cause}), and so did the login without TLS");
             let connection = plain.map_err(|error| explain(error, url).within(&context))?;
 
-            Ok(Login { connection, tls_failure: Some(cause) })
+            Ok(Login {
+                connection,
+                tls_failure: Some(cause),
+            })
         }
         Err(error) => Err(explain(error, url)),
     }
@@ -51,15 +60,25 @@ async fn connect(url: &MySqlUrl) -> Result<MySqlConnection, sqlx::Error> {
         _ => return driver_options(&url.options).connect().await,
     };
 
-    let config = url.tls.certificates().and_then(|files| files.client_config(verify)).map_err(sqlx::Error::config)?;
+    let config = url
+        .tls
+        .certificates()
+        .and_then(|files| files.client_config(verify))
+        .map_err(sqlx::Error::config)?;
     Box::pin(tls_bridge::connect(&url.options, driver_options(&url.login), config)).await
 }
 
 /// Turns off the driver's own session settings, and its log of slow statements, because a wait for a locked row is
 /// reported with its orders.
 fn driver_options(options: &MySqlConnectOptions) -> MySqlConnectOptions {
-    let options = options.clone().timezone(None).pipes_as_concat(false).no_engine_substitution(false);
-    options.statement_cache_capacity(STATEMENTS_MAX).disable_statement_logging()
+    let options = options
+        .clone()
+        .timezone(None)
+        .pipes_as_concat(false)
+        .no_engine_substitution(false);
+    options
+        .statement_cache_capacity(STATEMENTS_MAX)
+        .disable_statement_logging()
 }
 
 /// Adds advice to the error of a login.
@@ -72,13 +91,18 @@ fn explain(error: sqlx::Error, url: &MySqlUrl) -> SqlError {
             }
             _ => TLS_ADVICE,
         };
-        let text = format!("the URL requires TLS, but the handshake failed ({}): {advice}", trace::causes(&error));
+        let text = format!(
+            "the URL requires TLS, but the handshake failed ({}): {advice}",
+            trace::causes(&error)
+        );
         return SqlError::new(ErrorKind::Unreachable, text);
     }
 
     let mut error = sql_error(error);
     if error.cause == Cause::Login && url.has_escaped_password {
-        error.text.push_str("; if the password contains a percent sign, write it as %25 in the URL");
+        error
+            .text
+            .push_str("; if the password contains a percent sign, write it as %25 in the URL");
     }
     error
 }

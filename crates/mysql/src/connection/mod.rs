@@ -64,10 +64,17 @@ impl MySqlDriver {
 
     async fn open(&self, url: Arc<MySqlUrl>) -> Result<Connection, SqlError> {
         let connecting = async {
-            let Login { mut connection, tls_failure } = log_in(&url).await?;
+            let Login {
+                mut connection,
+                tls_failure,
+            } = log_in(&url).await?;
             if let Some(cause) = tls_failure {
                 let warning = format!("the TLS handshake failed ({cause}), so the connection is not encrypted");
-                if self.tls_warning.set(Finding::new(url.address(), &warning, TLS_ADVICE)).is_ok() {
+                if self
+                    .tls_warning
+                    .set(Finding::new(url.address(), &warning, TLS_ADVICE))
+                    .is_ok()
+                {
                     tracing::warn!(database = url.address(), advice = TLS_ADVICE, "{warning}");
                 }
             }
@@ -77,7 +84,10 @@ impl MySqlDriver {
         };
 
         let connected = tokio::time::timeout(CONNECT_MAX, connecting).await.unwrap_or_else(|_| {
-            Err(SqlError::new(ErrorKind::Unreachable, format!("no answer within {} s", CONNECT_MAX.as_secs())))
+            Err(SqlError::new(
+                ErrorKind::Unreachable,
+                format!("no answer within {} s", CONNECT_MAX.as_secs()),
+            ))
         });
         connected.map_err(|error| error.within(&format!("cannot connect to {}", url.address())))
     }
@@ -91,7 +101,11 @@ impl Driver for MySqlDriver {
 
     fn qualified_table(&self, file: &ShopFile) -> String {
         let table = file.orders.table.text.replace('`', "");
-        if table.contains('.') { table } else { format!("{}.{table}", self.database) }
+        if table.contains('.') {
+            table
+        } else {
+            format!("{}.{table}", self.database)
+        }
     }
 
     fn warning(&self) -> Option<&Finding> {
@@ -104,6 +118,8 @@ impl Driver for MySqlDriver {
             Err(error) if error.cause == Cause::Login => Verdict::Refused,
             Err(_) => Verdict::Untested,
         };
-        self.url.call(|url| self.open(url), verdict, |_| self.read_again.as_ref()?()).await
+        self.url
+            .call(|url| self.open(url), verdict, |_| self.read_again.as_ref()?())
+            .await
     }
 }

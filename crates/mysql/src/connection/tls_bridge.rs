@@ -93,7 +93,9 @@ async fn open(options: &MySqlConnectOptions) -> io::Result<Box<dyn Stream>> {
 async fn forward_packet(from: &mut impl Stream, to: &mut impl Stream) -> io::Result<()> {
     let header = from.read_u32_le().await?;
     let mut packet = header.to_le_bytes().to_vec();
-    from.take(u64::from(header & 0x00ff_ffff)).read_to_end(&mut packet).await?;
+    from.take(u64::from(header & 0x00ff_ffff))
+        .read_to_end(&mut packet)
+        .await?;
 
     to.write_all(&packet).await
 }

@@ -33,9 +33,15 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     if args.json {
         print_json(&audit)?;
     } else {
-        print(table(&["rule", "broken by", "for example"], audit.checks.iter().map(row)));
+        print(table(
+            &["rule", "broken by", "for example"],
+            audit.checks.iter().map(row),
+        ));
         if !audit.balances.is_empty() {
-            print(format_args!("\n{}", table(&BALANCE_HEADER, audit.balances.iter().map(balance_row))));
+            print(format_args!(
+                "\n{}",
+                table(&BALANCE_HEADER, audit.balances.iter().map(balance_row))
+            ));
         }
         if audit.is_stock_remote {
             print("The stock was not checked, because the shop stores it.");
@@ -49,7 +55,11 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
 }
 
 fn row(check: &Check) -> [String; 3] {
-    let broken_by = if check.violations == 0 { "-".to_owned() } else { check.violations.to_string() };
+    let broken_by = if check.violations == 0 {
+        "-".to_owned()
+    } else {
+        check.violations.to_string()
+    };
     [check.rule.to_owned(), broken_by, escape(&check.examples.join(" "))]
 }
 

@@ -15,7 +15,9 @@ pub(crate) fn run() -> Result<(), Failure> {
     read.map_err(|error| anyhow::anyhow!("cannot read the password: {error}"))?;
     let password = text::without_line_end(&password);
     if password.chars().count() < PASSWORD_CHARACTERS_MIN {
-        return Err(Failure::settings(format!("the password must have at least {PASSWORD_CHARACTERS_MIN} characters")));
+        return Err(Failure::settings(format!(
+            "the password must have at least {PASSWORD_CHARACTERS_MIN} characters"
+        )));
     }
     let hash = console::hash_password(password);
     print(hash.map_err(|error| anyhow::anyhow!("cannot hash the password: {error}"))?);

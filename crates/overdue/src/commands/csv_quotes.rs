@@ -27,11 +27,20 @@ enum Position {
 
 impl<R> QuoteChecker<R> {
     pub(super) fn new(input: R, delimiter: u8, first_line: u64) -> Self {
-        Self { input, delimiter, position: Position::FieldStart, line: first_line, opened_in: first_line }
+        Self {
+            input,
+            delimiter,
+            position: Position::FieldStart,
+            line: first_line,
+            opened_in: first_line,
+        }
     }
 
     fn error(&self) -> io::Error {
-        let text = format!("the quote that is opened in line {} is not closed at the end of its field", self.opened_in);
+        let text = format!(
+            "the quote that is opened in line {} is not closed at the end of its field",
+            self.opened_in
+        );
         io::Error::new(io::ErrorKind::InvalidData, text)
     }
 

@@ -31,7 +31,9 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     let builder = Client::builder().no_proxy().timeout(TIMEOUT).tls_certs_only([]);
     let client = builder.build().map_err(anyhow::Error::from)?;
     let failed = |error: reqwest::Error| {
-        let timeout = error.is_timeout().then(|| format!("no response within {} s", TIMEOUT.as_secs()));
+        let timeout = error
+            .is_timeout()
+            .then(|| format!("no response within {} s", TIMEOUT.as_secs()));
         Failure::negative(format!("{url}: {}", timeout.unwrap_or_else(|| root_cause(&error))))
     };
     let response = client.get(&url).send().await.map_err(failed)?;
@@ -41,7 +43,11 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
         print(text.trim_end());
         return Ok(());
     }
-    Err(Failure::negative(format!("{url} returned {}: {}", status.as_u16(), text.trim_end())))
+    Err(Failure::negative(format!(
+        "{url} returned {}: {}",
+        status.as_u16(),
+        text.trim_end()
+    )))
 }
 
 /// Returns the innermost cause of an error. The outer ones only repeat the URL.
@@ -68,9 +74,11 @@ mod tests {
 
     #[test]
     fn a_process_that_listens_at_all_addresses_is_reached_at_loopback() {
-        for (listen, expected) in
-            [("0.0.0.0:8080", "127.0.0.1:8080"), ("[::]:8080", "[::1]:8080"), ("10.0.0.7:80", "10.0.0.7:80")]
-        {
+        for (listen, expected) in [
+            ("0.0.0.0:8080", "127.0.0.1:8080"),
+            ("[::]:8080", "[::1]:8080"),
+            ("10.0.0.7:80", "10.0.0.7:80"),
+        ] {
             assert_eq!(reachable(listen.parse().unwrap()), expected.parse().unwrap());
         }
     }

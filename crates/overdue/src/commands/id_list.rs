@@ -15,7 +15,16 @@ pub(super) type Entry = (u64, Result<OrderId, String>);
 const DELIMITERS: [u8; 3] = [b',', b';', b'\t'];
 
 /// Usual headers of a column with order IDs, in lower case and without punctuation.
-const HEADERS: [&str; 8] = ["id", "ids", "order", "orders", "orderid", "orderno", "ordernumber", "number"];
+const HEADERS: [&str; 8] = [
+    "id",
+    "ids",
+    "order",
+    "orders",
+    "orderid",
+    "orderno",
+    "ordernumber",
+    "number",
+];
 const CHINESE_HEADERS: [&str; 4] = ["订单", "订单号", "订单编号", "编号"];
 
 /// Reads one ID per line, and skips empty lines. Calls `warn` if the list looks like a CSV file, because commas and
@@ -39,7 +48,12 @@ pub(super) fn lines(
         let id = line.trim();
         Ok((!id.is_empty()).then(|| (number, OrderId::new(id).map_err(|error| error.to_string()))))
     };
-    Ok(Cursor::new(start).chain(input).split(b'\n').enumerate().map(entry).filter_map(Result::transpose))
+    Ok(Cursor::new(start)
+        .chain(input)
+        .split(b'\n')
+        .enumerate()
+        .map(entry)
+        .filter_map(Result::transpose))
 }
 
 /// Reads the IDs in a column of a CSV file, and skips empty fields.
@@ -60,11 +74,18 @@ pub(super) fn column(input: impl Read, name: &str) -> Result<impl Iterator<Item 
     // Unless the file declares a delimiter, the most frequent one in the header is used. A tie goes to the first in
     // `DELIMITERS`.
     let count = |delimiter: &u8| header.iter().filter(|byte| *byte == delimiter).count();
-    let delimiter = declared.or_else(|| DELIMITERS.into_iter().rev().max_by_key(count)).unwrap_or(b',');
+    let delimiter = declared
+        .or_else(|| DELIMITERS.into_iter().rev().max_by_key(count))
+        .unwrap_or(b',');
     let checked = QuoteChecker::new(Cursor::new(header).chain(input), delimiter, header_line);
-    let mut reader: Reader<_> = ReaderBuilder::new().delimiter(delimiter).flexible(true).from_reader(checked);
+    let mut reader: Reader<_> = ReaderBuilder::new()
+        .delimiter(delimiter)
+        .flexible(true)
+        .from_reader(checked);
     let headers = reader.byte_headers().map_err(unreadable)?;
-    let headers = headers.iter().map(|field| Ok(utf8(header_line, field.to_vec())?.trim().to_owned()));
+    let headers = headers
+        .iter()
+        .map(|field| Ok(utf8(header_line, field.to_vec())?.trim().to_owned()));
     let headers: Vec<String> = headers.collect::<Result<_, Failure>>()?;
     let index = index_of(name, &headers)?;
     let entry = move |record: Result<csv::ByteRecord, csv::Error>| {
@@ -86,7 +107,12 @@ pub(super) fn column(input: impl Read, name: &str) -> Result<impl Iterator<Item 
 /// Returns the index of the column with this name. An exact match takes precedence over one in another letter case.
 fn index_of(name: &str, headers: &[String]) -> Result<usize, Failure> {
     let indexes = |matches: &dyn Fn(&str) -> bool| -> Vec<usize> {
-        headers.iter().enumerate().filter(|(_, header)| matches(header)).map(|(index, _)| index).collect()
+        headers
+            .iter()
+            .enumerate()
+            .filter(|(_, header)| matches(header))
+            .map(|(index, _)| index)
+            .collect()
     };
     let mut found = indexes(&|header| header == name);
     if found.is_empty() {
@@ -103,15 +129,22 @@ fn index_of(name: &str, headers: &[String]) -> Result<usize, Failure> {
 /// Removes the marker with which spreadsheets keep a long number as text: `="842317"`, or an apostrophe before it.
 fn without_text_marker(field: &str) -> &str {
     let formula = field.strip_prefix("=\"").and_then(|rest| rest.strip_suffix('"'));
-    let marked = field.strip_prefix('\'').filter(|rest| rest.starts_with(|c: char| c.is_ascii_digit()));
+    let marked = field
+        .strip_prefix('\'')
+        .filter(|rest| rest.starts_with(|c: char| c.is_ascii_digit()));
     formula.or(marked).unwrap_or(field)
 }
 
 /// Returns true for numbers such as `8.42317E+17`, which a spreadsheet has rounded.
 fn is_rounded(id: &str) -> bool {
-    let number =
-        |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit() || matches!(byte, b'.' | b','));
-    id.split_once("E+").is_some_and(|(mantissa, exponent)| number(mantissa) && number(exponent))
+    let number = |text: &str| {
+        !text.is_empty()
+            && text
+                .bytes()
+                .all(|byte| byte.is_ascii_digit() || matches!(byte, b'.' | b','))
+    };
+    id.split_once("E+")
+        .is_some_and(|(mantissa, exponent)| number(mantissa) && number(exponent))
 }
 
 /// Returns a warning if the first lines of a list look like a CSV file.
@@ -119,10 +152,16 @@ fn looks_like_csv(text: &str) -> Option<String> {
     let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
     let first = lines.next()?;
     let delimiters = |line: &str| DELIMITERS.map(|delimiter| line.bytes().filter(|byte| *byte == delimiter).count());
-    let name: String = first.chars().filter(|c| c.is_alphanumeric()).collect::<String>().to_lowercase();
+    let name: String = first
+        .chars()
+        .filter(|c| c.is_alphanumeric())
+        .collect::<String>()
+        .to_lowercase();
     let is_quoted = first.len() > 2 && first.starts_with('"') && first.ends_with('"');
-    let has_columns =
-        delimiters(first) != [0; 3] && lines.next().is_some_and(|second| delimiters(second) == delimiters(first));
+    let has_columns = delimiters(first) != [0; 3]
+        && lines
+            .next()
+            .is_some_and(|second| delimiters(second) == delimiters(first));
     let shown: String = first.chars().take(60).collect();
     let appearance = if HEADERS.iter().chain(&CHINESE_HEADERS).any(|header| *header == name) {
         "looks like a header"
@@ -141,7 +180,9 @@ fn looks_like_csv(text: &str) -> Option<String> {
 /// no order. `text::decoded` has already converted UTF-16.
 fn utf8(line: u64, text: Vec<u8>) -> Result<String, Failure> {
     String::from_utf8(text).map_err(|_| {
-        Failure::settings(format!("line {line} of standard input is neither UTF-8 nor UTF-16: save the list as UTF-8"))
+        Failure::settings(format!(
+            "line {line} of standard input is neither UTF-8 nor UTF-16: save the list as UTF-8"
+        ))
     })
 }
 
@@ -154,7 +195,10 @@ mod tests {
     use super::*;
 
     fn ids(entries: impl Iterator<Item = Result<Entry, Failure>>) -> Vec<(u64, String)> {
-        entries.map(|entry| entry.unwrap()).map(|(line, id)| (line, id.unwrap().to_string())).collect()
+        entries
+            .map(|entry| entry.unwrap())
+            .map(|(line, id)| (line, id.unwrap().to_string()))
+            .collect()
     }
 
     #[test]
@@ -170,11 +214,19 @@ mod tests {
         let changed = "sep=;\norder id;total\n=\"1001\";5\n;\n'7;6\n";
         let ids_of = |text: &str| ids(column(text.as_bytes(), "order id").unwrap());
         assert_eq!(ids_of(changed), [(3, "1001".to_owned()), (5, "7".to_owned())]);
-        let rounded = column(&b"id\n8.42317E+17\n"[..], "id").unwrap().next().unwrap().unwrap();
+        let rounded = column(&b"id\n8.42317E+17\n"[..], "id")
+            .unwrap()
+            .next()
+            .unwrap()
+            .unwrap();
         assert!(rounded.1.unwrap_err().contains("rounded"));
-        let Err(twice) = column(&b"id,name,id\n1,A,2\n"[..], "id") else { panic!("the name is ambiguous") };
+        let Err(twice) = column(&b"id,name,id\n1,A,2\n"[..], "id") else {
+            panic!("the name is ambiguous")
+        };
         assert!(twice.to_string().contains("2 columns"), "{twice}");
-        let Err(missing) = column(&b"id,total\n1,2\n"[..], "number") else { panic!("the column does not exist") };
+        let Err(missing) = column(&b"id,total\n1,2\n"[..], "number") else {
+            panic!("the column does not exist")
+        };
         assert!(missing.to_string().contains("id, total"), "{missing}");
     }
 
@@ -185,10 +237,15 @@ mod tests {
         fn refused(mut entries: impl Iterator<Item = Result<Entry, Failure>>) -> Failure {
             entries.find_map(Result::err).unwrap()
         }
-        for failure in [refused(lines(&text[..], drop).unwrap()), refused(column(&text[..], "id").unwrap())] {
+        for failure in [
+            refused(lines(&text[..], drop).unwrap()),
+            refused(column(&text[..], "id").unwrap()),
+        ] {
             assert!(failure.to_string().contains("line 3 of standard input"), "{failure}");
         }
-        let Err(header) = column(&b"sep=;\nid;\xb6\xa9\n1;2\n"[..], "id") else { panic!("the header is not UTF-8") };
+        let Err(header) = column(&b"sep=;\nid;\xb6\xa9\n1;2\n"[..], "id") else {
+            panic!("the header is not UTF-8")
+        };
         assert!(header.to_string().contains("line 2 of standard input"), "{header}");
     }
 

@@ -24,7 +24,9 @@ pub(crate) struct CompletionsArgs {
 pub(crate) fn write_pages(args: &ManArgs, commands: Command) -> Result<(), Failure> {
     let folder = &args.folder;
     let failed = |error| Failure::settings(format!("cannot write man pages to {}: {error}", folder.display()));
-    std::fs::create_dir_all(folder).and_then(|()| clap_mangen::generate_to(commands, folder)).map_err(failed)
+    std::fs::create_dir_all(folder)
+        .and_then(|()| clap_mangen::generate_to(commands, folder))
+        .map_err(failed)
 }
 
 /// Prints the script with which a shell completes the commands.
@@ -68,13 +70,22 @@ mod tests {
         let variables = shown.filter_map(Arg::get_env);
         let own = variables.map(|variable| (variable.to_str().unwrap().to_owned(), text.clone()));
         let with_pages = command.get_subcommands().filter(|command| !command.is_hide_set());
-        own.chain(with_pages.flat_map(|command| variables_of(command, folder))).collect()
+        own.chain(with_pages.flat_map(|command| variables_of(command, folder)))
+            .collect()
     }
 
     /// Gives the same variable to all arguments that have one.
     fn with_variable(command: Command, name: &'static str) -> Command {
-        let replaced = |argument: Arg| if argument.get_env().is_some() { argument.env(name) } else { argument };
-        command.mut_args(replaced).mut_subcommands(|command| with_variable(command, name))
+        let replaced = |argument: Arg| {
+            if argument.get_env().is_some() {
+                argument.env(name)
+            } else {
+                argument
+            }
+        };
+        command
+            .mut_args(replaced)
+            .mut_subcommands(|command| with_variable(command, name))
     }
 
     #[test]
@@ -82,7 +93,10 @@ mod tests {
         let variables = variables_with_pages(Cli::command());
         assert!(variables.len() > 100, "{} arguments have a variable", variables.len());
         for (variable, page) in variables {
-            assert!(page.contains(&format!("the fB{variable}fR environment variable")), "{variable}:\n{page}");
+            assert!(
+                page.contains(&format!("the fB{variable}fR environment variable")),
+                "{variable}:\n{page}"
+            );
         }
         // Cargo sets this variable for tests, so every argument has a value from the environment.
         let name = "CARGO_MANIFEST_DIR";

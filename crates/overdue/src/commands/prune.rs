@@ -34,10 +34,17 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     if args.json {
         return Ok(print_json(pruning.report())?);
     }
-    let PruneReport { ended_before, rows, refused, refusal } = pruning.report();
+    let PruneReport {
+        ended_before,
+        rows,
+        refused,
+        refusal,
+    } = pruning.report();
     let verb = if args.dry_run { "Would delete" } else { "Deleted" };
     let ended_before = Deadline::at(ended_before.truncate_to_second());
-    print(format_args!("{verb} these rows of orders that ended before {ended_before}:"));
+    print(format_args!(
+        "{verb} these rows of orders that ended before {ended_before}:"
+    ));
     for (table, count) in rows {
         print(format_args!("{count:>10} {table}"));
     }
@@ -45,7 +52,10 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
         print("`orders` is a view, so the shop's own orders and items stay.");
     }
     if let Some(error) = refusal {
-        print(format_args!("{refused} orders stay, because the database refuses their deletion: {}", escape(error)));
+        print(format_args!(
+            "{refused} orders stay, because the database refuses their deletion: {}",
+            escape(error)
+        ));
     }
     Ok(())
 }

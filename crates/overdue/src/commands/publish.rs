@@ -25,7 +25,12 @@ pub(crate) struct Args {
     #[arg(long, value_name = "NAME", conflicts_with = "ids")]
     column: Option<String>,
     /// Time from now until the orders are due
-    #[arg(long, value_name = "DURATION", conflicts_with = "due", required_unless_present = "due")]
+    #[arg(
+        long,
+        value_name = "DURATION",
+        conflicts_with = "due",
+        required_unless_present = "due"
+    )]
     after: Option<HumanDuration>,
     /// Time at which the orders are due, in RFC 3339 form
     #[arg(long, value_name = "INSTANT")]
@@ -41,8 +46,13 @@ const CHUNK_ORDERS: usize = 16 * 1024;
 
 pub(crate) async fn run(args: Args) -> Result<(), Failure> {
     let after = time::Duration::try_from(args.after.unwrap_or_default().0).ok();
-    let from_now = after.and_then(|after| OffsetDateTime::now_utc().checked_add(after)).map(Deadline::at);
-    let due = args.due.or(from_now).ok_or_else(|| Failure::settings("--after is too long"))?;
+    let from_now = after
+        .and_then(|after| OffsetDateTime::now_utc().checked_add(after))
+        .map(Deadline::at);
+    let due = args
+        .due
+        .or(from_now)
+        .ok_or_else(|| Failure::settings("--after is too long"))?;
     let lanes = args.lanes.lanes();
     let broker = servers::broker(&args.broker, "publish").await?;
     broker::check_presence(&Topology::new(&lanes), &broker).await?;
@@ -60,10 +70,16 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
     if let Some(name) = &args.column {
         publication.publish_list(id_list::column(stdin(), name)?).await?;
     } else if args.ids.is_empty() {
-        publication.publish_list(id_list::lines(stdin(), |why| print_to_stderr(format!("warning: {why}")))?).await?;
+        publication
+            .publish_list(id_list::lines(stdin(), |why| {
+                print_to_stderr(format!("warning: {why}"))
+            })?)
+            .await?;
     } else {
         // Arguments have no line number, and clap has already validated them.
-        publication.publish_list(args.ids.into_iter().map(|id| Ok((0, Ok(id))))).await?;
+        publication
+            .publish_list(args.ids.into_iter().map(|id| Ok((0, Ok(id)))))
+            .await?;
     }
     publication.finish().await
 }
@@ -112,13 +128,18 @@ impl Publication {
         let hop = self.lanes.choose(self.due.remaining(OffsetDateTime::now_utc()));
         let mut by_shard: BTreeMap<Shard, Vec<OrderId>> = BTreeMap::new();
         for id in ids {
-            by_shard.entry(self.lanes.shards().of(id.as_str())).or_default().push(id.clone());
+            by_shard
+                .entry(self.lanes.shards().of(id.as_str()))
+                .or_default()
+                .push(id.clone());
         }
         let orders_per_message = if self.bare { 1 } else { wire::ORDERS_MAX };
-        let groups =
-            by_shard.iter().flat_map(|(shard, ids)| ids.chunks(orders_per_message).map(|group| (*shard, group)));
-        let (groups, messages): (Vec<&[OrderId]>, Vec<OutgoingMessage>) =
-            groups.map(|(shard, group)| (group, self.message(group, hop, shard))).unzip();
+        let groups = by_shard
+            .iter()
+            .flat_map(|(shard, ids)| ids.chunks(orders_per_message).map(|group| (*shard, group)));
+        let (groups, messages): (Vec<&[OrderId]>, Vec<OutgoingMessage>) = groups
+            .map(|(shard, group)| (group, self.message(group, hop, shard)))
+            .unzip();
         for (group, result) in groups.into_iter().zip(self.publisher.publish(&messages).await) {
             match result {
                 Ok(()) => self.sent += group.len(),
@@ -149,12 +170,17 @@ impl Publication {
         self.unconfirmed.iter().for_each(print);
         if let Some(error) = self.error {
             let advice = "publish the IDs on standard output again (duplicates do no harm)";
-            print_to_stderr(format_args!("{} orders were not confirmed: {advice}", self.unconfirmed.len()));
+            print_to_stderr(format_args!(
+                "{} orders were not confirmed: {advice}",
+                self.unconfirmed.len()
+            ));
             return Err(error.into());
         }
         match self.invalid {
             0 => Ok(()),
-            invalid => Err(Failure::negative(format!("{invalid} lines are not order IDs and were not published"))),
+            invalid => Err(Failure::negative(format!(
+                "{invalid} lines are not order IDs and were not published"
+            ))),
         }
     }
 }

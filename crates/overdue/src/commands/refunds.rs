@@ -65,19 +65,37 @@ pub(crate) enum StateName {
 
 pub(crate) async fn run(args: Args) -> Result<(), Failure> {
     match args {
-        Args::List { database, state, limit, json } => {
-            let refunds = refunds(&database).await?.list(state.map(<&str>::from), limit.into()).await?;
-            let header = ["order", "refund", "amount", "state", "since", "payment", "why", "problem"];
+        Args::List {
+            database,
+            state,
+            limit,
+            json,
+        } => {
+            let refunds = refunds(&database)
+                .await?
+                .list(state.map(<&str>::from), limit.into())
+                .await?;
+            let header = [
+                "order", "refund", "amount", "state", "since", "payment", "why", "problem",
+            ];
             print_list(&refunds, json, "no refunds", table(&header, refunds.iter().map(row)))?;
             if !json {
                 print_advice(&refunds);
             }
         }
-        Args::Retry { database, refund_no: None, .. } => match refunds(&database).await?.retry_all().await? {
+        Args::Retry {
+            database,
+            refund_no: None,
+            ..
+        } => match refunds(&database).await?.retry_all().await? {
             0 => print("no refunds are waiting"),
             count => print(format_args!("{count} refunds will be requested again")),
         },
-        Args::Retry { database, refund_no: Some(refund_no), .. } => {
+        Args::Retry {
+            database,
+            refund_no: Some(refund_no),
+            ..
+        } => {
             if !refunds(&database).await?.retry(&refund_no).await? {
                 return Err(Failure::negative(format!(
                     "no refund {refund_no} needs an operator and can be requested again"
@@ -85,7 +103,11 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
             }
             print(format_args!("refund {refund_no} will be requested again"));
         }
-        Args::Resolve { database, refund_no, note } => {
+        Args::Resolve {
+            database,
+            refund_no,
+            note,
+        } => {
             if !refunds(&database).await?.resolve(&refund_no, &note).await? {
                 return Err(Failure::negative(format!("no refund {refund_no} needs an operator")));
             }
@@ -114,7 +136,9 @@ fn row(refund: &RefundRecord) -> [String; 8] {
     [
         escape(&refund.order_id),
         refund.refund_no.clone(),
-        refund.amount().map_or_else(|| "unknown".to_owned(), |amount| amount.readable()),
+        refund
+            .amount()
+            .map_or_else(|| "unknown".to_owned(), |amount| amount.readable()),
         refund.state.clone(),
         refund.created_at.format(&Rfc3339).unwrap_or_default(),
         format!("{} {}", refund.gateway, escape(&transaction_id)),

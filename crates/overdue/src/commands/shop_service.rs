@@ -37,7 +37,10 @@ pub(crate) enum Args {
 pub(crate) async fn run(args: Args) -> Result<(), Failure> {
     match args {
         Args::Verify { shop, json } => verify(&shop, json).await,
-        Args::Forget { database, cancel_pending } => forget(&database, cancel_pending).await,
+        Args::Forget {
+            database,
+            cancel_pending,
+        } => forget(&database, cancel_pending).await,
     }
 }
 
@@ -48,7 +51,11 @@ async fn forget(database: &DatabaseSettings, cancel_pending: bool) -> Result<(),
              shop's service for them"
         ))),
         LocationReset::Pending(count, location) => {
-            let place = if location == OrderLocation::ShopService { "service" } else { "database" };
+            let place = if location == OrderLocation::ShopService {
+                "service"
+            } else {
+                "database"
+            };
             Err(Failure::negative(format!(
                 "{count} orders of the shop's {place} are pending: wait until they have ended, or use \
                  --cancel-pending, which cancels their rows in the database and closes their open payments at the \
@@ -59,7 +66,9 @@ async fn forget(database: &DatabaseSettings, cancel_pending: bool) -> Result<(),
             let reset = "the location of orders was reset: the next process that starts registers its own";
             match cancelled {
                 0 => print(reset),
-                _ => print(format_args!("{reset}; {cancelled} rows about pending orders were cancelled")),
+                _ => print(format_args!(
+                    "{reset}; {cancelled} rows about pending orders were cancelled"
+                )),
             }
             Ok(())
         }
@@ -86,7 +95,11 @@ pub(super) fn report(checks: &[Check], json: bool) -> Result<(), Failure> {
     let skipped = count(|verdict| matches!(verdict, Verdict::Skipped(_)));
     let omitted = count(|verdict| matches!(verdict, Verdict::NotOffered(_)));
     let passed = checks.len() - failed - skipped - omitted;
-    let omitted = if omitted > 0 { format!(", {omitted} of optional calls were omitted") } else { String::new() };
+    let omitted = if omitted > 0 {
+        format!(", {omitted} of optional calls were omitted")
+    } else {
+        String::new()
+    };
     let summary = format!("{passed} checks passed, {failed} failed, {skipped} were skipped{omitted}");
     if failed + skipped > 0 {
         return Err(Failure::negative(summary));

@@ -88,22 +88,38 @@ impl Name {
 
 pub(crate) async fn run(args: Args) -> Result<(), Failure> {
     match args {
-        Args::Arm { database, kinds, name, due_at, after, data } => {
+        Args::Arm {
+            database,
+            kinds,
+            name,
+            due_at,
+            after,
+            data,
+        } => {
             let id = name.id()?;
             kinds.check(&id)?;
             let due = due_at.map_or(TimerDue::After(after.unwrap_or_default().0), TimerDue::At);
             let mut connection = servers::migrated_database(&database).await?;
             outbox::arm_timer(&mut connection, &id, due, data.as_ref().map(|data| data.get())).await?;
             let timer = outbox::timer(&mut connection, &id).await?.ok_or_else(|| unknown(&id))?;
-            print(format_args!("timer {id} fires at {} (revision {})", Deadline::at(timer.due_at), timer.revision));
+            print(format_args!(
+                "timer {id} fires at {} (revision {})",
+                Deadline::at(timer.due_at),
+                timer.revision
+            ));
         }
         Args::Cancel { database, name } => {
             let id = name.id()?;
             let mut connection = servers::migrated_database(&database).await?;
             if !outbox::cancel_timer(&mut connection, &id).await? {
                 let timer = outbox::timer(&mut connection, &id).await?.ok_or_else(|| unknown(&id))?;
-                let fired_at = timer.fired_at.map_or(String::new(), |at| format!(" at {}", Deadline::at(at)));
-                return Err(Failure::negative(format!("timer {id} has already {}{fired_at}", timer.state)));
+                let fired_at = timer
+                    .fired_at
+                    .map_or(String::new(), |at| format!(" at {}", Deadline::at(at)));
+                return Err(Failure::negative(format!(
+                    "timer {id} has already {}{fired_at}",
+                    timer.state
+                )));
             }
             print(format_args!("timer {id} is cancelled"));
         }
@@ -118,12 +134,20 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
                 print_lines(&view);
             }
         }
-        Args::List { database, subject, kind, state, limit, json } => {
+        Args::List {
+            database,
+            subject,
+            kind,
+            state,
+            limit,
+            json,
+        } => {
             // A list of all subjects has armed timers only by default, because there may be many that have ended.
             let (state, if_empty) = match (state, &subject) {
-                (None, None) => {
-                    (Some(TimerState::Armed), "no such timer is armed; use --state or --subject for other states")
-                }
+                (None, None) => (
+                    Some(TimerState::Armed),
+                    "no such timer is armed; use --state or --subject for other states",
+                ),
                 _ => (state, "no timer matches"),
             };
             let filter = TimerFilter { subject, kind, state };
@@ -162,11 +186,20 @@ fn print_lines(timer: &TimerView) {
 }
 
 fn row(timer: &TimerView) -> [String; 5] {
-    [&timer.kind, &timer.subject, &timer.state, &timer.due_at, &timer.revision.to_string()].map(|text| escape(text))
+    [
+        &timer.kind,
+        &timer.subject,
+        &timer.state,
+        &timer.due_at,
+        &timer.revision.to_string(),
+    ]
+    .map(|text| escape(text))
 }
 
 fn subject(text: &str) -> Result<String, String> {
-    check_subject(text).map(|()| text.to_owned()).map_err(|error| error.to_string())
+    check_subject(text)
+        .map(|()| text.to_owned())
+        .map_err(|error| error.to_string())
 }
 
 fn due_at(text: &str) -> Result<Deadline, String> {

@@ -77,16 +77,28 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
             ));
             Ok(())
         }
-        Args::Declare { broker, database, lanes, webhooks } => {
+        Args::Declare {
+            broker,
+            database,
+            lanes,
+            webhooks,
+        } => {
             let topology = webhooks.topology(&lanes.lanes())?;
             let broker = servers::broker(&broker, "topology").await?;
             // The database may not exist yet. The virtual host gets no mark in that case.
-            let client = if database.is_set() { Some(servers::migrated_client(&database).await) } else { None };
+            let client = if database.is_set() {
+                Some(servers::migrated_client(&database).await)
+            } else {
+                None
+            };
             if let Some(Ok(client)) = &client {
                 ownership::not_foreign(client, &broker).await?;
             }
             broker::declare(&topology, &broker).await?;
-            print(format_args!("the topology is declared in virtual host {}", broker.vhost()));
+            print(format_args!(
+                "the topology is declared in virtual host {}",
+                broker.vhost()
+            ));
             let marked = match client {
                 Some(Ok(client)) => ownership::mark(&client, &broker, &topology).await,
                 Some(Err(failure)) => Err(failure),
@@ -99,15 +111,21 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
             }
             Ok(())
         }
-        Args::Verify { broker, lanes, webhooks, management } => {
-            verify(&broker, &webhooks.topology(&lanes.lanes())?, &management).await
-        }
+        Args::Verify {
+            broker,
+            lanes,
+            webhooks,
+            management,
+        } => verify(&broker, &webhooks.topology(&lanes.lanes())?, &management).await,
         Args::Users { vhost } => {
             print(format_args!("{:#}", broker::user_definitions(&vhost)));
             Ok(())
         }
         Args::Export { lanes, webhooks, vhost } => {
-            print(format_args!("{:#}", webhooks.topology(&lanes.lanes())?.definitions(&vhost)));
+            print(format_args!(
+                "{:#}",
+                webhooks.topology(&lanes.lanes())?.definitions(&vhost)
+            ));
             Ok(())
         }
     }
@@ -137,9 +155,15 @@ async fn verify(broker: &BrokerSettings, topology: &Topology, management: &Manag
     }
     match verification.findings.len() {
         0 => {
-            print(format_args!("the topology in virtual host {} is correct", broker.vhost()));
+            print(format_args!(
+                "the topology in virtual host {} is correct",
+                broker.vhost()
+            ));
             Ok(())
         }
-        count => Err(Failure::negative(format!("{count} problems in virtual host {}", broker.vhost()))),
+        count => Err(Failure::negative(format!(
+            "{count} problems in virtual host {}",
+            broker.vhost()
+        ))),
     }
 }

@@ -19,7 +19,9 @@ pub(crate) fn run(args: &Args) -> Result<(), Failure> {
             Some(folder) => {
                 let file = folder.join(format!("{name}.json"));
                 let failed = |error| Failure::settings(format!("cannot write {}: {error}", file.display()));
-                std::fs::create_dir_all(folder).and_then(|()| std::fs::write(&file, text)).map_err(failed)?;
+                std::fs::create_dir_all(folder)
+                    .and_then(|()| std::fs::write(&file, text))
+                    .map_err(failed)?;
             }
         }
     }

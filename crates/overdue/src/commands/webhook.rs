@@ -57,26 +57,56 @@ struct EndpointRow {
 
 pub(crate) async fn run(args: Args) -> Result<(), Failure> {
     match args {
-        Args::List { database, webhooks, json } => {
+        Args::List {
+            database,
+            webhooks,
+            json,
+        } => {
             let mut stopped = store(&database).await?.all().await?;
             let mut rows: Vec<EndpointRow> = Vec::new();
-            for Endpoint { name, mut url, types, .. } in webhooks.endpoints()? {
+            for Endpoint {
+                name, mut url, types, ..
+            } in webhooks.endpoints()?
+            {
                 url.set_query(None);
                 let stopped = stopped.extract_if(.., |other| other.name == name).next();
-                rows.push(EndpointRow { name, url: Some(url.to_string()), types, stopped });
+                rows.push(EndpointRow {
+                    name,
+                    url: Some(url.to_string()),
+                    types,
+                    stopped,
+                });
             }
             // The remaining stops belong to endpoints that the file does not have.
             for stopped in stopped {
-                rows.push(EndpointRow { name: stopped.name.clone(), url: None, types: vec![], stopped: Some(stopped) });
+                rows.push(EndpointRow {
+                    name: stopped.name.clone(),
+                    url: None,
+                    types: vec![],
+                    stopped: Some(stopped),
+                });
             }
             let table = table(&["endpoint", "url", "types", "stopped"], rows.iter().map(cells));
-            print_list(&rows, json, "no endpoints: define them in the file that --webhooks names", table)?;
+            print_list(
+                &rows,
+                json,
+                "no endpoints: define them in the file that --webhooks names",
+                table,
+            )?;
         }
-        Args::Stop { database, webhooks, name, reason } => {
+        Args::Stop {
+            database,
+            webhooks,
+            name,
+            reason,
+        } => {
             let endpoints = webhooks.endpoints()?;
             let names: Vec<&str> = endpoints.iter().map(|endpoint| endpoint.name.as_str()).collect();
             if !names.is_empty() && !names.contains(&name.as_str()) {
-                return Err(Failure::negative(format!("the file has no endpoint {name}, only {}", names.join(", "))));
+                return Err(Failure::negative(format!(
+                    "the file has no endpoint {name}, only {}",
+                    names.join(", ")
+                )));
             }
             let by = std::env::var("USER").unwrap_or_else(|_| "operator".to_owned());
             if store(&database).await?.stop(&name, &reason, &by).await? {
@@ -102,10 +132,34 @@ async fn store(settings: &DatabaseSettings) -> Result<StoppedEndpoints, Failure>
     Ok(StoppedEndpoints::new(migrated_client(settings).await?))
 }
 
-fn cells(EndpointRow { name, url, types, stopped }: &EndpointRow) -> [String; 4] {
-    let stopped = stopped.as_ref().map(|StoppedEndpoint { stopped_at, stopped_by, reason, .. }| {
-        format!("{} by {}: {}", Deadline::at(*stopped_at), escape(stopped_by), escape(reason))
-    });
+fn cells(
+    EndpointRow {
+        name,
+        url,
+        types,
+        stopped,
+    }: &EndpointRow,
+) -> [String; 4] {
+    let stopped = stopped.as_ref().map(
+        |StoppedEndpoint {
+             stopped_at,
+             stopped_by,
+             reason,
+             ..
+         }| {
+            format!(
+                "{} by {}: {}",
+                Deadline::at(*stopped_at),
+                escape(stopped_by),
+                escape(reason)
+            )
+        },
+    );
     let url = url.as_deref().unwrap_or("(not in this file)");
-    [name.clone(), url.to_owned(), types.join(" "), stopped.unwrap_or_default()]
+    [
+        name.clone(),
+        url.to_owned(),
+        types.join(" "),
+        stopped.unwrap_or_default(),
+    ]
 }

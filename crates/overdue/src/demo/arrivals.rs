@@ -66,7 +66,10 @@ mod tests {
     #[test]
     fn the_requested_number_of_customers_arrives() {
         let arrivals = Arrivals::of(Some(60));
-        assert!(arrivals.has_next(59, Duration::from_secs(3600)), "also on a slow machine");
+        assert!(
+            arrivals.has_next(59, Duration::from_secs(3600)),
+            "also on a slow machine"
+        );
         assert!(!arrivals.has_next(60, Duration::ZERO));
     }
 

@@ -24,7 +24,10 @@ pub(super) enum Behaviour {
 
 impl Behaviour {
     pub(super) fn has_trade(self) -> bool {
-        matches!(self, Self::IgnoreGateway | Self::PayAtGateway | Self::CancelAndPayAtGateway | Self::PayTwice)
+        matches!(
+            self,
+            Self::IgnoreGateway | Self::PayAtGateway | Self::CancelAndPayAtGateway | Self::PayTwice
+        )
     }
 
     /// Returns true if the customer pays or cancels.
@@ -60,15 +63,24 @@ pub(super) const THINKING_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// Returns a lane for each payment timeout.
 pub(super) fn timeouts() -> Vec<Lane> {
-    TIMEOUTS_S.iter().filter_map(|(seconds, _)| Lane::new(Duration::from_secs(*seconds)).ok()).collect()
+    TIMEOUTS_S
+        .iter()
+        .filter_map(|(seconds, _)| Lane::new(Duration::from_secs(*seconds)).ok())
+        .collect()
 }
 
 /// Returns the payment timeout of the order of customer `number`, in seconds.
 pub(super) fn timeout_s(number: u32, behaviour: Behaviour) -> u64 {
-    let mut one_per_order = TIMEOUTS_S.iter().flat_map(|&(seconds, orders)| repeat_n(seconds, orders));
+    let mut one_per_order = TIMEOUTS_S
+        .iter()
+        .flat_map(|&(seconds, orders)| repeat_n(seconds, orders));
     // 7 and 20 have no common divisor, so any 20 orders in a row use each entry once, in mixed order.
     let seconds = one_per_order.nth(number as usize * 7 % 20).unwrap_or_default();
-    if behaviour.acts() { seconds.max(TIMEOUT_OF_ACTING_MIN_S) } else { seconds }
+    if behaviour.acts() {
+        seconds.max(TIMEOUT_OF_ACTING_MIN_S)
+    } else {
+        seconds
+    }
 }
 
 /// Returns the behaviour of a customer. The pattern repeats every 30 customers, who form ten groups of three. The
@@ -116,7 +128,10 @@ mod tests {
             assert!(count(wanted) > 0, "{wanted:?}");
         }
         for (seconds, _) in TIMEOUTS_S {
-            assert!((0..60).any(|number| timeout_s(number, behaviour(number)) == seconds), "{seconds} s");
+            assert!(
+                (0..60).any(|number| timeout_s(number, behaviour(number)) == seconds),
+                "{seconds} s"
+            );
         }
     }
 }

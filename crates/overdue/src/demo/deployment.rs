@@ -51,7 +51,9 @@ impl Deployment {
         shop: ShopSettings,
     ) -> Result<Self, Failure> {
         let lane_settings = LaneSettings::of(customer_mix::timeouts());
-        let webhooks = WebhookSettings { webhooks: Some(gateway.endpoints()?) };
+        let webhooks = WebhookSettings {
+            webhooks: Some(gateway.endpoints()?),
+        };
         let topology = webhooks.topology(&lane_settings.lanes())?;
         retry_during_short_outage(|| async { Ok(broker::declare(&topology, server).await?) }).await?;
         // The demo also runs if the virtual host cannot be marked as belonging to this database; the roles then warn.
@@ -60,7 +62,10 @@ impl Deployment {
         let settings = RoleSettings {
             database: args.database.clone(),
             broker: args.broker.clone(),
-            mode: ModeSettings { watch: args.watch, ..ModeSettings::default() },
+            mode: ModeSettings {
+                watch: args.watch,
+                ..ModeSettings::default()
+            },
             tuning,
             gateways,
             shop,
@@ -92,7 +97,12 @@ impl Deployment {
             true => "Customers place orders. The shop's own job closes unpaid ones, and Overdue only watches.",
         });
         let scope = Scope::of(&settings, &lane_settings, &args.management);
-        Ok(Self { roles, shutdown, closing, scope })
+        Ok(Self {
+            roles,
+            shutdown,
+            closing,
+            scope,
+        })
     }
 
     /// Checks the rules of Overdue's database. The roles still run, because the outbox may have the events of the last
@@ -103,7 +113,10 @@ impl Deployment {
 
         loop {
             let audit = store::audit(&client, GRACE).await?;
-            let is_relay_behind = audit.checks.iter().any(|check| check.name == "outbox_sent" && check.violations > 0);
+            let is_relay_behind = audit
+                .checks
+                .iter()
+                .any(|check| check.name == "outbox_sent" && check.violations > 0);
             if !is_relay_behind || started.elapsed() > CATCH_UP_MAX {
                 return Ok(audit);
             }

@@ -65,7 +65,11 @@ impl DemoGateway {
         std::fs::create_dir(&directory)
             .map_err(|error| Failure::settings(format!("cannot create {}: {error}", directory.display())))?;
         let simulator = Simulator::start(0, Keys::in_directory(&directory)?).await?;
-        Ok(Self { simulator, directory, needs })
+        Ok(Self {
+            simulator,
+            directory,
+            needs,
+        })
     }
 
     /// Returns the settings with which the roles use these gateways.
@@ -107,7 +111,11 @@ impl DemoGateway {
 
     /// Returns the states of the trades, by their numbers.
     pub(super) fn trade_states(&self) -> BTreeMap<String, State> {
-        self.ledger().trades().into_iter().map(|(number, trade)| (number, trade.state)).collect()
+        self.ledger()
+            .trades()
+            .into_iter()
+            .map(|(number, trade)| (number, trade.state))
+            .collect()
     }
 
     /// Counts the trades and refunds.

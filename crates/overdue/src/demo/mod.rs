@@ -28,8 +28,10 @@ pub(crate) async fn run(mut args: Args) -> Result<(), Failure> {
     let servers = PrivateServers::temporary(&args.programs).await?;
 
     // The servers are known to run, so a slow response only means that the machine is busy.
-    args.database.set_url(format!("{}&connect_timeout=60", servers.state.database_url()));
-    args.broker.set_url(format!("{}?connection_timeout=60000", servers.state.amqp_url()));
+    args.database
+        .set_url(format!("{}&connect_timeout=60", servers.state.database_url()));
+    args.broker
+        .set_url(format!("{}?connection_timeout=60000", servers.state.amqp_url()));
     args.management.set_url(servers.state.management_url());
 
     let outcome = play(&args).await;
@@ -43,5 +45,9 @@ async fn play(args: &Args) -> Result<(), Failure> {
         None | Some(KnownShop::Mall) => mall::play(args).await?,
     };
     report.lines.iter().for_each(print);
-    if report.faults.is_empty() { Ok(()) } else { Err(Failure::negative(report.faults.join("; "))) }
+    if report.faults.is_empty() {
+        Ok(())
+    } else {
+        Err(Failure::negative(report.faults.join("; ")))
+    }
 }

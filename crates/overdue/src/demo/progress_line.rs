@@ -26,7 +26,13 @@ pub(super) async fn show_progress(counts: impl AsyncFn() -> Result<Counts, Failu
 }
 
 fn line(counts: Counts) -> String {
-    let Counts { pending, paid, cancelled, closed, .. } = counts;
+    let Counts {
+        pending,
+        paid,
+        cancelled,
+        closed,
+        ..
+    } = counts;
     let orders = pending + paid + cancelled + closed;
     format!("{orders} orders: {pending} pending, {paid} paid, {cancelled} cancelled, {closed} closed")
 }
@@ -37,7 +43,13 @@ mod tests {
 
     #[test]
     fn the_progress_of_the_largest_demo_fits_into_a_line() {
-        let counts = Counts { pending: 10_000, paid: 40_000, cancelled: 10_000, closed: 40_000, refunded: 9_999 };
+        let counts = Counts {
+            pending: 10_000,
+            paid: 40_000,
+            cancelled: 10_000,
+            closed: 40_000,
+            refunded: 9_999,
+        };
         assert!(line(counts).len() < 80, "{}", line(counts));
     }
 }

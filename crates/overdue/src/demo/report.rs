@@ -26,7 +26,9 @@ pub(super) fn exceptions(pending: i64, too_late: u32) -> Vec<String> {
         lines.push(format!("{pending:7} still pending"));
     }
     if too_late > 0 {
-        lines.push(format!("{too_late} customers were too late to pay or cancel, because the machine was busy"));
+        lines.push(format!(
+            "{too_late} customers were too late to pay or cancel, because the machine was busy"
+        ));
     }
     lines
 }
@@ -37,23 +39,36 @@ pub(super) fn audit_lines(audit: &Audit) -> Vec<String> {
     if broken.is_empty() {
         return vec![format!("Audit: all {} rules hold", audit.checks.len())];
     }
-    let mut lines =
-        vec![format!("Audit: {} of {} rules are broken; `overdue audit` prints all", broken.len(), audit.checks.len())];
+    let mut lines = vec![format!(
+        "Audit: {} of {} rules are broken; `overdue audit` prints all",
+        broken.len(),
+        audit.checks.len()
+    )];
     lines.extend(broken.iter().take(RULES_MAX).map(|check| {
         let example = check.examples.first().map_or("", String::as_str);
-        format!("  {} (broken by {}, for example {example})", check.rule, check.violations)
+        format!(
+            "  {} (broken by {}, for example {example})",
+            check.rule, check.violations
+        )
     }));
     lines
 }
 
 /// Returns whether the audit has found a fault, and its sentence.
 pub(super) fn audit_fault(audit: &Audit) -> (bool, String) {
-    (!audit.clean, format!("the audit has found {} broken rules", broken(audit).count()))
+    (
+        !audit.clean,
+        format!("the audit has found {} broken rules", broken(audit).count()),
+    )
 }
 
 /// Returns the sentences whose condition is true.
 pub(super) fn found<const N: usize>(faults: [(bool, String); N]) -> Vec<String> {
-    faults.into_iter().filter(|(is_wrong, _)| *is_wrong).map(|(_, fault)| fault).collect()
+    faults
+        .into_iter()
+        .filter(|(is_wrong, _)| *is_wrong)
+        .map(|(_, fault)| fault)
+        .collect()
 }
 
 fn broken(audit: &Audit) -> impl Iterator<Item = &Check> {

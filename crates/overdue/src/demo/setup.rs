@@ -56,7 +56,9 @@ pub(super) fn refuse_other_machine(args: &Args, is_local: bool, address: &str) -
 
 /// Fails if this database watches the orders of a shop, because the demo would end the watch and close them.
 async fn refuse_watch(client: &Client) -> Result<(), Failure> {
-    let watch = store::watch_period(client).await?.filter(|period| period.mode() == Mode::Watching);
+    let watch = store::watch_period(client)
+        .await?
+        .filter(|period| period.mode() == Mode::Watching);
     let has_shop = store::registered_order_location(client).await?.is_some();
     if !watch.is_some_and(|watch| watch.by_command || has_shop) {
         return Ok(());
@@ -80,10 +82,18 @@ async fn refuse_other_processes(client: &Client) -> Result<(), Failure> {
     print("another process of Overdue used this database a moment ago; checking whether it still runs");
     tokio::time::sleep(HEARTBEAT_EVERY + Duration::from_secs(1)).await;
     let is_alive = |process: &ProcessRow| {
-        !before.iter().any(|earlier| earlier.heartbeat.id == process.heartbeat.id && earlier.seen_at == process.seen_at)
+        !before
+            .iter()
+            .any(|earlier| earlier.heartbeat.id == process.heartbeat.id && earlier.seen_at == process.seen_at)
     };
-    let Some(process) = settling().await?.into_iter().find(is_alive) else { return Ok(()) };
-    let (pid, host, roles) = (process.heartbeat.pid, process.heartbeat.host, process.heartbeat.roles.join(", "));
+    let Some(process) = settling().await?.into_iter().find(is_alive) else {
+        return Ok(());
+    };
+    let (pid, host, roles) = (
+        process.heartbeat.pid,
+        process.heartbeat.host,
+        process.heartbeat.roles.join(", "),
+    );
     Err(Failure::settings(format!(
         "process {pid} on {host} runs the roles {roles} on this database, and would settle the demo's orders without \
          its payment gateways: stop it (`kill {pid}`), or use a separate database and virtual host for the demo"

@@ -88,7 +88,9 @@ pub(super) async fn serve(
         tokio::try_join!(line(0), line(1))?;
         let visits = visits.take();
         // A timeout is not an error here, because the report lists whatever is still unsettled as a fault.
-        tokio::time::timeout(SETTLED_WITHIN, wait_until_settled(shop, &visits)).await.unwrap_or(Ok(()))?;
+        tokio::time::timeout(SETTLED_WITHIN, wait_until_settled(shop, &visits))
+            .await
+            .unwrap_or(Ok(()))?;
         show_status("");
         Ok(visits)
     };

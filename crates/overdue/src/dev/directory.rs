@@ -68,7 +68,10 @@ impl DataDirectory {
 
     /// Describes this process to other terminals.
     pub(super) fn describe(&self, ready: Option<Ready>) -> anyhow::Result<()> {
-        let instance = Instance { process: std::process::id(), ready };
+        let instance = Instance {
+            process: std::process::id(),
+            ready,
+        };
         local::write_private(&self.path.join(INSTANCE_FILE), serde_json::to_vec(&instance)?)
     }
 }
@@ -81,7 +84,10 @@ pub(super) async fn wait_until_ready(path: &Path) -> Result<Ready, Failure> {
     loop {
         if is_locked() {
             let instance = read_instance(path).map_err(|error| unusable(path, &error))?;
-            if let Some(Instance { process, ready: Some(ready) }) = instance
+            if let Some(Instance {
+                process,
+                ready: Some(ready),
+            }) = instance
                 && local::is_running(process)
             {
                 return Ok(ready);
@@ -123,16 +129,24 @@ fn read_instance(path: &Path) -> io::Result<Option<Instance>> {
 
 fn already_running(path: &Path) -> Failure {
     let details = match read_instance(path) {
-        Ok(Some(Instance { process, ready: Some(ready) })) => format!(" as process {process}\n\n{}\n", ready.summary),
+        Ok(Some(Instance {
+            process,
+            ready: Some(ready),
+        })) => format!(" as process {process}\n\n{}\n", ready.summary),
         Ok(Some(Instance { process, ready: None })) => format!(" as process {process}, which is starting or stopping"),
         _ => String::new(),
     };
 
-    Failure::settings(format!("`overdue dev` is already running in {}{details}", path.display()))
-        .with_advice("Stop it first, or choose another directory with --data-dir.")
+    Failure::settings(format!(
+        "`overdue dev` is already running in {}{details}",
+        path.display()
+    ))
+    .with_advice("Stop it first, or choose another directory with --data-dir.")
 }
 
 fn unusable(path: &Path, error: &io::Error) -> Failure {
     let path = path.display();
-    Failure::settings(format!("cannot use {path} as data directory: {error}; choose another with --data-dir"))
+    Failure::settings(format!(
+        "cannot use {path} as data directory: {error}; choose another with --data-dir"
+    ))
 }

@@ -40,7 +40,10 @@ async fn start(mut args: Args) -> Result<(), Failure> {
     let servers = PrivateServers::persistent(&directory.path, &programs).await?;
     let outcome = serve(args, &directory, &servers.state, &shutdown).await;
 
-    print(format_args!("Stopping PostgreSQL and RabbitMQ; the data stays in {}", directory.path.display()));
+    print(format_args!(
+        "Stopping PostgreSQL and RabbitMQ; the data stays in {}",
+        directory.path.display()
+    ));
     let _ = directory.describe(None);
     servers.stop().await?;
     outcome
@@ -56,7 +59,9 @@ fn exclude_other_deployment(args: &Args) -> Result<(), Failure> {
     }
 
     // An unreadable directory is reported when it is locked or its servers start.
-    let own = Servers::at(&args.data_dir, Profile::Development).and_then(|servers| servers.state()).unwrap_or(None);
+    let own = Servers::at(&args.data_dir, Profile::Development)
+        .and_then(|servers| servers.state())
+        .unwrap_or(None);
     match args.given.other_server(own.as_ref()) {
         None => Ok(()),
         // An ignored variable could be the one that points the shop file to a copy of its database.
@@ -72,7 +77,9 @@ fn exclude_other_deployment(args: &Args) -> Result<(), Failure> {
 fn complete_settings(args: &mut Args) -> Result<(), Failure> {
     let run::Args { roles, http, lanes, .. } = &mut args.run;
     if args.close && roles.mode.watch {
-        return Err(Failure::settings("--close contradicts --watch (OVERDUE_WATCH): remove one of them"));
+        return Err(Failure::settings(
+            "--close contradicts --watch (OVERDUE_WATCH): remove one of them",
+        ));
     }
 
     roles.mode.watch_first = roles.shop.is_set() && !args.close;
@@ -101,14 +108,21 @@ async fn serve(
         let started = Roles::start(&run.only, &run.roles, &run.http, &run.lanes, None, shutdown).await;
         started.map_err(|failure| failure.with_advice(FRESH_START))
     };
-    let roles = match shutdown.run_until_cancelled(starting).await.unwrap_or_else(|| Err(Failure::stopped())) {
+    let roles = match shutdown
+        .run_until_cancelled(starting)
+        .await
+        .unwrap_or_else(|| Err(Failure::stopped()))
+    {
         Err(failure) if failure.is_stop() => return Ok(()),
         started => started?,
     };
 
     let address = roles.address.context("the HTTP server has no address")?;
     let summary = summary::summary(&args, roles.mode, address, state.ports);
-    directory.describe(Some(Ready { summary: summary.clone(), exports: args.given.exports(state, address) }))?;
+    directory.describe(Some(Ready {
+        summary: summary.clone(),
+        exports: args.given.exports(state, address),
+    }))?;
     print(format_args!("\n{summary}\n\nPress Ctrl-C to stop."));
 
     run::supervise(roles, run, shutdown).await

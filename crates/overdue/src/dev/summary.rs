@@ -16,7 +16,10 @@ const CREATE_AN_ORDER: &str = "overdue stock add tea 10
 pub(super) fn summary(args: &Args, mode: Mode, address: SocketAddr, ports: Ports) -> String {
     let settings = &args.run.roles;
     let (mode, commands) = if mode == Mode::Watching {
-        ("only watches: it changes no order until `overdue go-live`. Timers still fire.", "overdue watch")
+        (
+            "only watches: it changes no order until `overdue go-live`. Timers still fire.",
+            "overdue watch",
+        )
     } else if settings.shop.is_set() {
         ("closes the unpaid orders of your shop.", "overdue doctor")
     } else {

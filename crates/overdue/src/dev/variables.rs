@@ -44,7 +44,10 @@ impl GivenSettings {
     /// Returns a variable that names a server other than those of this data directory.
     pub(super) fn other_server(&self, own: Option<&State>) -> Option<&str> {
         let own_urls: Vec<String> = own.into_iter().flat_map(urls).map(|(_, url)| url).collect();
-        let other = self.values.iter().find(|(name, url)| is_server_url(name) && !own_urls.contains(url));
+        let other = self
+            .values
+            .iter()
+            .find(|(name, url)| is_server_url(name) && !own_urls.contains(url));
         other.map(|(name, _)| name.as_str())
     }
 
@@ -54,7 +57,10 @@ impl GivenSettings {
         values.extend(urls(state).map(|(variable, url)| (variable.to_string(), url)));
         values.insert(env::OVERDUE_LISTEN.to_string(), address.to_string());
 
-        values.iter().map(|(name, value)| format!("export {name}={}\n", shell_quote(value))).collect()
+        values
+            .iter()
+            .map(|(name, value)| format!("export {name}={}\n", shell_quote(value)))
+            .collect()
     }
 }
 
@@ -68,13 +74,20 @@ fn urls(state: &State) -> [(Variable, String); 3] {
 
 /// Returns the variables of `overdue run` that are set in the environment.
 pub(super) fn inherited() -> Vec<String> {
-    run_settings().into_iter().map(|(name, _)| name).filter(|name| std::env::var_os(name).is_some()).collect()
+    run_settings()
+        .into_iter()
+        .map(|(name, _)| name)
+        .filter(|name| std::env::var_os(name).is_some())
+        .collect()
 }
 
 /// Replaces this process by one with the same arguments, but without the inherited variables. Returns only on failure.
 pub(super) fn restart_without_inherited() -> Failure {
     let names = inherited();
-    print_to_stderr(format_args!("note: ignoring the settings of another deployment: {}", names.join(", ")));
+    print_to_stderr(format_args!(
+        "note: ignoring the settings of another deployment: {}",
+        names.join(", ")
+    ));
 
     let (Ok(error) | Err(error)) = std::env::current_exe().map(|program| {
         let mut command = std::process::Command::new(program);
@@ -96,7 +109,10 @@ fn run_settings() -> Vec<(String, Arg)> {
 /// Returns the value of an argument as its variable would have it. Paths become absolute, for use in any folder.
 fn text_of(matches: &ArgMatches, id: &str) -> Option<String> {
     let values: Vec<String> = match matches.try_get_many::<PathBuf>(id) {
-        Ok(paths) => paths?.flat_map(std::path::absolute).map(|path| path.display().to_string()).collect(),
+        Ok(paths) => paths?
+            .flat_map(std::path::absolute)
+            .map(|path| path.display().to_string())
+            .collect(),
         Err(_) => matches.get_raw(id)?.map(|value| value.display().to_string()).collect(),
     };
     Some(values.join(","))

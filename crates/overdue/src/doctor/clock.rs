@@ -74,8 +74,14 @@ mod tests {
             let found = skew(now + time::Duration::seconds(offset_s), now, Duration::ZERO);
             assert_eq!(found.is_some(), is_off, "{offset_s} s");
             let imprecise = skew(now + time::Duration::seconds(offset_s), now, Duration::from_secs(2));
-            assert_eq!(imprecise.is_some(), offset_s > 7, "{offset_s} s, with a query that took four");
-            let is_stopped = found.as_ref().is_some_and(|finding| finding.advice.contains("no order closes"));
+            assert_eq!(
+                imprecise.is_some(),
+                offset_s > 7,
+                "{offset_s} s, with a query that took four"
+            );
+            let is_stopped = found
+                .as_ref()
+                .is_some_and(|finding| finding.advice.contains("no order closes"));
             assert_eq!(is_stopped, offset_s == 3600, "{offset_s} s");
             assert!(found.is_none_or(|finding| finding.problem.contains(&format!("is {offset_s} s off"))));
         }

@@ -58,7 +58,10 @@ pub(super) async fn examine_contents(
 
 /// Escapes the problem, which may quote texts from the database.
 pub(super) fn escaped(finding: Finding) -> Finding {
-    Finding { problem: escape(&finding.problem), ..finding }
+    Finding {
+        problem: escape(&finding.problem),
+        ..finding
+    }
 }
 
 /// Findings about the running processes, their circuit breakers and gateways, the setup of the database, the location
@@ -83,7 +86,11 @@ async fn process_findings(client: &Client, settings: &LocalSettings<'_>) -> Resu
     for (gateway, orders) in store::unserved_gateways(client, &processes).await? {
         let problem = format!("{orders} orders past their deadline wait for it, but no worker has its settings");
         let advice = "set them for the workers again";
-        findings.push(Finding::new(format!("payment gateway {}", escape(&gateway)), problem, advice));
+        findings.push(Finding::new(
+            format!("payment gateway {}", escape(&gateway)),
+            problem,
+            advice,
+        ));
     }
     Ok(findings)
 }
@@ -119,15 +126,30 @@ async fn overdue_work(client: &Client) -> Result<Vec<Finding>, Failure> {
     let mut findings = Vec::new();
     let problem = "are pending although their deadline passed at least a minute ago";
     let advice = "start worker and sweep; if they run, their logs name the orders that they cannot settle";
-    findings.extend(counted("orders", store::orders_past_deadline(client).await?, problem, advice));
+    findings.extend(counted(
+        "orders",
+        store::orders_past_deadline(client).await?,
+        problem,
+        advice,
+    ));
     let problem =
         "are pending ten minutes after their deadline, because their gateway has not reported the state of the payment";
     let advice =
         "`overdue parked list` shows the orders that were parked; the worker's log has the reason why the others wait";
-    findings.extend(counted("orders at a gateway", store::orders_unclear_at_gateway(client).await?, problem, advice));
+    findings.extend(counted(
+        "orders at a gateway",
+        store::orders_unclear_at_gateway(client).await?,
+        problem,
+        advice,
+    ));
     let problem = "are armed although they were due at least a minute ago";
     let advice = "start worker and sweep; if they run, their logs name the timers that they cannot fire";
-    findings.extend(counted("timers", store::timers_past_due(client).await?, problem, advice));
+    findings.extend(counted(
+        "timers",
+        store::timers_past_due(client).await?,
+        problem,
+        advice,
+    ));
     Ok(findings)
 }
 
@@ -136,7 +158,12 @@ async fn stuck_refunds(client: &Client) -> Result<Vec<Finding>, Failure> {
     let advice = "`overdue refunds list --state requested` shows the reasons; after a day each needs an operator";
     let waiting = counted("refunds", store::refunds_waiting(client).await?, problem, advice);
     let advice = "`overdue refunds list --state needs_person` shows the reasons";
-    let blocked = counted("refunds", store::refunds_needing_operator(client).await?, "need an operator", advice);
+    let blocked = counted(
+        "refunds",
+        store::refunds_needing_operator(client).await?,
+        "need an operator",
+        advice,
+    );
     Ok(waiting.into_iter().chain(blocked).collect())
 }
 
@@ -146,17 +173,31 @@ fn counted(object: &str, count: i64, problem: &str, advice: &str) -> Option<Find
 }
 
 async fn stopped_endpoints(client: &Client) -> Result<Vec<Finding>, Failure> {
-    let finding = |StoppedEndpoint { name, stopped_by, reason, .. }: StoppedEndpoint| {
+    let finding = |StoppedEndpoint {
+                       name,
+                       stopped_by,
+                       reason,
+                       ..
+                   }: StoppedEndpoint| {
         let problem = format!("was stopped by {}: {}", escape(&stopped_by), escape(&reason));
         let advice = format!("`overdue webhook resume {name}` resumes the deliveries");
         Finding::new(format!("endpoint {name}"), problem, advice)
     };
-    Ok(StoppedEndpoints::new(client.clone()).all().await?.into_iter().map(finding).collect())
+    Ok(StoppedEndpoints::new(client.clone())
+        .all()
+        .await?
+        .into_iter()
+        .map(finding)
+        .collect())
 }
 
 /// Returns a finding if the sweep cannot list overdue orders, or if no process leads it (`has_leader`).
 async fn sweep(store: &dyn OrderStore, has_leader: bool) -> Result<Option<Finding>, StoreError> {
-    let page = PageRequest { grace: Duration::ZERO, after: None, orders_max: 1 };
+    let page = PageRequest {
+        grace: Duration::ZERO,
+        after: None,
+        orders_max: 1,
+    };
     if store.overdue(&page).await?.is_none() {
         let problem = "is impossible, because this order store cannot list overdue orders";
         let advice = "add such a list to the order store, or monitor the orders past their deadline yourself";
@@ -171,12 +212,26 @@ fn missing_sweep(has_leader: bool) -> Option<Finding> {
 }
 
 async fn parked_messages(client: &Client) -> Result<Vec<Finding>, Failure> {
-    let finding = |ParkedGroup { reason, messages, detail, .. }: ParkedGroup| {
+    let finding = |ParkedGroup {
+                       reason,
+                       messages,
+                       detail,
+                       ..
+                   }: ParkedGroup| {
         let detail = detail.map_or_else(String::new, |detail| format!(" ({})", escape(&detail)));
         let problem = format!("{messages} messages need an operator: {}{detail}", escape(&reason));
-        Finding::new("parked messages", problem, "`overdue parked groups` prints advice for each reason")
+        Finding::new(
+            "parked messages",
+            problem,
+            "`overdue parked groups` prints advice for each reason",
+        )
     };
-    Ok(ParkedTable::new(client.clone()).groups().await?.into_iter().map(finding).collect())
+    Ok(ParkedTable::new(client.clone())
+        .groups()
+        .await?
+        .into_iter()
+        .map(finding)
+        .collect())
 }
 
 async fn gateway_findings(client: &Client, settings: &LocalSettings<'_>) -> Result<Vec<Finding>, Failure> {
@@ -190,7 +245,11 @@ async fn gateway_findings(client: &Client, settings: &LocalSettings<'_>) -> Resu
         let problem =
             format!("{orders} orders past their deadline wait for it, but no process has ever had its settings");
         let advice = "add its settings to the workers, or correct the name of the gateway in the orders' payments";
-        findings.push(Finding::new(format!("payment gateway {}", escape(&gateway)), problem, advice));
+        findings.push(Finding::new(
+            format!("payment gateway {}", escape(&gateway)),
+            problem,
+            advice,
+        ));
     }
     Ok(findings)
 }
@@ -247,14 +306,20 @@ mod tests {
         }
 
         async fn overdue(&self, _: &PageRequest) -> Result<Option<OverduePage>, StoreError> {
-            Ok(self.has_pages.then(|| OverduePage { ids: Vec::new(), next: None }))
+            Ok(self.has_pages.then(|| OverduePage {
+                ids: Vec::new(),
+                next: None,
+            }))
         }
     }
 
     #[tokio::test]
     async fn a_store_that_cannot_be_swept_is_a_finding_and_so_is_a_missing_sweep() {
         let problem = async |has_pages, has_leader| {
-            sweep(&EmptyStore { has_pages }, has_leader).await.unwrap().map(|finding| finding.problem)
+            sweep(&EmptyStore { has_pages }, has_leader)
+                .await
+                .unwrap()
+                .map(|finding| finding.problem)
         };
         assert!(problem(false, true).await.unwrap().contains("cannot list"));
         assert_eq!(problem(true, false).await.unwrap(), "no process sweeps");

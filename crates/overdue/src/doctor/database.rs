@@ -73,12 +73,17 @@ pub(super) async fn examine(
     };
     let examined = examined.await;
 
-    report.merge(Evidence { failed: evidence.failed.into_iter().map(escaped).collect(), ..evidence });
+    report.merge(Evidence {
+        failed: evidence.failed.into_iter().map(escaped).collect(),
+        ..evidence
+    });
     match examined {
         Ok(now) => Ok(Some(now)),
         Err(failure) => {
             let advice = "log in as a user with the role overdue_operator, which may read everything that is checked; if the connection was lost, run the check again";
-            report.findings.push(Finding::new("database", failure.to_string(), advice));
+            report
+                .findings
+                .push(Finding::new("database", failure.to_string(), advice));
             Ok(None)
         }
     }
@@ -94,7 +99,11 @@ fn compare_servers(by_sqlx: &SessionProperties, by_tokio: &SessionProperties) ->
         findings.push(Finding::new("database sessions", problem, advice));
     }
     if by_tokio.in_recovery || by_tokio.read_only {
-        let problem = if by_tokio.in_recovery { "is a standby" } else { "does not accept writes" };
+        let problem = if by_tokio.in_recovery {
+            "is a standby"
+        } else {
+            "does not accept writes"
+        };
         let advice = "name the primary in the URL, or all hosts, so that Overdue finds the one that accepts writes";
         findings.push(Finding::new("database", problem, advice));
     }
@@ -119,7 +128,14 @@ mod tests {
             is_as_set: true,
         };
         assert_eq!(compare_servers(&seen("shop", false), &seen("shop", false)), []);
-        assert!(compare_servers(&seen("shop", false), &seen("stock", false))[0].problem.contains("shop"));
-        assert_eq!(compare_servers(&seen("shop", true), &seen("shop", true))[0].problem, "does not accept writes");
+        assert!(
+            compare_servers(&seen("shop", false), &seen("stock", false))[0]
+                .problem
+                .contains("shop")
+        );
+        assert_eq!(
+            compare_servers(&seen("shop", true), &seen("shop", true))[0].problem,
+            "does not accept writes"
+        );
     }
 }

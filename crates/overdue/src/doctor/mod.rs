@@ -65,10 +65,30 @@ pub(crate) struct Scope {
 impl Scope {
     /// Returns the scope of a running process, for the console and the demo.
     pub(crate) fn of(settings: &RoleSettings, lanes: &LaneSettings, management: &ManagementSettings) -> Self {
-        let RoleSettings { database, broker, webhooks, gateways, shop, reminders, late_payments, retention, .. } =
-            settings.clone();
+        let RoleSettings {
+            database,
+            broker,
+            webhooks,
+            gateways,
+            shop,
+            reminders,
+            late_payments,
+            retention,
+            ..
+        } = settings.clone();
         let (lanes, management) = (lanes.clone(), management.clone());
-        Self { database, broker, lanes, webhooks, management, gateways, shop, reminders, late_payments, retention }
+        Self {
+            database,
+            broker,
+            lanes,
+            webhooks,
+            management,
+            gateways,
+            shop,
+            reminders,
+            late_payments,
+            retention,
+        }
     }
 }
 
@@ -92,11 +112,15 @@ pub(crate) async fn examine(scope: &Scope, needs_broker: bool) -> Result<Diagnos
     report.merge(Accounts::probe(&gateways).boxed().await.1);
     if clock.is_some() {
         let client = servers::client(&scope.database, 1, Purpose::Shop)?;
-        report.notes.extend(notes::of_deployment(&client, scope.late_payments, scope.retention).await);
+        report
+            .notes
+            .extend(notes::of_deployment(&client, scope.late_payments, scope.retention).await);
 
         match payments::examine(&client, &gateways, orders.tables()).boxed().await {
             Ok(evidence) => report.merge(evidence),
-            Err(error) => report.unchecked.push(format!("paid orders: {error}; fix that, then run overdue doctor")),
+            Err(error) => report
+                .unchecked
+                .push(format!("paid orders: {error}; fix that, then run overdue doctor")),
         }
     }
 
@@ -105,12 +129,22 @@ pub(crate) async fn examine(scope: &Scope, needs_broker: bool) -> Result<Diagnos
         OrderLocation::Database => {}
         OrderLocation::ShopService(service) => {
             let reminds = !scope.reminders.remind_before.is_empty();
-            report.findings.extend(shop::examine_service(service, reminds, scope.late_payments.rule().treatment).await);
-            confirm(&mut report, known, "the shop's service responds, and its clock is right");
+            report
+                .findings
+                .extend(shop::examine_service(service, reminds, scope.late_payments.rule().treatment).await);
+            confirm(
+                &mut report,
+                known,
+                "the shop's service responds, and its clock is right",
+            );
         }
         OrderLocation::ShopTables(database, _) => {
             report.findings.extend(shop::examine_database(&**database).await);
-            confirm(&mut report, known, "the shop's database accepts the statements of the shop file");
+            confirm(
+                &mut report,
+                known,
+                "the shop's database accepts the statements of the shop file",
+            );
         }
     }
 
@@ -119,7 +153,9 @@ pub(crate) async fn examine(scope: &Scope, needs_broker: bool) -> Result<Diagnos
         examine_broker(scope, clock, &mut report).boxed().await?;
         confirm(&mut report, known, "RabbitMQ: login, exchanges and queues");
     } else {
-        report.unchecked.push("RabbitMQ: OVERDUE_AMQP_URL is not set for this process".to_owned());
+        report
+            .unchecked
+            .push("RabbitMQ: OVERDUE_AMQP_URL is not set for this process".to_owned());
     }
     Ok(report)
 }
@@ -139,7 +175,9 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
         for statement in &report.verified {
             print_to_stderr(format_args!("verified: {}", escape(statement)));
         }
-        evidence_text::items(&Finding::summarize(&report.findings)).iter().for_each(print);
+        evidence_text::items(&Finding::summarize(&report.findings))
+            .iter()
+            .for_each(print);
         for note in &report.notes {
             print_to_stderr(format_args!("note: {note}"));
         }
@@ -170,7 +208,9 @@ async fn examine_broker(
         Ok(broker) => broker,
         Err(failure) if failure.is_unreachable() => {
             let advice = "check that the broker runs, and that URL, user, password and virtual host are correct";
-            report.findings.push(Finding::new("broker", failure.to_string(), advice));
+            report
+                .findings
+                .push(Finding::new("broker", failure.to_string(), advice));
             return Ok(());
         }
         Err(failure) => return Err(failure),
@@ -179,10 +219,14 @@ async fn examine_broker(
     let topology = scope.webhooks.topology(&scope.lanes.lanes())?;
     if let Ok(Ownership::Foreign(whose)) = ownership(&client, &broker).await {
         let advice = "start no process with these settings";
-        report.findings.push(Finding::new("virtual host", refusal(broker.vhost(), &whose), advice));
+        report
+            .findings
+            .push(Finding::new("virtual host", refusal(broker.vhost(), &whose), advice));
     } else if others_consume(&client, &broker, &topology).await {
         let advice = "if this database is not a copy, start a worker, or find out why the running workers do not reach the database";
-        report.findings.push(Finding::new("virtual host", OTHERS_CONSUME, advice));
+        report
+            .findings
+            .push(Finding::new("virtual host", OTHERS_CONSUME, advice));
     }
     let now = clock.map(|(clock, at)| clock + at.elapsed());
     let verification = broker::diagnose(&topology, &broker, management.as_ref(), now).await?;
@@ -190,7 +234,9 @@ async fn examine_broker(
     report.notes.extend(verification.notes);
     report.unchecked.extend(verification.unchecked);
     let refused = refused_events(&scope.database).await.unwrap_or_default();
-    report.findings.extend(broker::diagnose_events(&broker, management.as_ref(), &refused).await?);
+    report
+        .findings
+        .extend(broker::diagnose_events(&broker, management.as_ref(), &refused).await?);
     Ok(())
 }
 

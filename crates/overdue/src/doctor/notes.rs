@@ -17,7 +17,11 @@ pub(super) async fn of_deployment(
 ) -> Vec<Finding> {
     let mut notes = Vec::new();
     if Mode::of(client).await == Ok(Mode::Watching) {
-        notes.push(Finding::new("deployment", "only watches, and closes no order", "see `overdue watch`"));
+        notes.push(Finding::new(
+            "deployment",
+            "only watches, and closes no order",
+            "see `overdue watch`",
+        ));
     }
     if let Ok((registered, _)) = LatePaymentRule::registered(client).await
         && registered != late_payments.rule()
@@ -29,7 +33,11 @@ pub(super) async fn of_deployment(
     if retention.keep_orders.is_none() && store::keeps_settled_orders(client, MANY_ORDERS).await == Ok(true) {
         let advice =
             "set OVERDUE_KEEP_ORDERS for the sweep; `overdue prune --dry-run --keep-orders 90days` counts first";
-        notes.push(Finding::new("orders", "a million or more are settled, and are kept for ever", advice));
+        notes.push(Finding::new(
+            "orders",
+            "a million or more are settled, and are kept for ever",
+            advice,
+        ));
     }
     notes
 }

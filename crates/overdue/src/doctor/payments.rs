@@ -19,7 +19,9 @@ pub(super) async fn examine(
 
     // During a watch, its report covers the paid orders.
     if !in_use.is_empty() && Mode::of(client).await? == Mode::Closing {
-        evidence = watch::recorded_payments(client, tables, None).await?.evidence(&in_use, "overdue doctor");
+        evidence = watch::recorded_payments(client, tables, None)
+            .await?
+            .evidence(&in_use, "overdue doctor");
     }
 
     // Only a shop file can declare wallet payments, so elsewhere a missing payment is no proof of a fault.
@@ -32,7 +34,11 @@ pub(super) async fn examine(
     let configured = gateways.names();
     for name in in_use.iter().filter(|name| !configured.contains(name)) {
         let advice = "run overdue doctor with the gateway settings of the workers";
-        evidence.not_verified.push(Finding::new(format!("credentials for {name}"), "are not set here", advice));
+        evidence.not_verified.push(Finding::new(
+            format!("credentials for {name}"),
+            "are not set here",
+            advice,
+        ));
     }
     Ok(evidence)
 }

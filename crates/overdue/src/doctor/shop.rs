@@ -48,15 +48,26 @@ pub(super) async fn examine_service(service: &ShopService, reminds: bool, late_p
     let mut findings = Vec::new();
     let advice = "implement it as docs/order-service.md describes";
     if reminds && !described.offers(Feature::Overdue) {
-        findings.push(Finding::new(&object, "lacks the feature `overdue`, so its orders get no reminders", advice));
+        findings.push(Finding::new(
+            &object,
+            "lacks the feature `overdue`, so its orders get no reminders",
+            advice,
+        ));
     }
     if late_payments == LatePayments::Accept && !described.offers(Feature::Revive) {
-        findings.push(Finding::new(&object, "lacks the feature `revive`, so late payments are refunded", advice));
+        findings.push(Finding::new(
+            &object,
+            "lacks the feature `revive`, so late payments are refunded",
+            advice,
+        ));
     }
     let skew = service.skew(&described);
     // The duration of the call is allowed in addition, because the service read its clock at any moment during it.
     if skew.abs() > SKEW_MAX + started.elapsed() {
-        let problem = format!("has a clock that differs from this machine's by {} s", skew.whole_seconds());
+        let problem = format!(
+            "has a clock that differs from this machine's by {} s",
+            skew.whole_seconds()
+        );
         let advice = "synchronize both clocks by NTP, because deadlines are compared with the service's clock";
         findings.push(Finding::new(object, problem, advice));
     }

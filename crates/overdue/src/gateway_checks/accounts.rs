@@ -29,7 +29,9 @@ impl Accounts {
         for ((name, client), response) in clients.into_iter().zip(responses) {
             let account = format!("{name} ({})", client.account());
             let Err(fault) = response else {
-                evidence.verified.push(format!("{account} accepts the credentials for queries"));
+                evidence
+                    .verified
+                    .push(format!("{account} accepts the credentials for queries"));
                 working.0.entry(name).or_default().push(client);
                 continue;
             };
@@ -37,7 +39,10 @@ impl Accounts {
             let (list, advice) = match fault {
                 GatewayFault::RateLimited(_) => (&mut evidence.not_verified, "run this command again later"),
                 GatewayFault::Transient(_) => (&mut evidence.failed, "check its URL, and that this machine reaches it"),
-                _ => (&mut evidence.failed, "compare keys and IDs with the gateway's back office (docs/payments.md)"),
+                _ => (
+                    &mut evidence.failed,
+                    "compare keys and IDs with the gateway's back office (docs/payments.md)",
+                ),
             };
             list.push(Finding::new(
                 format!("payment gateway {account}"),
@@ -64,11 +69,19 @@ impl Accounts {
     /// Returns the payment of a trade, even one that is refunded or under way, from any account at its gateway.
     pub(crate) async fn payment(&self, trade: &connector::Trade) -> Result<Option<Trade>, String> {
         let connector::Trade { gateway, trade_no } = trade;
-        let clients = self.0.get(gateway).ok_or_else(|| format!("{gateway} cannot be queried"))?;
+        let clients = self
+            .0
+            .get(gateway)
+            .ok_or_else(|| format!("{gateway} cannot be queried"))?;
 
         for client in clients.iter().filter(|client| client.check_trade_no(trade_no).is_ok()) {
-            let found = query(&**client, trade_no).await.map_err(|fault| format!("{gateway}: {fault}"))?;
-            let is_paid = matches!(found.trade.state, TradeState::Paid | TradeState::Refunded | TradeState::Authorized);
+            let found = query(&**client, trade_no)
+                .await
+                .map_err(|fault| format!("{gateway}: {fault}"))?;
+            let is_paid = matches!(
+                found.trade.state,
+                TradeState::Paid | TradeState::Refunded | TradeState::Authorized
+            );
             if is_paid || found.phase == Some(Phase::UnderWay) {
                 return Ok(Some(found.trade));
             }

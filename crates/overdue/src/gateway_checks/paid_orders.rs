@@ -23,15 +23,23 @@ pub(crate) async fn verify_paid_orders(
     command: &str,
 ) -> Result<Evidence, ConnectorError> {
     let profile = shop.profile();
-    let mut evidence =
-        Evidence { not_verified: unqueried(profile, accounts, command).into_iter().collect(), ..Evidence::default() };
+    let mut evidence = Evidence {
+        not_verified: unqueried(profile, accounts, command).into_iter().collect(),
+        ..Evidence::default()
+    };
     if !profile.has_trades || accounts.gateways().is_empty() {
         return Ok(evidence);
     }
 
     let ids = shop.newest_paid(ORDERS_MAX).await?;
     let (_, orders) = shop.load(&ids).await?;
-    let mut sample = Sample { profile, accounts, orders: &orders, matches: 0, mismatches: Vec::new() };
+    let mut sample = Sample {
+        profile,
+        accounts,
+        orders: &orders,
+        matches: 0,
+        mismatches: Vec::new(),
+    };
     let (mut tally, mut errors) = (PaymentTally::default(), Vec::new());
 
     for id in &ids {
@@ -47,9 +55,17 @@ pub(crate) async fn verify_paid_orders(
     evidence.merge(tally.evidence(&accounts.gateways(), command));
     evidence.merge(sample.amounts());
     if let Some(error) = errors.first() {
-        let list = if errors.len() == ERRORS_MAX { &mut evidence.failed } else { &mut evidence.not_verified };
+        let list = if errors.len() == ERRORS_MAX {
+            &mut evidence.failed
+        } else {
+            &mut evidence.not_verified
+        };
         let problem = format!("some could not be looked up, such as {error}");
-        list.push(Finding::new("paid orders", problem, format!("fix that, then run {command}")));
+        list.push(Finding::new(
+            "paid orders",
+            problem,
+            format!("fix that, then run {command}"),
+        ));
     }
     Ok(evidence)
 }
@@ -59,17 +75,29 @@ fn unqueried(profile: &Profile, accounts: &Accounts, command: &str) -> Option<Fi
     const RISK: &str = "an order whose payment notification is lost would close";
 
     let (problem, fix) = if !profile.has_trades {
-        (format!("the file has no `trades`, so {RISK}"), "add the key, and configure the gateway")
+        (
+            format!("the file has no `trades`, so {RISK}"),
+            "add the key, and configure the gateway",
+        )
     } else if !profile.unqueried_gateways.is_empty() {
-        let problem =
-            format!("not queried at {}; if that is a real gateway, {RISK}", profile.unqueried_gateways.join(", "));
-        (problem, "remove real gateways from `unqueried_gateways`, and configure them")
+        let problem = format!(
+            "not queried at {}; if that is a real gateway, {RISK}",
+            profile.unqueried_gateways.join(", ")
+        );
+        (
+            problem,
+            "remove real gateways from `unqueried_gateways`, and configure them",
+        )
     } else if accounts.gateways().is_empty() {
         ("no gateway can be queried".to_owned(), "configure the gateway")
     } else {
         return None;
     };
-    Some(Finding::new("payments and amounts", problem, format!("{fix} (docs/payments.md), then run {command}")))
+    Some(Finding::new(
+        "payments and amounts",
+        problem,
+        format!("{fix} (docs/payments.md), then run {command}"),
+    ))
 }
 
 struct Sample<'a> {
@@ -91,8 +119,14 @@ impl Sample<'_> {
             None => return Ok(PaymentLookup::Exempt),
         };
 
-        for trade in order.trades.iter().filter(|trade| !self.profile.unqueried_gateways.contains(&trade.gateway)) {
-            let Some(payment) = self.accounts.payment(trade).await? else { continue };
+        for trade in order
+            .trades
+            .iter()
+            .filter(|trade| !self.profile.unqueried_gateways.contains(&trade.gateway))
+        {
+            let Some(payment) = self.accounts.payment(trade).await? else {
+                continue;
+            };
             let expected = self.expected_amount(order, trade);
 
             match (payment.discrepancy, payment.amount) {
@@ -118,7 +152,10 @@ impl Sample<'_> {
             OrderLookup::Order(other) if other.trades.contains(trade) => Some(other.amount.minor),
             _ => None,
         });
-        Money { minor: shares.fold(0, i64::saturating_add), currency: order.amount.currency.clone() }
+        Money {
+            minor: shares.fold(0, i64::saturating_add),
+            currency: order.amount.currency.clone(),
+        }
     }
 
     /// One mismatch fails, because a price before discounts is wrong only for the orders with a discount.
@@ -132,7 +169,9 @@ impl Sample<'_> {
                           return all orders of a trade; and all application IDs of the shop must be configured";
             evidence.failed.push(Finding::new("payments", problem, advice));
         } else if all > 0 {
-            evidence.verified.push(format!("`amount_minor` and `currency` equal the payments that were found ({all})"));
+            evidence.verified.push(format!(
+                "`amount_minor` and `currency` equal the payments that were found ({all})"
+            ));
         }
         evidence
     }

@@ -31,7 +31,9 @@ async fn look_up(name: &str, client: &dyn PaymentGateway, sample: &[String]) -> 
     for trade_no in sample {
         match client.query(trade_no).await {
             Ok(trade) if trade.state == TradeState::NotFound => {
-                problem = Some(format!("{trade_no} is not found, so it belongs to another account or mode"));
+                problem = Some(format!(
+                    "{trade_no} is not found, so it belongs to another account or mode"
+                ));
             }
             Ok(_) => found += 1,
             Err(GatewayFault::Transient(_) | GatewayFault::RateLimited(_)) => break,
@@ -49,12 +51,20 @@ async fn look_up(name: &str, client: &dyn PaymentGateway, sample: &[String]) -> 
             evidence.failed.push(Finding::new(subject, problem, advice));
         }
         Some(problem) => {
-            evidence.failed.push(Finding::new(subject, problem, "other trades are found, so correct this one"));
+            evidence.failed.push(Finding::new(
+                subject,
+                problem,
+                "other trades are found, so correct this one",
+            ));
         }
-        None if found > 0 => evidence.verified.push(format!("{account} has the recorded trades ({found} queried)")),
+        None if found > 0 => evidence
+            .verified
+            .push(format!("{account} has the recorded trades ({found} queried)")),
         None => {
             let problem = "no open trade was queried, so the shop may use another account or mode";
-            evidence.not_verified.push(Finding::new(subject, problem, "run `overdue gateway check --paid ID`"));
+            evidence
+                .not_verified
+                .push(Finding::new(subject, problem, "run `overdue gateway check --paid ID`"));
         }
     }
     evidence

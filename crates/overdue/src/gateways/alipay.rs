@@ -23,7 +23,10 @@ pub(super) fn client(settings: &AlipaySettings, environment: &Environment) -> Re
     let key_file = required(env::OVERDUE_ALIPAY_PRIVATE_KEY_FILE, &settings.alipay_private_key_file)?;
     let private_key = key_file.private_key()?.clone();
 
-    let certificates = settings.has_certificates().then(|| certificates(settings, &key_file)).transpose()?;
+    let certificates = settings
+        .has_certificates()
+        .then(|| certificates(settings, &key_file))
+        .transpose()?;
     let public_keys = match &settings.alipay_public_key_file {
         Some(path) => public_keys(path, &private_key)?,
         None if certificates.is_some() => Vec::new(),
@@ -35,20 +38,34 @@ pub(super) fn client(settings: &AlipaySettings, environment: &Environment) -> Re
     };
 
     let base_url = service_url(&settings.alipay_base_url, env::OVERDUE_ALIPAY_BASE_URL)?;
-    let account = payment::AlipaySettings { base_url, app_id, private_key, public_keys, certificates };
+    let account = payment::AlipaySettings {
+        base_url,
+        app_id,
+        private_key,
+        public_keys,
+        certificates,
+    };
     Ok(Some(Alipay::new(&account, environment.clone())))
 }
 
 fn required(variable: Variable, path: &Option<PathBuf>) -> Result<CredentialFile, Failure> {
-    let path = path.as_ref().ok_or_else(|| Failure::settings(format!("Alipay needs {variable} as well")))?;
+    let path = path
+        .as_ref()
+        .ok_or_else(|| Failure::settings(format!("Alipay needs {variable} as well")))?;
     CredentialFile::read(variable, path, "")
 }
 
 /// Reads the three files of certificate mode, and checks that each is in its place.
 fn certificates(settings: &AlipaySettings, key_file: &CredentialFile) -> Result<AlipayCertificates, Failure> {
-    let application_file = required(env::OVERDUE_ALIPAY_APP_CERTIFICATE_FILE, &settings.alipay_app_certificate_file)?;
+    let application_file = required(
+        env::OVERDUE_ALIPAY_APP_CERTIFICATE_FILE,
+        &settings.alipay_app_certificate_file,
+    )?;
     let alipay_file = required(env::OVERDUE_ALIPAY_CERTIFICATE_FILE, &settings.alipay_certificate_file)?;
-    let root_file = required(env::OVERDUE_ALIPAY_ROOT_CERTIFICATE_FILE, &settings.alipay_root_certificate_file)?;
+    let root_file = required(
+        env::OVERDUE_ALIPAY_ROOT_CERTIFICATE_FILE,
+        &settings.alipay_root_certificate_file,
+    )?;
 
     let roots = root_file.certificates()?;
     if !roots.iter().any(|certificate| certificate.is_root) {
@@ -63,15 +80,19 @@ fn certificates(settings: &AlipaySettings, key_file: &CredentialFile) -> Result<
         return Err(alipay_file.error("this is a root certificate; use alipayCertPublicKey_RSA2.crt"));
     }
 
-    Ok(AlipayCertificates::new(application_file.certificate_for(key_file)?, alipay, roots))
+    Ok(AlipayCertificates::new(
+        application_file.certificate_for(key_file)?,
+        alipay,
+        roots,
+    ))
 }
 
 fn public_keys(path: &Path, own: &PrivateKey) -> Result<Vec<PublicKey>, Failure> {
     let file = CredentialFile::read(env::OVERDUE_ALIPAY_PUBLIC_KEY_FILE, path, "")?;
     if file.public_keys().is_err() && file.certificates().is_ok() {
-        return Err(
-            file.error(format_args!("this is a certificate; certificate mode uses {CERTIFICATE_SETTINGS} instead"))
-        );
+        return Err(file.error(format_args!(
+            "this is a certificate; certificate mode uses {CERTIFICATE_SETTINGS} instead"
+        )));
     }
 
     let keys = file.public_keys()?;

@@ -27,7 +27,9 @@ impl CredentialFile {
         let label = format!("{variable} ({})", path.display());
         let error = |problem: String| Failure::settings(format!("{label}: {problem}"));
         if path.metadata().is_ok_and(|metadata| metadata.len() > BYTES_MAX) {
-            return Err(error("the file has more than 1 MiB, so it is not a key or certificate".to_owned()));
+            return Err(error(
+                "the file has more than 1 MiB, so it is not a key or certificate".to_owned(),
+            ));
         }
 
         let bytes = text::read_bytes(path).map_err(|cause| error(format!("cannot read the file: {cause}")))?;
@@ -51,7 +53,10 @@ impl CredentialFile {
     /// Returns the certificate of the private key in `key_file`.
     pub(super) fn certificate_for(&self, key_file: &Self) -> Result<&Certificate, Failure> {
         let (certificates, key) = (self.certificates()?, key_file.private_key()?);
-        let Some(certificate) = certificates.iter().find(|certificate| key.matches(&certificate.public_key)) else {
+        let Some(certificate) = certificates
+            .iter()
+            .find(|certificate| key.matches(&certificate.public_key))
+        else {
             return Err(self.error(format_args!(
                 "the certificate of {:?} does not match the private key in {}; use the pair that was issued together",
                 certificates[0].common_name, key_file.label

@@ -37,7 +37,10 @@ fn build(
     settings: &AccountSettings,
     http: &Http,
 ) -> Result<Option<Arc<dyn PaymentGateway>>, Failure> {
-    let Http { environment, call_timeout } = http;
+    let Http {
+        environment,
+        call_timeout,
+    } = http;
 
     Ok(match name {
         GatewayName::None => None,
@@ -59,10 +62,16 @@ pub(crate) fn gateways(settings: &GatewaySettings) -> Result<Gateways, Failure> 
 
 /// Returns the gateways that have settings, for a process in this mode.
 pub(crate) fn gateways_in(mode: Mode, settings: &GatewaySettings) -> Result<Gateways, Failure> {
-    settings.default.map_or(Ok(()), GatewayName::check_as_default).map_err(Failure::settings)?;
+    settings
+        .default
+        .map_or(Ok(()), GatewayName::check_as_default)
+        .map_err(Failure::settings)?;
 
     let call_timeout = settings.calls.gateway_call_timeout.0;
-    let http = Http { environment: Environment::system(call_timeout).map_err(Failure::settings)?, call_timeout };
+    let http = Http {
+        environment: Environment::system(call_timeout).map_err(Failure::settings)?,
+        call_timeout,
+    };
 
     // `present` are the merchant accounts in use. `previous` are accounts that they have replaced, which are still
     // queried about their own open trades.
@@ -78,7 +87,10 @@ pub(crate) fn gateways_in(mode: Mode, settings: &GatewaySettings) -> Result<Gate
             default.as_str()
         )));
     }
-    let calls = worker::GatewaySettings { is_watching: mode == Mode::Watching, ..settings.calls.worker_settings()? };
+    let calls = worker::GatewaySettings {
+        is_watching: mode == Mode::Watching,
+        ..settings.calls.worker_settings()?
+    };
     Ok(Gateways::with_previous(present, previous, calls))
 }
 
@@ -87,10 +99,15 @@ pub(crate) fn gateways_in(mode: Mode, settings: &GatewaySettings) -> Result<Gate
 fn accounts(settings: &AccountSettings, http: &Http) -> Result<Vec<NamedGateway>, Failure> {
     let mut accounts = Vec::new();
     for name in GatewayName::supported() {
-        let Some(gateway) = build(name, settings, http)? else { continue };
+        let Some(gateway) = build(name, settings, http)? else {
+            continue;
+        };
         let (settings, http, files) = (settings.clone(), http.clone(), settings.files());
         let rebuild = move || build(name, &settings, &http).ok().flatten();
-        accounts.push((name.as_str().to_owned(), shared(RenewedGateway::new(gateway, files, rebuild))));
+        accounts.push((
+            name.as_str().to_owned(),
+            shared(RenewedGateway::new(gateway, files, rebuild)),
+        ));
     }
     Ok(accounts)
 }
@@ -112,8 +129,9 @@ pub(crate) async fn agree(
     }
     let registered = store::registered_gateways(client).await?;
     gateways.assign(&registered, &store::table_places(client).await?);
-    let default_without_settings =
-        registered.iter().find(|gateway| gateway.is_default && !gateways.names().contains(&gateway.name));
+    let default_without_settings = registered
+        .iter()
+        .find(|gateway| gateway.is_default && !gateways.names().contains(&gateway.name));
     match default_without_settings {
         Some(gateway) if takes_any_order => Err(Failure::settings(format!(
             "orders without a row in `payments` are paid at {} for all processes, but this process has no settings for \
@@ -127,8 +145,12 @@ pub(crate) async fn agree(
 
 /// Returns the client of a payment service of the shop, or `None` if it has no settings.
 fn signed_http(settings: &HttpGatewaySettings, environment: &Environment) -> Result<Option<SignedHttp>, Failure> {
-    let Some(settings) = signed_http_settings(settings)? else { return Ok(None) };
-    SignedHttp::new(&settings, environment.clone()).map(Some).map_err(Failure::settings)
+    let Some(settings) = signed_http_settings(settings)? else {
+        return Ok(None);
+    };
+    SignedHttp::new(&settings, environment.clone())
+        .map(Some)
+        .map_err(Failure::settings)
 }
 
 /// Returns the settings for a payment service of the shop, or `None` if there are none.

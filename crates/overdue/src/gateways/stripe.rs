@@ -43,7 +43,9 @@ pub(super) fn client(settings: &StripeSettings, environment: &Environment) -> Re
 fn checked(value: &str, variable: Variable, prefixes: &[&str]) -> Result<SecretString, Failure> {
     let value = text::bare(value);
     if !value.bytes().all(|byte| byte.is_ascii_graphic()) {
-        return Err(Failure::settings(format!("{variable} contains spaces or special characters: copy it again")));
+        return Err(Failure::settings(format!(
+            "{variable} contains spaces or special characters: copy it again"
+        )));
     }
     if prefixes.iter().any(|prefix| value.starts_with(prefix)) {
         return Ok(value.into());
@@ -56,5 +58,8 @@ fn checked(value: &str, variable: Variable, prefixes: &[&str]) -> Result<SecretS
         Some("acct") => ", but is an account ID",
         _ => "",
     };
-    Err(Failure::settings(format!("{variable} must begin with {}{found} (docs/stripe.md)", prefixes.join(" or "))))
+    Err(Failure::settings(format!(
+        "{variable} must begin with {}{found} (docs/stripe.md)",
+        prefixes.join(" or ")
+    )))
 }

@@ -49,17 +49,23 @@ pub(super) fn client(
         min_close_age: settings.wechat_min_close_age.0,
         refund_language: settings.refund_language(),
     };
-    WeChatPay::new(account, environment.clone()).map(Some).map_err(Failure::settings)
+    WeChatPay::new(account, environment.clone())
+        .map(Some)
+        .map_err(Failure::settings)
 }
 
 /// Reads the merchant's key and certificate. Either file may hold both, as `apiclient_cert.p12` does.
 fn identity(settings: &WeChatSettings, mchid: &str) -> Result<Option<Identity>, Failure> {
     let read = |variable, path: &Option<PathBuf>| {
-        path.as_ref().map(|path| CredentialFile::read(variable, path, mchid)).transpose()
+        path.as_ref()
+            .map(|path| CredentialFile::read(variable, path, mchid))
+            .transpose()
     };
     let key_file = read(env::OVERDUE_WECHAT_PRIVATE_KEY_FILE, &settings.wechat_private_key_file)?;
-    let certificate_file =
-        read(env::OVERDUE_WECHAT_MERCHANT_CERTIFICATE_FILE, &settings.wechat_merchant_certificate_file)?;
+    let certificate_file = read(
+        env::OVERDUE_WECHAT_MERCHANT_CERTIFICATE_FILE,
+        &settings.wechat_merchant_certificate_file,
+    )?;
 
     let key_file = match (&key_file, &certificate_file) {
         (None, None) => return Ok(None),
@@ -82,7 +88,10 @@ fn identity(settings: &WeChatSettings, mchid: &str) -> Result<Option<Identity>, 
         let problem = format!("the certificate belongs to merchant {common_name}, but OVERDUE_WECHAT_MCHID is {mchid}");
         return Err(certificate_file.as_ref().unwrap_or(key_file).error(problem));
     }
-    Ok(Some(Identity { key, certificate: certificate.cloned() }))
+    Ok(Some(Identity {
+        key,
+        certificate: certificate.cloned(),
+    }))
 }
 
 fn v2_credentials(
@@ -90,10 +99,15 @@ fn v2_credentials(
     identity: Option<&Identity>,
     call_timeout: Duration,
 ) -> Result<Option<V2Credentials>, Failure> {
-    let Some(key) = settings.api_v2_key()? else { return Ok(None) };
+    let Some(key) = settings.api_v2_key()? else {
+        return Ok(None);
+    };
 
     let refund_transport: Option<Arc<dyn Transport>> = match identity {
-        Some(Identity { key, certificate: Some(certificate) }) => {
+        Some(Identity {
+            key,
+            certificate: Some(certificate),
+        }) => {
             let transport = HttpTransport::with_identity(call_timeout, &certificate.identity(key))
                 .map_err(|error| Failure::settings(format!("OVERDUE_WECHAT_MERCHANT_CERTIFICATE_FILE: {error}")))?;
             Some(Arc::new(transport))
@@ -105,7 +119,11 @@ fn v2_credentials(
             None
         }
     };
-    Ok(Some(V2Credentials { key, sign_type: settings.sign_type(), refund_transport }))
+    Ok(Some(V2Credentials {
+        key,
+        sign_type: settings.sign_type(),
+        refund_transport,
+    }))
 }
 
 fn v3_credentials(
@@ -152,7 +170,12 @@ fn v3_credentials(
              shop uses only API v2, set OVERDUE_WECHAT_API_V2_KEY and remove the serial number",
         ));
     }
-    Ok(Some(V3Credentials { serial_no: serial_no(settings, certificate)?, private_key: key, api_v3_key, keys }))
+    Ok(Some(V3Credentials {
+        serial_no: serial_no(settings, certificate)?,
+        private_key: key,
+        api_v3_key,
+        keys,
+    }))
 }
 
 /// Reads WeChat Pay's public key, which newer merchants have instead of platform certificates.
@@ -173,7 +196,8 @@ fn public_key(settings: &WeChatSettings, own: &PrivateKey, mchid: &str) -> Resul
     }
 
     let key = VerificationKey::from_public_key(id, key);
-    key.map(Some).map_err(|error| Failure::settings(format!("OVERDUE_WECHAT_PUBLIC_KEY_ID: {error}")))
+    key.map(Some)
+        .map_err(|error| Failure::settings(format!("OVERDUE_WECHAT_PUBLIC_KEY_ID: {error}")))
 }
 
 /// Returns the serial number of the merchant's certificate. The setting is needed only without the certificate.
@@ -182,7 +206,12 @@ fn serial_no(settings: &WeChatSettings, certificate: Option<Certificate>) -> Res
         return required_id("WeChat Pay", &settings.wechat_serial_no, env::OVERDUE_WECHAT_SERIAL_NO);
     };
 
-    let digits = |serial: &str| text::bare(serial).replace(':', "").trim_start_matches('0').to_ascii_uppercase();
+    let digits = |serial: &str| {
+        text::bare(serial)
+            .replace(':', "")
+            .trim_start_matches('0')
+            .to_ascii_uppercase()
+    };
     match &settings.wechat_serial_no {
         Some(given) if digits(given) != digits(&serial_hex) => Err(Failure::settings(format!(
             "OVERDUE_WECHAT_SERIAL_NO is {given}, but the merchant's certificate has {serial_hex}; remove the setting, \

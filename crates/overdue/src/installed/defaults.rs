@@ -36,9 +36,17 @@ pub(crate) fn apply(invocation: &Invocation) -> Result<(), Failure> {
         return Ok(());
     }
 
-    let restart = |program| std::process::Command::new(program).args(std::env::args_os().skip(1)).envs(defaults).exec();
+    let restart = |program| {
+        std::process::Command::new(program)
+            .args(std::env::args_os().skip(1))
+            .envs(defaults)
+            .exec()
+    };
     let (Ok(error) | Err(error)) = std::env::current_exe().map(restart);
-    Err(Failure::other(format!("cannot apply the settings in {}: {error}", invocation.folder.display())))
+    Err(Failure::other(format!(
+        "cannot apply the settings in {}: {error}",
+        invocation.folder.display()
+    )))
 }
 
 impl Invocation {
@@ -59,11 +67,20 @@ impl Invocation {
                 accepted.push(name.to_owned());
             }
             if matches.value_source(id) == Some(ValueSource::CommandLine) {
-                let values = matches.get_raw(id).into_iter().flatten().map(|value| value.to_string_lossy());
+                let values = matches
+                    .get_raw(id)
+                    .into_iter()
+                    .flatten()
+                    .map(|value| value.to_string_lossy());
                 flags.insert(name.to_owned(), values.collect::<Vec<_>>().join(","));
             }
         }
-        Self { folder: folder.to_owned(), accepted, flags, shop_file: shop_file.map(Path::to_owned) }
+        Self {
+            folder: folder.to_owned(),
+            accepted,
+            flags,
+            shop_file: shop_file.map(Path::to_owned),
+        }
     }
 
     /// Returns the installed settings that apply to this call.
@@ -116,7 +133,11 @@ impl Invocation {
         let is_copy = content(file.clone()).is_some_and(|text| Some(text) == content(file_in(installed)));
         let is_other_file = file.is_some() && file != file_in(installed) && !is_copy;
 
-        let urls = [env::OVERDUE_SHOP_URL, env::OVERDUE_SHOP_DATABASE_URL, env::OVERDUE_SHOP_DATABASE_URL_FILE];
+        let urls = [
+            env::OVERDUE_SHOP_URL,
+            env::OVERDUE_SHOP_DATABASE_URL,
+            env::OVERDUE_SHOP_DATABASE_URL_FILE,
+        ];
         let is_other = |name| given.get(name).is_some_and(|url| installed.get(name) != Some(url));
         is_other_file || urls.iter().any(|url| is_other(url.name))
     }

@@ -34,7 +34,10 @@ impl EnvFile {
             let mut characters = rest[name.len() + 1..].chars();
             if let Err(advice) = file.assign(name.trim_ascii_end(), read_value(&mut characters)) {
                 let number = text::line_at(text, text.len() - rest.len());
-                file.problems.push(format!("systemd cannot use line {number} of {}: {advice}", path.display()));
+                file.problems.push(format!(
+                    "systemd cannot use line {number} of {}: {advice}",
+                    path.display()
+                ));
             }
             rest = characters.as_str().trim_ascii_start();
         }
@@ -42,7 +45,10 @@ impl EnvFile {
     }
 
     fn assign(&mut self, name: &str, value: String) -> Result<(), &'static str> {
-        if [name, &value].iter().any(|text| text.contains(['\0', '\u{feff}', char::REPLACEMENT_CHARACTER])) {
+        if [name, &value]
+            .iter()
+            .any(|text| text.contains(['\0', '\u{feff}', char::REPLACEMENT_CHARACTER]))
+        {
             return Err("save the file as UTF-8 without a byte-order mark");
         }
         if name.is_empty() || !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_') {
@@ -133,10 +139,18 @@ mod tests {
 
     #[test]
     fn unusable_lines_are_reported_without_their_values() {
-        for (text, cause) in [("\nexport A=secret", "line 2"), ("\u{feff}A=secret", "UTF-8"), ("A\0=\0s\0", "UTF-8")] {
+        for (text, cause) in [
+            ("\nexport A=secret", "line 2"),
+            ("\u{feff}A=secret", "UTF-8"),
+            ("A\0=\0s\0", "UTF-8"),
+        ] {
             let file = parse(text);
             assert!(file.variables.is_empty());
-            assert!(file.problems[0].contains(cause) && !file.problems[0].contains("secret"), "{:?}", file.problems);
+            assert!(
+                file.problems[0].contains(cause) && !file.problems[0].contains("secret"),
+                "{:?}",
+                file.problems
+            );
         }
     }
 }

@@ -29,13 +29,21 @@ pub(crate) type Variables = BTreeMap<String, String>;
 pub(crate) fn read(folder: &Path) -> io::Result<EnvFile> {
     let mut settings = EnvFile::read(&folder.join(SETTINGS_FILE))?;
 
-    let urls = [(env::OVERDUE_DATABASE_URL_FILE, DATABASE_URL_FILE), (env::OVERDUE_AMQP_URL_FILE, AMQP_URL_FILE)];
+    let urls = [
+        (env::OVERDUE_DATABASE_URL_FILE, DATABASE_URL_FILE),
+        (env::OVERDUE_AMQP_URL_FILE, AMQP_URL_FILE),
+    ];
     for (variable, file) in urls {
         let path = folder.join(file);
-        let is_set = settings.variables.keys().any(|name| env::is_same_setting(name, variable.name));
+        let is_set = settings
+            .variables
+            .keys()
+            .any(|name| env::is_same_setting(name, variable.name));
 
         if !is_set && File::open(&path).is_ok() {
-            settings.variables.insert(variable.to_string(), path.display().to_string());
+            settings
+                .variables
+                .insert(variable.to_string(), path.display().to_string());
         }
     }
     Ok(settings)

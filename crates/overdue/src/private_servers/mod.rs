@@ -28,8 +28,18 @@ pub(crate) struct PrivateServers {
 impl PrivateServers {
     /// Starts servers whose data stays in this directory.
     pub(crate) async fn persistent(directory: &Path, programs: &Programs) -> Result<Self, Failure> {
-        print(format_args!("Starting PostgreSQL and RabbitMQ in {}", directory.display()));
-        Self::start(Data { directory: directory.to_owned(), temporary: false }, programs).await
+        print(format_args!(
+            "Starting PostgreSQL and RabbitMQ in {}",
+            directory.display()
+        ));
+        Self::start(
+            Data {
+                directory: directory.to_owned(),
+                temporary: false,
+            },
+            programs,
+        )
+        .await
     }
 
     /// Starts servers whose data is deleted when they stop.
@@ -43,7 +53,14 @@ impl PrivateServers {
             .map_err(|error| Failure::other(format!("cannot create {}: {error}; check TMPDIR", directory.display())))?;
 
         print("Starting PostgreSQL and RabbitMQ with temporary data");
-        Self::start(Data { directory, temporary: true }, &programs).await
+        Self::start(
+            Data {
+                directory,
+                temporary: true,
+            },
+            &programs,
+        )
+        .await
     }
 
     async fn start(data: Data, programs: &Programs) -> Result<Self, Failure> {
@@ -56,7 +73,11 @@ impl PrivateServers {
         }
 
         let state = data.servers()?.state()?.context("the data directory was deleted")?;
-        Ok(Self { state, supervisor, data })
+        Ok(Self {
+            state,
+            supervisor,
+            data,
+        })
     }
 
     /// Stops the servers, and waits until they have exited.
@@ -67,16 +88,31 @@ impl PrivateServers {
 
 fn spawn_supervisor(data: &Data, programs: &Programs) -> std::io::Result<Child> {
     let mut command = Command::new(std::env::current_exe()?);
-    command.arg(supervisor::COMMAND).args([&programs.postgres, &programs.rabbitmq, &data.directory]);
+    command
+        .arg(supervisor::COMMAND)
+        .args([&programs.postgres, &programs.rabbitmq, &data.directory]);
     command.args(data.temporary.then_some("--temporary"));
 
     // Ctrl-C must not reach the supervisor, because the roles need the servers to finish their work.
-    command.process_group(0).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()
+    command
+        .process_group(0)
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .spawn()
 }
 
 async fn read_report(supervisor: &mut Child) -> Result<(), Failure> {
-    let output = supervisor.stdout.take().context("the supervisor of the servers has no output")?;
-    let line = BufReader::new(output).lines().next_line().await.ok().flatten().unwrap_or_default();
+    let output = supervisor
+        .stdout
+        .take()
+        .context("the supervisor of the servers has no output")?;
+    let line = BufReader::new(output)
+        .lines()
+        .next_line()
+        .await
+        .ok()
+        .flatten()
+        .unwrap_or_default();
 
     let report: Report = serde_json::from_str(&line).context("the supervisor of the servers has exited")?;
     report.map_err(Failure::other)
@@ -100,7 +136,10 @@ mod tests {
     #[tokio::test]
     async fn temporary_data_is_deleted_if_the_supervisor_fails() {
         let directory = tempfile::tempdir().unwrap();
-        let data = Data { directory: directory.path().to_owned(), temporary: true };
+        let data = Data {
+            directory: directory.path().to_owned(),
+            temporary: true,
+        };
         let supervisor = Command::new("false").spawn().unwrap();
 
         stop(supervisor, &data).await.unwrap();

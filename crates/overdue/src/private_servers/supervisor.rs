@@ -34,7 +34,13 @@ pub(super) struct Data {
     pub(super) temporary: bool,
 }
 
-pub(crate) fn run(Args { postgres, rabbitmq, data }: Args) -> Result<()> {
+pub(crate) fn run(
+    Args {
+        postgres,
+        rabbitmq,
+        data,
+    }: Args,
+) -> Result<()> {
     // `pkill overdue` also signals this process, which must wait until its parent has finished.
     let _ignored = [SignalKind::terminate(), SignalKind::interrupt(), SignalKind::hangup()].map(signal);
 

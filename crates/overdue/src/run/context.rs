@@ -58,15 +58,25 @@ impl<'a> Context<'a> {
         shutdown: &CancellationToken,
     ) -> Result<(Self, Option<Port>), Failure> {
         let lanes = lane_settings.lanes();
-        let mut roles: Vec<Role> =
-            Role::ALL.into_iter().filter(|role| is_wanted(*role, only, settings, http)).collect();
+        let mut roles: Vec<Role> = Role::ALL
+            .into_iter()
+            .filter(|role| is_wanted(*role, only, settings, http))
+            .collect();
         let settles = settles(&roles);
-        let gateways = if settles { gateways_in(Mode::Watching, &settings.gateways)? } else { Gateways::none() };
+        let gateways = if settles {
+            gateways_in(Mode::Watching, &settings.gateways)?
+        } else {
+            Gateways::none()
+        };
         let orders = OrderLocation::of(&settings.shop)?;
         if settles {
             check_late_payments(&orders.registered(), settings.late_payments.rule().treatment)?;
         }
-        let endpoints = if roles.contains(&Role::Webhooks) { endpoints(settings)? } else { Vec::new() };
+        let endpoints = if roles.contains(&Role::Webhooks) {
+            endpoints(settings)?
+        } else {
+            Vec::new()
+        };
         let mut port = Port::bind(http, &roles, listener).await?;
         if let Some(port) = port.as_mut().filter(|_| roles.contains(&Role::Console))
             && let Some(access) = port.console_access(http, only.contains(&Role::Console))?
@@ -78,8 +88,9 @@ impl<'a> Context<'a> {
         }
         let broker_roles: Vec<BrokerRole> = roles.iter().filter_map(broker_role).collect();
         let topology = topology(&lanes, &endpoints).used_by(&broker_roles);
-        let broker =
-            (!broker_roles.is_empty()).then(|| servers::unprobed_broker(&settings.broker, "run")).transpose()?;
+        let broker = (!broker_roles.is_empty())
+            .then(|| servers::unprobed_broker(&settings.broker, "run"))
+            .transpose()?;
         let context = Self {
             roles,
             settings,
@@ -161,5 +172,9 @@ fn endpoints(settings: &RoleSettings) -> Result<Vec<Endpoint>, Failure> {
     let endpoints = settings.webhooks.endpoints()?;
     let needed = "the role webhooks needs --webhooks FILE (OVERDUE_WEBHOOKS) with an endpoint in it; \
                   docs/webhooks.md describes it";
-    if endpoints.is_empty() { Err(Failure::settings(needed)) } else { Ok(endpoints) }
+    if endpoints.is_empty() {
+        Err(Failure::settings(needed))
+    } else {
+        Ok(endpoints)
+    }
 }

@@ -77,7 +77,12 @@ impl HeartbeatWriter {
     }
 
     async fn store(&mut self) {
-        let late = self.source.metrics.worker.as_ref().map_or_else(Lateness::default, WorkerMetrics::take_lateness);
+        let late = self
+            .source
+            .metrics
+            .worker
+            .as_ref()
+            .map_or_else(Lateness::default, WorkerMetrics::take_lateness);
         let beat = self.heartbeat(late.clone());
         match self.processes.record_heartbeat(&beat).await {
             Ok(probes) => {
@@ -107,10 +112,19 @@ impl HeartbeatWriter {
     }
 
     fn heartbeat(&self, lateness: Lateness) -> Heartbeat {
-        let HeartbeatSource { roles, follows_mode, metrics, gateways, endpoints } = &self.source;
+        let HeartbeatSource {
+            roles,
+            follows_mode,
+            metrics,
+            gateways,
+            endpoints,
+        } = &self.source;
         let worker = metrics.worker.as_ref();
         let mut counters = metrics.counters();
-        counters.extend([("steps_left_out", gateways.step_log().left_out()), ("log_lines_dropped", dropped_lines())]);
+        counters.extend([
+            ("steps_left_out", gateways.step_log().left_out()),
+            ("log_lines_dropped", dropped_lines()),
+        ]);
         Heartbeat {
             id: self.id.clone(),
             host: self.host.clone(),
@@ -122,7 +136,10 @@ impl HeartbeatWriter {
             follows_mode: *follows_mode,
             sweep_leader: worker.is_some_and(|worker| worker.sweep_leader.get() > 0),
             held_orders: worker.map_or(0, |worker| worker.held_orders.get()),
-            counters: counters.into_iter().map(|(name, count)| (name.to_owned(), count)).collect(),
+            counters: counters
+                .into_iter()
+                .map(|(name, count)| (name.to_owned(), count))
+                .collect(),
             circuits: gateways.circuits().into_iter().chain(endpoints.circuits()).collect(),
             lateness,
             paid: metrics.paid(),
@@ -133,7 +150,11 @@ impl HeartbeatWriter {
 
     /// Makes an open circuit breaker send a probe now, unless an earlier heartbeat has returned the same request.
     fn probe(&mut self, probe: ProbeRequest) {
-        let ProbeRequest { target, name, requested_at } = probe;
+        let ProbeRequest {
+            target,
+            name,
+            requested_at,
+        } = probe;
         if self.probed.insert((target, name.clone()), requested_at) == Some(requested_at) {
             return;
         }

@@ -42,17 +42,26 @@ pub(super) fn serve(
     metrics: &RoleMetrics,
     vitals: Client,
 ) -> Result<impl Future<Output = ()> + Send + 'static, Failure> {
-    let Pages { orders, console, actions } = pages;
+    let Pages {
+        orders,
+        console,
+        actions,
+    } = pages;
     let (samples, shutdown) = (context.samples.clone(), context.shutdown.clone());
     let mut registry = Registry::with_prefix("overdue");
     metrics.register(&mut registry);
     registry.register_collector(Box::new(samples.clone()));
 
-    let paid_orders = context.runs(Role::Sweep).then(|| PaidOrderMetrics::register(&mut registry));
+    let paid_orders = context
+        .runs(Role::Sweep)
+        .then(|| PaidOrderMetrics::register(&mut registry));
     let paid_orders = paid_orders.filter(|_| !context.gateways.names().is_empty());
     let counting = paid_orders.map(|metrics| metrics.run(vitals.clone(), context.orders.clone()).boxed());
 
-    let probe = context.broker.clone().map(|broker| BrokerProbe::new(broker, context.topology.clone()));
+    let probe = context
+        .broker
+        .clone()
+        .map(|broker| BrokerProbe::new(broker, context.topology.clone()));
     let mut checks = readiness_checks(stores, orders.as_ref());
     let is_broker_checked = context.is_broker_checked.clone();
     checks.push(Box::new(move || {
@@ -68,14 +77,21 @@ pub(super) fn serve(
         };
         readiness = readiness.with_server("shop's database", Box::new(check));
     }
-    let health = Monitoring { readiness: Arc::new(readiness), metrics: Arc::new(Metrics::new(registry)) };
+    let health = Monitoring {
+        readiness: Arc::new(readiness),
+        metrics: Arc::new(Metrics::new(registry)),
+    };
     tracing::info!(address = %port.address, orders = orders.is_some(), "listening");
     let sampler = Sampler {
         pool: servers::pool(&context.settings.database, 1, Purpose::Shop)?,
         client: vitals,
-        management: port.management.zip(context.broker.as_ref().map(|broker| broker.vhost().to_owned())),
+        management: port
+            .management
+            .zip(context.broker.as_ref().map(|broker| broker.vhost().to_owned())),
     };
-    let tidying = orders.as_ref().map(|orders| api::delete_old_responses(orders.pool.clone(), shutdown.clone()));
+    let tidying = orders
+        .as_ref()
+        .map(|orders| api::delete_old_responses(orders.pool.clone(), shutdown.clone()));
     let router = api::router(health, orders, console);
     Ok(async move {
         let (counting, tidying) = (OptionFuture::from(counting), OptionFuture::from(tidying));

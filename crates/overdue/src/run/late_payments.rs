@@ -18,7 +18,9 @@ const COMPARE_EVERY: Duration = Duration::from_secs(5);
 /// Registers the rule of this process. Fails if processes run with another one.
 pub(super) async fn agree(client: &Client, settings: LatePaymentSettings) -> Result<(), Failure> {
     let settles = |process: &ProcessRow| {
-        Role::SETTLING.iter().any(|role| process.heartbeat.roles.iter().any(|name| name == role.name()))
+        Role::SETTLING
+            .iter()
+            .any(|role| process.heartbeat.roles.iter().any(|name| name == role.name()))
     };
     let differs = || async { Ok(LatePaymentRule::registered(client).await?.0 != settings.rule()) };
     let other = conflicting_process(client, SILENT_AFTER, settles, differs).await?;
@@ -44,7 +46,11 @@ pub(super) async fn follow(
     shutdown: CancellationToken,
 ) -> Result<(), Failure> {
     let mut known = settings.rule();
-    while shutdown.run_until_cancelled(tokio::time::sleep(COMPARE_EVERY)).await.is_some() {
+    while shutdown
+        .run_until_cancelled(tokio::time::sleep(COMPARE_EVERY))
+        .await
+        .is_some()
+    {
         // Errors are ignored here, because other tasks report a database that does not respond.
         match shutdown.run_until_cancelled(LatePaymentRule::registered(&client)).await {
             Some(Ok((rule, RuleOrigin::Process))) if rule != known => {

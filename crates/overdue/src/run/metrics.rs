@@ -71,8 +71,14 @@ impl RoleMetrics {
 
     /// Returns one line for the log about all that relay and worker have done since the start.
     pub(super) fn summary(&self) -> String {
-        let watching = self.is_watching.then(|| "only watching, so no order was changed".to_owned());
-        let parts = [watching, self.relay.as_ref().map(relay_line), self.worker.as_ref().map(worker_line)];
+        let watching = self
+            .is_watching
+            .then(|| "only watching, so no order was changed".to_owned());
+        let parts = [
+            watching,
+            self.relay.as_ref().map(relay_line),
+            self.worker.as_ref().map(worker_line),
+        ];
         parts.into_iter().flatten().collect::<Vec<String>>().join("; ")
     }
 }
@@ -101,8 +107,11 @@ fn worker_line(worker: &WorkerMetrics) -> String {
         worker.waits.get(),
         worker.close_lateness_max().as_millis()
     );
-    let (rescued, stuck, passive) =
-        (worker.rescued.get(), worker.sweep_stuck_orders.get(), worker.passively_settled.get());
+    let (rescued, stuck, passive) = (
+        worker.rescued.get(),
+        worker.sweep_stuck_orders.get(),
+        worker.passively_settled.get(),
+    );
     if rescued + passive > 0 || stuck > 0 {
         line += &format!("; {rescued} rescued by the sweep, {stuck} stuck, {passive} settled when read");
     }

@@ -59,7 +59,10 @@ pub(crate) const REPORT_EVERY: Duration = Duration::from_secs(10);
 pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     log_panics();
     for variable in env::ignored() {
-        tracing::warn!(variable, "this variable has no effect; docs/operations.md lists the supported ones");
+        tracing::warn!(
+            variable,
+            "this variable has no effect; docs/operations.md lists the supported ones"
+        );
     }
     args.roles.check()?;
     let shutdown = CancellationToken::new();
@@ -90,7 +93,15 @@ pub(crate) async fn supervise(mut roles: Roles, args: &Args, shutdown: &Cancella
             return finished;
         }
 
-        roles = match Box::pin(Roles::start(&args.only, &args.roles, &args.http, &args.lanes, listener, shutdown)).await
+        roles = match Box::pin(Roles::start(
+            &args.only,
+            &args.roles,
+            &args.http,
+            &args.lanes,
+            listener,
+            shutdown,
+        ))
+        .await
         {
             Err(failure) if failure.is_stop() => return Ok(()),
             started => started?,

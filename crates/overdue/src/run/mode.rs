@@ -33,11 +33,17 @@ pub(super) struct ProcessMode {
 
 impl ProcessMode {
     /// Mode until the database has been read. No role starts with it.
-    pub(super) const UNDECIDED: Self = Self { mode: Mode::Watching, has_flag: true, watch: None };
+    pub(super) const UNDECIDED: Self = Self {
+        mode: Mode::Watching,
+        has_flag: true,
+        watch: None,
+    };
 
     /// Chooses the mode of a starting process, and starts a watch if its settings require one. It ends none.
     pub(super) async fn choose(client: &Client, settings: ModeSettings, settles: bool) -> Result<Self, Failure> {
-        let by_command = store::watch_period(client).await?.is_some_and(|period| period.by_command);
+        let by_command = store::watch_period(client)
+            .await?
+            .is_some_and(|period| period.by_command);
         let starts_watch = settings.watch || (settings.watch_first && !by_command);
 
         if starts_watch {
@@ -58,7 +64,11 @@ impl ProcessMode {
                 "watching: no order is changed, but timers still fire; `overdue watch` reports what would happen"
             );
         }
-        Ok(Self { mode, has_flag: settings.watch, watch: period.map(|period| period.number) })
+        Ok(Self {
+            mode,
+            has_flag: settings.watch,
+            watch: period.map(|period| period.number),
+        })
     }
 
     /// Returns true if the process watches only as long as the deployment does.
@@ -69,9 +79,15 @@ impl ProcessMode {
     /// Cancels `roles` when the stored mode changes, so that they start again in the new one. Fails instead if this
     /// process may not follow.
     pub(super) async fn follow(self, client: Client, roles: CancellationToken) -> Result<(), Failure> {
-        while roles.run_until_cancelled(tokio::time::sleep(COMPARE_EVERY)).await.is_some() {
+        while roles
+            .run_until_cancelled(tokio::time::sleep(COMPARE_EVERY))
+            .await
+            .is_some()
+        {
             // Errors are ignored here, because other tasks report a database that does not respond.
-            let Some(Ok(period)) = roles.run_until_cancelled(store::watch_period(&client)).await else { continue };
+            let Some(Ok(period)) = roles.run_until_cancelled(store::watch_period(&client)).await else {
+                continue;
+            };
             let stored = period.as_ref().map_or(Mode::Closing, WatchPeriod::mode);
             let by_command = period.as_ref().is_some_and(|period| period.by_command);
 
@@ -110,7 +126,10 @@ pub(super) async fn enter(client: &Client, mode: Mode) -> Result<(), Failure> {
         if store::switch_mode(client, mode, SILENT_AFTER).await?
             && let Some(period) = store::watch_period(client).await?.filter(|_| mode == Mode::Closing)
         {
-            let (at_once, held) = (period.closed_at_once.unwrap_or_default(), period.held.unwrap_or_default());
+            let (at_once, held) = (
+                period.closed_at_once.unwrap_or_default(),
+                period.held.unwrap_or_default(),
+            );
             tracing::warn!(
                 "switching from watching to closing: {at_once} orders were due in the last hour and close at once; \
                  {held} are older and wait for your decision"
@@ -122,7 +141,9 @@ pub(super) async fn enter(client: &Client, mode: Mode) -> Result<(), Failure> {
 
 /// Returns true if the stored mode differs, and a starting process may change it.
 async fn needs_switch(client: &Client, mode: Mode) -> Result<bool, StoreError> {
-    let watch = store::watch_period(client).await?.filter(|period| period.mode() == Mode::Watching);
+    let watch = store::watch_period(client)
+        .await?
+        .filter(|period| period.mode() == Mode::Watching);
 
     Ok(match mode {
         Mode::Watching => watch.is_none(),

@@ -32,7 +32,11 @@ impl Port {
         open: Option<Listener>,
     ) -> Result<Option<Self>, Failure> {
         let Some(address) = settings.listen else {
-            return match roles.iter().find(|role| matches!(role, Role::Api | Role::Console)).map(|role| role.name()) {
+            return match roles
+                .iter()
+                .find(|role| matches!(role, Role::Api | Role::Console))
+                .map(|role| role.name())
+            {
                 None => Ok(None),
                 Some(role) => Err(Failure::settings(format!(
                     "the role {role} needs --listen ADDRESS:PORT (OVERDUE_LISTEN), for example 127.0.0.1:8080"
@@ -60,7 +64,14 @@ impl Port {
                 _ => Failure::settings(sentence),
             }
         })?;
-        Ok(Some(Self { listener, address, token, management, read_database, console: None }))
+        Ok(Some(Self {
+            listener,
+            address,
+            token,
+            management,
+            read_database,
+            console: None,
+        }))
     }
 
     /// Returns the rules for access to the console. `None` means that it is not served, because no users are configured

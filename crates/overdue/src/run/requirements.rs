@@ -52,7 +52,12 @@ pub(super) async fn check_servers(
     if let Some(broker) = context.broker.clone() {
         reason.send_replace("the process is starting, and the broker has not responded yet".to_owned());
         let (topology, is_worker) = (context.topology.clone(), context.runs(Role::Worker));
-        let requirements = BrokerRequirements { broker, topology, database: database.clone(), is_worker };
+        let requirements = BrokerRequirements {
+            broker,
+            topology,
+            database: database.clone(),
+            is_worker,
+        };
         unchecked = (!requirements.are_met_soon(shutdown).await?).then_some(requirements);
     }
     // Entering the mode `Closing` ends a watch for the whole deployment. It comes last, so that a process that fails
@@ -71,7 +76,10 @@ async fn connect(context: &Context<'_>) -> Result<(SqlxPool, ProcessMode), Failu
     let relay_pool = servers::migrated_pool(&settings.database, Relay::CONNECTIONS, Purpose::Relay).await?;
 
     let client = servers::single_client(&settings.database)?;
-    Ok((relay_pool, ProcessMode::choose(&client, settings.mode, context.settles()).await?))
+    Ok((
+        relay_pool,
+        ProcessMode::choose(&client, settings.mode, context.settles()).await?,
+    ))
 }
 
 /// Checks that the database has the columns, and that this process agrees with the others on the location of orders,
@@ -90,7 +98,10 @@ async fn check_database(context: &Context<'_>) -> Result<(), Failure> {
         late_payments::agree(&client, settings.late_payments).await?;
     }
     if !context.endpoints.is_empty() {
-        let urls = context.endpoints.iter().map(|endpoint| (endpoint.name.as_str(), endpoint.url.as_str()));
+        let urls = context
+            .endpoints
+            .iter()
+            .map(|endpoint| (endpoint.name.as_str(), endpoint.url.as_str()));
         register_services(&client, ServiceKind::Webhook, &urls.collect::<Vec<_>>()).await?;
     }
     Ok(())
@@ -113,11 +124,21 @@ impl BrokerRequirements {
     /// Checks the broker.
     pub(super) async fn check(&self) -> Result<(), Failure> {
         let checked = tokio::time::timeout(CHECK_MAX, self.check_all()).await;
-        checked.unwrap_or_else(|_| Err(Failure::outage(format!("the broker at {} hangs", self.broker.address()))))
+        checked.unwrap_or_else(|_| {
+            Err(Failure::outage(format!(
+                "the broker at {} hangs",
+                self.broker.address()
+            )))
+        })
     }
 
     async fn check_all(&self) -> Result<(), Failure> {
-        let Self { broker, topology, database, is_worker } = self;
+        let Self {
+            broker,
+            topology,
+            database,
+            is_worker,
+        } = self;
         broker.probe().await?;
         let client = servers::single_client(database)?;
         let owner = ownership::not_foreign(&client, broker).await?;

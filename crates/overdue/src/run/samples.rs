@@ -89,8 +89,16 @@ impl Sampler {
         let refunds = in_time(store::refunds_needing_operator(&self.client)).await;
         let parked = in_time(store::parked_messages(&self.client)).await;
         vec![
-            ("orders_past_deadline", "Pending orders whose deadline passed at least a minute ago", orders),
-            ("timers_past_due", "Armed timers that were due at least a minute ago", timers),
+            (
+                "orders_past_deadline",
+                "Pending orders whose deadline passed at least a minute ago",
+                orders,
+            ),
+            (
+                "timers_past_due",
+                "Armed timers that were due at least a minute ago",
+                timers,
+            ),
             ("refunds_needing_person", "Refunds that need an operator", refunds),
             ("parked_messages", "Parked messages that need an operator", parked),
         ]
@@ -126,21 +134,34 @@ impl Collector for Samples {
         for (name, probe) in &self.pools {
             let PoolState { open, idle, max, .. } = probe();
             for (state, count) in [("used", open.saturating_sub(idle)), ("idle", idle), ("max", max)] {
-                pools.push((vec![("pool", (*name).to_owned()), ("state", state.to_owned())], count as f64));
+                pools.push((
+                    vec![("pool", (*name).to_owned()), ("state", state.to_owned())],
+                    count as f64,
+                ));
             }
         }
         let help = "Database connections: used, idle, and the maximum";
         page.gauges("database_pool_connections", help, &pools)?;
-        self.latest.lock().unwrap_or_else(PoisonError::into_inner).encode(&mut page)
+        self.latest
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .encode(&mut page)
     }
 }
 
 impl Latest {
     fn encode(&self, page: &mut Page<'_>) -> fmt::Result {
-        page.counter("sample_failures", "Queries for metrics that a server did not answer", self.failures)?;
+        page.counter(
+            "sample_failures",
+            "Queries for metrics that a server did not answer",
+            self.failures,
+        )?;
         if let Some(backlog) = self.backlog {
             let kind = |name: &str| vec![("kind", name.to_owned())];
-            let rows = [(kind("timeout"), backlog.timeouts as f64), (kind("event"), backlog.events as f64)];
+            let rows = [
+                (kind("timeout"), backlog.timeouts as f64),
+                (kind("event"), backlog.events as f64),
+            ];
             page.gauges("outbox_rows", "Outbox rows that are not sent yet", &rows)?;
             let help = "Age of the oldest row in the outbox";
             page.gauge("outbox_oldest_age_seconds", help, backlog.oldest_age_s)?;
@@ -150,7 +171,10 @@ impl Latest {
         }
         if let Some(clock) = &self.shop_clock {
             let help = "Time by which new orders in the shop's table are consistently too old; negative: too young";
-            let zone = vec![("fitting_time_zone", clock.fitting_zone.clone().unwrap_or_else(|| "none".to_owned()))];
+            let zone = vec![(
+                "fitting_time_zone",
+                clock.fitting_zone.clone().unwrap_or_else(|| "none".to_owned()),
+            )];
             let offset = clock.offset().unwrap_or_default().as_seconds_f64();
             page.gauges("shop_time_offset_seconds", help, &[(zone, offset)])?;
         }
@@ -158,9 +182,16 @@ impl Latest {
             return Ok(());
         }
         let of = |value: fn(&QueueState) -> u64| -> Vec<(Labels, f64)> {
-            self.queues.iter().map(|queue| (vec![("queue", queue.name.clone())], value(queue) as f64)).collect()
+            self.queues
+                .iter()
+                .map(|queue| (vec![("queue", queue.name.clone())], value(queue) as f64))
+                .collect()
         };
-        page.gauges("queue_messages", "Messages in a queue", &of(|queue| queue.messages.unwrap_or(0)))?;
+        page.gauges(
+            "queue_messages",
+            "Messages in a queue",
+            &of(|queue| queue.messages.unwrap_or(0)),
+        )?;
         let help = "Expired messages whose dead-lettering is not confirmed: all messages of the queue, less ready and \
                     unacked ones";
         page.gauges("queue_letters_held", help, &of(QueueState::held))?;

@@ -25,7 +25,10 @@ pub(super) async fn retry_during_outage<T, F: Future<Output = Result<T, Failure>
     report: impl Fn(&Failure),
 ) -> Result<T, Failure> {
     let attempts = retry_for(Duration::MAX, connect, report);
-    shutdown.run_until_cancelled(attempts).await.unwrap_or_else(|| Err(Failure::stopped()))
+    shutdown
+        .run_until_cancelled(attempts)
+        .await
+        .unwrap_or_else(|| Err(Failure::stopped()))
 }
 
 /// Like [`retry_during_outage`], but returns the last error after a minute, because a user is waiting at a terminal.

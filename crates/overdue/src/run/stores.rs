@@ -58,20 +58,35 @@ fn new_timers(context: &Context<'_>, timers: Timers) -> SharedTimers {
 
 /// Returns the number of connections that worker and sweep need at the same time.
 fn worker_connections(context: &Context<'_>) -> usize {
-    let PipelineSettings { pipelines, gateway_pipelines, timer_pipelines, .. } = context.settings.pipelines();
+    let PipelineSettings {
+        pipelines,
+        gateway_pipelines,
+        timer_pipelines,
+        ..
+    } = context.settings.pipelines();
     // Each shard has at least one pipeline of each kind, and one more for foreign publishers.
     let shards = context.lanes.shards().count();
-    let pipelines: usize =
-        [pipelines, gateway_pipelines, timer_pipelines].map(|count| count.max(shards) + shards).iter().sum();
+    let pipelines: usize = [pipelines, gateway_pipelines, timer_pipelines]
+        .map(|count| count.max(shards) + shards)
+        .iter()
+        .sum();
     // The search for orders in the shop's tables runs three loops (`remote/src/search`), each with one connection.
-    let search = if matches!(context.orders, OrderLocation::ShopTables(..)) { 3 } else { 0 };
+    let search = if matches!(context.orders, OrderLocation::ShopTables(..)) {
+        3
+    } else {
+        0
+    };
     // During a watch, two loops need one connection each (`watch/src/follower.rs`): one lists the pending orders, and
     // the other reloads overdue ones.
     let watch = if context.mode() == Mode::Watching { 2 } else { 0 };
     // Besides its pipelines, the worker needs three connections: for refunds, parked messages and commands. The sweep
     // needs two: one for its rounds, and one for the queries to gateways that run at the same time.
     let needs = [(Role::Worker, pipelines + 3), (Role::Sweep, 2 + search + watch)];
-    needs.iter().filter(|(role, _)| context.runs(*role)).map(|(_, count)| count).sum()
+    needs
+        .iter()
+        .filter(|(role, _)| context.runs(*role))
+        .map(|(_, count)| count)
+        .sum()
 }
 
 /// Returns a pool of connections for settling orders, and adds it to the metrics under `name`.

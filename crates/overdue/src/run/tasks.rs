@@ -14,8 +14,18 @@ pub(super) struct Tasks {
 }
 
 impl Tasks {
-    pub(super) fn new(Context { is_broker_checked, shutdown, .. }: &Context<'_>) -> Self {
-        Self { running: JoinSet::new(), is_broker_checked: is_broker_checked.clone(), shutdown: shutdown.clone() }
+    pub(super) fn new(
+        Context {
+            is_broker_checked,
+            shutdown,
+            ..
+        }: &Context<'_>,
+    ) -> Self {
+        Self {
+            running: JoinSet::new(),
+            is_broker_checked: is_broker_checked.clone(),
+            shutdown: shutdown.clone(),
+        }
     }
 
     /// Spawns a task that ends when the process is to stop. Its failure ends the process.

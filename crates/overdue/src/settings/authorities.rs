@@ -17,9 +17,15 @@ impl AuthoritySettings {
     /// Makes this process trust the certificate authorities in `--ca-file`. Certificates in the file that cannot be
     /// used are skipped, and the reason for each is returned.
     pub(crate) fn install(&self) -> Result<Vec<String>, Failure> {
-        let Some(file) = &self.ca_file else { return Ok(Vec::new()) };
-        let unusable =
-            |reason| Failure::settings(format!("--ca-file (OVERDUE_CA_FILE): cannot use {}: {reason}", file.display()));
+        let Some(file) = &self.ca_file else {
+            return Ok(Vec::new());
+        };
+        let unusable = |reason| {
+            Failure::settings(format!(
+                "--ca-file (OVERDUE_CA_FILE): cannot use {}: {reason}",
+                file.display()
+            ))
+        };
         let authorities = Authorities::read(file).map_err(unusable)?;
         let ignored = authorities.unusable().to_vec();
         authorities.install();

@@ -35,7 +35,11 @@ pub(crate) fn parse_command_line<T: CommandFactory + FromArgMatches>() -> Comman
 /// Parses settings from these flags and the defaults alone, without the variables.
 pub(crate) fn parse_flags<T: Args>(flags: Vec<OsString>) -> Result<T, Error> {
     let command = T::augment_args(Command::new("settings").no_binary_name(true));
-    T::from_arg_matches(&command.mut_args(|argument| argument.env(Resettable::Reset)).try_get_matches_from(flags)?)
+    T::from_arg_matches(
+        &command
+            .mut_args(|argument| argument.env(Resettable::Reset))
+            .try_get_matches_from(flags)?,
+    )
 }
 
 /// Parses settings from these variables instead of those of the process.
@@ -46,7 +50,11 @@ pub(crate) fn from_variables<T: Args>(variables: &BTreeMap<String, String>) -> R
     let (mut flags, mut sources) = (Vec::new(), Vec::new());
     for argument in command.get_arguments() {
         if let Some((name, value)) = env::name_of(argument).and_then(|name| variables.get_key_value(name)) {
-            let value = if argument.is_hide_env_values_set() { value.clone() } else { trimmed(argument, value) };
+            let value = if argument.is_hide_env_values_set() {
+                value.clone()
+            } else {
+                trimmed(argument, value)
+            };
             flags.push(format!("--{}={value}", argument.get_long().unwrap_or_default()).into());
             sources.push((argument.to_string(), name.clone()));
         }
@@ -57,7 +65,12 @@ pub(crate) fn from_variables<T: Args>(variables: &BTreeMap<String, String>) -> R
 
 /// Returns the text of an error without clap's prefix.
 fn message_of(error: &Error) -> String {
-    error.render().to_string().trim_start_matches("error: ").trim_end().to_owned()
+    error
+        .render()
+        .to_string()
+        .trim_start_matches("error: ")
+        .trim_end()
+        .to_owned()
 }
 
 /// Returns the settings that apply without flags and variables.
@@ -69,10 +82,13 @@ pub(crate) fn defaults<T: Args>() -> Result<T, Failure> {
 /// arguments for `--log-format`, because clap has rejected them. `variable` is the value of `OVERDUE_LOG_FORMAT`.
 fn wants_json(arguments: &[OsString], variable: Option<OsString>) -> bool {
     let texts: Vec<_> = arguments.iter().map(|argument| argument.to_string_lossy()).collect();
-    let flag = texts.iter().enumerate().find_map(|(position, text)| match text.strip_prefix("--log-format")? {
-        "" => texts.get(position + 1).map(|value| value.as_ref()),
-        value => value.strip_prefix('='),
-    });
+    let flag = texts
+        .iter()
+        .enumerate()
+        .find_map(|(position, text)| match text.strip_prefix("--log-format")? {
+            "" => texts.get(position + 1).map(|value| value.as_ref()),
+            value => value.strip_prefix('='),
+        });
     let variable = variable.unwrap_or_default();
     flag.unwrap_or(bare(&variable.to_string_lossy())) == "json"
 }
@@ -97,7 +113,12 @@ fn parse<T: CommandFactory + FromArgMatches>(arguments: &[OsString]) -> Result<C
     let matches = command.try_get_matches_from_mut(arguments);
     let parsed = matches.and_then(|matches| {
         let exposed_flags = exposed_flags(&command, &matches);
-        Ok(CommandLine { settings: T::from_arg_matches(&matches)?, exposed_flags, definition: original, matches })
+        Ok(CommandLine {
+            settings: T::from_arg_matches(&matches)?,
+            exposed_flags,
+            definition: original,
+            matches,
+        })
     });
     parsed.map_err(|error| with_variable(error, &from_variables))
 }
@@ -129,7 +150,9 @@ fn exposed_flags(command: &Command, matches: &ArgMatches) -> Vec<String> {
 /// environment.
 fn with_trimmed_variables(command: Command, variable: &dyn Fn(&OsStr) -> Option<OsString>) -> Command {
     let command = command.mut_args(|argument| {
-        let Some(value) = argument.get_env().and_then(variable) else { return argument };
+        let Some(value) = argument.get_env().and_then(variable) else {
+            return argument;
+        };
         let text = value.to_string_lossy();
         let trimmed = trimmed(&argument, &text);
 
@@ -151,7 +174,11 @@ fn with_trimmed_variables(command: Command, variable: &dyn Fn(&OsStr) -> Option<
 /// Removes line ends, blanks and quotes around a value, and around each entry of a list.
 fn trimmed(argument: &Arg, text: &str) -> String {
     match argument.get_value_delimiter() {
-        Some(delimiter) => bare(text).split(delimiter).map(bare).collect::<Vec<_>>().join(&delimiter.to_string()),
+        Some(delimiter) => bare(text)
+            .split(delimiter)
+            .map(bare)
+            .collect::<Vec<_>>()
+            .join(&delimiter.to_string()),
         None => bare(text).to_owned(),
     }
 }
@@ -161,14 +188,20 @@ fn trimmed(argument: &Arg, text: &str) -> String {
 fn arguments_from_variables(command: &Command, arguments: &[OsString]) -> Vec<(String, String)> {
     let is_on_command_line = |argument: &Arg| {
         let flag = |text: &OsString| text.to_string_lossy().split('=').next().map(str::to_owned);
-        argument.get_long().is_some_and(|long| arguments.iter().any(|text| flag(text) == Some(format!("--{long}"))))
+        argument
+            .get_long()
+            .is_some_and(|long| arguments.iter().any(|text| flag(text) == Some(format!("--{long}"))))
     };
     let from_variable = |argument: &Arg| {
         let name = argument.get_env().filter(|name| var_os(name).is_some())?;
         (!is_on_command_line(argument)).then(|| (argument.to_string(), name.to_string_lossy().into_owned()))
     };
     let mut found: Vec<(String, String)> = command.get_arguments().filter_map(from_variable).collect();
-    found.extend(command.get_subcommands().flat_map(|command| arguments_from_variables(command, arguments)));
+    found.extend(
+        command
+            .get_subcommands()
+            .flat_map(|command| arguments_from_variables(command, arguments)),
+    );
     found
 }
 
@@ -182,7 +215,9 @@ fn with_variable(mut error: Error, from_variables: &[(String, String)]) -> Error
         let shown = format!("{scheme}://…@{host}");
         error.insert(ContextKind::InvalidValue, ContextValue::String(shown));
     }
-    let Some(ContextValue::String(argument)) = error.get(ContextKind::InvalidArg) else { return error };
+    let Some(ContextValue::String(argument)) = error.get(ContextKind::InvalidArg) else {
+        return error;
+    };
     if let Some((_, variable)) = from_variables.iter().find(|(spelling, _)| spelling == argument) {
         let tip: StyledStr = format!("the value comes from the variable {variable}").into();
         error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip]));
@@ -203,13 +238,16 @@ mod tests {
             Some((argument.get_id().to_string(), name.to_string_lossy().into_owned()))
         };
         let own: Vec<_> = command.get_arguments().filter_map(of).collect();
-        own.into_iter().chain(command.get_subcommands().flat_map(variables)).collect()
+        own.into_iter()
+            .chain(command.get_subcommands().flat_map(variables))
+            .collect()
     }
 
     fn default_of(command: &Command, id: &str) -> Option<OsString> {
         let own = command.get_arguments().find(|argument| argument.get_id() == id);
         let value = |argument: &Arg| Some(argument.get_default_values().first()?.to_os_string());
-        own.and_then(value).or_else(|| command.get_subcommands().find_map(|command| default_of(command, id)))
+        own.and_then(value)
+            .or_else(|| command.get_subcommands().find_map(|command| default_of(command, id)))
     }
 
     #[test]
@@ -223,7 +261,10 @@ mod tests {
     #[test]
     fn the_format_of_errors_is_known_from_arguments_that_cannot_be_parsed() {
         let wants = |arguments: &[&str], variable: Option<&str>| {
-            wants_json(&arguments.iter().map(OsString::from).collect::<Vec<_>>(), variable.map(OsString::from))
+            wants_json(
+                &arguments.iter().map(OsString::from).collect::<Vec<_>>(),
+                variable.map(OsString::from),
+            )
         };
         assert!(wants(&["overdue", "run", "--wrong"], Some(" \"json\"\n")));
         assert!(wants(&["overdue", "--log-format", "json", "ru"], None) && wants(&["--log-format=json"], Some("text")));
@@ -241,16 +282,22 @@ mod tests {
         let error =
             Cli::command().try_get_matches_from(["overdue", "run", "--shop-url", "http://shop:secret@shop:19x"]);
         let error = with_variable(error.unwrap_err(), &[]).to_string();
-        assert!(error.contains("http://…@shop:19x") && !error.contains("secret"), "{error}");
+        assert!(
+            error.contains("http://…@shop:19x") && !error.contains("secret"),
+            "{error}"
+        );
     }
 
     #[test]
     fn blanks_quotes_and_line_ends_around_values_are_removed_in_every_variable() {
         let all = variables(&Cli::command());
         assert!(all.len() > 40, "{all:?}");
-        for (text, bare) in
-            [("value\n", "value"), (" value ", "value"), ("\"value\"", "value"), ("'value'\r\n", "value")]
-        {
+        for (text, bare) in [
+            ("value\n", "value"),
+            (" value ", "value"),
+            ("\"value\"", "value"),
+            ("'value'\r\n", "value"),
+        ] {
             let command = with_trimmed_variables(Cli::command(), &|_| Some(text.into()));
             for (id, name) in &all {
                 assert_eq!(default_of(&command, id), Some(bare.into()), "{name}={text:?}");

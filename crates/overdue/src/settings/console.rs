@@ -32,14 +32,24 @@ impl ConsoleSettings {
 
 /// Parses `HEADER=ADDRESS,...`: the header in which a proxy names the authenticated user, and the proxy's addresses.
 fn trusted_proxy(text: &str) -> Result<TrustedProxy, String> {
-    let (header, addresses) =
-        text.split_once('=').ok_or("use the form HEADER=ADDRESS,..., such as X-Forwarded-User=10.0.0.5")?;
-    let header = header.trim().parse().map_err(|_| format!("{header:?} is not a valid header name"))?;
+    let (header, addresses) = text
+        .split_once('=')
+        .ok_or("use the form HEADER=ADDRESS,..., such as X-Forwarded-User=10.0.0.5")?;
+    let header = header
+        .trim()
+        .parse()
+        .map_err(|_| format!("{header:?} is not a valid header name"))?;
     let address = |text: &str| {
-        let address: IpAddr = text.trim().parse().map_err(|_| format!("{text:?} is not an IP address"))?;
+        let address: IpAddr = text
+            .trim()
+            .parse()
+            .map_err(|_| format!("{text:?} is not an IP address"))?;
         Ok(address.to_canonical())
     };
-    Ok(TrustedProxy { header, addresses: addresses.split(',').map(address).collect::<Result<_, String>>()? })
+    Ok(TrustedProxy {
+        header,
+        addresses: addresses.split(',').map(address).collect::<Result<_, String>>()?,
+    })
 }
 
 #[cfg(test)]
@@ -50,8 +60,18 @@ mod tests {
     fn a_trusted_proxy_is_a_header_and_addresses() {
         let both = trusted_proxy("X-Forwarded-User=10.0.0.5, ::ffff:10.0.0.6").unwrap();
         assert_eq!(both.header, "x-forwarded-user");
-        assert_eq!(both.addresses, ["10.0.0.5".parse::<IpAddr>().unwrap(), "10.0.0.6".parse().unwrap()]);
-        for bad in ["X-User", "=10.0.0.5", "X User=10.0.0.5", "X-User=", "X-User=10.0.0.0/8", "X-User=proxy.local"] {
+        assert_eq!(
+            both.addresses,
+            ["10.0.0.5".parse::<IpAddr>().unwrap(), "10.0.0.6".parse().unwrap()]
+        );
+        for bad in [
+            "X-User",
+            "=10.0.0.5",
+            "X User=10.0.0.5",
+            "X-User=",
+            "X-User=10.0.0.0/8",
+            "X-User=proxy.local",
+        ] {
             assert!(trusted_proxy(bad).is_err(), "{bad}");
         }
     }

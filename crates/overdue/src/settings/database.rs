@@ -32,11 +32,18 @@ impl DatabaseSettings {
 
     /// Returns these settings with a statement timeout of `limit` at most.
     pub(crate) fn within(&self, limit: Duration) -> Self {
-        Self { statement_timeout: HumanDuration(self.statement_timeout.0.min(limit)), ..self.clone() }
+        Self {
+            statement_timeout: HumanDuration(self.statement_timeout.0.min(limit)),
+            ..self.clone()
+        }
     }
 
     pub(crate) fn pool(&self, connections_max: usize, purpose: Purpose) -> PoolSettings {
-        PoolSettings { connections_max, statement_timeout: self.statement_timeout.0, purpose }
+        PoolSettings {
+            connections_max,
+            statement_timeout: self.statement_timeout.0,
+            purpose,
+        }
     }
 
     /// Returns true if the settings name a database.

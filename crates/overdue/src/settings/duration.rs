@@ -23,17 +23,26 @@ impl FromStr for HumanDuration {
 }
 
 pub(crate) fn duration(text: &str) -> Result<HumanDuration, String> {
-    text.parse().map_err(|error: humantime::DurationError| error.to_string())
+    text.parse()
+        .map_err(|error: humantime::DurationError| error.to_string())
 }
 
 pub(crate) fn positive(text: &str) -> Result<HumanDuration, String> {
     let duration = duration(text)?;
-    if duration.0 < Duration::from_millis(1) { Err("must be at least a millisecond".to_owned()) } else { Ok(duration) }
+    if duration.0 < Duration::from_millis(1) {
+        Err("must be at least a millisecond".to_owned())
+    } else {
+        Ok(duration)
+    }
 }
 
 pub(crate) fn up_to_a_day(text: &str) -> Result<HumanDuration, String> {
     let duration = duration(text)?;
-    if duration.0 > Duration::from_hours(24) { Err("must not exceed a day".to_owned()) } else { Ok(duration) }
+    if duration.0 > Duration::from_hours(24) {
+        Err("must not exceed a day".to_owned())
+    } else {
+        Ok(duration)
+    }
 }
 
 pub(crate) fn positive_up_to_a_day(text: &str) -> Result<HumanDuration, String> {

@@ -294,7 +294,9 @@ const IGNORED: [&str; 20] = [
 
 /// Returns the variables that are set but have no effect.
 pub(crate) fn ignored() -> impl Iterator<Item = &'static str> {
-    IGNORED.into_iter().filter(|name| std::env::var_os(name).is_some_and(|value| !value.is_empty()))
+    IGNORED
+        .into_iter()
+        .filter(|name| std::env::var_os(name).is_some_and(|value| !value.is_empty()))
 }
 
 /// Returns the variables of this process that are set.
@@ -305,7 +307,11 @@ pub(crate) fn current() -> BTreeMap<String, String> {
 
 /// Returns false for an empty value or a pair of quotes. Blanks count as set, so that an error names the variable.
 pub(crate) fn is_set(value: &str) -> bool {
-    if value.trim().is_empty() { !value.is_empty() } else { !text::bare(value).is_empty() }
+    if value.trim().is_empty() {
+        !value.is_empty()
+    } else {
+        !text::bare(value).is_empty()
+    }
 }
 
 /// Returns true for equal names, and for those of a secret and of its file.
@@ -337,7 +343,8 @@ pub(crate) trait ArgExt {
 
 impl ArgExt for Arg {
     fn variable(self, variable: Variable) -> Self {
-        self.env(variable.name).help(variable.comment.trim_start().trim_end_matches('.'))
+        self.env(variable.name)
+            .help(variable.comment.trim_start().trim_end_matches('.'))
     }
 }
 

@@ -192,11 +192,16 @@ fn api_key(
     file: &Option<PathBuf>,
     variables @ [name, _]: [Variable; 2],
 ) -> Result<Option<SecretString>, Failure> {
-    let Some(key) = value_or_file(value, file, variables)? else { return Ok(None) };
+    let Some(key) = value_or_file(value, file, variables)? else {
+        return Ok(None);
+    };
 
     match text::bare(key.expose_secret()) {
         key if key.len() == 32 => Ok(Some(key.into())),
-        key => Err(Failure::settings(format!("{name} has {} bytes, and must have 32 bytes", key.len()))),
+        key => Err(Failure::settings(format!(
+            "{name} has {} bytes, and must have 32 bytes",
+            key.len()
+        ))),
     }
 }
 
@@ -211,23 +216,36 @@ impl AlipaySettings {
     }
 
     fn certificate_files(&self) -> impl Iterator<Item = &PathBuf> {
-        let files =
-            [&self.alipay_app_certificate_file, &self.alipay_certificate_file, &self.alipay_root_certificate_file];
+        let files = [
+            &self.alipay_app_certificate_file,
+            &self.alipay_certificate_file,
+            &self.alipay_root_certificate_file,
+        ];
         files.into_iter().flatten()
     }
 
     fn files(&self) -> impl Iterator<Item = &PathBuf> {
-        self.alipay_private_key_file.iter().chain(&self.alipay_public_key_file).chain(self.certificate_files())
+        self.alipay_private_key_file
+            .iter()
+            .chain(&self.alipay_public_key_file)
+            .chain(self.certificate_files())
     }
 }
 
 impl StripeSettings {
     pub(crate) fn key(&self) -> Result<Option<SecretString>, Failure> {
-        value_or_file(&self.stripe_key, &self.stripe_key_file, [env::OVERDUE_STRIPE_KEY, env::OVERDUE_STRIPE_KEY_FILE])
+        value_or_file(
+            &self.stripe_key,
+            &self.stripe_key_file,
+            [env::OVERDUE_STRIPE_KEY, env::OVERDUE_STRIPE_KEY_FILE],
+        )
     }
 
     pub(crate) fn webhook_secret(&self) -> Result<Option<SecretString>, Failure> {
-        let variables = [env::OVERDUE_STRIPE_WEBHOOK_SECRET, env::OVERDUE_STRIPE_WEBHOOK_SECRET_FILE];
+        let variables = [
+            env::OVERDUE_STRIPE_WEBHOOK_SECRET,
+            env::OVERDUE_STRIPE_WEBHOOK_SECRET_FILE,
+        ];
         value_or_file(&self.stripe_webhook_secret, &self.stripe_webhook_secret_file, variables)
     }
 
@@ -243,17 +261,38 @@ impl HttpGatewaySettings {
     }
 
     pub(crate) fn old_secret(&self) -> Result<Option<SecretString>, Failure> {
-        let variables = [env::OVERDUE_HTTP_GATEWAY_OLD_SECRET, env::OVERDUE_HTTP_GATEWAY_OLD_SECRET_FILE];
-        value_or_file(&self.http_gateway_old_secret, &self.http_gateway_old_secret_file, variables)
+        let variables = [
+            env::OVERDUE_HTTP_GATEWAY_OLD_SECRET,
+            env::OVERDUE_HTTP_GATEWAY_OLD_SECRET_FILE,
+        ];
+        value_or_file(
+            &self.http_gateway_old_secret,
+            &self.http_gateway_old_secret_file,
+            variables,
+        )
     }
 }
 
 impl AccountSettings {
     /// Returns the files that hold keys and secrets.
     pub(crate) fn files(&self) -> Vec<PathBuf> {
-        let Self { wechat, alipay, stripe, http } = self;
-        let secrets = http.http_gateway_secret_file.iter().chain(&http.http_gateway_old_secret_file);
-        wechat.files().chain(alipay.files()).chain(stripe.files()).chain(secrets).cloned().collect()
+        let Self {
+            wechat,
+            alipay,
+            stripe,
+            http,
+        } = self;
+        let secrets = http
+            .http_gateway_secret_file
+            .iter()
+            .chain(&http.http_gateway_old_secret_file);
+        wechat
+            .files()
+            .chain(alipay.files())
+            .chain(stripe.files())
+            .chain(secrets)
+            .cloned()
+            .collect()
     }
 }
 

@@ -108,5 +108,9 @@ fn calls_per_second_max() -> u32 {
 /// long.
 pub(super) fn call_timeout(text: &str) -> Result<HumanDuration, String> {
     let duration = positive(text)?;
-    if duration.0 > Duration::from_mins(1) { Err("must not exceed a minute".to_owned()) } else { Ok(duration) }
+    if duration.0 > Duration::from_mins(1) {
+        Err("must not exceed a minute".to_owned())
+    } else {
+        Ok(duration)
+    }
 }

@@ -46,7 +46,12 @@ impl HttpSettings {
 
     /// Returns settings that serve HTTP without a token, at this address or at another port if that one is in use.
     pub(crate) fn preferring(address: SocketAddr, management: ManagementSettings) -> Self {
-        Self { listen: Some(address), allows_other_port: true, management, ..Self::default() }
+        Self {
+            listen: Some(address),
+            allows_other_port: true,
+            management,
+            ..Self::default()
+        }
     }
 
     pub(crate) fn token(&self) -> Result<Option<Token>, Failure> {
@@ -60,13 +65,16 @@ impl HttpSettings {
     pub(crate) fn read_database(&self) -> Result<Option<DatabaseUrl>, Failure> {
         let variables = [env::OVERDUE_READ_DATABASE_URL, env::OVERDUE_READ_DATABASE_URL_FILE];
         let url = value_or_file(&self.read_database_url, &self.read_database_url_file, variables)?.map(bare_url);
-        url.map(|url| Ok(DatabaseUrl::parse(&url)?.kept_in(self.read_database_url_file.clone()))).transpose()
+        url.map(|url| Ok(DatabaseUrl::parse(&url)?.kept_in(self.read_database_url_file.clone())))
+            .transpose()
     }
 }
 
 /// Parses the address at which HTTP is served. `localhost` means 127.0.0.1.
 pub(crate) fn address(text: &str) -> Result<SocketAddr, String> {
-    let text = text.strip_prefix("localhost:").map_or_else(|| text.to_owned(), |port| format!("127.0.0.1:{port}"));
+    let text = text
+        .strip_prefix("localhost:")
+        .map_or_else(|| text.to_owned(), |port| format!("127.0.0.1:{port}"));
     let advice = "write an IP address and a port, such as 127.0.0.1:8080, or 0.0.0.0:8080 for all addresses";
     text.parse().map_err(|_| advice.to_owned())
 }

@@ -30,7 +30,10 @@ impl LaneSettings {
     /// Returns settings with these payment timeouts and one shard.
     pub(crate) fn of(payment_timeouts: Vec<Lane>) -> Self {
         let payment_timeouts = payment_timeouts.into_iter().map(PaymentTimeout::Lane).collect();
-        Self { payment_timeouts, shards: Shards::ONE }
+        Self {
+            payment_timeouts,
+            shards: Shards::ONE,
+        }
     }
 
     pub(crate) fn lanes(&self) -> Lanes {
@@ -41,14 +44,21 @@ impl LaneSettings {
         let timeouts: Vec<Lane> = self.payment_timeouts.iter().filter_map(lane).collect();
         let lanes = Lanes::standard(&timeouts).sharded(self.shards);
         let few: Vec<Lane> = lanes.foreign().collect();
-        if self.payment_timeouts.contains(&PaymentTimeout::FewLanes) { lanes.with_ours(few) } else { lanes }
+        if self.payment_timeouts.contains(&PaymentTimeout::FewLanes) {
+            lanes.with_ours(few)
+        } else {
+            lanes
+        }
     }
 }
 
 fn timeout(text: &str) -> Result<PaymentTimeout, String> {
     match text {
         "few" => Ok(PaymentTimeout::FewLanes),
-        _ => text.parse().map(PaymentTimeout::Lane).map_err(|error: order::BadLane| error.to_string()),
+        _ => text
+            .parse()
+            .map(PaymentTimeout::Lane)
+            .map_err(|error: order::BadLane| error.to_string()),
     }
 }
 
@@ -65,7 +75,11 @@ mod tests {
     fn few_leaves_out_the_lanes_that_only_overdue_uses() {
         let lanes = |texts: &[&str]| {
             let payment_timeouts = texts.iter().map(|text| timeout(text).unwrap()).collect();
-            LaneSettings { payment_timeouts, shards: Shards::ONE }.lanes()
+            LaneSettings {
+                payment_timeouts,
+                shards: Shards::ONE,
+            }
+            .lanes()
         };
         let (few, all) = (lanes(&["few", "45m"]), lanes(&["45m"]));
         assert!(few.foreign().eq(all.foreign()), "services publish to the same lanes");

@@ -20,18 +20,30 @@ pub(crate) struct LatePaymentSettings {
 
 impl LatePaymentSettings {
     pub(crate) fn of(rule: LatePaymentRule) -> Self {
-        Self { late_payments: rule.treatment, late_payments_within: HumanDuration(rule.within) }
+        Self {
+            late_payments: rule.treatment,
+            late_payments_within: HumanDuration(rule.within),
+        }
     }
 
     pub(crate) fn rule(self) -> LatePaymentRule {
-        LatePaymentRule { treatment: self.late_payments, within: self.late_payments_within.0 }
+        LatePaymentRule {
+            treatment: self.late_payments,
+            within: self.late_payments_within.0,
+        }
     }
 }
 
 impl std::fmt::Display for LatePaymentSettings {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let (treatment, within) = (self.late_payments, self.late_payments_within.to_string().replace(' ', ""));
-        write!(f, "OVERDUE_LATE_PAYMENTS={treatment} OVERDUE_LATE_PAYMENTS_WITHIN={within}")
+        let (treatment, within) = (
+            self.late_payments,
+            self.late_payments_within.to_string().replace(' ', ""),
+        );
+        write!(
+            f,
+            "OVERDUE_LATE_PAYMENTS={treatment} OVERDUE_LATE_PAYMENTS_WITHIN={within}"
+        )
     }
 }
 
@@ -42,5 +54,8 @@ pub(crate) fn grace(text: &str) -> Result<HumanDuration, String> {
     if time > Duration::from_hours(24 * 366) {
         return Err("must not exceed a year, after which gateways do not refund".to_owned());
     }
-    Ok(HumanDuration(Duration::new(time.as_secs(), time.subsec_millis() * 1_000_000)))
+    Ok(HumanDuration(Duration::new(
+        time.as_secs(),
+        time.subsec_millis() * 1_000_000,
+    )))
 }

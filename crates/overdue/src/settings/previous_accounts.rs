@@ -75,12 +75,22 @@ mod tests {
     #[test]
     fn previous_accounts_have_settings_of_their_own() {
         let command = PreviousAccounts::augment_args(AccountSettings::augment_args(Command::new("test")));
-        let given = ["test", "--wechat-mchid", "new", "--previous-wechat-mchid=old", "--previous-alipay-app-id", "1,2"];
+        let given = [
+            "test",
+            "--wechat-mchid",
+            "new",
+            "--previous-wechat-mchid=old",
+            "--previous-alipay-app-id",
+            "1,2",
+        ];
         let matches = command.try_get_matches_from(given).unwrap();
         let PreviousAccounts(previous) = PreviousAccounts::from_arg_matches(&matches).unwrap();
         let present = AccountSettings::from_arg_matches(&matches).unwrap();
         assert_eq!(previous.wechat.wechat_mchid.as_deref(), Some("old"));
         assert_eq!(previous.alipay.alipay_app_id.as_deref(), Some("1,2"));
-        assert_eq!((present.wechat.wechat_mchid.as_deref(), present.alipay.alipay_app_id), (Some("new"), None));
+        assert_eq!(
+            (present.wechat.wechat_mchid.as_deref(), present.alipay.alipay_app_id),
+            (Some("new"), None)
+        );
     }
 }

@@ -19,6 +19,8 @@ pub(crate) struct ProgramSettings {
 impl ProgramSettings {
     /// Finds the programs for a data directory. The error for a missing server has the command that installs it.
     pub(crate) fn find(&self, directory: &Path) -> Result<Programs, Failure> {
-        Search::new(directory, self.pg_bin.clone(), self.rabbitmq_bin.clone()).programs().map_err(Failure::settings)
+        Search::new(directory, self.pg_bin.clone(), self.rabbitmq_bin.clone())
+            .programs()
+            .map_err(Failure::settings)
     }
 }

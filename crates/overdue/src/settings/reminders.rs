@@ -22,7 +22,9 @@ impl ReminderSettings {
 
 fn reminder_time(text: &str) -> Result<HumanDuration, String> {
     let time = duration(text)?;
-    ReminderTimes::new([time.0]).map(|_| time).map_err(|error| error.to_string())
+    ReminderTimes::new([time.0])
+        .map(|_| time)
+        .map_err(|error| error.to_string())
 }
 
 /// Parses the reminder times of a single order: `none`, or durations separated by commas.
@@ -30,7 +32,10 @@ pub(crate) fn reminder_times(text: &str) -> Result<ReminderTimes, String> {
     if text.trim().eq_ignore_ascii_case("none") {
         return Ok(ReminderTimes::default());
     }
-    let times = text.split(',').map(|part| duration(part).map(|time| time.0)).collect::<Result<Vec<_>, _>>();
+    let times = text
+        .split(',')
+        .map(|part| duration(part).map(|time| time.0))
+        .collect::<Result<Vec<_>, _>>();
     let times = times.map_err(|error| format!("{error}; write `none`, or times such as `1h,10m`"))?;
     ReminderTimes::new(times).map_err(|error| error.to_string())
 }

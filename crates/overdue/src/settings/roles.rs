@@ -62,8 +62,14 @@ pub(crate) enum Role {
 
 impl Role {
     /// Every role, in the order in which a process starts them.
-    pub(crate) const ALL: [Self; 6] =
-        [Self::Relay, Self::Webhooks, Self::Worker, Self::Sweep, Self::Api, Self::Console];
+    pub(crate) const ALL: [Self; 6] = [
+        Self::Relay,
+        Self::Webhooks,
+        Self::Worker,
+        Self::Sweep,
+        Self::Api,
+        Self::Console,
+    ];
 
     /// The roles that settle orders.
     pub(crate) const SETTLING: [Self; 3] = [Self::Worker, Self::Sweep, Self::Api];
@@ -112,7 +118,10 @@ pub(crate) struct Tuning {
 impl RoleSettings {
     /// Checks the settings that depend on each other.
     pub(crate) fn check(&self) -> Result<(), Failure> {
-        let (lease, confirm) = (HumanDuration(self.relay().lease), HumanDuration(self.broker.confirm_timeout()));
+        let (lease, confirm) = (
+            HumanDuration(self.relay().lease),
+            HumanDuration(self.broker.confirm_timeout()),
+        );
         if lease.0 <= confirm.0 {
             return Err(Failure::settings(format!(
                 "--claim-lease ({lease}) must be longer than --confirm-timeout ({confirm}), otherwise two relays \
@@ -145,7 +154,9 @@ impl RoleSettings {
         let (tuning, defaults) = (&self.tuning, PipelineSettings::default());
         PipelineSettings {
             pipelines: tuning.pipelines.into(),
-            batch_orders_max: tuning.batch_orders_max.map_or(defaults.batch_orders_max, |orders| orders as usize),
+            batch_orders_max: tuning
+                .batch_orders_max
+                .map_or(defaults.batch_orders_max, |orders| orders as usize),
             prefetch_messages: tuning.prefetch_messages.unwrap_or(defaults.prefetch_messages),
             confirm_timeout: self.broker.confirm_timeout(),
             window: tuning.coalesce_window.0,
@@ -154,9 +165,18 @@ impl RoleSettings {
     }
 
     pub(crate) fn sweep(&self) -> SweepSettings {
-        let Tuning { sweep_every, sweep_grace, .. } = self.tuning;
+        let Tuning {
+            sweep_every,
+            sweep_grace,
+            ..
+        } = self.tuning;
         let keep_timers = self.timers.keep_timers.0;
-        SweepSettings { every: sweep_every.0, grace: sweep_grace.0, keep_timers, ..SweepSettings::default() }
+        SweepSettings {
+            every: sweep_every.0,
+            grace: sweep_grace.0,
+            keep_timers,
+            ..SweepSettings::default()
+        }
     }
 }
 
@@ -166,5 +186,9 @@ fn default_pipelines() -> u16 {
 
 fn event_source(text: &str) -> Result<String, String> {
     let is_valid = !text.is_empty() && text.len() <= 200 && text.bytes().all(|byte| byte.is_ascii_graphic());
-    if is_valid { Ok(text.to_owned()) } else { Err("must have 1 to 200 visible ASCII characters".to_owned()) }
+    if is_valid {
+        Ok(text.to_owned())
+    } else {
+        Err("must have 1 to 200 visible ASCII characters".to_owned())
+    }
 }

@@ -23,9 +23,9 @@ pub(super) fn value_or_file(
     [name, file_name]: [Variable; 2],
 ) -> Result<Option<SecretString>, Failure> {
     match (value, file) {
-        (Some(_), Some(_)) => {
-            Err(Failure::settings(format!("{name} and {file_name} are both set: set only one of them")))
-        }
+        (Some(_), Some(_)) => Err(Failure::settings(format!(
+            "{name} and {file_name} are both set: set only one of them"
+        ))),
         (Some(value), None) => Ok(Some(text::without_line_end(value.expose_secret()).into())),
         (None, Some(file)) => read(file_name, file).map(Some),
         (None, None) => Ok(None),
@@ -44,7 +44,9 @@ pub(crate) fn check_is_path(name: impl Display, file: &Path) -> Result<(), Failu
     let is_rsa_key = text.len() > 300 || text.contains("-----BEGIN");
 
     if (is_api_key || is_rsa_key) && !file.exists() {
-        return Err(Failure::settings(format!("{name} must be a path: save the key in a file, and name that")));
+        return Err(Failure::settings(format!(
+            "{name} must be a path: save the key in a file, and name that"
+        )));
     }
     Ok(())
 }
@@ -71,7 +73,9 @@ mod tests {
         std::fs::write(&file, content).unwrap();
         let value = value_or_file(&None, &Some(file.clone()), TOKEN);
         std::fs::remove_file(&file).unwrap();
-        value.map(|value| value.unwrap().expose_secret().to_owned()).map_err(|failure| failure.to_string())
+        value
+            .map(|value| value.unwrap().expose_secret().to_owned())
+            .map_err(|failure| failure.to_string())
     }
 
     #[test]
@@ -79,7 +83,11 @@ mod tests {
         assert_eq!(value_from_file(b"secret").unwrap(), "secret");
         assert_eq!(value_from_file(b"secret\n").unwrap(), "secret");
         assert_eq!(value_from_file(b"secret\r\n").unwrap(), "secret");
-        assert_eq!(value_from_file(b"two\nlines \n").unwrap(), "two\nlines ", "only one line end is removed");
+        assert_eq!(
+            value_from_file(b"two\nlines \n").unwrap(),
+            "two\nlines ",
+            "only one line end is removed"
+        );
         assert!(value_from_file(b"\n").unwrap_err().contains("OVERDUE_API_TOKEN_FILE"));
         assert!(value_from_file(&[0xff; 30]).unwrap_err().contains("neither UTF-8"));
     }

@@ -14,7 +14,9 @@ pub(crate) fn service_url(url: &Url, name: impl Display) -> Result<Url, Failure>
         None => false,
     };
     if url.query().is_some() || url.fragment().is_some() {
-        return Err(Failure::settings(format!("{name} must have neither a query nor a fragment")));
+        return Err(Failure::settings(format!(
+            "{name} must have neither a query nor a fragment"
+        )));
     }
     authorities::check_url(url).map_err(|error| Failure::settings(format!("{name}: {error}")))?;
     match url.scheme() {
@@ -44,7 +46,11 @@ mod tests {
             ("https://shop.example/?a=b", false),
             ("https://shop.example/#a", false),
         ] {
-            assert_eq!(service_url(&url.parse().unwrap(), "OVERDUE_SHOP_URL").is_ok(), is_valid, "{url}");
+            assert_eq!(
+                service_url(&url.parse().unwrap(), "OVERDUE_SHOP_URL").is_ok(),
+                is_valid,
+                "{url}"
+            );
         }
     }
 }

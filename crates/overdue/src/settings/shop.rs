@@ -47,7 +47,11 @@ pub(crate) struct ShopSettings {
 impl ShopSettings {
     /// Returns the settings for orders that this file describes, in this database.
     pub(crate) fn described_by(file: PathBuf, database: ShopDatabaseSettings) -> Result<Self, Failure> {
-        Ok(Self { shop_file: Some(file), database, ..defaults()? })
+        Ok(Self {
+            shop_file: Some(file),
+            database,
+            ..defaults()?
+        })
     }
 
     /// Returns true if the orders are in the shop's database or service.
@@ -76,14 +80,17 @@ impl ShopSettings {
                 return Err(Failure::settings(advice));
             }
         };
-        self.service_at(service_url(url, env::OVERDUE_SHOP_URL)?, secret).map(Some)
+        self.service_at(service_url(url, env::OVERDUE_SHOP_URL)?, secret)
+            .map(Some)
     }
 
     /// Returns the settings of the HTTP service to which Overdue reports the payments of orders in the shop's tables.
     /// `url` comes from the section `payment` of the shop file.
     pub(crate) fn payment_service(&self, url: &str) -> Result<ShopServiceSettings, Failure> {
         const NAME: &str = "`url` under `payment` in the shop file";
-        let parsed = url.parse().map_err(|error| Failure::settings(format!("{NAME} is not valid: {error}")))?;
+        let parsed = url
+            .parse()
+            .map_err(|error| Failure::settings(format!("{NAME} is not valid: {error}")))?;
         let missing = || Failure::settings(format!("{NAME} needs OVERDUE_SHOP_SECRET, which signs the requests"));
         self.service_at(service_url(&parsed, NAME)?, self.secret()?.ok_or_else(missing)?)
     }

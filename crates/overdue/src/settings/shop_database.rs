@@ -26,7 +26,10 @@ pub(crate) struct ShopDatabaseSettings {
 impl ShopDatabaseSettings {
     /// Returns the settings for a database with this URL.
     pub(crate) fn at(url: &str) -> Self {
-        Self { shop_database_url: Some(url.into()), shop_database_url_file: None }
+        Self {
+            shop_database_url: Some(url.into()),
+            shop_database_url_file: None,
+        }
     }
 
     /// Reads a shop file, and returns its connector. The file's URL applies unless a flag or variable sets one.

@@ -47,5 +47,7 @@ impl TimerKinds {
 
 /// Parses the kind of a timer.
 pub(crate) fn timer_kind(text: &str) -> Result<String, String> {
-    check_kind(text).map(|()| text.to_owned()).map_err(|error| error.to_string())
+    check_kind(text)
+        .map(|()| text.to_owned())
+        .map_err(|error| error.to_string())
 }

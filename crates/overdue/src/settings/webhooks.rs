@@ -18,7 +18,9 @@ pub(crate) struct WebhookSettings {
 impl WebhookSettings {
     /// Returns the endpoints of the file, or none if no file is set.
     pub(crate) fn endpoints(&self) -> Result<Vec<Endpoint>, Failure> {
-        let Some(path) = &self.webhooks else { return Ok(Vec::new()) };
+        let Some(path) = &self.webhooks else {
+            return Ok(Vec::new());
+        };
         read_endpoints(path).map_err(|error| Failure::settings(format!("--webhooks: {error}")))
     }
 
@@ -30,6 +32,8 @@ impl WebhookSettings {
 
 /// Returns the topology with these lanes and the queues of these endpoints.
 pub(crate) fn topology(lanes: &Lanes, endpoints: &[Endpoint]) -> Topology {
-    let queues = endpoints.iter().map(|endpoint| (endpoint.name.as_str(), endpoint.types.as_slice()));
+    let queues = endpoints
+        .iter()
+        .map(|endpoint| (endpoint.name.as_str(), endpoint.types.as_slice()));
     Topology::new(lanes).with_webhooks(queues)
 }

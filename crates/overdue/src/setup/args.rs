@@ -28,9 +28,14 @@ pub(crate) struct Args {
 
 /// Returns true if setup stores this setting for the services. All others belong in the settings file.
 pub(super) fn is_stored(name: &str) -> bool {
-    [env::OVERDUE_SHOP_FILE, env::OVERDUE_DATABASE_URL, env::OVERDUE_AMQP_URL, env::OVERDUE_SHOP_DATABASE_URL]
-        .iter()
-        .any(|variable| env::is_same_setting(name, variable.name))
+    [
+        env::OVERDUE_SHOP_FILE,
+        env::OVERDUE_DATABASE_URL,
+        env::OVERDUE_AMQP_URL,
+        env::OVERDUE_SHOP_DATABASE_URL,
+    ]
+    .iter()
+    .any(|variable| env::is_same_setting(name, variable.name))
 }
 
 fn hide_unstored(argument: clap::Arg) -> clap::Arg {

@@ -32,7 +32,9 @@ pub(super) fn check_address(requested: Option<SocketAddr>) -> Result<(), Failure
         Err(error) => error.to_string(),
         Ok(_) => return Ok(()),
     };
-    Err(Failure::settings(format!("--console-listen {requested}: {problem}; choose another address")))
+    Err(Failure::settings(format!(
+        "--console-listen {requested}: {problem}; choose another address"
+    )))
 }
 
 /// Adds the settings that the console lacks, and returns its address and login as text.
@@ -43,8 +45,14 @@ pub(super) fn configure(steps: &Steps, requested: Option<SocketAddr>) -> Result<
         return Ok("Console:  see `systemctl cat overdue@console`".to_owned());
     }
 
-    let address = known.or_else(free_address).context("no port is free for the console: use --console-listen")?;
-    steps.set(&layout::role_file(Role::Console), env::OVERDUE_LISTEN, &address.to_string())?;
+    let address = known
+        .or_else(free_address)
+        .context("no port is free for the console: use --console-listen")?;
+    steps.set(
+        &layout::role_file(Role::Console),
+        env::OVERDUE_LISTEN,
+        &address.to_string(),
+    )?;
 
     let has_proxy = installed(env::OVERDUE_CONSOLE_TRUST_HEADER)?.is_some();
     let login = match installed(env::OVERDUE_CONSOLE_USERS_FILE)? {
@@ -64,16 +72,26 @@ fn create_user(steps: &Steps) -> Result<String> {
         let hash = console::hash_password(&password).map_err(|error| anyhow!("cannot hash the password: {error}"))?;
 
         steps.write(Path::new(PASSWORD_FILE), format!("{password}\n"), 0o600)?;
-        steps.write(Path::new(CONSOLE_USERS), format!("[{USER}]\nrole = \"act\"\npassword = \"{hash}\"\n"), 0o640)?;
+        steps.write(
+            Path::new(CONSOLE_USERS),
+            format!("[{USER}]\nrole = \"act\"\npassword = \"{hash}\"\n"),
+            0o640,
+        )?;
         login = format!("{USER}, password {password} (also in {PASSWORD_FILE})");
     }
 
-    steps.set(&layout::role_file(Role::Console), env::OVERDUE_CONSOLE_USERS_FILE, CONSOLE_USERS)?;
+    steps.set(
+        &layout::role_file(Role::Console),
+        env::OVERDUE_CONSOLE_USERS_FILE,
+        CONSOLE_USERS,
+    )?;
     Ok(login)
 }
 
 fn free_address() -> Option<SocketAddr> {
-    PORTS.map(|port| (Ipv4Addr::LOCALHOST, port).into()).find(|address| TcpListener::bind(address).is_ok())
+    PORTS
+        .map(|port| (Ipv4Addr::LOCALHOST, port).into())
+        .find(|address| TcpListener::bind(address).is_ok())
 }
 
 fn installed_address() -> Result<Option<SocketAddr>> {

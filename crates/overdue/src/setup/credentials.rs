@@ -28,7 +28,11 @@ pub(super) fn store(steps: &Steps, plan: &Plan) -> Result<()> {
         if let Some(previous) = fs::read(path).ok().filter(|previous| previous != content) {
             steps.write(&path.with_added_extension("previous"), previous, 0o600)?;
         }
-        steps.write(path, content, if is_private(path, content, plan) { 0o600 } else { 0o640 })?;
+        steps.write(
+            path,
+            content,
+            if is_private(path, content, plan) { 0o600 } else { 0o640 },
+        )?;
     }
 
     for (variable, path) in &plan.additions {
@@ -46,7 +50,9 @@ pub(super) fn protect(steps: &Steps, plan: &Plan) -> Result<()> {
     let group = group_id();
 
     // The folder is opened last, when its private files are protected.
-    let paths = layout::contents(Path::new(CREDENTIALS)).into_iter().filter(|path| !path.is_symlink());
+    let paths = layout::contents(Path::new(CREDENTIALS))
+        .into_iter()
+        .filter(|path| !path.is_symlink());
     for path in paths.chain([CREDENTIALS.into()]) {
         if !path.is_file() {
             share(steps, &path, group, FOLDER_MODE)?;
@@ -60,18 +66,27 @@ pub(super) fn protect(steps: &Steps, plan: &Plan) -> Result<()> {
 }
 
 fn share(steps: &Steps, path: &Path, group: Option<u32>, mode: u32) -> Result<()> {
-    let present = path.metadata().ok().map(|file| (file.uid(), Some(file.gid()), file.mode() & 0o7777));
+    let present = path
+        .metadata()
+        .ok()
+        .map(|file| (file.uid(), Some(file.gid()), file.mode() & 0o7777));
     if present == Some((0, group, mode)) {
         return Ok(());
     }
 
     if present.is_some_and(|(user, other, _)| user != 0 || (other != Some(0) && other != group)) {
-        steps.note(format!("{} had another owner or group; its readers must join the group {GROUP}", path.display()));
+        steps.note(format!(
+            "{} had another owner or group; its readers must join the group {GROUP}",
+            path.display()
+        ));
     }
-    steps.change(format_args!("let only root and the services read {}", path.display()), || {
-        chown(path, Some(0), group)?;
-        Ok(fs::set_permissions(path, Permissions::from_mode(mode))?)
-    })
+    steps.change(
+        format_args!("let only root and the services read {}", path.display()),
+        || {
+            chown(path, Some(0), group)?;
+            Ok(fs::set_permissions(path, Permissions::from_mode(mode))?)
+        },
+    )
 }
 
 /// Removes the permissions that the roles have. A group of the owner keeps its own.
@@ -82,7 +97,12 @@ fn hide(steps: &Steps, path: &Path, group: Option<u32>) -> Result<()> {
         return Ok(());
     }
 
-    let restrict = || Ok(fs::set_permissions(path, Permissions::from_mode(file.mode() & !of_roles))?);
+    let restrict = || {
+        Ok(fs::set_permissions(
+            path,
+            Permissions::from_mode(file.mode() & !of_roles),
+        )?)
+    };
     steps.change(format_args!("hide {} from the services", path.display()), restrict)
 }
 
@@ -96,5 +116,10 @@ fn is_private(path: &Path, content: &[u8], plan: &Plan) -> bool {
 }
 
 fn group_id() -> Option<u32> {
-    program::run("getent", &["group", GROUP]).ok()?.split(':').nth(2)?.parse().ok()
+    program::run("getent", &["group", GROUP])
+        .ok()?
+        .split(':')
+        .nth(2)?
+        .parse()
+        .ok()
 }

@@ -29,7 +29,14 @@ pub(super) async fn prepare(steps: &Steps, plan: &Plan) -> Result<(), Failure> {
     };
 
     let has_roles = plan.manages(Server::PostgreSql) || or_in_dry_run(uses_roles().await, false)?;
-    overdue(steps, if has_roles { &["migrate", "--roles"] } else { &["migrate"] })?;
+    overdue(
+        steps,
+        if has_roles {
+            &["migrate", "--roles"]
+        } else {
+            &["migrate"]
+        },
+    )?;
 
     if or_in_dry_run(needs_watch(plan).await, plan.has_shop())? {
         overdue(steps, &["watch", "start"])?;
@@ -59,7 +66,10 @@ async fn needs_watch(plan: &Plan) -> Result<bool, Failure> {
 fn overdue(steps: &Steps, arguments: &[&str]) -> Result<(), Failure> {
     // Standard error stays visible, because a migration reports there what it waits for.
     let run = || {
-        let status = program::command(PROGRAM).args(arguments).stdout(std::process::Stdio::null()).status()?;
+        let status = program::command(PROGRAM)
+            .args(arguments)
+            .stdout(std::process::Stdio::null())
+            .status()?;
         ensure!(status.success(), "it ended with {status}");
         Ok(())
     };
@@ -76,9 +86,16 @@ pub(super) async fn run_doctor() -> Result<(), Failure> {
     }
 
     print("\noverdue doctor:");
-    match program::command(PROGRAM).arg("doctor").status().map_err(Failure::other)?.success() {
+    match program::command(PROGRAM)
+        .arg("doctor")
+        .status()
+        .map_err(Failure::other)?
+        .success()
+    {
         true => Ok(()),
-        false => Err(Failure::negative("the services run, but `overdue doctor` has found the faults above")),
+        false => Err(Failure::negative(
+            "the services run, but `overdue doctor` has found the faults above",
+        )),
     }
 }
 
@@ -91,6 +108,9 @@ pub(super) async fn describe_mode() -> Result<&'static str, Failure> {
 
 /// Returns a client of the installed database.
 pub(super) fn client() -> Result<Client, Failure> {
-    let url_file = (env::OVERDUE_DATABASE_URL_FILE.to_string(), Server::PostgreSql.url_file().display().to_string());
+    let url_file = (
+        env::OVERDUE_DATABASE_URL_FILE.to_string(),
+        Server::PostgreSql.url_file().display().to_string(),
+    );
     servers::single_client(&from_variables::<DatabaseSettings>(&[url_file].into())?)
 }

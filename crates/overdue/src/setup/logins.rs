@@ -66,10 +66,17 @@ impl Server {
 
         let url = match read_url(&path)? {
             Some(url) => url,
-            None => format!("{scheme}://{user}:{}@127.0.0.1:{port}/{DEPLOYMENT}", local::random_word()?),
+            None => format!(
+                "{scheme}://{user}:{}@127.0.0.1:{port}/{DEPLOYMENT}",
+                local::random_word()?
+            ),
         };
-        let password = generated_password(&url)
-            .with_context(|| format!("{} was edited: delete it, so that setup creates a password", path.display()))?;
+        let password = generated_password(&url).with_context(|| {
+            format!(
+                "{} was edited: delete it, so that setup creates a password",
+                path.display()
+            )
+        })?;
 
         steps.write(&path, format!("{url}\n"), 0o600)?;
         if login == COMMANDS {
@@ -89,5 +96,8 @@ pub(super) fn read_url(path: &Path) -> Result<Option<String>> {
 /// Returns the password of a URL if it needs no escaping in SQL and URLs.
 fn generated_password(url: &str) -> Option<String> {
     let password = Url::parse(url).ok()?.password()?.to_owned();
-    password.bytes().all(|byte| byte.is_ascii_alphanumeric()).then_some(password)
+    password
+        .bytes()
+        .all(|byte| byte.is_ascii_alphanumeric())
+        .then_some(password)
 }

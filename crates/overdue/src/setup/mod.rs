@@ -42,8 +42,14 @@ pub(crate) async fn run(args: &Args, invocation: &Invocation) -> Result<(), Fail
     steps.require(services::check_systemd())?;
 
     let plan = Plan::new(args, &invocation.flags).await?;
-    let postgresql = plan.manages(Server::PostgreSql).then(|| steps.require(PostgreSql::inspect())).transpose()?;
-    let rabbitmq = plan.manages(Server::RabbitMq).then(|| steps.require(RabbitMq::inspect())).transpose()?;
+    let postgresql = plan
+        .manages(Server::PostgreSql)
+        .then(|| steps.require(PostgreSql::inspect()))
+        .transpose()?;
+    let rabbitmq = plan
+        .manages(Server::RabbitMq)
+        .then(|| steps.require(RabbitMq::inspect()))
+        .transpose()?;
     console::check_address(args.console_listen)?;
 
     credentials::store(&steps, &plan)?;
@@ -66,7 +72,10 @@ pub(crate) async fn run(args: &Args, invocation: &Invocation) -> Result<(), Fail
     }
 
     if !Path::new(layout::NOTIFY_SCRIPT).exists() {
-        steps.note(format!("to get a message about faults, create {} (docs/server.md)", layout::NOTIFY_SCRIPT));
+        steps.note(format!(
+            "to get a message about faults, create {} (docs/server.md)",
+            layout::NOTIFY_SCRIPT
+        ));
     }
     if args.dry_run {
         print("would run overdue doctor");
@@ -88,6 +97,7 @@ fn lock_installation() -> anyhow::Result<File> {
     );
 
     let unit = File::open(layout::UNIT)?;
-    unit.try_lock().context("another `overdue setup` is running: wait until it has ended")?;
+    unit.try_lock()
+        .context("another `overdue setup` is running: wait until it has ended")?;
     Ok(unit)
 }

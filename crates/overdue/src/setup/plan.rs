@@ -43,7 +43,10 @@ impl Plan {
         plan.choose_roles()?;
 
         plan.add_server(Server::PostgreSql, args.database.url_text()?)?;
-        plan.add_server(Server::RabbitMq, args.broker.is_set().then(|| args.broker.url()).transpose()?)?;
+        plan.add_server(
+            Server::RabbitMq,
+            args.broker.is_set().then(|| args.broker.url()).transpose()?,
+        )?;
         plan.add_shop(args)?;
 
         plan.validate().await?;
@@ -56,7 +59,9 @@ impl Plan {
 
     /// Returns true if the orders are in the shop's tables or service.
     pub(super) fn has_shop(&self) -> bool {
-        [env::OVERDUE_SHOP_FILE, env::OVERDUE_SHOP_URL].iter().any(|setting| self.variables.contains_key(setting.name))
+        [env::OVERDUE_SHOP_FILE, env::OVERDUE_SHOP_URL]
+            .iter()
+            .any(|setting| self.variables.contains_key(setting.name))
     }
 
     /// Fails if the caller has settings that the services would not get, such as the exports of `overdue dev env`.
@@ -99,7 +104,11 @@ impl Plan {
     /// leave the orders behind.
     fn add_server(&mut self, server: Server, given: Option<SecretString>) -> Result<(), Failure> {
         let path = server.url_file();
-        if let Some(name) = self.variables.keys().find(|name| env::is_same_setting(name, server.variable().name)) {
+        if let Some(name) = self
+            .variables
+            .keys()
+            .find(|name| env::is_same_setting(name, server.variable().name))
+        {
             let (settings, path) = (layout::settings_file(), path.display());
             return Err(Failure::settings(format!(
                 "remove {name} from {}: the URL belongs in {path}",
@@ -115,7 +124,9 @@ impl Plan {
             (None, Some(url)) => self.files.push((path.clone(), format!("{url}\n").into())),
             (Some(stored), Some(given)) if stored != given => {
                 let advice = format!("to move the deployment, edit {} (docs/deploy.md)", path.display());
-                return Err(Failure::settings(format!("this machine uses another URL for {server}; {advice}")));
+                return Err(Failure::settings(format!(
+                    "this machine uses another URL for {server}; {advice}"
+                )));
             }
             _ => {}
         }
@@ -132,7 +143,8 @@ impl Plan {
             )));
         }
 
-        self.variables.extend(url.map(|url| (server.variable().to_string(), url)));
+        self.variables
+            .extend(url.map(|url| (server.variable().to_string(), url)));
         Ok(())
     }
 
@@ -143,21 +155,33 @@ impl Plan {
         if let Some(url) = given_url.filter(|url| Some(url) != installed_url.as_ref()) {
             if installed_url.is_some() {
                 let (name, file) = (env::OVERDUE_SHOP_DATABASE_URL, layout::settings_file());
-                return Err(Failure::settings(format!("{} has another {name}: change it there", file.display())));
+                return Err(Failure::settings(format!(
+                    "{} has another {name}: change it there",
+                    file.display()
+                )));
             }
-            self.add_file(env::OVERDUE_SHOP_DATABASE_URL_FILE, "shop-database-url", format!("{url}\n").into());
+            self.add_file(
+                env::OVERDUE_SHOP_DATABASE_URL_FILE,
+                "shop-database-url",
+                format!("{url}\n").into(),
+            );
             self.variables.insert(env::OVERDUE_SHOP_DATABASE_URL.to_string(), url);
         }
 
         if let Some(path) = &args.shop_file {
             let unreadable = |error| Failure::settings(format!("--shop-file: cannot read {}: {error}", path.display()));
-            self.add_file(env::OVERDUE_SHOP_FILE, "shop.toml", std::fs::read(path).map_err(unreadable)?);
+            self.add_file(
+                env::OVERDUE_SHOP_FILE,
+                "shop.toml",
+                std::fs::read(path).map_err(unreadable)?,
+            );
         }
 
         // The given shop file is added last, because the services read only its copy.
         self.named_files.extend(sandbox::readable_files(&self.variables)?);
         if let Some(path) = &args.shop_file {
-            self.variables.insert(env::OVERDUE_SHOP_FILE.to_string(), path.display().to_string());
+            self.variables
+                .insert(env::OVERDUE_SHOP_FILE.to_string(), path.display().to_string());
         }
         Ok(())
     }
@@ -172,7 +196,13 @@ impl Plan {
         }
         validation::check(&self.variables, &self.managed).await?;
 
-        for path in self.roles.iter().copied().map(layout::role_file).filter(|path| path.exists()) {
+        for path in self
+            .roles
+            .iter()
+            .copied()
+            .map(layout::role_file)
+            .filter(|path| path.exists())
+        {
             let mut own = layout::variables(&path)?;
             own.retain(|_, value| !is_provided_later(Path::new(value)));
             self.named_files.extend(sandbox::readable_files(&own)?);

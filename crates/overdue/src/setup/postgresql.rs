@@ -33,7 +33,11 @@ struct DatabaseRole {
 impl PostgreSql {
     /// Reads the state. Fails if a name that setup needs belongs to somebody else.
     pub(super) fn inspect() -> Result<Self> {
-        let state = psql(&format!("\\set database {DEPLOYMENT}\n{}", include_str!("postgresql_state.sql"))).context(
+        let state = psql(&format!(
+            "\\set database {DEPLOYMENT}\n{}",
+            include_str!("postgresql_state.sql")
+        ))
+        .context(
             "PostgreSQL does not run on this machine: run `apt install postgresql` or `systemctl start postgresql`, \
              or name a database with --database-url-file",
         )?;
@@ -47,7 +51,11 @@ impl PostgreSql {
         // All databases share the roles, so members of existing ones would get rights in two deployments.
         let groups = store::role_names().into_iter().chain([OWNER]).map(str::to_owned);
         for name in groups.chain(Role::ALL.map(user_of)) {
-            if server.roles.get(&name).is_some_and(|role| role.comment.as_deref() != Some(MARK)) {
+            if server
+                .roles
+                .get(&name)
+                .is_some_and(|role| role.comment.as_deref() != Some(MARK))
+            {
                 bail!("PostgreSQL has a role {name} that setup did not create: {advice}");
             }
         }
@@ -57,10 +65,16 @@ impl PostgreSql {
     /// Creates the missing roles, users and database. `has_shop` is true if the shop stores the orders.
     pub(super) fn provision(&self, steps: &Steps, has_shop: bool) -> Result<()> {
         let groups = store::role_names();
-        let missing: Vec<&str> = groups.iter().copied().filter(|name| !self.roles.contains_key(*name)).collect();
+        let missing: Vec<&str> = groups
+            .iter()
+            .copied()
+            .filter(|name| !self.roles.contains_key(*name))
+            .collect();
         if !missing.is_empty() {
             let statements: String = missing.iter().map(|name| create_role(name)).collect();
-            steps.change(format_args!("create the database roles {}", missing.join(", ")), || commit(&statements))?;
+            steps.change(format_args!("create the database roles {}", missing.join(", ")), || {
+                commit(&statements)
+            })?;
         }
 
         self.provision_user(steps, COMMANDS, OWNER, &groups)?;
@@ -92,7 +106,11 @@ impl PostgreSql {
 
         // The admin option lets the owner run `overdue migrate --roles` without the right to change other roles.
         let option = if user == OWNER { "with admin option" } else { "" };
-        let (verb, create) = if present.is_some() { ("update", String::new()) } else { ("create", create_role(user)) };
+        let (verb, create) = if present.is_some() {
+            ("update", String::new())
+        } else {
+            ("create", create_role(user))
+        };
         let statements = format!(
             "{create} alter role {user} login password '{password}'; grant {} to {user} {option};",
             groups.join(", ")
@@ -102,10 +120,14 @@ impl PostgreSql {
 
     /// Returns true if the user can log in with this password.
     fn accepts(&self, user: &str, password: &str) -> bool {
-        let url = format!("postgres://{user}@127.0.0.1:{}/{DEPLOYMENT}?connect_timeout=10", self.port);
+        let url = format!(
+            "postgres://{user}@127.0.0.1:{}/{DEPLOYMENT}?connect_timeout=10",
+            self.port
+        );
 
         let mut psql = program::command("psql");
-        psql.args(["--no-psqlrc", "--no-password", "--command=select", &url]).env("PGPASSWORD", password);
+        psql.args(["--no-psqlrc", "--no-password", "--command=select", &url])
+            .env("PGPASSWORD", password);
         psql.output().is_ok_and(|output| output.status.success())
     }
 }
@@ -141,7 +163,18 @@ fn commit(statements: &str) -> Result<String> {
 }
 
 fn psql(script: &str) -> Result<String> {
-    let psql = ["psql", "--no-psqlrc", "--no-password", "--quiet", "--tuples-only", "--no-align"];
-    let arguments = [&["--user=postgres", "--"][..], &psql, &["--set=ON_ERROR_STOP=1", "--set=VERBOSITY=terse"]];
+    let psql = [
+        "psql",
+        "--no-psqlrc",
+        "--no-password",
+        "--quiet",
+        "--tuples-only",
+        "--no-align",
+    ];
+    let arguments = [
+        &["--user=postgres", "--"][..],
+        &psql,
+        &["--set=ON_ERROR_STOP=1", "--set=VERBOSITY=terse"],
+    ];
     program::run_with_input("runuser", &arguments.concat(), script)
 }

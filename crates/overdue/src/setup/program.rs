@@ -10,7 +10,9 @@ use anyhow::{Context as _, Result, ensure};
 pub(super) fn command(program: &str) -> Command {
     let mut command = Command::new(program);
     command.env_clear().current_dir("/");
-    command.env("PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin").env("LANG", "C.UTF-8");
+    command
+        .env("PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin")
+        .env("LANG", "C.UTF-8");
     command
 }
 
@@ -22,14 +24,26 @@ pub(super) fn run(program: &str, arguments: &[&str]) -> Result<String> {
 /// Runs a program with a short input. Passwords are passed this way, because every user can read arguments.
 pub(super) fn run_with_input(program: &str, arguments: &[&str], input: &str) -> Result<String> {
     let mut command = command(program);
-    command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    command
+        .args(arguments)
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped());
     let mut child = command.spawn().with_context(|| format!("cannot run {program}"))?;
 
-    let written = child.stdin.take().map_or(Ok(()), |mut pipe| pipe.write_all(input.as_bytes()));
+    let written = child
+        .stdin
+        .take()
+        .map_or(Ok(()), |mut pipe| pipe.write_all(input.as_bytes()));
     let output = child.wait_with_output()?;
 
     let errors = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "{program} ended with {}: {}", output.status, errors.trim());
+    ensure!(
+        output.status.success(),
+        "{program} ended with {}: {}",
+        output.status,
+        errors.trim()
+    );
     written?;
     Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }

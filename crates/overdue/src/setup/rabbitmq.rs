@@ -17,8 +17,14 @@ use crate::settings::{BrokerSettings, Role, defaults};
 
 /// Recommended node settings, by path.
 const NODE_FILES: [(&str, &str); 2] = [
-    ("/etc/rabbitmq/conf.d/50-overdue.conf", include_str!("../../../../rabbitmq/rabbitmq.conf")),
-    ("/etc/rabbitmq/advanced.config", include_str!("../../../../rabbitmq/advanced.config")),
+    (
+        "/etc/rabbitmq/conf.d/50-overdue.conf",
+        include_str!("../../../../rabbitmq/rabbitmq.conf"),
+    ),
+    (
+        "/etc/rabbitmq/advanced.config",
+        include_str!("../../../../rabbitmq/advanced.config"),
+    ),
 ];
 
 /// State of the node.
@@ -73,13 +79,21 @@ impl RabbitMq {
              rabbitmq-server`, or name a virtual host with --amqp-url-file",
         )?;
         let vhosts = query(&["list_vhosts", "name", "description", "--formatter=json"])?;
-        let node = Self { status, vhosts, definitions: query(&["export_definitions", "-"])? };
+        let node = Self {
+            status,
+            vhosts,
+            definitions: query(&["export_definitions", "-"])?,
+        };
 
         let advice = "create a virtual host yourself, or choose the existing one, and name it with --amqp-url-file";
         if node.port().is_none() {
             bail!("RabbitMQ accepts no connections without TLS: {advice}");
         }
-        if node.vhosts.iter().any(|vhost| vhost.name == DEPLOYMENT && vhost.description != MARK) {
+        if node
+            .vhosts
+            .iter()
+            .any(|vhost| vhost.name == DEPLOYMENT && vhost.description != MARK)
+        {
             bail!("RabbitMQ has a virtual host {DEPLOYMENT} that setup did not create: {advice}");
         }
         for name in logins().map(|(login, _)| user_of(login)) {
@@ -147,27 +161,41 @@ impl RabbitMq {
     }
 
     fn is_shared(&self) -> bool {
-        self.vhosts.iter().any(|vhost| vhost.name != "/" && vhost.name != DEPLOYMENT)
+        self.vhosts
+            .iter()
+            .any(|vhost| vhost.name != "/" && vhost.name != DEPLOYMENT)
             || self.other_users().any(|user| user.name != "guest")
             || self.definitions.queues.iter().any(|queue| queue.vhost != DEPLOYMENT)
     }
 
     fn has_other_configuration(&self) -> bool {
         let mut files = layout::contents(Path::new("/etc/rabbitmq"));
-        files.retain(|path| path.extension().is_some_and(|extension| extension == "conf" || extension == "config"));
+        files.retain(|path| {
+            path.extension()
+                .is_some_and(|extension| extension == "conf" || extension == "config")
+        });
         files.retain(|path| !path.ends_with("rabbitmq-env.conf"));
         files.extend(self.status.config_files.iter().map(Into::into));
 
         let is_ours = |content: String| NODE_FILES.iter().any(|(_, ours)| *ours == content);
-        !files.iter().all(|path| std::fs::read_to_string(path).is_ok_and(is_ours))
+        !files
+            .iter()
+            .all(|path| std::fs::read_to_string(path).is_ok_and(is_ours))
     }
 
     fn other_users(&self) -> impl Iterator<Item = &User> {
-        self.definitions.users.iter().filter(|user| !user.tags.iter().any(|tag| tag == MARK))
+        self.definitions
+            .users
+            .iter()
+            .filter(|user| !user.tags.iter().any(|tag| tag == MARK))
     }
 
     fn port(&self) -> Option<u16> {
-        self.status.listeners.iter().find(|listener| listener.protocol == "amqp").map(|listener| listener.port)
+        self.status
+            .listeners
+            .iter()
+            .find(|listener| listener.protocol == "amqp")
+            .map(|listener| listener.port)
     }
 }
 
@@ -188,7 +216,9 @@ fn user_of(login: &str) -> String {
 
 /// Returns true if the stored URL of a login works.
 async fn accepts(login: &str) -> bool {
-    let Ok(mut settings) = defaults::<BrokerSettings>() else { return false };
+    let Ok(mut settings) = defaults::<BrokerSettings>() else {
+        return false;
+    };
     settings.amqp_url_file = Some(Server::RabbitMq.login_file(login));
     servers::broker(&settings, "setup").await.is_ok()
 }

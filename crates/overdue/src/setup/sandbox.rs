@@ -39,7 +39,9 @@ pub(super) fn check_url(label: &str, url: &str) -> Result<(), Failure> {
     let (_, parameters) = url.rsplit_once('?').unwrap_or_default();
     let values = form_urlencoded::parse(parameters.as_bytes()).map(|(_, value)| PathBuf::from(&*value));
 
-    values.filter(|path| path.is_absolute() && path.exists()).try_for_each(|path| check_path(label, &path))
+    values
+        .filter(|path| path.is_absolute() && path.exists())
+        .try_for_each(|path| check_path(label, &path))
 }
 
 fn check_path(label: &str, path: &Path) -> Result<(), Failure> {
@@ -51,7 +53,10 @@ fn check_path(label: &str, path: &Path) -> Result<(), Failure> {
         true => "connect to 127.0.0.1 instead of a socket".to_owned(),
         false => format!("put the file into {CREDENTIALS}, and write its full path"),
     };
-    Err(Failure::settings(format!("{label}: the services cannot read {}; {advice}", path.display())))
+    Err(Failure::settings(format!(
+        "{label}: the services cannot read {}; {advice}",
+        path.display()
+    )))
 }
 
 fn is_readable_by_services(path: &Path) -> bool {
@@ -59,11 +64,15 @@ fn is_readable_by_services(path: &Path) -> bool {
     if path.starts_with("/run/credentials") {
         return true;
     }
-    let Some(real) = path.canonicalize().ok().filter(|_| path.is_absolute()) else { return false };
+    let Some(real) = path.canonicalize().ok().filter(|_| path.is_absolute()) else {
+        return false;
+    };
 
     let others_may = |path: &Path, bit: u32| path.metadata().is_ok_and(|metadata| metadata.mode() & bit != 0);
     let is_public = others_may(&real, 0o004) && real.ancestors().skip(1).all(|folder| others_may(folder, 0o001));
-    let is_hidden = HIDDEN_FOLDERS.iter().any(|folder| path.starts_with(folder) || real.starts_with(folder));
+    let is_hidden = HIDDEN_FOLDERS
+        .iter()
+        .any(|folder| path.starts_with(folder) || real.starts_with(folder));
 
     !is_hidden && (is_public || real.starts_with(CREDENTIALS))
 }

@@ -24,7 +24,9 @@ const POLL_EVERY: Duration = Duration::from_millis(500);
 
 pub(super) fn check_systemd() -> Result<()> {
     let state = systemctl(&["show", "--property=Version"]);
-    state.map(drop).context("systemd does not run on this machine; docs/deploy.md has the steps for other systems")
+    state
+        .map(drop)
+        .context("systemd does not run on this machine; docs/deploy.md has the steps for other systems")
 }
 
 /// Gives every role the credentials folder, and its own login at each managed server.
@@ -36,7 +38,11 @@ pub(super) fn configure(steps: &Steps, plan: &Plan) -> Result<()> {
     ];
 
     for server in Server::ALL.into_iter().filter(|server| plan.manages(*server)) {
-        lines.push(format!("LoadCredential={}:{}", server.credential(), server.login_file("%i").display()));
+        lines.push(format!(
+            "LoadCredential={}:{}",
+            server.credential(),
+            server.login_file("%i").display()
+        ));
     }
     // Roles with their own logins get their own system users. Another database may authenticate the shared user's name.
     if plan.manages(Server::PostgreSql) {
@@ -49,15 +55,29 @@ pub(super) fn configure(steps: &Steps, plan: &Plan) -> Result<()> {
 pub(super) fn inputs(plan: &Plan) -> String {
     let mut paths = vec![PROGRAM.into(), UNIT.into(), layout::settings_file()];
     paths.extend(Role::ALL.map(layout::role_file));
-    paths.extend([CREDENTIALS, LOGINS].into_iter().flat_map(|folder| layout::contents(Path::new(folder))));
-    paths.extend(plan.named_files.iter().filter(|path| !path.starts_with("/run")).cloned());
+    paths.extend(
+        [CREDENTIALS, LOGINS]
+            .into_iter()
+            .flat_map(|folder| layout::contents(Path::new(folder))),
+    );
+    paths.extend(
+        plan.named_files
+            .iter()
+            .filter(|path| !path.starts_with("/run"))
+            .cloned(),
+    );
     paths.sort();
     paths.dedup();
 
     // The change time is used, because `dpkg` and `cp -p` set the modification time.
     let describe = |path: &PathBuf| {
         let file = path.metadata().ok()?;
-        Some(format!("{} {}.{:09}\n", path.display(), file.ctime(), file.ctime_nsec()))
+        Some(format!(
+            "{} {}.{:09}\n",
+            path.display(),
+            file.ctime(),
+            file.ctime_nsec()
+        ))
     };
     paths.iter().filter_map(describe).collect()
 }
@@ -86,7 +106,11 @@ pub(super) async fn restart(steps: &Steps, plan: &Plan) -> Result<(), Failure> {
         systemctl(&[&["start"], &units[..]].concat())
     })?;
 
-    for role in plan.roles.iter().filter(|role| !steps.is_dry_run && !is_masked(&unit_of(**role))) {
+    for role in plan
+        .roles
+        .iter()
+        .filter(|role| !steps.is_dry_run && !is_masked(&unit_of(**role)))
+    {
         wait_for(*role).await?;
     }
     Ok(())
@@ -117,7 +141,10 @@ async fn wait_for(role: Role) -> Result<(), Failure> {
 /// Returns the units to run. The owner turns one off by masking it.
 fn units(plan: &Plan) -> Vec<String> {
     let roles = plan.roles.iter().copied().map(unit_of);
-    roles.chain([TARGET, TIMER].map(str::to_owned)).filter(|unit| !is_masked(unit)).collect()
+    roles
+        .chain([TARGET, TIMER].map(str::to_owned))
+        .filter(|unit| !is_masked(unit))
+        .collect()
 }
 
 fn unit_of(role: Role) -> String {

@@ -26,7 +26,10 @@ pub(super) struct Steps {
 
 impl Steps {
     pub(super) fn new(is_dry_run: bool) -> Self {
-        Self { is_dry_run, ..Self::default() }
+        Self {
+            is_dry_run,
+            ..Self::default()
+        }
     }
 
     /// Fails if a requirement is not met. A dry run continues as on a new machine, and fails at its end.
@@ -56,7 +59,9 @@ impl Steps {
         }
 
         print(format_args!("- {description}"));
-        action().map(drop).map_err(|error| anyhow!("cannot {description}: {error:#}\nFix that, and run setup again."))
+        action()
+            .map(drop)
+            .map_err(|error| anyhow!("cannot {description}: {error:#}\nFix that, and run setup again."))
     }
 
     /// Creates a folder that only root can enter, unless it exists.
@@ -64,7 +69,9 @@ impl Steps {
         if Path::new(path).is_dir() {
             return Ok(());
         }
-        self.change(format_args!("create {path}"), || Ok(DirBuilder::new().mode(0o700).create(path)?))
+        self.change(format_args!("create {path}"), || {
+            Ok(DirBuilder::new().mode(0o700).create(path)?)
+        })
     }
 
     /// Replaces a file atomically, unless it has this content.
@@ -72,12 +79,17 @@ impl Steps {
         if fs::read(path).is_ok_and(|present| present == content.as_ref()) {
             return Ok(());
         }
-        self.change(format_args!("write {}", path.display()), || write(path, content.as_ref(), mode))
+        self.change(format_args!("write {}", path.display()), || {
+            write(path, content.as_ref(), mode)
+        })
     }
 
     /// Sets a variable in a settings file. The line is appended, so that the owner's lines stay as they are.
     pub(super) fn set(&self, path: &Path, variable: Variable, value: &str) -> Result<()> {
-        if layout::variables(path)?.get(variable.name).is_some_and(|present| present == value) {
+        if layout::variables(path)?
+            .get(variable.name)
+            .is_some_and(|present| present == value)
+        {
             return Ok(());
         }
 
@@ -95,7 +107,11 @@ impl Steps {
 
     /// Records that the services run with these inputs.
     pub(super) fn mark_applied(&self, inputs: &str) -> Result<()> {
-        if self.is_dry_run { Ok(()) } else { write(Path::new(APPLIED), inputs.as_bytes(), 0o600) }
+        if self.is_dry_run {
+            Ok(())
+        } else {
+            write(Path::new(APPLIED), inputs.as_bytes(), 0o600)
+        }
     }
 
     pub(super) fn note(&self, text: impl Into<String>) {
@@ -113,7 +129,10 @@ impl Steps {
 
         match self.blockers.take().as_slice() {
             [] => Ok(()),
-            blockers => Err(Failure::settings(format!("setup would not start:\n- {}", blockers.join("\n- ")))),
+            blockers => Err(Failure::settings(format!(
+                "setup would not start:\n- {}",
+                blockers.join("\n- ")
+            ))),
         }
     }
 }

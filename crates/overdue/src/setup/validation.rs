@@ -33,7 +33,9 @@ pub(super) async fn check(variables: &Variables, managed: &[Server]) -> Result<(
     check_late_payments(&orders.registered(), roles.late_payments.rule().treatment)?;
     if let Some(shop) = orders.tables() {
         let advice = "Test the file with `overdue shop check`.";
-        shop.ready().await.map_err(|error| Failure::from(error).with_advice(advice))?;
+        shop.ready()
+            .await
+            .map_err(|error| Failure::from(error).with_advice(advice))?;
     }
 
     if !managed.contains(&Server::PostgreSql) {
@@ -44,9 +46,14 @@ pub(super) async fn check(variables: &Variables, managed: &[Server]) -> Result<(
     }
 
     // The remaining checks ignore failed queries, because the database or its tables may not exist yet.
-    let Ok(client) = servers::single_client(&roles.database) else { return Ok(()) };
+    let Ok(client) = servers::single_client(&roles.database) else {
+        return Ok(());
+    };
     if let Some(conflict) = conflict(&client, &roles, &orders, &gateways).await {
-        let advice = format!("Setup reads the settings of all roles from {}.", layout::settings_file().display());
+        let advice = format!(
+            "Setup reads the settings of all roles from {}.",
+            layout::settings_file().display()
+        );
         return Err(Failure::settings(conflict).with_advice(&advice));
     }
     check_mode(&client, &roles, &orders).await
@@ -54,11 +61,19 @@ pub(super) async fn check(variables: &Variables, managed: &[Server]) -> Result<(
 
 fn check_urls(variables: &Variables) -> Result<(), Failure> {
     for name in Server::ALL.map(|server| server.variable().name) {
-        variables.get(name).map_or(Ok(()), |url| sandbox::check_url(name, url))?;
+        variables
+            .get(name)
+            .map_or(Ok(()), |url| sandbox::check_url(name, url))?;
     }
 
-    let in_shop_file = || ShopFile::read(variables.get(env::OVERDUE_SHOP_FILE.name)?.as_ref(), None).ok()?.url;
-    let shop_url = from_variables::<ShopDatabaseSettings>(variables)?.url_text()?.or_else(in_shop_file);
+    let in_shop_file = || {
+        ShopFile::read(variables.get(env::OVERDUE_SHOP_FILE.name)?.as_ref(), None)
+            .ok()?
+            .url
+    };
+    let shop_url = from_variables::<ShopDatabaseSettings>(variables)?
+        .url_text()?
+        .or_else(in_shop_file);
     shop_url.map_or(Ok(()), |url| sandbox::check_url("the shop's URL", url.expose_secret()))
 }
 
@@ -74,7 +89,13 @@ async fn conflict(
     }
 
     let default = settings.gateways.default.map(GatewayName::as_str);
-    Some(store::lasting_gateway_conflicts(client, gateways, default).await.ok()?.first()?.to_string())
+    Some(
+        store::lasting_gateway_conflicts(client, gateways, default)
+            .await
+            .ok()?
+            .first()?
+            .to_string(),
+    )
 }
 
 /// Fails if a restart would end a live deployment's closing, or extend it to another shop.
@@ -87,11 +108,17 @@ async fn check_mode(client: &Client, settings: &RoleSettings, orders: &OrderLoca
 
     if settings.mode.watch {
         let problem = format!("{} would stop Overdue from closing orders", env::OVERDUE_WATCH);
-        return Err(Failure::settings(format!("{problem}: remove it, or run `overdue watch start`")));
+        return Err(Failure::settings(format!(
+            "{problem}: remove it, or run `overdue watch start`"
+        )));
     }
 
-    let Some((place, address)) = orders.shop_address() else { return Ok(()) };
-    let known = store::registered_service_names(client, ServiceKind::OrderService).await.unwrap_or_default();
+    let Some((place, address)) = orders.shop_address() else {
+        return Ok(());
+    };
+    let known = store::registered_service_names(client, ServiceKind::OrderService)
+        .await
+        .unwrap_or_default();
     if has_run && (known.is_empty() || known.contains(&address)) {
         return Ok(());
     }

@@ -26,9 +26,24 @@ pub(super) fn groups() -> Vec<Group> {
         ("a bare ID after a byte-order mark", b"\xef\xbb\xbf842317", "", ""),
         ("a JSON string", b"\"842317\"", "", ""),
         ("a JSON list of IDs", b"[842317,\"#1001\"]", "", ""),
-        ("the envelope", br#"{"v":1,"orders":[{"id":"842317","due":"2026-11-22T08:30:00Z"},{"id":"842318"}]}"#, "", ""),
-        ("a due time in another form is ignored", br#"{"v":1,"orders":[{"id":"842317","due":1795000000}]}"#, "", ""),
-        ("unknown fields are ignored", br#"{"v":1,"orders":[{"id":"842317","total":7}],"shop":7}"#, "", ""),
+        (
+            "the envelope",
+            br#"{"v":1,"orders":[{"id":"842317","due":"2026-11-22T08:30:00Z"},{"id":"842318"}]}"#,
+            "",
+            "",
+        ),
+        (
+            "a due time in another form is ignored",
+            br#"{"v":1,"orders":[{"id":"842317","due":1795000000}]}"#,
+            "",
+            "",
+        ),
+        (
+            "unknown fields are ignored",
+            br#"{"v":1,"orders":[{"id":"842317","total":7}],"shop":7}"#,
+            "",
+            "",
+        ),
         ("IDs as numbers", br#"{"v":1,"orders":[{"id":842317},842318]}"#, "", ""),
         (
             "an invalid entry does not affect the others",
@@ -36,16 +51,41 @@ pub(super) fn groups() -> Vec<Group> {
             "",
             "",
         ),
-        ("an object of the shop, with a configured field", br#"{"orderId":842317}"#, "", "orderId"),
-        ("a field of a nested object, by JSON pointer", br#"{"data":{"no":12345678901234567890123}}"#, "", "/data/no"),
-        ("a list of the shop's objects", br#"[{"id":7,"orderId":842317},{"orderId":"842318"}]"#, "", "orderId"),
+        (
+            "an object of the shop, with a configured field",
+            br#"{"orderId":842317}"#,
+            "",
+            "orderId",
+        ),
+        (
+            "a field of a nested object, by JSON pointer",
+            br#"{"data":{"no":12345678901234567890123}}"#,
+            "",
+            "/data/no",
+        ),
+        (
+            "a list of the shop's objects",
+            br#"[{"id":7,"orderId":842317},{"orderId":"842318"}]"#,
+            "",
+            "orderId",
+        ),
         ("a Celery task", br#"[[842317],{},{"callbacks":null}]"#, "", "/0/0"),
         ("an object without a configured field", br#"{"orderId":842317}"#, "", ""),
         ("compressed by gzip", GZIP, "gzip", ""),
         ("a character set in the content encoding", b"842317", "utf-8", ""),
-        ("uncompressed, although the content encoding is gzip", b"842317", "gzip", ""),
+        (
+            "uncompressed, although the content encoding is gzip",
+            b"842317",
+            "gzip",
+            "",
+        ),
         ("a serialized Java `Long`", JAVA_LONG, "", ""),
-        ("another serialized Java object", b"\xac\xed\x00\x05sr\x00\x11java.util.HashMap\x05\x07\xda\xc1", "", ""),
+        (
+            "another serialized Java object",
+            b"\xac\xed\x00\x05sr\x00\x11java.util.HashMap\x05\x07\xda\xc1",
+            "",
+            "",
+        ),
         ("an unknown version", br#"{"v":2,"orders":[{"id":"842317"}]}"#, "", ""),
         ("broken JSON", b"{\"v\":1,", "", ""),
         ("no orders", br#"{"v":1,"orders":[]}"#, "", ""),
@@ -53,9 +93,14 @@ pub(super) fn groups() -> Vec<Group> {
         ("an empty body", b"", "", ""),
         ("a tab within an ID", b"842\t317", "", ""),
     ];
-    let mut tests: Vec<Test> =
-        cases.into_iter().map(|(comment, body, encoding, field)| test(comment, body, encoding, field)).collect();
-    let many = format!(r#"{{"v":1,"orders":[{}]}}"#, vec!["1"; broker::wire::ORDERS_MAX + 1].join(","));
+    let mut tests: Vec<Test> = cases
+        .into_iter()
+        .map(|(comment, body, encoding, field)| test(comment, body, encoding, field))
+        .collect();
+    let many = format!(
+        r#"{{"v":1,"orders":[{}]}}"#,
+        vec!["1"; broker::wire::ORDERS_MAX + 1].join(",")
+    );
     tests.push(test("more than 256 orders", many.as_bytes(), "", ""));
     vec![Group { kind: "Body", tests }]
 }
@@ -75,7 +120,11 @@ fn test(comment: &str, body: &[u8], encoding: &str, field: &str) -> Test {
     match &read {
         Ok(decoded) => {
             test["orders"] = decoded.ids.iter().map(TimeoutId::as_str).collect();
-            test["bad_entries"] = decoded.bad_entries.iter().map(|bad| bad.error.reason().code()).collect();
+            test["bad_entries"] = decoded
+                .bad_entries
+                .iter()
+                .map(|bad| bad.error.reason().code())
+                .collect();
         }
         Err(error) => test["fault"] = json!(error.reason().code()),
     }

@@ -14,11 +14,18 @@ use super::group::Group;
 
 const DEADLINE: OffsetDateTime = datetime!(2026-11-18 11:06:40 UTC);
 
-const STATUSES: [OrderStatus; 4] =
-    [OrderStatus::Pending, OrderStatus::Paid, OrderStatus::Cancelled, OrderStatus::Closed];
+const STATUSES: [OrderStatus; 4] = [
+    OrderStatus::Pending,
+    OrderStatus::Paid,
+    OrderStatus::Cancelled,
+    OrderStatus::Closed,
+];
 
 pub(super) fn groups() -> Vec<Group> {
-    let amount = Money { minor: 1999, currency: "CNY".to_owned() };
+    let amount = Money {
+        minor: 1999,
+        currency: "CNY".to_owned(),
+    };
     let payment = PaymentFacts {
         gateway: "wechat".to_owned(),
         trade_no: "842317".to_owned(),
@@ -29,25 +36,52 @@ pub(super) fn groups() -> Vec<Group> {
         payable_until: None,
         state: PaymentState::Open,
     };
-    let receipt = Receipt { transaction_id: "4200".to_owned(), paid_at: None, amount, combined: false };
+    let receipt = Receipt {
+        transaction_id: "4200".to_owned(),
+        paid_at: None,
+        amount,
+        combined: false,
+    };
     let refunded = Verdict::needs_operator(ParkReason::RefundedAtGateway, "refunded".to_owned());
     let not_found = Verdict::NotFoundYet(DEADLINE + Duration::seconds(30));
     // Each entry has the value of the vector's field `gateway`, a part of its comment, and the gateway's verdict.
     let answers = [
         ("none", "no gateway", None),
         ("not_asked", "its gateway was not queried", None),
-        ("unpaid", "its gateway reports: unpaid and closed", Some(Verdict::Unpaid)),
+        (
+            "unpaid",
+            "its gateway reports: unpaid and closed",
+            Some(Verdict::Unpaid),
+        ),
         ("paid", "its gateway reports: paid", Some(Verdict::Paid(receipt))),
         ("later", "its gateway reports: query again later", Some(not_found)),
-        ("person", "the answer of its gateway needs an operator's decision", Some(refunded)),
+        (
+            "person",
+            "the answer of its gateway needs an operator's decision",
+            Some(refunded),
+        ),
     ];
-    let times = [(DEADLINE - Duration::SECOND, "a second before its deadline"), (DEADLINE, "at its deadline")];
+    let times = [
+        (DEADLINE - Duration::SECOND, "a second before its deadline"),
+        (DEADLINE, "at its deadline"),
+    ];
     let mut tests = Vec::new();
     for status in STATUSES {
         for (answer, description, verdict) in &answers {
-            let payments = if *answer == "none" { Vec::new() } else { vec![payment.clone()] };
-            let facts = OrderFacts { status, deadline: Deadline::at(DEADLINE), payments };
-            let report = verdict.as_ref().map(|verdict| GatewayReport { payment: &payment, verdict });
+            let payments = if *answer == "none" {
+                Vec::new()
+            } else {
+                vec![payment.clone()]
+            };
+            let facts = OrderFacts {
+                status,
+                deadline: Deadline::at(DEADLINE),
+                payments,
+            };
+            let report = verdict.as_ref().map(|verdict| GatewayReport {
+                payment: &payment,
+                verdict,
+            });
             for (now, when) in times {
                 let fields = json!({
                     "status": status.as_str(), "payment_deadline": facts.deadline.to_string(), "gateway": answer,
@@ -57,7 +91,10 @@ pub(super) fn groups() -> Vec<Group> {
             }
         }
     }
-    vec![Group { kind: "Decision", tests }]
+    vec![Group {
+        kind: "Decision",
+        tests,
+    }]
 }
 
 /// Returns the name that the vectors have for the decision about an order.

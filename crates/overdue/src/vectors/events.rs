@@ -22,11 +22,19 @@ pub(super) fn groups() -> Vec<Group> {
         "transaction_id": "4200", "gateway": "wechat", "refund_no": "overdue-842317",
         "reason": "the order was closed before the payment arrived",
     });
-    let data = [(OrderClosed, closed), (OrderPaid, paid), (OrderExpiring, expiring), (PaymentLate, late)];
+    let data = [
+        (OrderClosed, closed),
+        (OrderPaid, paid),
+        (OrderExpiring, expiring),
+        (PaymentLate, late),
+    ];
     // All inputs are valid constants, so no `?` below drops a test.
     let tests = data.into_iter().filter_map(|(kind, mut data)| {
         (data["amount_minor"], data["currency"]) = (json!(1999), json!("CNY"));
-        let (subject, time) = (OrderId::new("订单/842317").ok()?, "2026-11-22T08:30:00.5Z".parse::<Deadline>().ok()?);
+        let (subject, time) = (
+            OrderId::new("订单/842317").ok()?,
+            "2026-11-22T08:30:00.5Z".parse::<Deadline>().ok()?,
+        );
         let data = to_raw_value(&data).ok()?;
         let id = format!("{}:842317", kind.as_str());
         let event = Event {
@@ -41,7 +49,14 @@ pub(super) fn groups() -> Vec<Group> {
         let message = OutgoingMessage::from(event);
         let body: Value = serde_json::from_slice(message.body()).ok()?;
         let fields = json!({ "routing_key": message.routing_key(), "body": body });
-        Some(("deduplicate by `id`; ignore fields that you do not know".to_owned(), true, fields))
+        Some((
+            "deduplicate by `id`; ignore fields that you do not know".to_owned(),
+            true,
+            fields,
+        ))
     });
-    vec![Group { kind: "Event", tests: tests.collect() }]
+    vec![Group {
+        kind: "Event",
+        tests: tests.collect(),
+    }]
 }

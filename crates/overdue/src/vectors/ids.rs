@@ -13,7 +13,10 @@ pub(super) fn groups() -> Vec<Group> {
         ("twenty digits", "12345678901234567890"),
         ("the smallest 64-bit integer", "-9223372036854775808"),
         ("a UUID", "9f1c2b6e-9a53-4f0e-8d57-3f0a8f6f2c11"),
-        ("the same UUID in capitals, which is another ID", "9F1C2B6E-9A53-4F0E-8D57-3F0A8F6F2C11"),
+        (
+            "the same UUID in capitals, which is another ID",
+            "9F1C2B6E-9A53-4F0E-8D57-3F0A8F6F2C11",
+        ),
         ("a number sign", "#1001"),
         ("slashes", "SO/2024/001"),
         ("Chinese", "订单-1"),

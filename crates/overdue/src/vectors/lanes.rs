@@ -9,7 +9,15 @@ use serde_json::json;
 use super::group::Group;
 
 pub(super) fn groups() -> Vec<Group> {
-    let ids = ["842317", "#1001", "SO/2024/001", "订单-1", "🛒", "SO 2024 001", "9f1c2b6e-9a53-4f0e-8d57-3f0a8f6f2c11"];
+    let ids = [
+        "842317",
+        "#1001",
+        "SO/2024/001",
+        "订单-1",
+        "🛒",
+        "SO 2024 001",
+        "9f1c2b6e-9a53-4f0e-8d57-3f0a8f6f2c11",
+    ];
     let mut shards = Vec::new();
     for count in [1, 2, 4, 16] {
         let Ok(set) = Shards::new(count) else { continue };
@@ -26,9 +34,33 @@ pub(super) fn groups() -> Vec<Group> {
             fields["lane"] = json!(lane.to_string());
             fields["expiration_ms"] = json!(wait_ms);
         }
-        ("the longest lane that the message leaves in time".to_owned(), true, fields)
+        (
+            "the longest lane that the message leaves in time".to_owned(),
+            true,
+            fields,
+        )
     };
-    let times_ms =
-        [0, 1_000, 9_999, 10_001, 11_000, 60_000, 1_799_999, 1_800_000, 3_600_000, 86_400_000, 3_000_000_000];
-    vec![Group { kind: "Shard", tests: shards }, Group { kind: "Hop", tests: times_ms.map(hop).into() }]
+    let times_ms = [
+        0,
+        1_000,
+        9_999,
+        10_001,
+        11_000,
+        60_000,
+        1_799_999,
+        1_800_000,
+        3_600_000,
+        86_400_000,
+        3_000_000_000,
+    ];
+    vec![
+        Group {
+            kind: "Shard",
+            tests: shards,
+        },
+        Group {
+            kind: "Hop",
+            tests: times_ms.map(hop).into(),
+        },
+    ]
 }

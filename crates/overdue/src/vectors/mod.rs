@@ -18,15 +18,27 @@ use self::group::{Group, Test};
 /// Returns the names and contents of the files in docs/vectors.
 pub(crate) fn all() -> Vec<(&'static str, String)> {
     let files = [
-        ("ids", "Valid and invalid order IDs, as `text`, or as `base64` if they are not UTF-8.", ids::groups()),
+        (
+            "ids",
+            "Valid and invalid order IDs, as `text`, or as `base64` if they are not UTF-8.",
+            ids::groups(),
+        ),
         (
             "bodies",
             "Order IDs in messages to lanes. `base64` is the body of the message, `content_encoding` a property of it, \
              `id_field` a setting.",
             bodies::groups(),
         ),
-        ("lanes", "Shard of an ID, and the next lane of a message that is due after `remaining_ms`.", lanes::groups()),
-        ("events", "Events of an order: the routing key, and the body that consumers receive.", events::groups()),
+        (
+            "lanes",
+            "Shard of an ID, and the next lane of a message that is due after `remaining_ms`.",
+            lanes::groups(),
+        ),
+        (
+            "events",
+            "Events of an order: the routing key, and the body that consumers receive.",
+            events::groups(),
+        ),
         (
             "signatures",
             "Signatures of requests, responses, notifications and webhooks. Invalid ones must be refused. `now` is the \
@@ -45,7 +57,10 @@ pub(crate) fn all() -> Vec<(&'static str, String)> {
             decisions::groups(),
         ),
     ];
-    files.into_iter().map(|(name, notes, groups)| (name, file(notes, groups))).collect()
+    files
+        .into_iter()
+        .map(|(name, notes, groups)| (name, file(notes, groups)))
+        .collect()
 }
 
 fn file(notes: &str, groups: Vec<Group>) -> String {

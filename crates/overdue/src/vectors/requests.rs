@@ -26,24 +26,67 @@ pub(super) fn groups() -> Vec<Group> {
     let first_order = create(Some("k-1"), order("V-1", 2));
     let cases = [
         ("an order", first_order.clone(), Success(201)),
-        ("the same request again: the same response, and no second order", first_order, Replayed(201)),
-        ("another request under the same key", create(Some("k-1"), order("V-2", 2)), Problem(IdempotencyKeyReused)),
-        ("the same order under another key", create(Some("k-2"), order("V-1", 2)), Problem(OrderExists)),
-        ("an ID with Chinese characters, a slash and a space", create(Some("k-3"), order("订单/V 3", 1)), Success(201)),
-        ("more than the available stock", create(None, order("V-4", 20)), Problem(NotEnoughStock)),
-        ("a line feed in an ID", create(None, order("V\n4", 1)), Problem(IllegalOrderId)),
-        ("a quantity of zero", create(None, order("V-4", 0)), Problem(InvalidOrder)),
+        (
+            "the same request again: the same response, and no second order",
+            first_order,
+            Replayed(201),
+        ),
+        (
+            "another request under the same key",
+            create(Some("k-1"), order("V-2", 2)),
+            Problem(IdempotencyKeyReused),
+        ),
+        (
+            "the same order under another key",
+            create(Some("k-2"), order("V-1", 2)),
+            Problem(OrderExists),
+        ),
+        (
+            "an ID with Chinese characters, a slash and a space",
+            create(Some("k-3"), order("订单/V 3", 1)),
+            Success(201),
+        ),
+        (
+            "more than the available stock",
+            create(None, order("V-4", 20)),
+            Problem(NotEnoughStock),
+        ),
+        (
+            "a line feed in an ID",
+            create(None, order("V\n4", 1)),
+            Problem(IllegalOrderId),
+        ),
+        (
+            "a quantity of zero",
+            create(None, order("V-4", 0)),
+            Problem(InvalidOrder),
+        ),
         ("no items", create(None, json!({ "id": "V-4" })), Problem(MalformedBody)),
-        ("an order with its ID percent-encoded in the path", get(ENCODED), Success(200)),
-        ("an order that does not exist", get("/orders/V-9"), Problem(UnknownOrder)),
+        (
+            "an order with its ID percent-encoded in the path",
+            get(ENCODED),
+            Success(200),
+        ),
+        (
+            "an order that does not exist",
+            get("/orders/V-9"),
+            Problem(UnknownOrder),
+        ),
         ("a payment", pay("k-4", "t-1"), Success(200)),
         ("a payment of a paid order", pay("k-5", "t-2"), Problem(OrderNotPending)),
         ("a close without a key", close(None), Problem(IdempotencyKeyMissing)),
         ("a close of a paid order", close(Some("k-6")), Problem(OrderNotPending)),
-        ("a cancel", post(&format!("{ENCODED}/cancel"), Some("k-7"), json!({})), Success(200)),
+        (
+            "a cancel",
+            post(&format!("{ENCODED}/cancel"), Some("k-7"), json!({})),
+            Success(200),
+        ),
         ("an unknown path", get("/order/V-1"), Problem(NoSuchResource)),
     ];
-    vec![Group { kind: "Request", tests: cases.map(test).into() }]
+    vec![Group {
+        kind: "Request",
+        tests: cases.map(test).into(),
+    }]
 }
 
 /// Expected response.

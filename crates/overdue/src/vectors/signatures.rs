@@ -19,7 +19,16 @@ const NOW: i64 = 1_700_000_000;
 const WEBHOOK_KEY: &str = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
 
 pub(super) fn groups() -> Vec<Group> {
-    vec![Group { kind: "HmacSha256", tests: calls() }, Group { kind: "StandardWebhooks", tests: webhooks() }]
+    vec![
+        Group {
+            kind: "HmacSha256",
+            tests: calls(),
+        },
+        Group {
+            kind: "StandardWebhooks",
+            tests: webhooks(),
+        },
+    ]
 }
 
 /// Returns signatures between Overdue and payment services or order services.
@@ -32,30 +41,56 @@ fn calls() -> Vec<Test> {
         })
     };
     let (body, status, other_nonce) = (r#"{"ids":["订单-1"]}"#, format!("207 {NONCE}"), "0".repeat(32));
-    let (get, post, response) =
-        (signed("GET /a", NONCE, ""), signed("POST /a", NONCE, body), signed(&status, NONCE, "{}"));
-    let (encoded, own_nonce) = ("GET /payments/trades/SO%2F2024%2F001", signed(&status, RESPONSE_NONCE, RESPONSE));
+    let (get, post, response) = (
+        signed("GET /a", NONCE, ""),
+        signed("POST /a", NONCE, body),
+        signed(&status, NONCE, "{}"),
+    );
+    let (encoded, own_nonce) = (
+        "GET /payments/trades/SO%2F2024%2F001",
+        signed(&status, RESPONSE_NONCE, RESPONSE),
+    );
     vec![
-        valid("a request of the payment service", signed("GET /payments/trades/842317", NONCE, "")),
-        valid("a request of the order service", signed("POST /overdue/orders/load", NONCE, body)),
-        valid("a path is signed as it stands on the request line", signed(encoded, NONCE, "")),
-        valid("a response, signed over the nonce of its request, with a nonce of its own", own_nonce),
+        valid(
+            "a request of the payment service",
+            signed("GET /payments/trades/842317", NONCE, ""),
+        ),
+        valid(
+            "a request of the order service",
+            signed("POST /overdue/orders/load", NONCE, body),
+        ),
+        valid(
+            "a path is signed as it stands on the request line",
+            signed(encoded, NONCE, ""),
+        ),
+        valid(
+            "a response, signed over the nonce of its request, with a nonce of its own",
+            own_nonce,
+        ),
         valid("a notification", signed("NOTIFICATION", NONCE, r#"{"event":"trade"}"#)),
         valid("299 s old", with(&get, "now", NOW + 299)),
         invalid("300 s old", with(&get, "now", NOW + 300)),
         invalid("300 s ahead", with(&get, "now", NOW - 300)),
         invalid("another body", with(&post, "body", r#"{"ids":["订单-2"]}"#)),
         invalid("another path", with(&post, "first", "POST /b")),
-        invalid("a response to another request", with(&response, "first", format!("207 {other_nonce}"))),
+        invalid(
+            "a response to another request",
+            with(&response, "first", format!("207 {other_nonce}")),
+        ),
         invalid("another status", with(&response, "first", format!("200 {NONCE}"))),
         invalid("another nonce", with(&post, "nonce", other_nonce)),
-        invalid("another secret", with(&post, "secret", "another secret, which nobody shares")),
+        invalid(
+            "another secret",
+            with(&post, "secret", "another secret, which nobody shares"),
+        ),
         invalid("no signature", with(&post, "signature", "")),
     ]
 }
 
 fn webhooks() -> Vec<Test> {
-    let Ok(key) = Key::parse(&SecretString::from(WEBHOOK_KEY)) else { return Vec::new() };
+    let Ok(key) = Key::parse(&SecretString::from(WEBHOOK_KEY)) else {
+        return Vec::new();
+    };
     let body = r#"{"specversion":"1.0","type":"order.closed","subject":"订单-1"}"#;
     let id = webhook::message_id("payment-timeout:842317:2026-11-22T08:30:00Z", None);
     let signature = Signer::new(vec![key]).signature(&id, NOW, body.as_bytes());
@@ -66,11 +101,17 @@ fn webhooks() -> Vec<Test> {
     let both = format!("v1,AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA= {signature}");
     vec![
         valid("an event", event.clone()),
-        valid("one of two signatures, while a key is changed", with(&event, "webhook-signature", both)),
+        valid(
+            "one of two signatures, while a key is changed",
+            with(&event, "webhook-signature", both),
+        ),
         invalid("301 s old", with(&event, "now", NOW + 301)),
         invalid("another body", with(&event, "body", "{}")),
         invalid("another ID", with(&event, "webhook-id", "evt_1")),
-        invalid("a signature of another kind", with(&event, "webhook-signature", signature.replace("v1,", "v2,"))),
+        invalid(
+            "a signature of another kind",
+            with(&event, "webhook-signature", signature.replace("v1,", "v2,")),
+        ),
         invalid("no signature", with(&event, "webhook-signature", "")),
     ]
 }

@@ -32,12 +32,20 @@ impl AlipayCertificates {
         let roots: Vec<Certificate> = roots.iter().filter(|root| root.has_rsa_signature).cloned().collect();
         let root_sn = roots.iter().map(sn).collect::<Vec<_>>().join("_");
 
-        Self { application_sn: sn(application), root_sn, signers, roots }
+        Self {
+            application_sn: sn(application),
+            root_sn,
+            signers,
+            roots,
+        }
     }
 
     /// Returns the parameters that each request needs.
     pub(super) fn parameters(&self) -> [(&str, &str); 2] {
-        [("app_cert_sn", &self.application_sn), ("alipay_root_cert_sn", &self.root_sn)]
+        [
+            ("app_cert_sn", &self.application_sn),
+            ("alipay_root_cert_sn", &self.root_sn),
+        ]
     }
 
     pub(super) fn public_keys(&self) -> impl Iterator<Item = PublicKey> {
@@ -56,9 +64,15 @@ impl AlipayCertificates {
         let chain = file.certificates()?;
         let renewed = &chain[0];
 
-        let has_same_name = self.signers.iter().any(|signer| signer.common_name == renewed.common_name);
+        let has_same_name = self
+            .signers
+            .iter()
+            .any(|signer| signer.common_name == renewed.common_name);
         if !has_same_name || renewed.common_name.is_empty() {
-            return Err(BadKey(format!("the certificate has another name: {:?}", renewed.common_name)));
+            return Err(BadKey(format!(
+                "the certificate has another name: {:?}",
+                renewed.common_name
+            )));
         }
 
         self.verify_chain(renewed, &chain[1..], now)
@@ -72,19 +86,34 @@ impl AlipayCertificates {
         issuers: &[Certificate],
         now: OffsetDateTime,
     ) -> Result<(), webpki::Error> {
-        let anchors: Vec<_> = self.roots.iter().filter_map(|root| anchor_from_trusted_cert(&root.der).ok()).collect();
+        let anchors: Vec<_> = self
+            .roots
+            .iter()
+            .filter_map(|root| anchor_from_trusted_cert(&root.der).ok())
+            .collect();
         let issuers: Vec<_> = issuers.iter().map(|issuer| issuer.der.clone()).collect();
         let now = UnixTime::since_unix_epoch(Duration::from_secs(now.unix_timestamp().unsigned_abs()));
 
         // Alipay's certificates have no extended key usage, so any purpose passes.
         let leaf = EndEntityCert::try_from(&leaf.der)?;
-        leaf.verify_for_usage(ALL_VERIFICATION_ALGS, &anchors, &issuers, now, KeyUsage::client_auth(), None, None)?;
+        leaf.verify_for_usage(
+            ALL_VERIFICATION_ALGS,
+            &anchors,
+            &issuers,
+            now,
+            KeyUsage::client_auth(),
+            None,
+            None,
+        )?;
         Ok(())
     }
 }
 
 fn sn(certificate: &Certificate) -> String {
-    HEXLOWER.encode(&Md5::digest(format!("{}{}", certificate.issuer, certificate.serial_decimal)))
+    HEXLOWER.encode(&Md5::digest(format!(
+        "{}{}",
+        certificate.issuer, certificate.serial_decimal
+    )))
 }
 
 #[cfg(test)]
@@ -93,15 +122,29 @@ mod tests {
     use crate::fakes::NOW;
 
     fn read(name: &str) -> Vec<u8> {
-        std::fs::read(format!("{}/../gateway-sim/certificates/{name}.crt", env!("CARGO_MANIFEST_DIR"))).unwrap()
+        std::fs::read(format!(
+            "{}/../gateway-sim/certificates/{name}.crt",
+            env!("CARGO_MANIFEST_DIR")
+        ))
+        .unwrap()
     }
 
     #[test]
     fn a_renewed_certificate_needs_the_same_name_and_a_valid_chain() {
-        let parse = |name| KeyFile::parse(&read(name), "").unwrap().certificates().unwrap().to_vec();
+        let parse = |name| {
+            KeyFile::parse(&read(name), "")
+                .unwrap()
+                .certificates()
+                .unwrap()
+                .to_vec()
+        };
         let [application, alipay, roots] = ["alipay-app", "alipay", "alipay-root"].map(parse);
         let certificates = AlipayCertificates::new(&application[0], &alipay, &roots);
-        assert_eq!(certificates.public_keys().count(), 1, "the key of the issuer signs no responses");
+        assert_eq!(
+            certificates.public_keys().count(),
+            1,
+            "the key of the issuer signs no responses"
+        );
         assert!(certificates.verify_renewal(&read("alipay-renewed"), NOW).is_ok());
 
         for (name, year, reason) in [
@@ -109,7 +152,9 @@ mod tests {
             ("alipay-untrusted", 2026, "vouch"),
             ("alipay-renewed", 2121, "Expired"),
         ] {
-            let error = certificates.verify_renewal(&read(name), NOW.replace_year(year).unwrap()).unwrap_err();
+            let error = certificates
+                .verify_renewal(&read(name), NOW.replace_year(year).unwrap())
+                .unwrap_err();
             assert!(error.0.contains(reason), "{name}: {error}");
         }
     }

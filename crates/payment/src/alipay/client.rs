@@ -80,7 +80,13 @@ struct Download {
 
 impl Client {
     pub(super) fn new(app_id: String, settings: &AlipaySettings, environment: Environment) -> Self {
-        let AlipaySettings { base_url, private_key, mut public_keys, certificates, .. } = settings.clone();
+        let AlipaySettings {
+            base_url,
+            private_key,
+            mut public_keys,
+            certificates,
+            ..
+        } = settings.clone();
         public_keys.extend(certificates.iter().flat_map(AlipayCertificates::public_keys));
 
         Self {
@@ -134,7 +140,11 @@ impl Client {
     }
 
     async fn send(&self, method: &str, content: &Value) -> Result<Envelope, GatewayFault> {
-        let response = self.environment.transport.send(self.request(method, &content.to_string())?).await?;
+        let response = self
+            .environment
+            .transport
+            .send(self.request(method, &content.to_string())?)
+            .await?;
         let (parts, body) = response.into_parts();
         if parts.status != StatusCode::OK {
             return Err(GatewayFault::from_status(parts.status));
@@ -143,10 +153,18 @@ impl Client {
         let nodes: BTreeMap<String, Box<RawValue>> = parse_json(&body)?;
         let name = format!("{}_response", method.replace('.', "_"));
         let node = nodes.get(&name).or_else(|| nodes.get("error_response"));
-        let node = node.ok_or_else(|| invalid(&format!("{name} is missing")))?.get().to_owned();
+        let node = node
+            .ok_or_else(|| invalid(&format!("{name} is missing")))?
+            .get()
+            .to_owned();
 
         let text = |name: &str| serde_json::from_str(nodes.get(name)?.get()).ok();
-        Ok(Envelope { node, signature: text("sign"), certificate_sn: text("alipay_cert_sn"), headers: parts.headers })
+        Ok(Envelope {
+            node,
+            signature: text("sign"),
+            certificate_sn: text("alipay_cert_sn"),
+            headers: parts.headers,
+        })
     }
 
     fn request(&self, method: &str, content: &str) -> Result<Request<Vec<u8>>, GatewayFault> {
@@ -179,9 +197,13 @@ impl Client {
     async fn verify_response(&self, response: &Envelope, signature: &str) -> Result<(), GatewayFault> {
         // Alipay's own SDKs also accept a signature of the text without escaped slashes.
         let texts = [response.node.clone(), response.node.replace("\\/", "/")].map(String::into_bytes);
-        let Err(fault) = self.verify(&texts, signature) else { return Ok(()) };
+        let Err(fault) = self.verify(&texts, signature) else {
+            return Ok(());
+        };
 
-        let (Some(certificates), Some(sn)) = (&self.certificates, &response.certificate_sn) else { return Err(fault) };
+        let (Some(certificates), Some(sn)) = (&self.certificates, &response.certificate_sn) else {
+            return Err(fault);
+        };
         if !certificates.contains(sn)
             && let Some(_download) = self.downloads.admit(self.environment.clock.now()).await
         {
@@ -198,7 +220,9 @@ impl Client {
 
     /// Adds the key of a renewed certificate. The chain vouches for it, because no known key signs the download.
     async fn download(&self, certificates: &AlipayCertificates, sn: &str) -> Result<(), GatewayFault> {
-        let response = self.send("alipay.open.app.alipaycert.download", &json!({ "alipay_cert_sn": sn })).await?;
+        let response = self
+            .send("alipay.open.app.alipaycert.download", &json!({ "alipay_cert_sn": sn }))
+            .await?;
         if let Some(refusal) = response.refusal()? {
             return Err(refusal.into_fault());
         }
@@ -217,9 +241,14 @@ impl Client {
 
     /// Checks that one of these texts was signed with one of the gateway's keys.
     fn verify(&self, texts: &[Vec<u8>], signature: &str) -> Result<(), GatewayFault> {
-        let signature = BASE64.decode(signature.as_bytes()).map_err(|_| invalid("the signature is not base64"))?;
+        let signature = BASE64
+            .decode(signature.as_bytes())
+            .map_err(|_| invalid("the signature is not base64"))?;
         let keys = self.public_keys.read().unwrap_or_else(PoisonError::into_inner);
-        if texts.iter().any(|text| keys.iter().any(|key| key.verify(text, &signature).is_ok())) {
+        if texts
+            .iter()
+            .any(|text| keys.iter().any(|key| key.verify(text, &signature).is_ok()))
+        {
             return Ok(());
         }
 
@@ -227,14 +256,21 @@ impl Client {
             Some(_) => "OVERDUE_ALIPAY_CERTIFICATE_FILE",
             None => "OVERDUE_ALIPAY_PUBLIC_KEY_FILE",
         };
-        Err(invalid(&format!("the signature is wrong, or {variable} lacks Alipay's public key for this application")))
+        Err(invalid(&format!(
+            "the signature is wrong, or {variable} lacks Alipay's public key for this application"
+        )))
     }
 }
 
 impl Envelope {
     /// Returns the error, or `None` if the call has succeeded.
     fn refusal(&self) -> Result<Option<Refusal>, GatewayFault> {
-        let Head { code, msg, sub_code, sub_msg } = parse_json(self.node.as_bytes())?;
+        let Head {
+            code,
+            msg,
+            sub_code,
+            sub_msg,
+        } = parse_json(self.node.as_bytes())?;
         let detail = sub_msg.or(msg).unwrap_or_default();
         Ok((code != SUCCESS).then(|| refusal(&code, &sub_code.unwrap_or_default(), &detail)))
     }

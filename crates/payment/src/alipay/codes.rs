@@ -50,7 +50,10 @@ pub(super) fn refusal(code: &str, sub_code: &str, message: &str) -> Refusal {
             "20001" | "40006" => GatewayFault::Unauthenticated(detail),
             "40001" | "40002" | "40003" => GatewayFault::Misconfigured(detail),
             "40005" => GatewayFault::RateLimited(detail),
-            _ => GatewayFault::Rejected { code: sub_code, detail: shortened(message) },
+            _ => GatewayFault::Rejected {
+                code: sub_code,
+                detail: shortened(message),
+            },
         },
     })
 }
@@ -87,12 +90,14 @@ impl Refusal {
     pub(super) fn into_fault(self) -> GatewayFault {
         match self {
             Self::Fault(fault) => fault,
-            Self::State(code) => {
-                GatewayFault::Rejected { code, detail: "the state of the trade does not allow it".to_owned() }
-            }
-            Self::NotFound | Self::Closed => {
-                GatewayFault::Rejected { code: format!("{self:?}"), detail: "unexpected for this call".to_owned() }
-            }
+            Self::State(code) => GatewayFault::Rejected {
+                code,
+                detail: "the state of the trade does not allow it".to_owned(),
+            },
+            Self::NotFound | Self::Closed => GatewayFault::Rejected {
+                code: format!("{self:?}"),
+                detail: "unexpected for this call".to_owned(),
+            },
         }
     }
 }
@@ -137,6 +142,9 @@ mod tests {
     #[test]
     fn only_known_names_are_states() {
         assert_eq!(trade_state("TRADE_FINISHED"), TradeState::Paid);
-        assert_eq!(trade_state("trade_closed"), TradeState::Unrecognized("trade_closed".to_owned()));
+        assert_eq!(
+            trade_state("trade_closed"),
+            TradeState::Unrecognized("trade_closed".to_owned())
+        );
     }
 }

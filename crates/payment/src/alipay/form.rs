@@ -9,7 +9,10 @@ use crate::gateway::invalid;
 
 /// Returns the text that is signed: pairs `name=value` without empty values, sorted by name and joined by `&`.
 pub(super) fn text_to_sign(parameters: &BTreeMap<&str, &str>) -> String {
-    let pairs = parameters.iter().filter(|(_, value)| !value.is_empty()).map(|(name, value)| format!("{name}={value}"));
+    let pairs = parameters
+        .iter()
+        .filter(|(_, value)| !value.is_empty())
+        .map(|(name, value)| format!("{name}={value}"));
     pairs.collect::<Vec<_>>().join("&")
 }
 
@@ -40,15 +43,29 @@ mod tests {
 
     #[test]
     fn amounts_are_exact_both_ways() {
-        for (text, amount) in
-            [("0.01", 1), ("19.99", 1999), ("88.8", 8880), ("7", 700), ("90071992547409.93", 9_007_199_254_740_993)]
-        {
+        for (text, amount) in [
+            ("0.01", 1),
+            ("19.99", 1999),
+            ("88.8", 8880),
+            ("7", 700),
+            ("90071992547409.93", 9_007_199_254_740_993),
+        ] {
             assert_eq!(minor(text).unwrap(), amount, "{text}");
         }
         for amount in [0, 1, 99, 100, 1999, 9_007_199_254_740_993] {
             assert_eq!(minor(&yuan(amount)).unwrap(), amount);
         }
-        for wrong in ["", ".5", "-1.00", "1.999", "1e3", "1,000.00", " 1.00", "\u{661}.00", "99999999999999999999"] {
+        for wrong in [
+            "",
+            ".5",
+            "-1.00",
+            "1.999",
+            "1e3",
+            "1,000.00",
+            " 1.00",
+            "\u{661}.00",
+            "99999999999999999999",
+        ] {
             assert!(minor(wrong).is_err(), "{wrong:?}");
         }
         for cents in ["-5", "+5", " 5", "5.", "x"] {
@@ -58,8 +75,12 @@ mod tests {
 
     #[test]
     fn the_text_to_sign_is_sorted_and_omits_empty_values() {
-        let parameters =
-            BTreeMap::from([("method", "m"), ("app_id", "a"), ("notify_url", ""), ("biz_content", "{\"a\":1}")]);
+        let parameters = BTreeMap::from([
+            ("method", "m"),
+            ("app_id", "a"),
+            ("notify_url", ""),
+            ("biz_content", "{\"a\":1}"),
+        ]);
         assert_eq!(text_to_sign(&parameters), "app_id=a&biz_content={\"a\":1}&method=m");
     }
 }

@@ -44,8 +44,10 @@ pub struct Alipay {
 const CURRENCY: &str = "CNY";
 
 /// Pattern for trade numbers and its description (`out_trade_no` in <https://opendocs.alipay.com/open/02ekfp>).
-const TRADE_NUMBERS: (&str, &str) =
-    ("^[A-Za-z0-9_]{1,64}$", "Alipay's trade numbers have 1 to 64 characters of A-Z a-z 0-9 _");
+const TRADE_NUMBERS: (&str, &str) = (
+    "^[A-Za-z0-9_]{1,64}$",
+    "Alipay's trade numbers have 1 to 64 characters of A-Z a-z 0-9 _",
+);
 
 /// Maximum time for which a trade can be paid (`timeout_express`), and its default.
 const PAYABLE_FOR: Duration = Duration::from_hours(15 * 24);
@@ -59,7 +61,10 @@ impl Alipay {
     pub fn new(settings: &AlipaySettings, environment: Environment) -> Self {
         let app_ids = listed(&settings.app_id);
         let signing_app_id = app_ids.first().cloned().unwrap_or_default();
-        Self { client: Client::new(signing_app_id, settings, environment), app_ids }
+        Self {
+            client: Client::new(signing_app_id, settings, environment),
+            app_ids,
+        }
     }
 
     /// Checks that a text can be a trade number at Alipay. The error describes valid numbers.
@@ -119,7 +124,10 @@ fn trade(
     Ok(Trade {
         transaction_id: transaction_id.filter(|id| !id.is_empty()).map(str::to_owned),
         paid_at,
-        amount: amount.map(|minor| Money { minor, currency: CURRENCY.to_owned() }),
+        amount: amount.map(|minor| Money {
+            minor,
+            currency: CURRENCY.to_owned(),
+        }),
         refunded_minor,
         said: signed_body.to_vec(),
         ..Trade::in_state(state)
@@ -161,7 +169,11 @@ impl PaymentGateway for Alipay {
     }
 
     async fn query(&self, trade_no: &str) -> Result<Trade, GatewayFault> {
-        match self.client.call("alipay.trade.query", &json!({ "out_trade_no": trade_no })).await? {
+        match self
+            .client
+            .call("alipay.trade.query", &json!({ "out_trade_no": trade_no }))
+            .await?
+        {
             Ok(node) => {
                 let body: TradeBody = parse_json(&node)?;
                 check_number(&body.out_trade_no, trade_no, "trade")?;
@@ -176,7 +188,10 @@ impl PaymentGateway for Alipay {
     /// Closes the trade with `alipay.trade.close`. The call `alipay.trade.cancel` must never be used, because it
     /// refunds a paid trade.
     async fn close(&self, trade_no: &str) -> Result<CloseOutcome, GatewayFault> {
-        let answer = self.client.call("alipay.trade.close", &json!({ "out_trade_no": trade_no })).await?;
+        let answer = self
+            .client
+            .call("alipay.trade.close", &json!({ "out_trade_no": trade_no }))
+            .await?;
         answer.map_or_else(Refusal::of_close, |_| Ok(CloseOutcome::Accepted))
     }
 
@@ -188,16 +203,31 @@ impl PaymentGateway for Alipay {
         let mut content = Self::refund_content(request);
         content["refund_amount"] = json!(yuan(request.amount.minor));
         content["refund_reason"] = json!(request.reason);
-        let node = self.client.call("alipay.trade.refund", &content).await?.map_err(Refusal::into_fault)?;
+        let node = self
+            .client
+            .call("alipay.trade.refund", &content)
+            .await?
+            .map_err(Refusal::into_fault)?;
         let body: RefundBody = parse_json(&node)?;
         // `N` means that this call moved no money: the refund may have been made before, or may be in progress.
         let moved = body.fund_change.as_deref() == Some("Y");
-        let state = if moved { RefundState::Succeeded } else { RefundState::Processing };
-        Ok(Refund { state, succeeded_at: None })
+        let state = if moved {
+            RefundState::Succeeded
+        } else {
+            RefundState::Processing
+        };
+        Ok(Refund {
+            state,
+            succeeded_at: None,
+        })
     }
 
     async fn query_refund(&self, request: &RefundRequest) -> Result<Refund, GatewayFault> {
-        match self.client.call("alipay.trade.fastpay.refund.query", &Self::refund_content(request)).await? {
+        match self
+            .client
+            .call("alipay.trade.fastpay.refund.query", &Self::refund_content(request))
+            .await?
+        {
             Ok(node) => {
                 let body: RefundQueryBody = parse_json(&node)?;
                 if let Some(reported) = &body.out_request_no {
@@ -209,9 +239,15 @@ impl PaymentGateway for Alipay {
                     None | Some("") => RefundState::NotFound,
                     Some(other) => RefundState::Unrecognized(crate::gateway::shortened(other)),
                 };
-                Ok(Refund { state, succeeded_at: None })
+                Ok(Refund {
+                    state,
+                    succeeded_at: None,
+                })
             }
-            Err(Refusal::NotFound) => Ok(Refund { state: RefundState::NotFound, succeeded_at: None }),
+            Err(Refusal::NotFound) => Ok(Refund {
+                state: RefundState::NotFound,
+                succeeded_at: None,
+            }),
             Err(refusal) => Err(refusal.into_fault()),
         }
     }
@@ -219,14 +255,24 @@ impl PaymentGateway for Alipay {
     async fn check_other_credentials(&self) -> Evidence {
         let untested = self.client.has_several_keys().then(|| {
             let advice = "compare the others with the open platform";
-            Finding::new("Alipay's public keys", "a query tests only the one that signs its response", advice)
+            Finding::new(
+                "Alipay's public keys",
+                "a query tests only the one that signs its response",
+                advice,
+            )
         });
-        Evidence { not_verified: untested.into_iter().collect(), ..Evidence::default() }
+        Evidence {
+            not_verified: untested.into_iter().collect(),
+            ..Evidence::default()
+        }
     }
 
     /// Returns the exact body that Alipay expects; after any other one, it repeats the notification.
     fn acknowledgement(&self, _: &[u8]) -> Acknowledgement {
-        Acknowledgement { status: 200, body: "success" }
+        Acknowledgement {
+            status: 200,
+            body: "success",
+        }
     }
 
     async fn parse_notification(&self, _: &HeaderMap, body: &[u8]) -> Result<Notification, GatewayFault> {
@@ -235,13 +281,18 @@ impl PaymentGateway for Alipay {
         let get = |name: &str| parameters.get(name).map(String::as_str);
         let missing = |name: &str| GatewayFault::Protocol(format!("{name} is missing"));
         let signature = get("sign").ok_or_else(|| invalid("the signature is missing"))?;
-        self.client.verify_notification(&notice.texts_to_sign(), signature).await?;
+        self.client
+            .verify_notification(&notice.texts_to_sign(), signature)
+            .await?;
         let Some(status) = get("trade_status") else {
             return Ok(Notification::Other(get("notify_type").unwrap_or("unknown").to_owned()));
         };
         let trade_no = get("out_trade_no").ok_or_else(|| missing("out_trade_no"))?.to_owned();
         let mut trade = trade(status, get("trade_no"), get("total_amount"), get("gmt_payment"), body)?;
-        trade.refunded_minor = get("refund_fee").map(minor).transpose()?.unwrap_or(trade.refunded_minor);
+        trade.refunded_minor = get("refund_fee")
+            .map(minor)
+            .transpose()?
+            .unwrap_or(trade.refunded_minor);
         if trade.state == TradeState::Paid && trade.refunded_minor > 0 {
             trade.state = TradeState::Refunded;
         }

@@ -36,9 +36,15 @@ impl Notice {
     /// documentation omits empty values, but its SDK for Java includes them.
     pub(super) fn texts_to_sign(&self) -> [Vec<u8>; 2] {
         let text = |with_empty: bool| {
-            let signed = self.pairs.iter().filter(|(name, _)| !UNSIGNED.contains(&name.as_slice()));
+            let signed = self
+                .pairs
+                .iter()
+                .filter(|(name, _)| !UNSIGNED.contains(&name.as_slice()));
             let signed = signed.filter(|(_, value)| with_empty || !value.is_empty());
-            signed.map(|(name, value)| [name, &b"="[..], value].concat()).collect::<Vec<_>>().join(&b'&')
+            signed
+                .map(|(name, value)| [name, &b"="[..], value].concat())
+                .collect::<Vec<_>>()
+                .join(&b'&')
         };
         [text(false), text(true)]
     }
@@ -55,7 +61,10 @@ impl Notice {
 }
 
 fn decoded(part: &[u8]) -> Vec<u8> {
-    let spaced: Vec<u8> = part.iter().map(|byte| if *byte == b'+' { b' ' } else { *byte }).collect();
+    let spaced: Vec<u8> = part
+        .iter()
+        .map(|byte| if *byte == b'+' { b' ' } else { *byte })
+        .collect();
     percent_decode(&spaced).collect()
 }
 
@@ -65,8 +74,11 @@ mod tests {
 
     #[test]
     fn forms_are_read_in_the_encoding_that_they_name() {
-        let subject =
-            |body: &[u8]| Notice::read(body).and_then(|notice| notice.texts()).map(|texts| texts["subject"].clone());
+        let subject = |body: &[u8]| {
+            Notice::read(body)
+                .and_then(|notice| notice.texts())
+                .map(|texts| texts["subject"].clone())
+        };
         assert_eq!(subject(b"subject=%E8%8C%B6+1").unwrap(), "茶 1");
         assert_eq!(subject(b"charset=utf-8&subject=%E8%8C%B6+1").unwrap(), "茶 1");
         assert_eq!(subject(b"charset=GBK&subject=%B2%E8+1").unwrap(), "茶 1");

@@ -27,7 +27,11 @@ fn a_closed_trade_that_was_paid_has_gone_back() {
     assert_eq!(state("WAIT_BUYER_PAY", None), TradeState::NotPaid);
     let paid_at = |text| trade("TRADE_SUCCESS", None, None, Some(text), b"").map(|trade| trade.paid_at);
     let expected = OffsetDateTime::from_unix_timestamp(1_417_074_357).unwrap();
-    assert_eq!(paid_at("2014-11-27 15:45:57").unwrap(), Some(expected), "Beijing's time");
+    assert_eq!(
+        paid_at("2014-11-27 15:45:57").unwrap(),
+        Some(expected),
+        "Beijing's time"
+    );
     assert!(paid_at("yesterday").is_err());
 }
 
@@ -40,7 +44,10 @@ fn client(body: &Value) -> Alipay {
         public_keys: vec![public_key()],
         certificates: None,
     };
-    Alipay::new(&settings, FakeGateway::returning(Response::new(body.to_string().into_bytes())).environment())
+    Alipay::new(
+        &settings,
+        FakeGateway::returning(Response::new(body.to_string().into_bytes())).environment(),
+    )
 }
 
 fn signed(name: &str, node: &Value) -> Value {
@@ -54,9 +61,17 @@ async fn an_error_about_a_trade_counts_only_with_a_signature() {
     for (case, body, expected) in [
         ("signed", signed(name, &missing), Ok(TradeState::NotFound)),
         ("unsigned", json!({ name: missing }), Err("protocol")),
-        ("unsigned outage", json!({ name: { "code": "20000" } }), Err("transient")),
+        (
+            "unsigned outage",
+            json!({ name: { "code": "20000" } }),
+            Err("transient"),
+        ),
     ] {
-        assert_eq!(or_kind(client(&body).query("842317").await).map(|trade| trade.state), expected, "{case}");
+        assert_eq!(
+            or_kind(client(&body).query("842317").await).map(|trade| trade.state),
+            expected,
+            "{case}"
+        );
     }
 }
 
@@ -67,9 +82,17 @@ async fn a_refund_succeeds_only_in_yuan_and_if_money_has_moved() {
         ("CNY", "N", Ok(RefundState::Processing)),
         ("USD", "Y", Err("rejected")),
     ] {
-        let body = signed("alipay_trade_refund_response", &json!({ "code": "10000", "fund_change": fund_change }));
-        let request =
-            RefundRequest { amount: Money { minor: 1999, currency: currency.to_owned() }, ..refund_request() };
+        let body = signed(
+            "alipay_trade_refund_response",
+            &json!({ "code": "10000", "fund_change": fund_change }),
+        );
+        let request = RefundRequest {
+            amount: Money {
+                minor: 1999,
+                currency: currency.to_owned(),
+            },
+            ..refund_request()
+        };
         let state = or_kind(client(&body).refund(&request).await).map(|refund| refund.state);
         assert_eq!(state, expected, "{currency} {fund_change}");
     }
@@ -84,21 +107,35 @@ async fn notified(app_id: &str, status: &str, refund_fee: &str) -> Trade {
     ]);
     let signature = rsa_signature(&text_to_sign(&form));
     form.insert("sign", &signature);
-    let parsed = client(&Value::Null).parse_notification(&HeaderMap::new(), encoded(&form).as_bytes()).await;
-    let Ok(Notification::Trade { trade, .. }) = parsed else { panic!("{parsed:?}") };
+    let parsed = client(&Value::Null)
+        .parse_notification(&HeaderMap::new(), encoded(&form).as_bytes())
+        .await;
+    let Ok(Notification::Trade { trade, .. }) = parsed else {
+        panic!("{parsed:?}")
+    };
     trade
 }
 
 #[tokio::test]
 async fn a_notified_refund_changes_only_the_state_of_a_paid_trade() {
     assert_eq!(notified("own", "TRADE_SUCCESS", "0.00").await.state, TradeState::Paid);
-    assert_eq!(notified("own", "TRADE_SUCCESS", "0.01").await.state, TradeState::Refunded);
-    assert_eq!(notified("own", "TRADE_NEW", "0.01").await.state, TradeState::Unrecognized("TRADE_NEW".to_owned()));
+    assert_eq!(
+        notified("own", "TRADE_SUCCESS", "0.01").await.state,
+        TradeState::Refunded
+    );
+    assert_eq!(
+        notified("own", "TRADE_NEW", "0.01").await.state,
+        TradeState::Unrecognized("TRADE_NEW".to_owned())
+    );
 }
 
 #[tokio::test]
 async fn a_notification_for_a_foreign_application_has_a_discrepancy() {
     for (app_id, is_foreign) in [("own", false), ("second", false), ("foreign", true)] {
-        assert_eq!(notified(app_id, "TRADE_SUCCESS", "").await.discrepancy.is_some(), is_foreign, "{app_id}");
+        assert_eq!(
+            notified(app_id, "TRADE_SUCCESS", "").await.discrepancy.is_some(),
+            is_foreign,
+            "{app_id}"
+        );
     }
 }

@@ -53,7 +53,11 @@ impl Certificate {
             validity: parsed.validity().not_before.to_datetime()..=parsed.validity().not_after.to_datetime(),
             is_root: parsed.subject() == parsed.issuer(),
             is_authority: parsed.is_ca(),
-            has_rsa_signature: parsed.signature_algorithm.algorithm.to_id_string().starts_with(RSA_ALGORITHMS),
+            has_rsa_signature: parsed
+                .signature_algorithm
+                .algorithm
+                .to_id_string()
+                .starts_with(RSA_ALGORITHMS),
             serial_decimal: parsed.serial.to_string(),
             issuer: reversed_name(parsed.issuer()),
             der: der.to_vec().into(),

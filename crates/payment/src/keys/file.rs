@@ -30,7 +30,10 @@ impl KeyFile {
         let decoded = decode_base64(&String::from_utf8_lossy(bytes));
         let bytes = decoded.as_deref().unwrap_or(bytes);
         let text = String::from_utf8_lossy(bytes);
-        let text: String = text.split_inclusive('\n').filter(|line| !line.starts_with('#')).collect();
+        let text: String = text
+            .split_inclusive('\n')
+            .filter(|line| !line.starts_with('#'))
+            .collect();
 
         let mut file = Self::default();
         if text.contains(BEGIN) {
@@ -45,17 +48,27 @@ impl KeyFile {
 
     /// Returns the first private key.
     pub fn private_key(&self) -> Result<&PrivateKey, BadKey> {
-        self.private_keys.first().ok_or_else(|| self.lacks("a private key (PKCS#8, PKCS#1 or PKCS#12)"))
+        self.private_keys
+            .first()
+            .ok_or_else(|| self.lacks("a private key (PKCS#8, PKCS#1 or PKCS#12)"))
     }
 
     /// Returns the public keys, at least one.
     pub fn public_keys(&self) -> Result<&[PublicKey], BadKey> {
-        if self.public_keys.is_empty() { Err(self.lacks("a PUBLIC KEY")) } else { Ok(&self.public_keys) }
+        if self.public_keys.is_empty() {
+            Err(self.lacks("a PUBLIC KEY"))
+        } else {
+            Ok(&self.public_keys)
+        }
     }
 
     /// Returns the certificates, at least one.
     pub fn certificates(&self) -> Result<&[Certificate], BadKey> {
-        if self.certificates.is_empty() { Err(self.lacks("a CERTIFICATE")) } else { Ok(&self.certificates) }
+        if self.certificates.is_empty() {
+            Err(self.lacks("a CERTIFICATE"))
+        } else {
+            Ok(&self.certificates)
+        }
     }
 
     /// Adds a PEM block, whose text begins with its label.
@@ -69,7 +82,9 @@ impl KeyFile {
             return Err(BadKey(advice.to_owned()));
         }
 
-        let der = rest.split_once("-----END ").and_then(|(content, _)| decode_base64(content));
+        let der = rest
+            .split_once("-----END ")
+            .and_then(|(content, _)| decode_base64(content));
         self.add_der(&der.ok_or_else(|| BadKey("a PEM block of the file is damaged or incomplete".to_owned()))?)
     }
 
@@ -96,7 +111,9 @@ impl KeyFile {
         } else if RSAPublicKey::from_der(der).is_ok() {
             self.public_keys.push(PublicKey(der.to_vec()));
         } else {
-            return Err(BadKey("expected a complete key or certificate as PEM, base64, DER or PKCS#12".to_owned()));
+            return Err(BadKey(
+                "expected a complete key or certificate as PEM, base64, DER or PKCS#12".to_owned(),
+            ));
         }
         Ok(())
     }
@@ -108,7 +125,10 @@ impl KeyFile {
             (self.certificates.len(), "a certificate"),
             (self.public_keys.len(), "a public key"),
         ];
-        let found = counts.into_iter().find(|(count, _)| *count > 0).map_or("something else", |(_, name)| name);
+        let found = counts
+            .into_iter()
+            .find(|(count, _)| *count > 0)
+            .map_or("something else", |(_, name)| name);
 
         BadKey(format!("expected {expected}, but the file contains {found}"))
     }

@@ -26,10 +26,15 @@ impl PrivateKey {
             _ => (RsaKeyPair::from_pkcs8(der.secret_der()), "PRIVATE KEY"),
         };
         let pair = pair.map_err(|error| {
-            BadKey(format!("the private key is not an intact RSA key of 2048 to 4096 bits: {error}"))
+            BadKey(format!(
+                "the private key is not an intact RSA key of 2048 to 4096 bits: {error}"
+            ))
         })?;
 
-        Ok(Self { pair: Arc::new(pair), pem: pem(label, der.secret_der()).into() })
+        Ok(Self {
+            pair: Arc::new(pair),
+            pem: pem(label, der.secret_der()).into(),
+        })
     }
 
     /// Returns true if `public_key` is the other half of this key.
@@ -61,5 +66,8 @@ impl PublicKey {
 }
 
 pub(super) fn pem(label: &str, der: &[u8]) -> String {
-    format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", BASE64.encode(der))
+    format!(
+        "-----BEGIN {label}-----\n{}\n-----END {label}-----\n",
+        BASE64.encode(der)
+    )
 }

@@ -12,19 +12,31 @@ fn failing(status: u16, code: &str) -> SignedHttp {
 #[tokio::test]
 async fn a_trade_is_missing_only_if_the_code_of_the_error_reports_that() {
     for (status, code, queried, closed) in [
-        (404, "trade_not_found", Ok(TradeState::NotFound), Ok(CloseOutcome::NotFound)),
+        (
+            404,
+            "trade_not_found",
+            Ok(TradeState::NotFound),
+            Ok(CloseOutcome::NotFound),
+        ),
         (404, "no_route", Err("misconfigured"), Err("misconfigured")),
         (409, "busy", Err("rejected"), Ok(CloseOutcome::InProgress)),
     ] {
         let client = failing(status, code);
-        assert_eq!(or_kind(client.query("842317").await).map(|trade| trade.state), queried, "{code}");
+        assert_eq!(
+            or_kind(client.query("842317").await).map(|trade| trade.state),
+            queried,
+            "{code}"
+        );
         assert_eq!(or_kind(client.close("842317").await), closed, "{code}");
     }
 }
 
 #[tokio::test]
 async fn a_refund_is_missing_only_if_the_code_of_the_error_reports_that() {
-    for (code, expected) in [("refund_not_found", Ok(RefundState::NotFound)), ("no_route", Err("misconfigured"))] {
+    for (code, expected) in [
+        ("refund_not_found", Ok(RefundState::NotFound)),
+        ("no_route", Err("misconfigured")),
+    ] {
         let refund = failing(404, code).query_refund(&refund_request()).await;
         assert_eq!(or_kind(refund).map(|refund| refund.state), expected, "{code}");
     }
@@ -33,18 +45,30 @@ async fn a_refund_is_missing_only_if_the_code_of_the_error_reports_that() {
 #[tokio::test]
 async fn a_refund_in_conflict_is_retried_unless_it_is_refused() {
     for (code, kind) in [("in_progress", "transient"), ("refund_refused", "rejected")] {
-        assert_eq!(or_kind(failing(409, code).refund(&refund_request()).await), Err(kind), "{code}");
+        assert_eq!(
+            or_kind(failing(409, code).refund(&refund_request()).await),
+            Err(kind),
+            "{code}"
+        );
     }
 }
 
 #[tokio::test]
 async fn notifications_may_be_repeated_but_responses_may_not() {
     let trade = json!({ "trade_no": "842317", "state": "closed" });
-    let notification = service_message("NOTIFICATION", 200, "first", &json!({ "event": "trade", "data": trade }));
+    let notification = service_message(
+        "NOTIFICATION",
+        200,
+        "first",
+        &json!({ "event": "trade", "data": trade }),
+    );
     let service = FakeGateway::new(move |request| service_response(request, 200, "second", &trade));
     let client = SignedHttp::new(&service_settings(), service.environment()).unwrap();
     for expected in [Ok(TradeState::Closed), Err("protocol")] {
-        client.parse_notification(notification.headers(), notification.body()).await.unwrap();
+        client
+            .parse_notification(notification.headers(), notification.body())
+            .await
+            .unwrap();
         assert_eq!(or_kind(client.query("842317").await).map(|trade| trade.state), expected);
     }
 }

@@ -9,7 +9,9 @@ pub(super) fn from_stripe(amount: i64, currency: &str) -> Result<Money, String> 
 
     match minor {
         Some(minor) => Ok(Money { minor, currency }),
-        None => Err(format!("Stripe reports the amount {amount} in {currency}, whose unit there is not certain")),
+        None => Err(format!(
+            "Stripe reports the amount {amount} in {currency}, whose unit there is not certain"
+        )),
     }
 }
 

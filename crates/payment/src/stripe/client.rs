@@ -49,7 +49,8 @@ impl Client {
             url.query_pairs_mut().extend_pairs(query);
         }
 
-        self.send(Request::builder().method(Method::GET).uri(url.as_str()), Vec::new()).await
+        self.send(Request::builder().method(Method::GET).uri(url.as_str()), Vec::new())
+            .await
     }
 
     pub(super) async fn post<T: DeserializeOwned>(
@@ -58,7 +59,9 @@ impl Client {
         form: &[(&str, &str)],
         idempotency_key: Option<&str>,
     ) -> Reply<T> {
-        let body = form_urlencoded::Serializer::new(String::new()).extend_pairs(form).finish();
+        let body = form_urlencoded::Serializer::new(String::new())
+            .extend_pairs(form)
+            .finish();
         let mut request =
             Request::post(self.url(path).as_str()).header(CONTENT_TYPE, "application/x-www-form-urlencoded");
         if let Some(key) = idempotency_key {
@@ -81,13 +84,18 @@ impl Client {
         let mut bearer = HeaderValue::try_from(bearer).map_err(http::Error::from)?;
         bearer.set_sensitive(true);
 
-        let request = request.header(AUTHORIZATION, bearer).header("Stripe-Version", API_VERSION).body(body)?;
+        let request = request
+            .header(AUTHORIZATION, bearer)
+            .header("Stripe-Version", API_VERSION)
+            .body(body)?;
         let response = self.environment.transport.send(request).await?;
 
         if response.status().is_success() {
             return parse_json(response.body()).map(Ok);
         }
-        ApiError::parse(&response).map(Err).ok_or_else(|| GatewayFault::from_status(response.status()))
+        ApiError::parse(&response)
+            .map(Err)
+            .ok_or_else(|| GatewayFault::from_status(response.status()))
     }
 }
 
@@ -110,13 +118,20 @@ impl ApiError {
             status: response.status(),
             code: shortened(&error.code.unwrap_or(error.r#type)),
             message: redacted(&error.message.unwrap_or_default()),
-            is_replayed: response.headers().get("idempotent-replayed").is_some_and(|value| value == "true"),
+            is_replayed: response
+                .headers()
+                .get("idempotent-replayed")
+                .is_some_and(|value| value == "true"),
         })
     }
 }
 
 impl From<ApiError> for GatewayFault {
-    fn from(ApiError { status, code, message, .. }: ApiError) -> Self {
+    fn from(
+        ApiError {
+            status, code, message, ..
+        }: ApiError,
+    ) -> Self {
         let detail = format!("HTTP {}: {message}", status.as_u16());
 
         match status.as_u16() {
@@ -134,8 +149,15 @@ fn redacted(message: &str) -> String {
     // Stripe names a missing permission at the end of a long message.
     const CHARACTERS_MAX: usize = 400;
 
-    let is_private = |word: &str| ["k_test_", "k_live_", "_secret_", "@"].iter().any(|mark| word.contains(mark));
-    let words: Vec<&str> = message.split_whitespace().map(|word| if is_private(word) { "…" } else { word }).collect();
+    let is_private = |word: &str| {
+        ["k_test_", "k_live_", "_secret_", "@"]
+            .iter()
+            .any(|mark| word.contains(mark))
+    };
+    let words: Vec<&str> = message
+        .split_whitespace()
+        .map(|word| if is_private(word) { "…" } else { word })
+        .collect();
 
     words.join(" ").chars().take(CHARACTERS_MAX).collect()
 }

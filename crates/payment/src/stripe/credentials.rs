@@ -40,13 +40,19 @@ pub(super) async fn check(client: &Client, account: &str) -> Evidence {
         evidence.verified.push(format!("the Stripe key belongs to {account}"));
     } else {
         let problem = format!("Stripe has not confirmed that it belongs to {account}");
-        evidence.not_verified.push(Finding::new("Stripe key", problem, "`--paid ID` tests that it finds your trades"));
+        evidence.not_verified.push(Finding::new(
+            "Stripe key",
+            problem,
+            "`--paid ID` tests that it finds your trades",
+        ));
     }
 
     let nonce = client.environment.nonce.next();
     let (intent, session) = (format!("pi_{nonce}"), format!("cs_{nonce}"));
 
-    let expire = client.post(&["checkout", "sessions", &session, "expire"], &[], None).await;
+    let expire = client
+        .post(&["checkout", "sessions", &session, "expire"], &[], None)
+        .await;
     judge_permission("expire Checkout Sessions", expire, &mut evidence);
     // A shop without Checkout does not need that permission.
     evidence.not_verified.append(&mut evidence.failed);
@@ -65,7 +71,11 @@ async fn owner_of_key(client: &Client) -> Option<String> {
     match client.get::<Account>(&["account"], &[]).await.ok()? {
         Ok(account) => Some(shortened(&account.id)),
         // A restricted key usually lacks this permission, but the rejection quotes its account.
-        Err(error) => error.message.split('\'').find(|part| part.starts_with("acct_")).map(shortened),
+        Err(error) => error
+            .message
+            .split('\'')
+            .find(|part| part.starts_with("acct_"))
+            .map(shortened),
     }
 }
 
@@ -74,14 +84,22 @@ fn judge_permission(action: &str, reply: Reply<IgnoredAny>, evidence: &mut Evide
 
     match reply {
         Ok(Err(error)) if error.code == "resource_missing" => {
-            evidence.verified.push(format!("Stripe accepts the key in a request to {action}"));
+            evidence
+                .verified
+                .push(format!("Stripe accepts the key in a request to {action}"));
         }
         Ok(Err(error)) if error.status == StatusCode::FORBIDDEN => {
-            evidence.failed.push(Finding::new(subject, error.message, "edit the restricted key (docs/stripe.md)"));
+            evidence.failed.push(Finding::new(
+                subject,
+                error.message,
+                "edit the restricted key (docs/stripe.md)",
+            ));
         }
         _ => {
             let problem = "the response to a test request was not conclusive";
-            evidence.not_verified.push(Finding::new(subject, problem, "try it in a sandbox (docs/stripe.md)"));
+            evidence
+                .not_verified
+                .push(Finding::new(subject, problem, "try it in a sandbox (docs/stripe.md)"));
         }
     }
 }

@@ -71,18 +71,40 @@ impl Stripe {
     /// Creates a client. It sends nothing yet.
     #[must_use]
     pub fn new(settings: StripeSettings, environment: Environment) -> Self {
-        let StripeSettings { base_url, account, key, webhook_secret, calls_per_second_max } = settings;
-        Self { client: Client { base_url, key, environment }, account, webhook_secret, calls_per_second_max }
+        let StripeSettings {
+            base_url,
+            account,
+            key,
+            webhook_secret,
+            calls_per_second_max,
+        } = settings;
+        Self {
+            client: Client {
+                base_url,
+                key,
+                environment,
+            },
+            account,
+            webhook_secret,
+            calls_per_second_max,
+        }
     }
 
     /// Checks that a text can be a trade number. The error describes valid numbers.
     pub fn check_trade_no(trade_no: &str) -> Result<(), String> {
-        let rest = trade_no.strip_prefix("pi_").or_else(|| trade_no.strip_prefix("cs_")).unwrap_or_default();
+        let rest = trade_no
+            .strip_prefix("pi_")
+            .or_else(|| trade_no.strip_prefix("cs_"))
+            .unwrap_or_default();
         let is_valid = (1..=252).contains(&rest.len())
             && rest.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
             && !trade_no.contains("_secret_");
 
-        if is_valid { Ok(()) } else { Err(TRADE_NO_RULE.to_owned()) }
+        if is_valid {
+            Ok(())
+        } else {
+            Err(TRADE_NO_RULE.to_owned())
+        }
     }
 }
 
@@ -94,7 +116,11 @@ impl PaymentGateway for Stripe {
 
     /// The name includes the mode, because each mode has its own trades.
     fn account(&self) -> String {
-        format!("{} in {} mode", self.account, if self.client.is_live() { "live" } else { "test" })
+        format!(
+            "{} in {} mode",
+            self.account,
+            if self.client.is_live() { "live" } else { "test" }
+        )
     }
 
     fn capabilities(&self) -> Capabilities {
@@ -150,15 +176,27 @@ impl PaymentGateway for Stripe {
 
         if self.webhook_secret.is_some() {
             let advice = "send an event from Stripe, and expect the status 204";
-            evidence.not_verified.push(Finding::new("Stripe's webhook secret", "only an event can test it", advice));
+            evidence.not_verified.push(Finding::new(
+                "Stripe's webhook secret",
+                "only an event can test it",
+                advice,
+            ));
         }
         evidence
     }
 
     async fn parse_notification(&self, headers: &HeaderMap, body: &[u8]) -> Result<Notification, GatewayFault> {
-        let secret = self.webhook_secret.as_ref().ok_or_else(|| invalid("OVERDUE_STRIPE_WEBHOOK_SECRET is not set"))?;
+        let secret = self
+            .webhook_secret
+            .as_ref()
+            .ok_or_else(|| invalid("OVERDUE_STRIPE_WEBHOOK_SECRET is not set"))?;
 
-        webhook::verify(secret.expose_secret(), headers, body, self.client.environment.clock.now())?;
+        webhook::verify(
+            secret.expose_secret(),
+            headers,
+            body,
+            self.client.environment.clock.now(),
+        )?;
         webhook::parse(body)
     }
 }

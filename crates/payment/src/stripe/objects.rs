@@ -90,7 +90,11 @@ impl PaymentIntent {
         }
 
         let other_ids = self.latest_charge.iter().map(|charge| charge.id.clone()).collect();
-        TradeReport { trade, other_ids, phase }
+        TradeReport {
+            trade,
+            other_ids,
+            phase,
+        }
     }
 
     /// Returns the reason why only an operator may refund this payment, if there is one.
@@ -100,12 +104,20 @@ impl PaymentIntent {
         if self.connect.is_set() || charge.is_some_and(|charge| charge.connect.is_set()) {
             return Some("it is a Connect payment: refund it at Stripe, and decide there about transfers and fees");
         }
-        charge?.disputed.then_some("the payment is disputed, so a refund could pay the customer twice")
+        charge?
+            .disputed
+            .then_some("the payment is disputed, so a refund could pay the customer twice")
     }
 
     fn state(&self) -> (TradeState, Option<Phase>) {
-        let is_slow = self.next_action.as_ref().is_some_and(|action| SLOW_ACTIONS.contains(&action.r#type.as_str()));
-        let was_authorized = self.latest_charge.as_ref().is_some_and(|charge| charge.status == "succeeded");
+        let is_slow = self
+            .next_action
+            .as_ref()
+            .is_some_and(|action| SLOW_ACTIONS.contains(&action.r#type.as_str()));
+        let was_authorized = self
+            .latest_charge
+            .as_ref()
+            .is_some_and(|charge| charge.status == "succeeded");
 
         match self.status.as_str() {
             "requires_action" if is_slow => (TradeState::UserPaying, Some(Phase::UnderWay)),
@@ -119,7 +131,10 @@ impl PaymentIntent {
             }
             "canceled" => {
                 let by_close = self.cancellation_reason.as_deref() == Some(CLOSE_REASON);
-                (TradeState::Closed, was_authorized.then_some(Phase::AuthorizationCancelled { by_close }))
+                (
+                    TradeState::Closed,
+                    was_authorized.then_some(Phase::AuthorizationCancelled { by_close }),
+                )
             }
             other => (TradeState::Unrecognized(shortened(other)), None),
         }
@@ -141,10 +156,17 @@ impl PaymentIntent {
             paid_at: charge.map(|charge| charge.created),
             discrepancy: is_disputed.then(|| "the customer disputes the payment".to_owned()),
             said: evidence.to_string().into_bytes(),
-            ..Trade::in_state(if refunded > 0 { TradeState::Refunded } else { TradeState::Paid })
+            ..Trade::in_state(if refunded > 0 {
+                TradeState::Refunded
+            } else {
+                TradeState::Paid
+            })
         };
 
-        match (from_stripe(received, &self.currency), from_stripe(refunded, &self.currency)) {
+        match (
+            from_stripe(received, &self.currency),
+            from_stripe(refunded, &self.currency),
+        ) {
             (Ok(received), Ok(refunded)) => {
                 trade.amount = Some(received);
                 trade.refunded_minor = refunded.minor;
@@ -157,7 +179,12 @@ impl PaymentIntent {
 
 impl ConnectFields {
     fn is_set(&self) -> bool {
-        let fields = [self.transfer_data, self.transfer_group, self.on_behalf_of, self.application_fee_amount];
+        let fields = [
+            self.transfer_data,
+            self.transfer_group,
+            self.on_behalf_of,
+            self.application_fee_amount,
+        ];
         fields.iter().any(Option::is_some)
     }
 }
@@ -165,7 +192,10 @@ impl ConnectFields {
 impl Session<PaymentIntent> {
     pub(super) fn report(&self) -> TradeReport {
         if self.mode != "payment" {
-            return for_operator(format!("the session has the unsupported mode {:?}", shortened(&self.mode)));
+            return for_operator(format!(
+                "the session has the unsupported mode {:?}",
+                shortened(&self.mode)
+            ));
         }
 
         let intent = self.payment_intent.as_ref();
@@ -200,5 +230,9 @@ impl Session<PaymentIntent> {
 
 fn for_operator(problem: String) -> TradeReport {
     let state = TradeState::Unrecognized("unsupported session".to_owned());
-    Trade { discrepancy: Some(problem), ..Trade::in_state(state) }.into()
+    Trade {
+        discrepancy: Some(problem),
+        ..Trade::in_state(state)
+    }
+    .into()
 }

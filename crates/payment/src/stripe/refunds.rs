@@ -33,11 +33,16 @@ pub(super) async fn request(client: &Client, request: &RefundRequest) -> Result<
         return Ok(existing);
     }
 
-    if let Some(obstacle) = trades::intent(client, &request.transaction_id).await??.refund_obstacle() {
+    if let Some(obstacle) = trades::intent(client, &request.transaction_id)
+        .await??
+        .refund_obstacle()
+    {
         return Ok(blocked(obstacle));
     }
     let Some(amount) = to_stripe(&request.amount) else {
-        return Ok(blocked("its amount has no certain value in Stripe's unit: refund it at Stripe"));
+        return Ok(blocked(
+            "its amount has no certain value in Stripe's unit: refund it at Stripe",
+        ));
     };
 
     create(client, request, amount).await
@@ -45,7 +50,10 @@ pub(super) async fn request(client: &Client, request: &RefundRequest) -> Result<
 
 pub(super) async fn query(client: &Client, request: &RefundRequest) -> Result<Refund, GatewayFault> {
     let refunds = list(client, &request.transaction_id).await?;
-    let Some(own) = refunds.iter().find(|refund| refund.number() == Some(&request.refund_no)) else {
+    let Some(own) = refunds
+        .iter()
+        .find(|refund| refund.number() == Some(&request.refund_no))
+    else {
         return Ok(in_state(RefundState::NotFound));
     };
 
@@ -83,7 +91,9 @@ async fn create(client: &Client, request: &RefundRequest, amount: i64) -> Result
         ("amount", &amount),
         ("metadata[overdue_refund_no]", &request.refund_no),
     ];
-    let mut reply = client.post::<RefundObject>(&["refunds"], &form, Some(&request.refund_no)).await?;
+    let mut reply = client
+        .post::<RefundObject>(&["refunds"], &form, Some(&request.refund_no))
+        .await?;
 
     // Stripe repeats a stored error for a day, even after its cause is fixed. A new key cannot refund twice, because
     // the request is for the whole payment.
@@ -123,5 +133,8 @@ fn blocked(reason: &str) -> Refund {
 }
 
 fn in_state(state: RefundState) -> Refund {
-    Refund { state, succeeded_at: None }
+    Refund {
+        state,
+        succeeded_at: None,
+    }
 }

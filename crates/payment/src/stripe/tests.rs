@@ -22,11 +22,17 @@ fn client(gateway: &Arc<FakeGateway>) -> Stripe {
 }
 
 fn response(status: u16, body: &Value) -> Response<Vec<u8>> {
-    Response::builder().status(status).body(body.to_string().into_bytes()).unwrap()
+    Response::builder()
+        .status(status)
+        .body(body.to_string().into_bytes())
+        .unwrap()
 }
 
 fn error(status: u16, code: &str, message: &str) -> Response<Vec<u8>> {
-    response(status, &json!({ "error": { "type": "invalid_request_error", "code": code, "message": message } }))
+    response(
+        status,
+        &json!({ "error": { "type": "invalid_request_error", "code": code, "message": message } }),
+    )
 }
 
 fn intent(status: &str) -> Value {
@@ -47,7 +53,10 @@ fn session(status: &str, payment_status: &str, intent: &Value) -> Value {
 
 async fn report(object: &Value) -> TradeReport {
     let stripe = client(&FakeGateway::returning(response(200, object)));
-    stripe.report(object["id"].as_str().unwrap(), LastRequest::None).await.unwrap()
+    stripe
+        .report(object["id"].as_str().unwrap(), LastRequest::None)
+        .await
+        .unwrap()
 }
 
 #[tokio::test]
@@ -58,13 +67,38 @@ async fn a_session_is_closed_only_if_its_payment_cannot_succeed() {
         ("open", "unpaid", intent("canceled"), TradeState::NotPaid),
         ("open", "unpaid", charged("succeeded"), TradeState::Paid),
         ("complete", "unpaid", intent("requires_action"), TradeState::UserPaying),
-        ("complete", "unpaid", charged("requires_capture"), TradeState::Authorized),
-        ("complete", "unpaid", intent("requires_payment_method"), TradeState::Closed),
-        ("complete", "unpaid", Value::Null, TradeState::Unrecognized("complete, unpaid".into())),
+        (
+            "complete",
+            "unpaid",
+            charged("requires_capture"),
+            TradeState::Authorized,
+        ),
+        (
+            "complete",
+            "unpaid",
+            intent("requires_payment_method"),
+            TradeState::Closed,
+        ),
+        (
+            "complete",
+            "unpaid",
+            Value::Null,
+            TradeState::Unrecognized("complete, unpaid".into()),
+        ),
         ("expired", "unpaid", Value::Null, TradeState::Closed),
         ("expired", "unpaid", intent("processing"), TradeState::UserPaying),
-        ("expired", "unpaid", intent("new"), TradeState::Unrecognized("new".into())),
-        ("expired", "paid", Value::Null, TradeState::Unrecognized("expired, paid".into())),
+        (
+            "expired",
+            "unpaid",
+            intent("new"),
+            TradeState::Unrecognized("new".into()),
+        ),
+        (
+            "expired",
+            "paid",
+            Value::Null,
+            TradeState::Unrecognized("expired, paid".into()),
+        ),
     ] {
         let session = session(status, payment_status, &intent);
         assert_eq!(report(&session).await.trade.state, expected, "{session}");
@@ -73,7 +107,10 @@ async fn a_session_is_closed_only_if_its_payment_cannot_succeed() {
 
 #[tokio::test]
 async fn a_voucher_is_under_way_and_an_abandoned_authentication_is_not() {
-    for (action, phase) in [("oxxo_display_details", Some(Phase::UnderWay)), ("use_stripe_sdk", None)] {
+    for (action, phase) in [
+        ("oxxo_display_details", Some(Phase::UnderWay)),
+        ("use_stripe_sdk", None),
+    ] {
         let mut intent = intent("requires_action");
         intent["next_action"] = json!({ "type": action });
         assert_eq!(report(&intent).await.phase, phase, "{action}");
@@ -89,7 +126,12 @@ async fn subscriptions_free_sessions_disputes_and_ugx_need_an_operator() {
     let mut ugx = charged("succeeded");
     ugx["currency"] = json!("ugx");
 
-    for object in [subscription, session("complete", "no_payment_required", &Value::Null), disputed, ugx] {
+    for object in [
+        subscription,
+        session("complete", "no_payment_required", &Value::Null),
+        disputed,
+        ugx,
+    ] {
         assert!(report(&object).await.trade.discrepancy.is_some(), "{object}");
     }
 }
@@ -103,9 +145,13 @@ async fn a_partial_capture_counts_with_the_captured_amount() {
 
 #[test]
 fn amounts_are_converted_exactly_or_not_at_all() {
-    for (currency, readable) in
-        [("usd", "15.00 USD"), ("jpy", "1500 JPY"), ("isk", "15 ISK"), ("mga", "1500.00 MGA"), ("kwd", "1.500 KWD")]
-    {
+    for (currency, readable) in [
+        ("usd", "15.00 USD"),
+        ("jpy", "1500 JPY"),
+        ("isk", "15 ISK"),
+        ("mga", "1500.00 MGA"),
+        ("kwd", "1.500 KWD"),
+    ] {
         let money = from_stripe(1500, currency).unwrap();
         assert_eq!(money.readable(), readable);
         assert_eq!(to_stripe(&money), Some(1500));
@@ -113,14 +159,26 @@ fn amounts_are_converted_exactly_or_not_at_all() {
 
     assert!(from_stripe(1550, "isk").is_err());
     assert!(from_stripe(i64::MAX, "mga").is_err());
-    assert_eq!(to_stripe(&Money { minor: 150, currency: "MGA".into() }), None);
+    assert_eq!(
+        to_stripe(&Money {
+            minor: 150,
+            currency: "MGA".into()
+        }),
+        None
+    );
 }
 
 #[tokio::test]
 async fn errors_are_classified() {
     for (response, expected) in [
-        (error(404, "resource_missing", "No such payment_intent"), Ok(TradeState::NotFound)),
-        (error(404, "resource_missing", "a similar object exists in live mode"), Err("misconfigured")),
+        (
+            error(404, "resource_missing", "No such payment_intent"),
+            Ok(TradeState::NotFound),
+        ),
+        (
+            error(404, "resource_missing", "a similar object exists in live mode"),
+            Err("misconfigured"),
+        ),
         (response(404, &json!("a proxy's page")), Err("protocol")),
         (response(200, &intent("canceled")), Err("protocol")),
         (error(403, "", ""), Err("unauthenticated")),
@@ -135,7 +193,11 @@ async fn errors_are_classified() {
 #[tokio::test]
 async fn a_restricted_key_of_another_account_is_named() {
     let gateway = FakeGateway::new(|request| match request.uri().path() {
-        "/v1/account" => error(403, "", "The provided key 'rk_test_1' lacks permissions on account 'acct_2'."),
+        "/v1/account" => error(
+            403,
+            "",
+            "The provided key 'rk_test_1' lacks permissions on account 'acct_2'.",
+        ),
         _ => error(404, "resource_missing", ""),
     });
 
@@ -154,13 +216,20 @@ async fn secrets_are_removed_from_error_messages() {
 async fn a_refund_on_a_later_page_is_not_sent_again() {
     let gateway = FakeGateway::new(|request| {
         let is_first = !request.uri().query().unwrap().contains("starting_after=re_1");
-        let number = if is_first { "other".to_owned() } else { refund_request().refund_no };
+        let number = if is_first {
+            "other".to_owned()
+        } else {
+            refund_request().refund_no
+        };
         let metadata = json!({ "overdue_refund_no": number });
         let refund = json!({ "id": "re_1", "amount": 1999, "status": "pending", "metadata": metadata });
         response(200, &json!({ "data": [refund], "has_more": is_first }))
     });
 
-    assert_eq!(client(&gateway).refund(&refund_request()).await.unwrap().state, RefundState::Processing);
+    assert_eq!(
+        client(&gateway).refund(&refund_request()).await.unwrap().state,
+        RefundState::Processing
+    );
     assert_eq!(*gateway.paths.lock().unwrap(), ["/v1/refunds"; 2]);
 }
 
@@ -174,13 +243,20 @@ async fn a_failed_refund_counts_as_done_if_a_manual_one_covers_it() {
         ]);
 
         let gateway = FakeGateway::returning(response(200, &json!({ "data": refunds, "has_more": false })));
-        assert_eq!(client(&gateway).refund(&refund_request()).await.unwrap().state, expected);
+        assert_eq!(
+            client(&gateway).refund(&refund_request()).await.unwrap().state,
+            expected
+        );
     }
 }
 
 #[test]
 fn only_ids_are_trade_numbers() {
-    assert!(["pi_3Mtw", "cs_test_a1"].iter().all(|id| Stripe::check_trade_no(id).is_ok()));
+    assert!(
+        ["pi_3Mtw", "cs_test_a1"]
+            .iter()
+            .all(|id| Stripe::check_trade_no(id).is_ok())
+    );
     for wrong in ["842317", "pi_", "ch_1", "pi_1_secret_2", "pi_1/cancel", "pi_1?a=b"] {
         assert!(Stripe::check_trade_no(wrong).is_err(), "{wrong}");
     }
@@ -191,14 +267,22 @@ fn an_event_needs_one_fresh_v1_signature() {
     const SIGNATURE: &str = "74edc608579d3c4222ae14e910b76a882c2b9245a39d3c40a75152d97cad8a1b";
     let is_valid = |header: &str, age_s: i64| {
         let mut headers = HeaderMap::new();
-        headers.insert("stripe-signature", header.replace("SIGNATURE", SIGNATURE).parse().unwrap());
+        headers.insert(
+            "stripe-signature",
+            header.replace("SIGNATURE", SIGNATURE).parse().unwrap(),
+        );
         let now = OffsetDateTime::from_unix_timestamp(1_700_000_000 + age_s).unwrap();
         webhook::verify("whsec_example", &headers, br#"{"id":"evt_1","object":"event"}"#, now).is_ok()
     };
 
     assert!(is_valid("t=1700000000,v1=00,v1=SIGNATURE,v0=00", 299));
     assert!(!is_valid("t=1700000000,v1=SIGNATURE", 301));
-    for header in ["t=1700000001,v1=SIGNATURE", "t=1700000000,v0=SIGNATURE", "t=1700000000,v1=", "v1=SIGNATURE"] {
+    for header in [
+        "t=1700000001,v1=SIGNATURE",
+        "t=1700000000,v0=SIGNATURE",
+        "t=1700000000,v1=",
+        "v1=SIGNATURE",
+    ] {
         assert!(!is_valid(header, 0), "{header}");
     }
 }
@@ -209,6 +293,9 @@ fn other_events_and_the_shops_own_refunds_are_ignored() {
         json!({ "type": "balance.available", "data": { "object": {} } }),
         json!({ "type": "refund.failed", "data": { "object": { "id": "re_1", "metadata": {} } } }),
     ] {
-        assert!(matches!(webhook::parse(event.to_string().as_bytes()), Ok(Notification::Other(_))), "{event}");
+        assert!(
+            matches!(webhook::parse(event.to_string().as_bytes()), Ok(Notification::Other(_))),
+            "{event}"
+        );
     }
 }

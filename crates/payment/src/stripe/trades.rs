@@ -17,7 +17,9 @@ pub(super) async fn query(client: &Client, id: &str, last: LastRequest) -> Reply
     let report = intent(client, id).await?.map(|intent| intent.report());
 
     // The intent of a session may keep its status although the session has ended, and nobody can pay it.
-    let is_unpaid = report.as_ref().is_ok_and(|report| report.trade.state == TradeState::NotPaid);
+    let is_unpaid = report
+        .as_ref()
+        .is_ok_and(|report| report.trade.state == TradeState::NotPaid);
     if is_unpaid
         && last == LastRequest::Close
         && let Some(session) = session_of(client, id).await?
@@ -28,7 +30,9 @@ pub(super) async fn query(client: &Client, id: &str, last: LastRequest) -> Reply
 }
 
 pub(super) async fn intent(client: &Client, id: &str) -> Reply<PaymentIntent> {
-    let reply = client.get::<PaymentIntent>(&["payment_intents", id], &[("expand[]", "latest_charge")]).await?;
+    let reply = client
+        .get::<PaymentIntent>(&["payment_intents", id], &[("expand[]", "latest_charge")])
+        .await?;
     if let Ok(intent) = &reply {
         check_number(&intent.id, id, "PaymentIntent")?;
     }
@@ -44,7 +48,10 @@ pub(super) async fn close(client: &Client, id: &str) -> Result<CloseOutcome, Gat
 
     let mut reply = cancel(client, id, &[("cancellation_reason", CLOSE_REASON)]).await?;
     // Emulators such as localstripe reject this optional parameter.
-    if reply.as_ref().is_err_and(|error| error.message.contains("cancellation_reason")) {
+    if reply
+        .as_ref()
+        .is_err_and(|error| error.message.contains("cancellation_reason"))
+    {
         reply = cancel(client, id, &[]).await?;
     }
 
@@ -67,7 +74,9 @@ fn is_session(id: &str) -> bool {
 
 async fn query_session(client: &Client, id: &str) -> Reply<TradeReport> {
     let expand = [("expand[]", "payment_intent.latest_charge")];
-    let reply = client.get::<Session<PaymentIntent>>(&["checkout", "sessions", id], &expand).await?;
+    let reply = client
+        .get::<Session<PaymentIntent>>(&["checkout", "sessions", id], &expand)
+        .await?;
 
     if let Ok(session) = &reply {
         check_number(&session.id, id, "session")?;
@@ -78,13 +87,21 @@ async fn query_session(client: &Client, id: &str) -> Reply<TradeReport> {
 /// Returns the ID of the session that owns an intent. If sessions are unavailable to this key, the result is `None`:
 /// the intent then stays open, and shops without Checkout need no permission for it.
 async fn session_of(client: &Client, intent_id: &str) -> Result<Option<String>, GatewayFault> {
-    let reply = client.get::<Page<Session<String>>>(&["checkout", "sessions"], &[("payment_intent", intent_id)]).await;
+    let reply = client
+        .get::<Page<Session<String>>>(&["checkout", "sessions"], &[("payment_intent", intent_id)])
+        .await;
     let sessions = match reply {
-        Ok(Err(ApiError { status: StatusCode::FORBIDDEN, .. })) | Err(GatewayFault::Protocol(_)) => return Ok(None),
+        Ok(Err(ApiError {
+            status: StatusCode::FORBIDDEN,
+            ..
+        }))
+        | Err(GatewayFault::Protocol(_)) => return Ok(None),
         reply => reply??.data,
     };
 
-    let owner = sessions.into_iter().find(|session| session.payment_intent.as_deref() == Some(intent_id));
+    let owner = sessions
+        .into_iter()
+        .find(|session| session.payment_intent.as_deref() == Some(intent_id));
     Ok(owner.map(|session| session.id))
 }
 

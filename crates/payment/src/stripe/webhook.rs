@@ -35,9 +35,14 @@ struct Object {
 
 /// Verifies the header `Stripe-Signature`, which has several signatures while the secret is being changed.
 pub(super) fn verify(secret: &str, headers: &HeaderMap, body: &[u8], now: OffsetDateTime) -> Result<(), GatewayFault> {
-    let header = headers.get("stripe-signature").and_then(|value| value.to_str().ok()).unwrap_or_default();
+    let header = headers
+        .get("stripe-signature")
+        .and_then(|value| value.to_str().ok())
+        .unwrap_or_default();
     let values = |name: &'static str| header.split(',').filter_map(move |part| part.trim().strip_prefix(name));
-    let timestamp = values("t=").next().ok_or_else(|| invalid("it has no valid header Stripe-Signature"))?;
+    let timestamp = values("t=")
+        .next()
+        .ok_or_else(|| invalid("it has no valid header Stripe-Signature"))?;
 
     let key = hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes());
     let expected = hmac::sign(&key, &[timestamp.as_bytes(), b".", body].concat());
@@ -76,5 +81,8 @@ pub(super) fn parse(body: &[u8]) -> Result<Notification, GatewayFault> {
 
     let Object { id, payment_intent, .. } = object()?;
     let trade_numbers = std::iter::once(id).chain(payment_intent).collect();
-    Ok(Notification::TradeChanged { trade_numbers, may_be_paid })
+    Ok(Notification::TradeChanged {
+        trade_numbers,
+        may_be_paid,
+    })
 }

@@ -83,7 +83,10 @@ pub(super) fn refusal(status: u16, code: Option<&str>, message: &str) -> Refusal
         _ if status == 401 => GatewayFault::Unauthenticated(detail),
         _ if status == 429 => GatewayFault::RateLimited(detail),
         _ if status >= 500 => GatewayFault::Transient(detail),
-        _ => GatewayFault::Rejected { code: code.to_owned(), detail: message.to_owned() },
+        _ => GatewayFault::Rejected {
+            code: code.to_owned(),
+            detail: message.to_owned(),
+        },
     })
 }
 
@@ -128,9 +131,10 @@ impl Refusal {
     pub(super) fn into_fault(self) -> GatewayFault {
         match self {
             Self::Fault(fault) => fault,
-            other => {
-                GatewayFault::Rejected { code: format!("{other:?}"), detail: "unexpected for this call".to_owned() }
-            }
+            other => GatewayFault::Rejected {
+                code: format!("{other:?}"),
+                detail: "unexpected for this call".to_owned(),
+            },
         }
     }
 }

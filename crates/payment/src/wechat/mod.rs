@@ -66,15 +66,35 @@ impl WeChatPay {
 
     /// Creates a client. It sends nothing yet.
     pub fn new(settings: WeChatSettings, environment: Environment) -> Result<Self, BadKey> {
-        let WeChatSettings { base_url, mchid, appid, v2, v3, min_close_age, refund_language } = settings;
-        let merchant = Merchant { base_url, mchid, appids: listed(&appid) };
+        let WeChatSettings {
+            base_url,
+            mchid,
+            appid,
+            v2,
+            v3,
+            min_close_age,
+            refund_language,
+        } = settings;
+        let merchant = Merchant {
+            base_url,
+            mchid,
+            appids: listed(&appid),
+        };
         if merchant.appids.is_empty() || (v2.is_none() && v3.is_none()) {
-            return Err(BadKey("WeChat Pay needs an application ID, and credentials for API v2 or v3".to_owned()));
+            return Err(BadKey(
+                "WeChat Pay needs an application ID, and credentials for API v2 or v3".to_owned(),
+            ));
         }
 
         let v2 = v2.map(|credentials| v2::Client::per_application(&merchant, &credentials, &environment));
         let v3 = v3.map(|credentials| v3::Client::new(merchant.clone(), credentials, environment));
-        Ok(Self { merchant, v2: v2.unwrap_or_default(), v3, refund_language, min_close_age })
+        Ok(Self {
+            merchant,
+            v2: v2.unwrap_or_default(),
+            v3,
+            refund_language,
+            min_close_age,
+        })
     }
 
     /// Checks that a text can be a trade number at WeChat Pay. The error describes valid numbers.
@@ -87,7 +107,9 @@ impl WeChatPay {
     fn calls<'a, F>(&'a self, trade_no: &str, call: impl Fn(&'a dyn Route) -> F) -> Result<Vec<F>, GatewayFault> {
         let is_combined = TradeNumber::read(trade_no).is_ok_and(|number| number.combined.is_some());
         if is_combined && self.v3.is_none() {
-            return Err(GatewayFault::MissingCredential("combined payments need credentials for API v3".to_owned()));
+            return Err(GatewayFault::MissingCredential(
+                "combined payments need credentials for API v3".to_owned(),
+            ));
         }
 
         let mut calls: Vec<F> = self.v3.iter().map(|client| call(client)).collect();
@@ -118,7 +140,10 @@ impl PaymentGateway for WeChatPay {
     }
 
     fn payment_no<'a>(&self, trade_no: &'a str) -> &'a str {
-        TradeNumber::read(trade_no).ok().and_then(|number| number.combined).unwrap_or(trade_no)
+        TradeNumber::read(trade_no)
+            .ok()
+            .and_then(|number| number.combined)
+            .unwrap_or(trade_no)
     }
 
     fn customers_language(&self) -> Option<Language> {
@@ -159,7 +184,10 @@ impl PaymentGateway for WeChatPay {
 
     async fn query_refund(&self, request: &RefundRequest) -> Result<Refund, GatewayFault> {
         let refund = search(self.calls(&request.trade_no, |route| route.query_refund(request))?).await?;
-        Ok(refund.unwrap_or(Refund { state: RefundState::NotFound, succeeded_at: None }))
+        Ok(refund.unwrap_or(Refund {
+            state: RefundState::NotFound,
+            succeeded_at: None,
+        }))
     }
 
     async fn check_other_credentials(&self) -> Evidence {
@@ -184,14 +212,20 @@ impl PaymentGateway for WeChatPay {
     }
 
     fn acknowledgement(&self, notification: &[u8]) -> Acknowledgement {
-        if v2::is_xml(notification) { v2::ACKNOWLEDGEMENT } else { Acknowledgement::EMPTY }
+        if v2::is_xml(notification) {
+            v2::ACKNOWLEDGEMENT
+        } else {
+            Acknowledgement::EMPTY
+        }
     }
 
     async fn parse_notification(&self, headers: &HeaderMap, body: &[u8]) -> Result<Notification, GatewayFault> {
         match (v2::is_xml(body), self.v2.first(), &self.v3) {
             (true, Some(client), _) => client.parse_notification(body),
             (false, _, Some(client)) => client.parse_notification(headers, body).await,
-            (true, None, _) => Err(invalid("it is XML, as in API v2, but OVERDUE_WECHAT_API_V2_KEY is not set")),
+            (true, None, _) => Err(invalid(
+                "it is XML, as in API v2, but OVERDUE_WECHAT_API_V2_KEY is not set",
+            )),
             (false, _, None) => Err(invalid("it is not XML, and there are no credentials for API v3")),
         }
     }

@@ -28,12 +28,20 @@ impl<'a> TradeNumber<'a> {
     pub(super) fn read(text: &'a str) -> Result<Self, String> {
         let parts = text.strip_prefix("combined:").and_then(|parts| parts.split_once(':'));
         let number = match parts {
-            Some((combined, own)) => Self { combined: Some(combined), own },
-            None => Self { combined: None, own: text },
+            Some((combined, own)) => Self {
+                combined: Some(combined),
+                own,
+            },
+            None => Self {
+                combined: None,
+                own: text,
+            },
         };
         let is_legal = |number: &str, bytes_min: usize| {
             (bytes_min..=32).contains(&number.len())
-                && number.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-|*".contains(&byte))
+                && number
+                    .bytes()
+                    .all(|byte| byte.is_ascii_alphanumeric() || b"_-|*".contains(&byte))
         };
         if is_legal(number.own, 6) && number.combined.is_none_or(|combined| is_legal(combined, 1)) {
             Ok(number)

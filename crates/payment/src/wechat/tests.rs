@@ -12,18 +12,29 @@ use crate::fakes::{FakeGateway, nonce, or_kind, refund_request, wechat_client};
 
 const KEY: &str = "0123456789abcdef0123456789abcdef";
 
-const PAYMENT: [(&str, &str); 4] =
-    [("transaction_id", "4200"), ("total_fee", "1999"), ("cash_fee", "999"), ("time_end", "20261122163000")];
+const PAYMENT: [(&str, &str); 4] = [
+    ("transaction_id", "4200"),
+    ("total_fee", "1999"),
+    ("cash_fee", "999"),
+    ("time_end", "20261122163000"),
+];
 
 const REJECTED: &str = "<xml><return_code>FAIL</return_code><return_msg>签名错误</return_msg></xml>";
 
 fn credentials() -> V2Credentials {
-    V2Credentials { key: KEY.into(), sign_type: SignType::HmacSha256, refund_transport: None }
+    V2Credentials {
+        key: KEY.into(),
+        sign_type: SignType::HmacSha256,
+        refund_transport: None,
+    }
 }
 
 fn returning(body: &str) -> WeChatPay {
     let gateway = FakeGateway::returning(Response::new(body.into()));
-    let credentials = V2Credentials { refund_transport: Some(gateway.clone()), ..credentials() };
+    let credentials = V2Credentials {
+        refund_transport: Some(gateway.clone()),
+        ..credentials()
+    };
     wechat_client(&gateway, "app", Some(credentials), None)
 }
 
@@ -56,7 +67,15 @@ fn with_routes(v3_code: &str, first: String, second: String) -> (WeChatPay, Arc<
         Ok(_) => Response::new(second.clone().into()),
         Err(_) => v3::tests::signed(400, &v3_body),
     });
-    (wechat_client(&gateway, "first,second", Some(credentials()), Some(v3::tests::credentials())), gateway)
+    (
+        wechat_client(
+            &gateway,
+            "first,second",
+            Some(credentials()),
+            Some(v3::tests::credentials()),
+        ),
+        gateway,
+    )
 }
 
 #[tokio::test]
@@ -69,8 +88,18 @@ async fn a_trade_is_missing_only_if_every_route_confirms_it() {
         ("SIGN_ERROR", REJECTED.to_owned(), paid(), Ok(TradeState::Paid)),
         ("SYSTEM_ERROR", missing(), missing(), Err("transient")),
         ("ORDER_NOT_EXIST", REJECTED.to_owned(), missing(), Err("misconfigured")),
-        ("ORDER_NOT_EXIST", missing(), error("APPID_MCHID_NOT_MATCH"), Err("misconfigured")),
-        ("ORDER_NOT_EXIST", error("APPID_NOT_EXIST"), error("SYSTEMERROR"), Err("transient")),
+        (
+            "ORDER_NOT_EXIST",
+            missing(),
+            error("APPID_MCHID_NOT_MATCH"),
+            Err("misconfigured"),
+        ),
+        (
+            "ORDER_NOT_EXIST",
+            error("APPID_NOT_EXIST"),
+            error("SYSTEMERROR"),
+            Err("transient"),
+        ),
     ] {
         let case = format!("{v3_code} {first} {second}");
         assert_eq!(state(&with_routes(v3_code, first, second).0).await, expected, "{case}");
@@ -99,9 +128,18 @@ async fn a_state_counts_only_in_a_new_signed_response_about_this_trade() {
     for (case, body) in [
         ("unsigned", closed.replace("sign>", "other>")),
         ("unsigned error", error("ORDERNOTEXIST").replace("sign>", "other>")),
-        ("changed", signed(&[("trade_state", "NOTPAY")]).replace("NOTPAY", "CLOSED")),
-        ("changed error", error("SYSTEMERROR").replace("SYSTEMERROR", "ORDERNOTEXIST")),
-        ("another trade", signed(&[("trade_state", "CLOSED"), ("out_trade_no", "842318")])),
+        (
+            "changed",
+            signed(&[("trade_state", "NOTPAY")]).replace("NOTPAY", "CLOSED"),
+        ),
+        (
+            "changed error",
+            error("SYSTEMERROR").replace("SYSTEMERROR", "ORDERNOTEXIST"),
+        ),
+        (
+            "another trade",
+            signed(&[("trade_state", "CLOSED"), ("out_trade_no", "842318")]),
+        ),
         ("another merchant", missing_at("mch_id")),
         ("another application", missing_at("appid")),
         ("success without a state", signed(&[])),
@@ -117,7 +155,10 @@ async fn a_state_counts_only_in_a_new_signed_response_about_this_trade() {
 /// Parses the notification of a payment, in which `fields` replace the defaults.
 async fn notified(fields: &[(&str, &str)]) -> Option<Trade> {
     let body = signed(&[&PAYMENT, fields].concat());
-    match returning("").parse_notification(&HeaderMap::new(), body.as_bytes()).await {
+    match returning("")
+        .parse_notification(&HeaderMap::new(), body.as_bytes())
+        .await
+    {
         Ok(Notification::Trade { trade, .. }) => Some(trade).filter(|trade| trade.state == TradeState::Paid),
         _ => None,
     }
@@ -127,22 +168,41 @@ async fn notified(fields: &[(&str, &str)]) -> Option<Trade> {
 async fn a_payment_has_its_amount_with_coupons_and_its_time_in_beijing() {
     let trade = notified(&[("appid", "app")]).await.unwrap();
 
-    assert_eq!(trade.amount, Some(Money { minor: 1999, currency: "CNY".to_owned() }));
-    assert_eq!((trade.paid_at, trade.discrepancy), (Some(datetime!(2026-11-22 08:30 UTC)), None));
+    assert_eq!(
+        trade.amount,
+        Some(Money {
+            minor: 1999,
+            currency: "CNY".to_owned()
+        })
+    );
+    assert_eq!(
+        (trade.paid_at, trade.discrepancy),
+        (Some(datetime!(2026-11-22 08:30 UTC)), None)
+    );
 }
 
 #[tokio::test]
 async fn only_a_complete_signed_notification_for_this_account_is_a_payment() {
-    for field in [("result_code", "FAIL"), ("trade_state", "NOTPAY"), ("transaction_id", ""), ("time_end", "")] {
+    for field in [
+        ("result_code", "FAIL"),
+        ("trade_state", "NOTPAY"),
+        ("transaction_id", ""),
+        ("time_end", ""),
+    ] {
         assert_eq!(notified(&[field]).await, None, "{field:?}");
     }
     for field in ["mch_id", "appid"] {
-        assert!(notified(&[(field, "other")]).await.unwrap().discrepancy.is_some(), "{field}");
+        assert!(
+            notified(&[(field, "other")]).await.unwrap().discrepancy.is_some(),
+            "{field}"
+        );
     }
 
     let forged_refund = "<xml><req_info>AAAAAAAAAAAAAAAAAAAAAA==</req_info></xml>";
     for body in [&signed(&PAYMENT).replace("1999", "2999"), forged_refund, REJECTED, "{}"] {
-        let parsed = returning("").parse_notification(&HeaderMap::new(), body.as_bytes()).await;
+        let parsed = returning("")
+            .parse_notification(&HeaderMap::new(), body.as_bytes())
+            .await;
         assert_eq!(or_kind(parsed), Err("protocol"), "{body}");
     }
 }
@@ -163,7 +223,11 @@ async fn a_refund_has_the_state_of_its_own_entry() {
             ("out_refund_no_1", "overdue-842317"),
             ("refund_status_1", status),
         ]);
-        assert_eq!(returning(&body).query_refund(&refund_request()).await.unwrap().state, expected, "{body}");
+        assert_eq!(
+            returning(&body).query_refund(&refund_request()).await.unwrap().state,
+            expected,
+            "{body}"
+        );
     }
 }
 
@@ -171,13 +235,22 @@ async fn a_refund_has_the_state_of_its_own_entry() {
 async fn an_accepted_refund_has_not_succeeded_yet() {
     let refund = async |body: String| returning(&body).refund(&refund_request()).await;
 
-    assert_eq!(refund(signed(&[("out_refund_no", "overdue-842317")])).await.unwrap().state, RefundState::Processing);
+    assert_eq!(
+        refund(signed(&[("out_refund_no", "overdue-842317")]))
+            .await
+            .unwrap()
+            .state,
+        RefundState::Processing
+    );
     assert!(refund(error("NOTENOUGH")).await.unwrap_err().lacks_money());
 }
 
 #[tokio::test]
 async fn the_certificate_is_demanded_only_if_v3_cannot_refund() {
-    for (v3_code, expected) in [("RESOURCE_NOT_EXISTS", "missing_credential"), ("SYSTEM_ERROR", "transient")] {
+    for (v3_code, expected) in [
+        ("RESOURCE_NOT_EXISTS", "missing_credential"),
+        ("SYSTEM_ERROR", "transient"),
+    ] {
         let (client, gateway) = with_routes(v3_code, signed(&[]), signed(&[]));
 
         assert_eq!(or_kind(client.refund(&refund_request()).await), Err(expected));

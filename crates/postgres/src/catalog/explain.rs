@@ -9,8 +9,11 @@ use super::queries::{number, with_target};
 use crate::wire::{Scope, Wire};
 
 /// Settings with which the planner uses an index wherever there is one, even in the small tables of a test shop.
-const PREFER_INDEXES: [&str; 3] =
-    ["set local enable_seqscan = off", "set local enable_hashjoin = off", "set local enable_mergejoin = off"];
+const PREFER_INDEXES: [&str; 3] = [
+    "set local enable_seqscan = off",
+    "set local enable_hashjoin = off",
+    "set local enable_mergejoin = off",
+];
 
 /// Number of rows up to which a table may be read in full although there is an index.
 const SMALL_TABLE_ROWS: i64 = 1000;
@@ -59,12 +62,22 @@ pub(crate) async fn full_reads(sql: &str, wire: &mut Wire) -> Result<Vec<FullRea
         // A subquery that runs once, as for a setting, is harmless while its table is small.
         let lacks_index = node.kind == "Seq Scan" && node.filter.is_some() && node.relationship != "InitPlan";
 
-        let name = TableName { database: node.schema, table: node.table };
+        let name = TableName {
+            database: node.schema,
+            table: node.table,
+        };
         let size = "select greatest(reltuples::bigint, pg_stat_get_live_tuples(oid)) as size from target";
-        let rows = wire.fetch(&with_target(&name, size)).await?.first().map_or(0, |row| number(row, "size"));
+        let rows = wire
+            .fetch(&with_target(&name, size))
+            .await?
+            .first()
+            .map_or(0, |row| number(row, "size"));
 
         if lacks_index || rows > SMALL_TABLE_ROWS {
-            reads.push(FullRead { alias: node.alias, rows });
+            reads.push(FullRead {
+                alias: node.alias,
+                rows,
+            });
         }
     }
     Ok(reads)
@@ -73,9 +86,17 @@ pub(crate) async fn full_reads(sql: &str, wire: &mut Wire) -> Result<Vec<FullRea
 /// Returns all nodes of a statement's plan.
 async fn plan(sql: &str, wire: &mut Wire) -> Result<Vec<Node>, SqlError> {
     let explain = format!("explain (format json, verbose) {sql}");
-    let rows = wire.run(&[&PREFER_INDEXES[..], &[&explain]].concat(), Scope::Undone).await.last()?;
+    let rows = wire
+        .run(&[&PREFER_INDEXES[..], &[&explain]].concat(), Scope::Undone)
+        .await
+        .last()?;
 
-    let json: String = wire.decode(&rows).await?.iter().map(|row| row.at(0).to_string()).collect();
+    let json: String = wire
+        .decode(&rows)
+        .await?
+        .iter()
+        .map(|row| row.at(0).to_string())
+        .collect();
     let explanations: Vec<Explanation> = serde_json::from_str(&json)
         .map_err(|error| SqlError::new(ErrorKind::Refused, format!("cannot read the statement's plan: {error}")))?;
 
@@ -90,7 +111,10 @@ async fn plan(sql: &str, wire: &mut Wire) -> Result<Vec<Node>, SqlError> {
 
 impl Node {
     fn is_full_scan(&self) -> bool {
-        let is_scan = matches!(self.kind.as_str(), "Seq Scan" | "Index Scan" | "Index Only Scan" | "Bitmap Heap Scan");
+        let is_scan = matches!(
+            self.kind.as_str(),
+            "Seq Scan" | "Index Scan" | "Index Only Scan" | "Bitmap Heap Scan"
+        );
         is_scan && self.index_condition.is_none()
     }
 }

@@ -9,7 +9,11 @@ use crate::wire::Wire;
 
 pub(crate) async fn grants(privileges: &[&str], table: &TableName, wire: &mut Wire) -> Result<Vec<String>, SqlError> {
     let list = string(&privileges.join(", "));
-    let select = format!(include_str!("grants.sql"), privileges = list, inserts = privileges.contains(&"insert"));
+    let select = format!(
+        include_str!("grants.sql"),
+        privileges = list,
+        inserts = privileges.contains(&"insert")
+    );
 
     statements(&with_target(table, &select), wire).await
 }
@@ -27,5 +31,10 @@ pub(crate) async fn missing_read_grant(schema: Option<&str>, wire: &mut Wire) ->
 }
 
 async fn statements(select: &str, wire: &mut Wire) -> Result<Vec<String>, SqlError> {
-    Ok(wire.fetch(select).await?.iter().map(|row| row.at(0).to_string()).collect())
+    Ok(wire
+        .fetch(select)
+        .await?
+        .iter()
+        .map(|row| row.at(0).to_string())
+        .collect())
 }

@@ -38,7 +38,9 @@ pub(super) fn with_target(name: &TableName, query: &str) -> String {
 }
 
 pub(super) fn text(row: &Row, column: &str) -> Option<String> {
-    row.get(column).filter(|value| **value != Value::Null).map(Value::to_string)
+    row.get(column)
+        .filter(|value| **value != Value::Null)
+        .map(Value::to_string)
 }
 
 pub(super) fn number(row: &Row, column: &str) -> i64 {

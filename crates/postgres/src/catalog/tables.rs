@@ -9,7 +9,10 @@ use crate::wire::Wire;
 
 pub(crate) async fn table(name: &TableName, wire: &mut Wire) -> Result<Table, SqlError> {
     let Some(table) = wire.fetch(&with_target(name, include_str!("table.sql"))).await?.pop() else {
-        return Err(SqlError::new(ErrorKind::Misconfigured, format!("the table {name} does not exist")));
+        return Err(SqlError::new(
+            ErrorKind::Misconfigured,
+            format!("the table {name} does not exist"),
+        ));
     };
     let columns = wire.fetch(&with_target(name, include_str!("columns.sql"))).await?;
     let index_parts = wire.fetch(&with_target(name, include_str!("indexes.sql"))).await?;
@@ -19,8 +22,14 @@ pub(crate) async fn table(name: &TableName, wire: &mut Wire) -> Result<Table, Sq
         cascades_deletes: is_true(&table, "cascades_deletes"),
         cascades_updates: is_true(&table, "cascades_updates"),
         columns: columns.iter().map(column).collect(),
-        indexes: index_parts.chunk_by(|one, other| one.get("id") == other.get("id")).map(index).collect(),
-        triggers: match (is_true(&table, "has_triggers"), is_true(&table, "has_deferred_triggers")) {
+        indexes: index_parts
+            .chunk_by(|one, other| one.get("id") == other.get("id"))
+            .map(index)
+            .collect(),
+        triggers: match (
+            is_true(&table, "has_triggers"),
+            is_true(&table, "has_deferred_triggers"),
+        ) {
             (_, true) => Triggers::Deferred,
             (true, false) => Triggers::Present,
             (false, false) => Triggers::Absent,
@@ -49,6 +58,10 @@ fn index(parts: &[Row]) -> Index {
     Index {
         is_primary: is_true(&parts[0], "is_primary"),
         is_unique: is_true(&parts[0], "is_unique"),
-        columns: parts.iter().filter_map(|part| text(part, "name")).map(|name| name.to_lowercase()).collect(),
+        columns: parts
+            .iter()
+            .filter_map(|part| text(part, "name"))
+            .map(|name| name.to_lowercase())
+            .collect(),
     }
 }

@@ -41,7 +41,12 @@ impl Outbox {
         let claimed = match claimed {
             Ok(claimed) => claimed,
             Err(error) if new.is_empty() => return Err(error),
-            Err(error) => return Ok(Batch { failure: Some(error), ..Batch::new(BatchSize::Partial, None, new) }),
+            Err(error) => {
+                return Ok(Batch {
+                    failure: Some(error),
+                    ..Batch::new(BatchSize::Partial, None, new)
+                });
+            }
         };
         let last_row = claimed.iter().map(|row| row.id).max();
         self.refused.with_types(|types| types.record_found(&attempt, last_row));
@@ -49,7 +54,10 @@ impl Outbox {
         let (mut publications, unsendable) = events::publications(&claimed, &self.settings.event_source, with_trail);
         self.parking.add(unsendable);
         if let Some(number) = attempt.probe {
-            publications = publications.into_iter().map(|publication| publication.into_probe(number)).collect();
+            publications = publications
+                .into_iter()
+                .map(|publication| publication.into_probe(number))
+                .collect();
         }
         let repeated = publications.len();
         publications.extend(new);
@@ -66,7 +74,8 @@ impl Outbox {
         if results.refused_events.is_empty() {
             return Ok(());
         }
-        self.run(keep(connection, &results.refused_events, self.settings.lease)).await
+        self.run(keep(connection, &results.refused_events, self.settings.lease))
+            .await
     }
 
     /// Logs which messages a queue did not accept: for timeouts at most every ten seconds per lane, and for events once

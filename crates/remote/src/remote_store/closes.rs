@@ -27,7 +27,11 @@ impl RemoteStore {
         by: &Actor,
         trace: Option<&TraceParent>,
     ) -> StoreResult<ClosedOrder> {
-        let count = if self.begun.is_some() { closings.len().min(CLOSES_MAX) } else { closings.len() };
+        let count = if self.begun.is_some() {
+            closings.len().min(CLOSES_MAX)
+        } else {
+            closings.len()
+        };
         let (first, rest) = closings.split_at(count);
         let mut replies = self.close(first, by, trace).await?;
         let mut parts = rest.chunks(CLOSES_MAX);
@@ -38,7 +42,9 @@ impl RemoteStore {
                     // The error is dropped, so that the replies of the earlier parts are kept. `Changed` makes the
                     // worker load the remaining orders again, and a lasting problem then fails that attempt.
                     let open = part.iter().chain(parts.by_ref().flatten());
-                    replies.items.extend(open.map(|closing| (closing.id.clone(), ItemReply::Changed)));
+                    replies
+                        .items
+                        .extend(open.map(|closing| (closing.id.clone(), ItemReply::Changed)));
                 }
             }
         }
@@ -53,10 +59,17 @@ impl RemoteStore {
         trace: Option<&TraceParent>,
     ) -> StoreResult<ClosedOrder> {
         let changed = self.changed_since_load(closings).await?;
-        let unchanged: Vec<CloseRequest> =
-            closings.iter().filter(|closing| !changed.contains(&closing.id)).cloned().collect();
+        let unchanged: Vec<CloseRequest> = closings
+            .iter()
+            .filter(|closing| !changed.contains(&closing.id))
+            .cloned()
+            .collect();
         let all = self.shop.with_groups(&unchanged);
-        let Settled { now, verdicts, partial_failure } = self.close_at_shop(&all, by).await?;
+        let Settled {
+            now,
+            verdicts,
+            partial_failure,
+        } = self.close_at_shop(&all, by).await?;
         let mut replies: HashMap<OrderId, ItemReply<ClosedOrder>> =
             changed.into_iter().map(|id| (id, ItemReply::Changed)).collect();
         let mut done = Vec::new();
@@ -66,7 +79,10 @@ impl RemoteStore {
                     done.push(closing.clone());
                     let late = at.unwrap_or(now) - closing.deadline.instant();
                     let lateness = Duration::try_from(late).unwrap_or_default();
-                    ItemReply::Done(ClosedOrder { lateness, without_stock: None })
+                    ItemReply::Done(ClosedOrder {
+                        lateness,
+                        without_stock: None,
+                    })
                 }
                 verdict => reply_to_close(verdict),
             };
@@ -77,11 +93,18 @@ impl RemoteStore {
         let kept = self.table.record_closes(&done, by, trace).await.inspect_err(|_| {
             self.unclear.add(done.iter().map(|closing| &closing.id));
         })?;
-        let unrecorded: HashSet<OrderId> =
-            kept.items.into_iter().filter(|(_, item)| !matches!(item, ItemReply::Done(_))).map(|(id, _)| id).collect();
+        let unrecorded: HashSet<OrderId> = kept
+            .items
+            .into_iter()
+            .filter(|(_, item)| !matches!(item, ItemReply::Done(_)))
+            .map(|(id, _)| id)
+            .collect();
         if let Some(begun) = &self.begun {
-            let recorded =
-                done.iter().map(|closing| &closing.id).filter(|id| !unrecorded.contains(id)).collect::<Vec<_>>();
+            let recorded = done
+                .iter()
+                .map(|closing| &closing.id)
+                .filter(|id| !unrecorded.contains(id))
+                .collect::<Vec<_>>();
             settle_begun(&*self.shop, begun, &recorded).await?;
         }
         replies.extend(unrecorded.into_iter().map(|id| (id, ItemReply::Changed)));
@@ -92,7 +115,10 @@ impl RemoteStore {
         for other in &all[unchanged.len()..] {
             replies.remove(&other.id);
         }
-        Ok(Reply { time: ServerTime::from(now), items: replies })
+        Ok(Reply {
+            time: ServerTime::from(now),
+            items: replies,
+        })
     }
 
     /// Returns the orders whose last attempt to settle had an unknown result, and that have changed since they were
@@ -110,8 +136,11 @@ impl RemoteStore {
             }
             _ => false,
         };
-        let changed =
-            unclear.into_iter().filter(|closing| !is_unchanged(closing)).map(|closing| closing.id.clone()).collect();
+        let changed = unclear
+            .into_iter()
+            .filter(|closing| !is_unchanged(closing))
+            .map(|closing| closing.id.clone())
+            .collect();
         self.unclear.remove(&ids);
         Ok(changed)
     }
@@ -134,7 +163,9 @@ impl RemoteStore {
                 // An error of the whole call means that no order in the shop's tables was closed.
                 Err(_) => true,
             };
-            begun.abandon(&attempt, &ids.iter().filter(is_open).collect::<Vec<_>>()).await?;
+            begun
+                .abandon(&attempt, &ids.iter().filter(is_open).collect::<Vec<_>>())
+                .await?;
         }
         settled
     }

@@ -33,9 +33,16 @@ impl RemoteStore {
         // idempotency keys, so a report can be repeated without loading the orders first.
         let mut only_recorded = self.table.refunded_or_shared(payments).await?;
         // The shop has deleted the replaced orders.
-        only_recorded.extend(self.table.reused_ids().replaced_among(payments.iter().map(|payment| &payment.id)).await?);
-        let (not_reported, to_report): (Vec<Payment>, Vec<Payment>) =
-            payments.iter().cloned().partition(|payment| only_recorded.contains(&payment.id));
+        only_recorded.extend(
+            self.table
+                .reused_ids()
+                .replaced_among(payments.iter().map(|payment| &payment.id))
+                .await?,
+        );
+        let (not_reported, to_report): (Vec<Payment>, Vec<Payment>) = payments
+            .iter()
+            .cloned()
+            .partition(|payment| only_recorded.contains(&payment.id));
         let mut replies = HashMap::new();
         let mut time = ServerTime::from(OffsetDateTime::now_utc());
         if !not_reported.is_empty() {
@@ -47,13 +54,19 @@ impl RemoteStore {
         }
         if !to_report.is_empty() {
             let revivable = self.table.accepting_late(&to_report).await?;
-            let Settled { now, verdicts, partial_failure } = self.report_payments(&to_report, &revivable, by).await?;
+            let Settled {
+                now,
+                verdicts,
+                partial_failure,
+            } = self.report_payments(&to_report, &revivable, by).await?;
             time = ServerTime::from(now);
 
             let views = self.shop_views(&to_report, &verdicts, &mut replies).await?;
             replies.extend(self.table.record_payments(&views, by, trace).await?.items);
             for (payment, view) in &views {
-                replies.entry(payment.id.clone()).and_modify(|reply| retry_if_unrecorded(reply, payment, view));
+                replies
+                    .entry(payment.id.clone())
+                    .and_modify(|reply| retry_if_unrecorded(reply, payment, view));
             }
 
             // If one of several calls to the shop has failed, the caller repeats the batch, which finds these records.
@@ -65,7 +78,9 @@ impl RemoteStore {
     /// Records a payment that cannot be credited now if the shop has recorded it before, for example before a partial
     /// refund. The test is to report the payment, because a service accepts the same payment again.
     pub(super) async fn record_if_shop_has(&self, received: &ReceivedPayment) -> Result<(), StoreError> {
-        let (Some(id), Some(receipt)) = (&received.id, received.receipt()) else { return Ok(()) };
+        let (Some(id), Some(receipt)) = (&received.id, received.receipt()) else {
+            return Ok(());
+        };
         // A pending order must be excluded, because the request would pay it.
         if matches!(self.status_at_shop(id).await?, None | Some(OrderStatus::Pending)) {
             return Ok(());
@@ -73,7 +88,13 @@ impl RemoteStore {
 
         // The shop's own payment is never refunded here, so it needs no refund number.
         let (gateway, trade_no) = (received.gateway.clone(), received.trade_no.clone());
-        let payment = [Payment { id: id.clone(), gateway, trade_no, receipt, refund_no: String::new() }];
+        let payment = [Payment {
+            id: id.clone(),
+            gateway,
+            trade_no,
+            receipt,
+            refund_no: String::new(),
+        }];
         let by = Actor::on_timeout("worker");
         let Settled { verdicts, .. } = self.report_payments(&payment, &HashSet::new(), &by).await?;
         let Some((payment, view)) = self.shop_views(&payment, &verdicts, &mut HashMap::new()).await?.pop() else {
@@ -85,7 +106,10 @@ impl RemoteStore {
             ShopRecord::This | ShopRecord::Unknown if self.table.lacks_transaction(id).await? => ShopRecord::This,
             _ => return Ok(()),
         };
-        self.table.record_payments(&[(payment, ShopView { record, ..view })], &by, None).await.map(drop)
+        self.table
+            .record_payments(&[(payment, ShopView { record, ..view })], &by, None)
+            .await
+            .map(drop)
     }
 
     /// Returns a refusal for each order that is pending although this payment of it is recorded as paid: the order was
@@ -96,7 +120,9 @@ impl RemoteStore {
         let mut kept = self.table.store().load(&ids, None).await?.items;
         let mut stuck = HashMap::new();
         for payment in payments {
-            let Some(ItemReply::Done(order)) = kept.remove(&payment.id) else { continue };
+            let Some(ItemReply::Done(order)) = kept.remove(&payment.id) else {
+                continue;
+            };
             let is_paid_trade = |known: &PaymentFacts| {
                 (&known.gateway, &known.trade_no) == (&payment.gateway, &payment.trade_no)
                     && known.state == PaymentState::Paid
@@ -118,7 +144,10 @@ impl RemoteStore {
         by: &Actor,
     ) -> Result<Settled, StoreError> {
         let settled = self.shop.pay(payments, revivable, by).await;
-        self.note_unclear(&payments.iter().map(|payment| payment.id.clone()).collect::<Vec<_>>(), &settled);
+        self.note_unclear(
+            &payments.iter().map(|payment| payment.id.clone()).collect::<Vec<_>>(),
+            &settled,
+        );
         settled
     }
 
@@ -165,8 +194,18 @@ impl RemoteStore {
         for payment in payments {
             match reported.remove(&payment.id) {
                 Some(Ok(LoadResult::Order(order))) => {
-                    let status = if order.status == OrderStatus::Pending { OrderStatus::Paid } else { order.status };
-                    views.push((*payment, ShopView { status, record: ShopRecord::Accepted }));
+                    let status = if order.status == OrderStatus::Pending {
+                        OrderStatus::Paid
+                    } else {
+                        order.status
+                    };
+                    views.push((
+                        *payment,
+                        ShopView {
+                            status,
+                            record: ShopRecord::Accepted,
+                        },
+                    ));
                 }
                 verdict => drop(replies.insert(payment.id.clone(), reply_to_load(verdict))),
             }
@@ -182,8 +221,11 @@ impl RemoteStore {
             OrderStatus::Paid => view.record != ShopRecord::Accepted,
             OrderStatus::Cancelled | OrderStatus::Closed => true,
         };
-        let ended: HashMap<&OrderId, &ShopView> =
-            views.iter().filter(|(_, view)| has_ended(view)).map(|(payment, view)| (&payment.id, view)).collect();
+        let ended: HashMap<&OrderId, &ShopView> = views
+            .iter()
+            .filter(|(_, view)| has_ended(view))
+            .map(|(payment, view)| (&payment.id, view))
+            .collect();
         if ended.is_empty() {
             return Ok(());
         }

@@ -45,7 +45,8 @@ impl Intake {
         let checked = self.deadlines.of_found(found, source).await?;
 
         if let Some((log, arm_from)) = &self.watch {
-            log.record_found(&pending_orders(found, &checked), ended, Some(*arm_from)).await?;
+            log.record_found(&pending_orders(found, &checked), ended, Some(*arm_from))
+                .await?;
             if position.is_some() {
                 self.record.record(&[], position).await?;
             }
@@ -54,7 +55,11 @@ impl Intake {
 
         let known = match waiting.len() + ended.len() {
             0 => HashMap::new(),
-            _ => self.record.known(&waiting.iter().map(|order| &order.id).chain(ended).collect::<Vec<_>>()).await?,
+            _ => {
+                self.record
+                    .known(&waiting.iter().map(|order| &order.id).chain(ended).collect::<Vec<_>>())
+                    .await?
+            }
         };
         // An order that ended before the search found it is loaded too, because it may have an open trade that the
         // customer could still pay.
@@ -84,7 +89,9 @@ impl Intake {
         }
 
         let not_due = new.into_iter().filter(|order| !order.deadline.is_past(found.now));
-        self.trades.remember_new(&not_due.map(|order| order.id).collect::<Vec<_>>()).await;
+        self.trades
+            .remember_new(&not_due.map(|order| order.id).collect::<Vec<_>>())
+            .await;
 
         self.load(&changed).await?;
         self.load_or_park(&unpaid_again).await?;
@@ -96,7 +103,9 @@ impl Intake {
         let mut loaded = load_apart(&self.store, ids).await?;
         loaded.retain(|_, reply| matches!(reply, ItemReply::Refused(_)));
 
-        self.store.request_parking(&loaded.into_keys().collect::<Vec<_>>()).await
+        self.store
+            .request_parking(&loaded.into_keys().collect::<Vec<_>>())
+            .await
     }
 
     /// Loads orders that have changed at the shop, which updates Overdue's copy and arms their timeouts. An order whose
@@ -112,10 +121,21 @@ fn remote_order(FoundOrder { id, terms }: &FoundOrder, deadline: Option<Deadline
     // that the worker loads it and reports the mistake to an operator.
     let (created_at, amount) = match terms {
         Some(terms) => (terms.times.created_at, terms.amount.clone()),
-        None => (OffsetDateTime::now_utc(), Money { minor: 0, currency: "CNY".to_owned() }),
+        None => (
+            OffsetDateTime::now_utc(),
+            Money {
+                minor: 0,
+                currency: "CNY".to_owned(),
+            },
+        ),
     };
     // The gateway `none` means that no gateway is queried.
-    let payment = RemotePayment { gateway: "none".to_owned(), trade_no: None, prepay: Prepay::None, begun_at: None };
+    let payment = RemotePayment {
+        gateway: "none".to_owned(),
+        trade_no: None,
+        prepay: Prepay::None,
+        begun_at: None,
+    };
     RemoteOrder {
         id: id.clone(),
         status: OrderStatus::Pending,

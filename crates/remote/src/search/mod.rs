@@ -57,7 +57,15 @@ impl OrderSearch {
         let (record, closes) = (ShopSearch::new(client.clone()), BegunCloses::new(client.clone()));
         let deadlines = Deadlines::new(Arc::clone(&connector), client.clone());
         let trades = TradeNumbers::new(Arc::clone(&connector), client.clone());
-        let intake = Intake { connector, trades, deadlines, store, record, closes, watch: None };
+        let intake = Intake {
+            connector,
+            trades,
+            deadlines,
+            store,
+            record,
+            closes,
+            watch: None,
+        };
         Self {
             intake,
             is_leader: Box::new(is_leader),
@@ -78,7 +86,12 @@ impl OrderSearch {
     pub async fn run(self) {
         // During a watch, pending orders are not checked here, because `watch/src/follower.rs` reloads them. The
         // futures are boxed, because together they overflow the stack of a build without optimisation.
-        let check = OptionFuture::from(self.intake.watch.is_none().then(|| Box::pin(self.check_pending_orders())));
+        let check = OptionFuture::from(
+            self.intake
+                .watch
+                .is_none()
+                .then(|| Box::pin(self.check_pending_orders())),
+        );
         tokio::join!(Box::pin(self.find_new_orders()), Box::pin(self.read_table()), check);
     }
 

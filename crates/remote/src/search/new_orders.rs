@@ -79,8 +79,14 @@ impl OrderSearch {
             record.record_outage(None).await?;
         }
         let position = Some(feed.position()).filter(|position| state.position.as_ref() != Some(position));
-        let source = if feed.has_ids() { Source::NewIds(current.polled_at) } else { Source::Other };
-        self.intake.take(&found, source, state.old_before, position.as_deref()).await?;
+        let source = if feed.has_ids() {
+            Source::NewIds(current.polled_at)
+        } else {
+            Source::Other
+        };
+        self.intake
+            .take(&found, source, state.old_before, position.as_deref())
+            .await?;
 
         if !current.orders.has_more() {
             self.note_seen_until(found.now, current).await?;
@@ -92,7 +98,10 @@ impl OrderSearch {
     async fn open_cursor(&self, position: Option<&str>) -> Result<Cursor, StoreError> {
         let (connector, deadlines) = (&self.intake.connector, &self.intake.deadlines);
         self.has_read_table.store(false, Ordering::Relaxed);
-        deadlines.sightings.use_settings(&connector.profile().clock_settings).await?;
+        deadlines
+            .sightings
+            .use_settings(&connector.profile().clock_settings)
+            .await?;
 
         if position.is_none()
             && let Some(lag) = self.noting_outage(connector.lag_of_future_orders().await).await?
@@ -104,14 +113,20 @@ impl OrderSearch {
         if position.is_none() {
             self.intake.record.begin(&orders.position()).await?;
         }
-        Ok(Cursor { orders, polled_at: None, recorded_at: None })
+        Ok(Cursor {
+            orders,
+            polled_at: None,
+            recorded_at: None,
+        })
     }
 
     /// Notes that a row which is found from now on has appeared after this time.
     async fn note_seen_until(&self, time: OffsetDateTime, cursor: &mut Cursor) -> Result<(), StoreError> {
         cursor.polled_at = Some(time);
 
-        let is_due = cursor.recorded_at.is_none_or(|recorded_at| time - recorded_at >= RECORD_SEEN_EVERY);
+        let is_due = cursor
+            .recorded_at
+            .is_none_or(|recorded_at| time - recorded_at >= RECORD_SEEN_EVERY);
         if is_due && self.has_read_table.load(Ordering::Relaxed) {
             self.intake.deadlines.sightings.record_seen_until(time).await?;
             cursor.recorded_at = Some(time);

@@ -63,13 +63,20 @@ impl OrderSearch {
             // A waiting order whose row is invalid has no deadline to compare.
             let is_unchanged = |order: &PendingOrder| {
                 waiting.contains(&order.id)
-                    && checked.get(&order.id).is_none_or(|checked| checked.deadline == order.deadline)
+                    && checked
+                        .get(&order.id)
+                        .is_none_or(|checked| checked.deadline == order.deadline)
             };
             let (unchanged, changed): (Vec<_>, Vec<_>) = pending.into_iter().partition(is_unchanged);
-            self.intake.load(&changed.into_iter().map(|order| order.id).collect::<Vec<_>>()).await?;
+            self.intake
+                .load(&changed.into_iter().map(|order| order.id).collect::<Vec<_>>())
+                .await?;
 
             let reading_trades = Instant::now();
-            self.intake.trades.remember(&unchanged.into_iter().map(|order| order.id).collect::<Vec<_>>()).await;
+            self.intake
+                .trades
+                .remember(&unchanged.into_iter().map(|order| order.id).collect::<Vec<_>>())
+                .await;
             took += reading_trades.elapsed();
 
             after = next;

@@ -43,14 +43,23 @@ impl OrderSearch {
     /// Reads the whole table once, a part per query, and records the pending orders with their timeouts. Stores the
     /// number of old orders, which get no timeout.
     async fn read_parts(&self, rest_factor: u32) -> Result<(), StoreError> {
-        let source = if rest_factor == FIRST_REST_FACTOR { Source::FirstReading } else { Source::Other };
+        let source = if rest_factor == FIRST_REST_FACTOR {
+            Source::FirstReading
+        } else {
+            Source::Other
+        };
         let mut previous: Option<TablePart> = None;
         let (mut old_count, mut has_recent) = (0, false);
 
         while previous.as_ref().is_none_or(|part| !part.is_last()) {
             let old_before = self.old_before().await?;
             let begun = Instant::now();
-            let part = self.intake.connector.waiting_after(previous.as_ref()).await.map_err(store_error)?;
+            let part = self
+                .intake
+                .connector
+                .waiting_after(previous.as_ref())
+                .await
+                .map_err(store_error)?;
             let rest = begun.elapsed().saturating_mul(rest_factor);
 
             for deadline in self.intake.take(&part.orders, source, old_before, None).await? {
@@ -61,7 +70,10 @@ impl OrderSearch {
             tokio::time::sleep(rest).await;
         }
 
-        self.intake.record.record_old(old_count, has_recent && !self.intake.connector.profile().backdates).await?;
+        self.intake
+            .record
+            .record_old(old_count, has_recent && !self.intake.connector.profile().backdates)
+            .await?;
         // A watch also records that it has now seen every pending order.
         if let Some((log, _)) = &self.intake.watch {
             log.record_listed().await?;

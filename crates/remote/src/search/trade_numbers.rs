@@ -28,12 +28,19 @@ pub(super) struct TradeNumbers {
 
 impl TradeNumbers {
     pub(super) fn new(connector: Arc<dyn Connector>, client: Client) -> Self {
-        Self { connector, client, rests_until: Mutex::new(Instant::now()), warnings: Throttle::default() }
+        Self {
+            connector,
+            client,
+            rests_until: Mutex::new(Instant::now()),
+            warnings: Throttle::default(),
+        }
     }
 
     /// Stores the trades of new orders. During a pause, they are left to the next check of all pending orders.
     pub(super) async fn remember_new(&self, ids: &[OrderId]) {
-        let Ok(mut rests_until) = self.rests_until.try_lock() else { return };
+        let Ok(mut rests_until) = self.rests_until.try_lock() else {
+            return;
+        };
 
         let started = Instant::now();
         if started >= *rests_until {
@@ -70,6 +77,8 @@ impl TradeNumbers {
             }
         }
 
-        RemoteOrderTable::new(self.client.clone()).remember_trades(&trades).await
+        RemoteOrderTable::new(self.client.clone())
+            .remember_trades(&trades)
+            .await
     }
 }

@@ -26,10 +26,19 @@ pub(crate) fn by_id<T>(requested: &[OrderId], items: Vec<Value>, read: fn(Value)
     let mut verdicts: Verdicts<T> = HashMap::with_capacity(items.len());
     let requested: std::collections::HashSet<&str> = requested.iter().map(OrderId::as_str).collect();
     for item in items {
-        let id = item.get("id").and_then(Value::as_str).filter(|id| requested.contains(id));
-        let Some(id) = id.and_then(|id| OrderId::new(id).ok()) else { continue };
+        let id = item
+            .get("id")
+            .and_then(Value::as_str)
+            .filter(|id| requested.contains(id));
+        let Some(id) = id.and_then(|id| OrderId::new(id).ok()) else {
+            continue;
+        };
         let twice = verdicts.contains_key(&id);
-        let verdict = if twice { Err("the response contains the order twice".to_owned()) } else { read(item) };
+        let verdict = if twice {
+            Err("the response contains the order twice".to_owned())
+        } else {
+            read(item)
+        };
         verdicts.insert(id, verdict.map_err(NoVerdict::Garbled));
     }
     verdicts
@@ -47,7 +56,9 @@ pub(crate) fn loaded(item: Value) -> Result<LoadResult, String> {
     let status = match item.status.as_str() {
         "unknown" => return Ok(LoadResult::Unknown),
         "error" => return Ok(LoadResult::Later(item.detail.unwrap_or_default())),
-        word => word.parse::<OrderStatus>().map_err(|_| format!("the contract has no status {word:?}"))?,
+        word => word
+            .parse::<OrderStatus>()
+            .map_err(|_| format!("the contract has no status {word:?}"))?,
     };
     Ok(reported_order(status, item).map_or_else(LoadResult::Unusable, LoadResult::Order))
 }
@@ -58,18 +69,33 @@ const PAYMENTS_MAX: usize = 32;
 /// Reads an order. The error describes a mistake in the service's record of it.
 fn reported_order(status: OrderStatus, item: LoadedItem) -> Result<ReportedOrder, String> {
     let payment_deadline = item.payment_deadline.ok_or("the order has no payment_deadline")?;
-    let deadline = payment_deadline.parse().map_err(|error: order::BadDeadline| error.to_string())?;
-    let minor =
-        item.amount_minor.filter(|amount| *amount >= 0).ok_or("the order has no amount_minor, or a negative one")?;
+    let deadline = payment_deadline
+        .parse()
+        .map_err(|error: order::BadDeadline| error.to_string())?;
+    let minor = item
+        .amount_minor
+        .filter(|amount| *amount >= 0)
+        .ok_or("the order has no amount_minor, or a negative one")?;
     let currency = item.currency.filter(|currency| is_currency(currency));
     let currency = currency.ok_or("the order's currency is not three capital letters (ISO 4217)")?;
     let others = item.payments.unwrap_or_default();
     if others.len() > PAYMENTS_MAX {
-        return Err(format!("the order has {} payments; the maximum is {PAYMENTS_MAX}", others.len()));
+        return Err(format!(
+            "the order has {} payments; the maximum is {PAYMENTS_MAX}",
+            others.len()
+        ));
     }
     // A service may report one payment in `payment`, several in `payments`, or both.
-    let payments = item.payment.into_iter().chain(others).map(trade).collect::<Result<_, _>>()?;
-    let guard = Guard { payment_deadline, revision: item.revision };
+    let payments = item
+        .payment
+        .into_iter()
+        .chain(others)
+        .map(trade)
+        .collect::<Result<_, _>>()?;
+    let guard = Guard {
+        payment_deadline,
+        revision: item.revision,
+    };
     // Serialising cannot fail, because a guard has only texts and integers.
     let revision = store::Revision(serde_json::to_string(&guard).unwrap_or_default());
     Ok(ReportedOrder {
@@ -88,12 +114,21 @@ fn trade(payment: LoadedPayment) -> Result<RemotePayment, String> {
         Some("created") => Prepay::Created,
         // Without a value, the shop may have called the gateway, so the gateway must be queried.
         Some("attempted") | None => Prepay::Attempted,
-        Some(word) => return Err(format!("a payment's prepay is {word:?} instead of none, attempted or created")),
+        Some(word) => {
+            return Err(format!(
+                "a payment's prepay is {word:?} instead of none, attempted or created"
+            ));
+        }
     };
     if payment.gateway.is_empty() || payment.trade_no.as_deref() == Some("") {
         return Err("a payment has an empty gateway or trade_no".to_owned());
     }
-    Ok(RemotePayment { gateway: payment.gateway, trade_no: payment.trade_no, prepay, begun_at: payment.created_at })
+    Ok(RemotePayment {
+        gateway: payment.gateway,
+        trade_no: payment.trade_no,
+        prepay,
+        begun_at: payment.created_at,
+    })
 }
 
 /// Reads an item of `/orders/settle`. An error means that the item does not follow the contract.
@@ -150,10 +185,15 @@ mod tests {
             "id": "a", "status": "pending", "payment_deadline": "2026-11-22T16:30:00.123456789+08:00", "revision": 7,
             "amount_minor": 1999, "currency": "CNY", "payment": { "gateway": "wechat" },
         });
-        let Ok(LoadResult::Order(reported)) = loaded(whole.clone()) else { panic!() };
+        let Ok(LoadResult::Order(reported)) = loaded(whole.clone()) else {
+            panic!()
+        };
         assert_eq!(reported.deadline.to_string(), "2026-11-22T08:30:00.123456Z");
         let guard: Guard = serde_json::from_str(&reported.revision.0).unwrap();
-        assert_eq!(guard.payment_deadline, "2026-11-22T16:30:00.123456789+08:00", "it goes back as it came");
+        assert_eq!(
+            guard.payment_deadline, "2026-11-22T16:30:00.123456789+08:00",
+            "it goes back as it came"
+        );
         assert_eq!(reported.payments[0].prepay, Prepay::Attempted);
         let with = |field: &str, value: Value| {
             let mut item = whole.clone();
@@ -168,11 +208,18 @@ mod tests {
             ("payment", json!({ "gateway": "" })),
             ("payment", json!({ "gateway": "wechat", "prepay": "maybe" })),
         ] {
-            assert!(matches!(with(field, value.clone()), Ok(LoadResult::Unusable(_))), "{field} {value}");
+            assert!(
+                matches!(with(field, value.clone()), Ok(LoadResult::Unusable(_))),
+                "{field} {value}"
+            );
         }
         assert_eq!(with("status", json!("unknown")), Ok(LoadResult::Unknown));
         assert_eq!(with("status", json!("error")), Ok(LoadResult::Later(String::new())));
-        for (field, value) in [("status", json!("PENDING")), ("status", json!(1)), ("amount_minor", json!("1999"))] {
+        for (field, value) in [
+            ("status", json!("PENDING")),
+            ("status", json!(1)),
+            ("amount_minor", json!("1999")),
+        ] {
             assert!(with(field, value.clone()).is_err(), "{field} {value}");
         }
     }

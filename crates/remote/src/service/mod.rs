@@ -42,8 +42,14 @@ impl ShopService {
     /// Sends items that close or pay orders. The service applies an item only if the order still matches the item's
     /// field `if`. Orders without a result may or may not have been settled.
     async fn settle(&self, items: Vec<Item>) -> Result<Settled, StoreError> {
-        let (now, verdicts, fault) = self.in_parts("/orders/settle", "items", items, answers::settled).await?;
-        Ok(Settled { now, verdicts, partial_failure: fault.map(StoreError::from) })
+        let (now, verdicts, fault) = self
+            .in_parts("/orders/settle", "items", items, answers::settled)
+            .await?;
+        Ok(Settled {
+            now,
+            verdicts,
+            partial_failure: fault.map(StoreError::from),
+        })
     }
 
     /// Returns all pending orders that are due within this time, or `None` if the service cannot list them.
@@ -51,9 +57,14 @@ impl ShopService {
         let before = self.described().await?.clock + time;
         let (mut orders, mut after) = (Vec::new(), None);
         loop {
-            let Some((items, next)) = self.page(before, after.as_ref(), ITEMS_MAX).await? else { return Ok(None) };
+            let Some((items, next)) = self.page(before, after.as_ref(), ITEMS_MAX).await? else {
+                return Ok(None);
+            };
             orders.extend(items.iter().filter_map(|item| {
-                Some(PendingOrder { id: id_of(item)?, deadline: item["payment_deadline"].as_str()?.parse().ok()? })
+                Some(PendingOrder {
+                    id: id_of(item)?,
+                    deadline: item["payment_deadline"].as_str()?.parse().ok()?,
+                })
             }));
             after = next;
             if after.is_none() {
@@ -82,8 +93,15 @@ impl ShopService {
         let answer = self.overdue_orders(&request).await?;
         // A service may return fewer orders than requested, so a short page is not the last one. The list ends with a
         // page that has no valid item.
-        let last = answer.items.iter().rev().find_map(|item| OverdueItem::deserialize(item).ok());
-        let next = last.map(|last| PageCursor { deadline: last.payment_deadline, id: last.id });
+        let last = answer
+            .items
+            .iter()
+            .rev()
+            .find_map(|item| OverdueItem::deserialize(item).ok());
+        let next = last.map(|last| PageCursor {
+            deadline: last.payment_deadline,
+            id: last.id,
+        });
         // A page that ends where it began would cause an endless loop.
         Ok(Some((answer.items, next.filter(|next| Some(next) != after))))
     }
@@ -92,7 +110,13 @@ impl ShopService {
 #[async_trait]
 impl OrderBackend for ShopService {
     async fn load(&self, ids: &[OrderId]) -> Result<(OffsetDateTime, Verdicts<LoadResult>), StoreError> {
-        let items = ids.iter().map(|id| Item { id: id.clone(), json: Value::from(id.as_str()) }).collect();
+        let items = ids
+            .iter()
+            .map(|id| Item {
+                id: id.clone(),
+                json: Value::from(id.as_str()),
+            })
+            .collect();
         let (now, verdicts, fault) = self.in_parts("/orders/load", "ids", items, answers::loaded).await?;
         // `fault` is set if one of several requests has failed, perhaps because of an order in it. The whole load then
         // fails, so that the caller loads fewer orders at a time.
@@ -100,7 +124,8 @@ impl OrderBackend for ShopService {
     }
 
     async fn close(&self, closings: &[CloseRequest], by: &Actor) -> Result<Settled, StoreError> {
-        self.settle(closings.iter().map(|closing| close_item(closing, by)).collect()).await
+        self.settle(closings.iter().map(|closing| close_item(closing, by)).collect())
+            .await
     }
 
     async fn pay(&self, payments: &[Payment], revivable: &HashSet<OrderId>, by: &Actor) -> Result<Settled, StoreError> {
@@ -147,7 +172,10 @@ impl OrderBackend for ShopService {
         let Some((items, next)) = self.page(before, page.after.as_ref(), page.orders_max).await? else {
             return Ok(None);
         };
-        Ok(Some(OverduePage { ids: items.iter().filter_map(id_of).collect(), next }))
+        Ok(Some(OverduePage {
+            ids: items.iter().filter_map(id_of).collect(),
+            next,
+        }))
     }
 
     async fn pending(&self) -> Result<Option<Vec<PendingOrder>>, StoreError> {

@@ -29,7 +29,9 @@ impl ShopService {
     ) -> Result<Option<OrderList>, StoreError> {
         // The position comes from a URL. If it made the service fail, the sweep's calls might be paused, too.
         if let Some(Err(error)) = after.as_ref().map(|after| after.deadline.parse::<Deadline>()) {
-            return Err(StoreError::Refused(format!("the page begins at no valid deadline: {error}")));
+            return Err(StoreError::Refused(format!(
+                "the page begins at no valid deadline: {error}"
+            )));
         }
         let now = self.described().await?.clock;
         // The contract has no lower bound, so overdue orders are skipped here, in pages that are as large as possible.
@@ -40,8 +42,13 @@ impl ShopService {
         };
         let mut orders = Vec::new();
         while orders.len() <= orders_max {
-            let Some((items, next)) = self.page(before, after.as_ref(), page_max).await? else { return Ok(None) };
-            let page = items.iter().filter_map(|item| OverdueItem::deserialize(item).ok()).map(listed);
+            let Some((items, next)) = self.page(before, after.as_ref(), page_max).await? else {
+                return Ok(None);
+            };
+            let page = items
+                .iter()
+                .filter_map(|item| OverdueItem::deserialize(item).ok())
+                .map(listed);
             orders.extend(page.filter(|(order, _)| from.is_none() || order.deadline > from));
             after = next;
             if after.is_none() {
@@ -59,7 +66,9 @@ impl ShopService {
         if ids.is_empty() {
             return;
         }
-        let Ok(Ok((_, mut loaded))) = timeout(AMOUNTS_TIMEOUT, self.load(&ids)).await else { return };
+        let Ok(Ok((_, mut loaded))) = timeout(AMOUNTS_TIMEOUT, self.load(&ids)).await else {
+            return;
+        };
         for order in orders {
             if let Some(Ok(LoadResult::Order(found))) = OrderId::new(&order.id).ok().and_then(|id| loaded.remove(&id)) {
                 order.amount = Some(found.amount);
@@ -75,5 +84,11 @@ fn listed(OverdueItem { id, payment_deadline }: OverdueItem) -> (ListedOrder, Pa
         deadline: payment_deadline.parse().ok().map(Deadline::instant),
         amount: None,
     };
-    (order, PageCursor { deadline: payment_deadline, id })
+    (
+        order,
+        PageCursor {
+            deadline: payment_deadline,
+            id,
+        },
+    )
 }

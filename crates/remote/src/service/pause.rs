@@ -18,7 +18,10 @@ impl Pause {
     pub(crate) fn check(&self) -> Result<(), CallFault> {
         let until = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
         match until.and_then(|until| until.checked_duration_since(Instant::now())) {
-            Some(left) => Err(CallFault::Away(format!("it requested a pause, for {} s more", left.as_secs() + 1))),
+            Some(left) => Err(CallFault::Away(format!(
+                "it requested a pause, for {} s more",
+                left.as_secs() + 1
+            ))),
             None => Ok(()),
         }
     }

@@ -22,9 +22,13 @@ pub(crate) struct Item {
 pub(crate) fn close_item(closing: &CloseRequest, by: &Actor) -> Item {
     // The revision is the `Guard` that `answers.rs` stored when the order was loaded. It has the deadline exactly as
     // the service wrote it, which may be more precise than `closing.deadline`.
-    let guard = closing.revision.as_ref().and_then(|revision| serde_json::from_str::<Guard>(&revision.0).ok());
-    let payment_deadline =
-        guard.as_ref().map_or_else(|| closing.deadline.to_string(), |guard| guard.payment_deadline.clone());
+    let guard = closing
+        .revision
+        .as_ref()
+        .and_then(|revision| serde_json::from_str::<Guard>(&revision.0).ok());
+    let payment_deadline = guard
+        .as_ref()
+        .map_or_else(|| closing.deadline.to_string(), |guard| guard.payment_deadline.clone());
     let mut json = json!({
         "id": closing.id.as_str(),
         "do": "close",
@@ -35,7 +39,10 @@ pub(crate) fn close_item(closing: &CloseRequest, by: &Actor) -> Item {
         json["if"]["revision"] = json!(revision);
     }
     add_actor(&mut json, by);
-    Item { id: closing.id.clone(), json }
+    Item {
+        id: closing.id.clone(),
+        json,
+    }
 }
 
 /// Returns the item that records a payment, if the order is still pending.
@@ -59,7 +66,10 @@ pub(crate) fn pay_item(payment: &Payment, by: &Actor) -> Item {
     add_actor(&mut json, by);
     // The actor's own reason, such as `payment timeout`, describes a close, so it is replaced.
     json["reason"] = json!("paid at the gateway");
-    Item { id: payment.id.clone(), json }
+    Item {
+        id: payment.id.clone(),
+        json,
+    }
 }
 
 fn add_actor(json: &mut Value, by: &Actor) {
@@ -108,17 +118,28 @@ mod tests {
 
     #[test]
     fn no_part_has_too_many_items_or_bytes() {
-        let item = |number: usize| Item { id: OrderId::new("a").unwrap(), json: json!("9".repeat(number)) };
+        let item = |number: usize| Item {
+            id: OrderId::new("a").unwrap(),
+            json: json!("9".repeat(number)),
+        };
         let sizes = |numbers: &[usize], items_max, bytes_max| -> Vec<usize> {
-            cut(numbers.iter().map(|number| item(*number)).collect(), items_max, bytes_max)
-                .iter()
-                .map(Vec::len)
-                .collect()
+            cut(
+                numbers.iter().map(|number| item(*number)).collect(),
+                items_max,
+                bytes_max,
+            )
+            .iter()
+            .map(Vec::len)
+            .collect()
         };
         assert_eq!(sizes(&[1; 5], 2, 100), [2, 2, 1]);
         // Each item has two quotation marks and a comma.
         assert_eq!(sizes(&[7, 7, 7], 9, 20), [2, 1]);
-        assert_eq!(sizes(&[50, 1], 9, 20), [1, 1], "one that is too large by itself goes alone");
+        assert_eq!(
+            sizes(&[50, 1], 9, 20),
+            [1, 1],
+            "one that is too large by itself goes alone"
+        );
         assert_eq!(sizes(&[], 9, 20), [0; 0]);
     }
 }

@@ -64,7 +64,14 @@ const DESCRIBED_FOR: Duration = Duration::from_mins(1);
 impl ShopService {
     /// Creates a client. It sends nothing yet. Fails if a secret is too short.
     pub fn new(settings: &ShopServiceSettings, environment: Environment) -> Result<Self, String> {
-        let ShopServiceSettings { base_url, key_id, secret, old_secret, call_timeout, .. } = settings.clone();
+        let ShopServiceSettings {
+            base_url,
+            key_id,
+            secret,
+            old_secret,
+            call_timeout,
+            ..
+        } = settings.clone();
         let client = SignedClient::new(base_url, &key_id, (secret, old_secret), call_timeout, environment);
         Ok(Self {
             client: client.ok_or("the secret of the shop's service must have 32 bytes or more")?,
@@ -85,7 +92,10 @@ impl ShopService {
         self,
         reread: impl Fn() -> Option<(SecretString, Option<SecretString>)> + Send + Sync + 'static,
     ) -> Self {
-        Self { client: self.client.rereading(reread), ..self }
+        Self {
+            client: self.client.rereading(reread),
+            ..self
+        }
     }
 
     /// Returns host and port, for messages.
@@ -100,7 +110,10 @@ impl ShopService {
     pub async fn described(&self) -> Result<Described, CallFault> {
         let mut known = self.described.lock().await;
         if let Some((at, described)) = known.as_ref().filter(|(at, _)| at.elapsed() < DESCRIBED_FOR) {
-            return Ok(Described { clock: described.clock + at.elapsed(), ..described.clone() });
+            return Ok(Described {
+                clock: described.clock + at.elapsed(),
+                ..described.clone()
+            });
         }
         let described = self.describe().await?;
         *known = Some((Instant::now(), described.clone()));
@@ -111,12 +124,14 @@ impl ShopService {
         // Some faults make callers retry with fewer orders. That cannot help `/describe`, which has no orders, so these
         // faults are converted to `Away` or `Misconfigured`.
         let described: Described =
-            self.call("/describe", &json!({}), &self.pause).await.map_err(|fault| match fault {
-                CallFault::Garbled(what) => CallFault::Misconfigured(what),
-                CallFault::Slow(_) | CallFault::Failed(500.., _) => CallFault::Away(fault.to_string()),
-                CallFault::Failed(..) => CallFault::Misconfigured(fault.to_string()),
-                fault => fault,
-            })?;
+            self.call("/describe", &json!({}), &self.pause)
+                .await
+                .map_err(|fault| match fault {
+                    CallFault::Garbled(what) => CallFault::Misconfigured(what),
+                    CallFault::Slow(_) | CallFault::Failed(500.., _) => CallFault::Away(fault.to_string()),
+                    CallFault::Failed(..) => CallFault::Misconfigured(fault.to_string()),
+                    fault => fault,
+                })?;
         if !described.contracts.iter().any(|contract| contract == CONTRACT) {
             let contracts = described.contracts.join(", ");
             let detail = format!("it implements {contracts:?} instead of the contract {CONTRACT}");
@@ -154,12 +169,18 @@ impl ShopService {
         if !described.offers(Feature::Note) {
             return Ok(());
         }
-        let Ok(_turn) = self.note_permit.try_acquire() else { return Ok(()) };
+        let Ok(_turn) = self.note_permit.try_acquire() else {
+            return Ok(());
+        };
         for part in items.chunks(described.items_max.clamp(1, ITEMS_MAX)) {
-            let Ok(_permit) = self.permits.try_acquire() else { return Ok(()) };
+            let Ok(_permit) = self.permits.try_acquire() else {
+                return Ok(());
+            };
             self.pause.check()?;
             self.note_pause.check()?;
-            self.client.exchange::<Value>("/orders/note", &body("items", part.to_vec()), &self.note_pause).await?;
+            self.client
+                .exchange::<Value>("/orders/note", &body("items", part.to_vec()), &self.note_pause)
+                .await?;
         }
         Ok(())
     }

@@ -51,17 +51,31 @@ impl SignedClient {
     ) -> Option<Self> {
         // If a call also fails with the secrets that were read again, the first fault is returned. The second says
         // little: the service may not have the new secrets yet, or only one of the two files may have been changed.
-        let options = ReloadOptions { returns_first_refusal: true, ..ReloadOptions::default() };
+        let options = ReloadOptions {
+            returns_first_refusal: true,
+            ..ReloadOptions::default()
+        };
         let login = Reloadable::with_options(Login::new(key_id, secrets)?, options);
         let (key_id, replays) = (key_id.to_owned(), ReplayGuard::default());
-        Some(Self { base_url, login, reread: None, key_id, call_timeout, environment, replays })
+        Some(Self {
+            base_url,
+            login,
+            reread: None,
+            key_id,
+            call_timeout,
+            environment,
+            replays,
+        })
     }
 
     pub(crate) fn rereading(
         self,
         reread: impl Fn() -> Option<(SecretString, Option<SecretString>)> + Send + Sync + 'static,
     ) -> Self {
-        Self { reread: Some(Box::new(reread)), ..self }
+        Self {
+            reread: Some(Box::new(reread)),
+            ..self
+        }
     }
 
     pub(crate) fn now(&self) -> OffsetDateTime {
@@ -71,7 +85,9 @@ impl SignedClient {
     /// Returns host and port, for messages.
     pub(crate) fn host(&self) -> String {
         let host = self.base_url.host_str().unwrap_or_default();
-        self.base_url.port().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"))
+        self.base_url
+            .port()
+            .map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"))
     }
 
     /// Makes a signed call. If the service rejects the signature, or its response cannot be verified, the secrets are
@@ -87,7 +103,9 @@ impl SignedClient {
             _ => Verdict::Accepted,
         };
         let exchange = |login| self.exchange_as(login, path, body, pause);
-        self.login.call(exchange, verdict, |refused| self.changed_login(refused)).await
+        self.login
+            .call(exchange, verdict, |refused| self.changed_login(refused))
+            .await
     }
 
     /// Makes one call with the secrets of `login`. Only status 207, with a signature that covers the request's nonce,
@@ -109,11 +127,18 @@ impl SignedClient {
             .header("Request-Timeout", format!("{}ms", self.call_timeout.as_millis()));
         let (request, nonce) = login.secrets.sign(request, &method_and_path, &body, &self.environment);
         let request = request.body(body).map_err(|error| misconfigured(error.to_string()))?;
-        let response = self.environment.transport.send(request).await.map_err(|fault| match fault.kind {
-            NoAnswer::TimedOut => CallFault::Slow(format!("no response within {} ms", self.call_timeout.as_millis())),
-            NoAnswer::TooLarge => CallFault::TooLarge,
-            NoAnswer::Lost | NoAnswer::CertificateRejected => CallFault::Away(fault.what),
-        })?;
+        let response = self
+            .environment
+            .transport
+            .send(request)
+            .await
+            .map_err(|fault| match fault.kind {
+                NoAnswer::TimedOut => {
+                    CallFault::Slow(format!("no response within {} ms", self.call_timeout.as_millis()))
+                }
+                NoAnswer::TooLarge => CallFault::TooLarge,
+                NoAnswer::Lost | NoAnswer::CertificateRejected => CallFault::Away(fault.what),
+            })?;
         let status = response.status().as_u16();
         match status {
             207 => {}
@@ -121,7 +146,11 @@ impl SignedClient {
             408 | 429 | 501..=599 => {
                 pause.extend(retry_after(response.headers()).unwrap_or_default());
                 let text = format!("it returned HTTP {status}");
-                return Err(if matches!(status, 408 | 504) { CallFault::Slow(text) } else { CallFault::Away(text) });
+                return Err(if matches!(status, 408 | 504) {
+                    CallFault::Slow(text)
+                } else {
+                    CallFault::Away(text)
+                });
             }
             401 => return Err(misconfigured(format!("it returned HTTP {status} for {path}"))),
             // 404 and 409 do not prove a wrong URL, because some frameworks return them if the row of one order is
@@ -143,7 +172,9 @@ impl SignedClient {
         }
         serde_json::from_slice(response.body()).map_err(|error| {
             let (line, column) = (error.line(), error.column());
-            CallFault::Garbled(format!("its response to {path} is not valid: line {line}, column {column}"))
+            CallFault::Garbled(format!(
+                "its response to {path} is not valid: line {line}, column {column}"
+            ))
         })
     }
 
@@ -156,10 +187,16 @@ impl SignedClient {
 impl Login {
     /// Returns `None` if a secret is too short.
     fn new(key_id: &str, texts: (SecretString, Option<SecretString>)) -> Option<Self> {
-        Some(Self { secrets: Secrets::new(key_id, &texts.0, texts.1.as_ref())?, texts })
+        Some(Self {
+            secrets: Secrets::new(key_id, &texts.0, texts.1.as_ref())?,
+            texts,
+        })
     }
 
     fn exposed(&self) -> (&str, Option<&str>) {
-        (self.texts.0.expose_secret(), self.texts.1.as_ref().map(ExposeSecret::expose_secret))
+        (
+            self.texts.0.expose_secret(),
+            self.texts.1.as_ref().map(ExposeSecret::expose_secret),
+        )
     }
 }

@@ -40,13 +40,22 @@ impl TableBackend {
     #[must_use]
     pub fn new(connector: Arc<dyn Connector>, client: Client) -> Self {
         let deadlines = Deadlines::new(Arc::clone(&connector), client.clone());
-        Self { connector, deadlines, table: RemoteOrderTable::new(client.clone()), client, payment_service: None }
+        Self {
+            connector,
+            deadlines,
+            table: RemoteOrderTable::new(client.clone()),
+            client,
+            payment_service: None,
+        }
     }
 
     /// Sets the service that records payments which the shop has missed.
     #[must_use]
     pub fn recording_payments_by(self, service: Option<Arc<ShopService>>) -> Self {
-        Self { payment_service: service, ..self }
+        Self {
+            payment_service: service,
+            ..self
+        }
     }
 }
 
@@ -82,10 +91,16 @@ impl OrderBackend for TableBackend {
     async fn close(&self, closings: &[CloseRequest], _: &Actor) -> Result<Settled, StoreError> {
         // A request without a revision gets an empty one, which matches no order, so that the result is `Changed`.
         let revision = |closing: &CloseRequest| closing.revision.as_ref().map(|revision| revision.0.clone());
-        let orders: Vec<(OrderId, String)> =
-            closings.iter().map(|closing| (closing.id.clone(), revision(closing).unwrap_or_default())).collect();
+        let orders: Vec<(OrderId, String)> = closings
+            .iter()
+            .map(|closing| (closing.id.clone(), revision(closing).unwrap_or_default()))
+            .collect();
         let (now, verdicts) = self.connector.close(&orders).await.map_err(store_error)?;
-        Ok(Settled { now, verdicts, partial_failure: None })
+        Ok(Settled {
+            now,
+            verdicts,
+            partial_failure: None,
+        })
     }
 
     async fn pay(&self, payments: &[Payment], _: &HashSet<OrderId>, by: &Actor) -> Result<Settled, StoreError> {
@@ -126,8 +141,15 @@ impl OrderBackend for TableBackend {
     async fn pending(&self) -> Result<Option<Vec<PendingOrder>>, StoreError> {
         let (mut orders, mut previous) = (Vec::new(), None::<TablePart>);
         while previous.as_ref().is_none_or(|part| !part.is_last()) {
-            let part = self.connector.waiting_after(previous.as_ref()).await.map_err(store_error)?;
-            orders.extend(pending_orders(&part.orders, &self.deadlines.preview(&part.orders).await?));
+            let part = self
+                .connector
+                .waiting_after(previous.as_ref())
+                .await
+                .map_err(store_error)?;
+            orders.extend(pending_orders(
+                &part.orders,
+                &self.deadlines.preview(&part.orders).await?,
+            ));
             previous = Some(part);
         }
         Ok(Some(orders))
@@ -144,16 +166,27 @@ impl TableBackend {
     fn missing_gateway(&self, order: &TableOrder, gateways: &HashSet<String>) -> Option<String> {
         let unqueried = &self.connector.profile().unqueried_gateways;
         let mut names = order.trades.iter().map(|trade| &trade.gateway);
-        names.find(|name| !gateways.contains(*name) && !unqueried.contains(name)).cloned()
+        names
+            .find(|name| !gateways.contains(*name) && !unqueried.contains(name))
+            .cloned()
     }
 }
 
 /// Returns the order with those trades whose gateways are queried. Without such a trade, the status alone decides.
 fn reported(order: TableOrder, gateways: &HashSet<String>) -> ReportedOrder {
-    let payment =
-        |gateway: String, trade_no| RemotePayment { gateway, trade_no, prepay: Prepay::Attempted, begun_at: None };
-    let known = order.trades.into_iter().filter(|trade| gateways.contains(&trade.gateway));
-    let mut payments: Vec<RemotePayment> = known.map(|trade| payment(trade.gateway, Some(trade.trade_no))).collect();
+    let payment = |gateway: String, trade_no| RemotePayment {
+        gateway,
+        trade_no,
+        prepay: Prepay::Attempted,
+        begun_at: None,
+    };
+    let known = order
+        .trades
+        .into_iter()
+        .filter(|trade| gateways.contains(&trade.gateway));
+    let mut payments: Vec<RemotePayment> = known
+        .map(|trade| payment(trade.gateway, Some(trade.trade_no)))
+        .collect();
     if payments.is_empty() {
         // The gateway `none` means that no gateway is queried.
         payments.push(payment("none".to_owned(), None));
@@ -171,6 +204,17 @@ fn reported(order: TableOrder, gateways: &HashSet<String>) -> ReportedOrder {
 /// Returns the pending orders that the search has found. An order whose row is invalid is due at once, so that a worker
 /// loads it and reports the mistake to an operator.
 pub(crate) fn pending_orders(found: &FoundOrders, checked: &CheckedDeadlines) -> Vec<PendingOrder> {
-    let deadline = |id| checked.get(id).map_or(Deadline::at(found.now), |checked| checked.deadline);
-    found.waiting.iter().map(|order| PendingOrder { id: order.id.clone(), deadline: deadline(&order.id) }).collect()
+    let deadline = |id| {
+        checked
+            .get(id)
+            .map_or(Deadline::at(found.now), |checked| checked.deadline)
+    };
+    found
+        .waiting
+        .iter()
+        .map(|order| PendingOrder {
+            id: order.id.clone(),
+            deadline: deadline(&order.id),
+        })
+        .collect()
 }

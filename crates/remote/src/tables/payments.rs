@@ -35,7 +35,10 @@ impl TableBackend {
             (now, orders) = self.connector.load(&ids).await.map_err(store_error)?;
         }
 
-        let paid: Vec<OrderId> = ids.into_iter().filter(|id| has_status(&orders, id, OrderStatus::Paid)).collect();
+        let paid: Vec<OrderId> = ids
+            .into_iter()
+            .filter(|id| has_status(&orders, id, OrderStatus::Paid))
+            .collect();
         let paid_with = self.connector.paid_with(&paid).await.map_err(store_error)?;
 
         let mut verdicts = HashMap::new();
@@ -43,7 +46,11 @@ impl TableBackend {
             let outcome = self.observe(payment, orders.get(id), attempts.remove(id), paid_with.get(id));
             verdicts.insert(id.clone(), Ok(outcome));
         }
-        Ok(Settled { now, verdicts, partial_failure: None })
+        Ok(Settled {
+            now,
+            verdicts,
+            partial_failure: None,
+        })
     }
 
     /// `attempt` is the result of `record_missed`, and `paid_with` the number that the shop has recorded.
@@ -75,7 +82,10 @@ impl TableBackend {
             ),
             _ => ShopRecord::Unknown,
         };
-        Outcome::Observed(ShopView { status: order.status, record })
+        Outcome::Observed(ShopView {
+            status: order.status,
+            record,
+        })
     }
 
     /// Records payments that the shop has missed, in one of the three ways that the header of this file lists. An order
@@ -93,15 +103,28 @@ impl TableBackend {
         }
 
         self.table.announce_unrecorded(payments).await?;
-        Ok(payments.iter().map(|payment| (payment.id.clone(), ShopRecord::Unsupported)).collect())
+        Ok(payments
+            .iter()
+            .map(|payment| (payment.id.clone(), ShopRecord::Unsupported))
+            .collect())
     }
 
     async fn record_by_statements(&self, payments: &[&Payment]) -> HashMap<OrderId, ShopRecord> {
         let mut results = HashMap::new();
-        for Payment { id, gateway, trade_no, receipt, .. } in payments {
+        for Payment {
+            id,
+            gateway,
+            trade_no,
+            receipt,
+            ..
+        } in payments
+        {
             let payment = MissedPayment {
                 id: id.clone(),
-                trade: Trade { gateway: gateway.clone(), trade_no: trade_no.clone() },
+                trade: Trade {
+                    gateway: gateway.clone(),
+                    trade_no: trade_no.clone(),
+                },
                 transaction_id: receipt.transaction_id.clone(),
                 paid_at: receipt.paid_at,
                 amount_minor: receipt.amount.minor,
@@ -121,14 +144,20 @@ impl TableBackend {
 /// Returns the payment of a paid order, given its value of `paid_with`. Without a value, a trade that is not queried
 /// may have paid the order.
 fn identify(paid_with: Option<&str>, payment: &Payment, trades: &[Trade], unqueried: &[String]) -> ShopRecord {
-    let internal = trades.iter().filter(|trade| trade.gateway != payment.gateway && unqueried.contains(&trade.gateway));
-    let mut internal = internal.map(|trade| &trade.trade_no).filter(|number| **number != payment.trade_no);
+    let internal = trades
+        .iter()
+        .filter(|trade| trade.gateway != payment.gateway && unqueried.contains(&trade.gateway));
+    let mut internal = internal
+        .map(|trade| &trade.trade_no)
+        .filter(|number| **number != payment.trade_no);
 
     match paid_with {
         Some(number) if number == payment.trade_no || number == payment.receipt.transaction_id => ShopRecord::This,
         Some(number) if internal.any(|other| other == number) => ShopRecord::Internal(number.to_owned()),
         Some(number) => ShopRecord::Other(Some(number.to_owned())),
-        None => internal.next().map_or(ShopRecord::Unknown, |number| ShopRecord::Other(Some(number.clone()))),
+        None => internal
+            .next()
+            .map_or(ShopRecord::Unknown, |number| ShopRecord::Other(Some(number.clone()))),
     }
 }
 
@@ -146,7 +175,10 @@ async fn record_by_service(service: &ShopService, payments: &[&Payment], by: &Ac
         };
         ShopRecord::Failed(format!("the shop's service has not recorded it: {why}"))
     };
-    payments.iter().map(|payment| (payment.id.clone(), result(&payment.id))).collect()
+    payments
+        .iter()
+        .map(|payment| (payment.id.clone(), result(&payment.id)))
+        .collect()
 }
 
 fn has_status(orders: &Orders, id: &OrderId, status: OrderStatus) -> bool {
@@ -162,10 +194,24 @@ mod tests {
 
     #[test]
     fn a_wallet_payment_is_certain_only_if_the_shop_names_it() {
-        let amount = Money { minor: 1999, currency: "CNY".into() };
-        let receipt = Receipt { transaction_id: "4200".into(), paid_at: None, amount, combined: false };
+        let amount = Money {
+            minor: 1999,
+            currency: "CNY".into(),
+        };
+        let receipt = Receipt {
+            transaction_id: "4200".into(),
+            paid_at: None,
+            amount,
+            combined: false,
+        };
         let (id, refund_no) = (OrderId::new("1").unwrap(), String::new());
-        let payment = Payment { id, gateway: "wechat".into(), trade_no: "A".into(), receipt, refund_no };
+        let payment = Payment {
+            id,
+            gateway: "wechat".into(),
+            trade_no: "A".into(),
+            receipt,
+            refund_no,
+        };
 
         for (paid_with, (gateway, trade_no), expected) in [
             (Some("A"), ("wallet", "B"), This),
@@ -177,8 +223,15 @@ mod tests {
             (None, ("wallet", "A"), Unknown),
             (None, ("alipay", "B"), Unknown),
         ] {
-            let other = [Trade { gateway: gateway.into(), trade_no: trade_no.into() }];
-            assert_eq!(identify(paid_with, &payment, &other, &["wallet".into()]), expected, "{paid_with:?} {other:?}");
+            let other = [Trade {
+                gateway: gateway.into(),
+                trade_no: trade_no.into(),
+            }];
+            assert_eq!(
+                identify(paid_with, &payment, &other, &["wallet".into()]),
+                expected,
+                "{paid_with:?} {other:?}"
+            );
         }
     }
 }

@@ -36,10 +36,14 @@ pub(super) fn check_change(change: &Statement) -> Result<(), String> {
         verb => return Err(format!("it must be an `update`, `insert` or `delete`, not `{verb}`")),
     }
     if change.parameters().any(|name| name == ORDERS) {
-        return Err(format!("it runs for one row at a time: use `:order_id` instead of `:{ORDERS}`"));
+        return Err(format!(
+            "it runs for one row at a time: use `:order_id` instead of `:{ORDERS}`"
+        ));
     }
     if change.parameters().next().is_none() {
-        return Err("it has no parameter such as `:order_id`, and would change the same rows for each order".to_owned());
+        return Err(
+            "it has no parameter such as `:order_id`, and would change the same rows for each order".to_owned(),
+        );
     }
     Ok(())
 }

@@ -107,7 +107,9 @@ impl<'de> Deserialize<'de> for Statements {
             }
 
             fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Statements, A::Error> {
-                std::iter::from_fn(|| items.next_element().transpose()).collect::<Result<_, _>>().map(Statements)
+                std::iter::from_fn(|| items.next_element().transpose())
+                    .collect::<Result<_, _>>()
+                    .map(Statements)
             }
 
             fn visit_str<E: Error>(self, _: &str) -> Result<Statements, E> {

@@ -42,9 +42,15 @@ pub(super) fn reject_blanks(source: &Source<'_>, document: &Document) -> Result<
         return Ok(());
     }
 
-    let lines: Vec<_> =
-        entries.iter().map(|(key, sql)| format!("line {}: {key}", source.line(sql.span().start))).collect();
-    Err(BadShopFile(format!("{} is incomplete; replace each {BLANK} in:\n  {}", source.name, lines.join("\n  "))))
+    let lines: Vec<_> = entries
+        .iter()
+        .map(|(key, sql)| format!("line {}: {key}", source.line(sql.span().start)))
+        .collect();
+    Err(BadShopFile(format!(
+        "{} is incomplete; replace each {BLANK} in:\n  {}",
+        source.name,
+        lines.join("\n  ")
+    )))
 }
 
 fn step_entries(step: &StepTable) -> impl Iterator<Item = Entry<'_>> {
@@ -61,6 +67,11 @@ fn has_blank(sql: &str, syntax: Syntax) -> bool {
 
 /// Returns the keys that are still marked as guesses.
 pub(super) fn guessed_keys(text: &str) -> Vec<String> {
-    let marked = text.lines().map(str::trim).filter(|line| line.contains(GUESS) && !line.starts_with('#'));
-    marked.filter_map(|line| Some(line.split_once('=')?.0.trim().to_owned())).collect()
+    let marked = text
+        .lines()
+        .map(str::trim)
+        .filter(|line| line.contains(GUESS) && !line.starts_with('#'));
+    marked
+        .filter_map(|line| Some(line.split_once('=')?.0.trim().to_owned()))
+        .collect()
 }

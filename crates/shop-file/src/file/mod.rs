@@ -69,7 +69,11 @@ impl ShopFile {
     }
 
     fn parse_as(name: &str, text: &str, syntax: Option<Syntax>) -> Result<Self, BadShopFile> {
-        let source = Source { name, text, syntax: Syntax::MySql };
+        let source = Source {
+            name,
+            text,
+            syntax: Syntax::MySql,
+        };
         if text.trim().is_empty() {
             let text = format!("{name} is empty: `overdue shop init` prints a file for your database");
             return Err(BadShopFile(text));
@@ -79,7 +83,9 @@ impl ShopFile {
             source.mistake(start, &error.message().replace('\n', " "))
         })?;
 
-        let syntax = syntax.or_else(|| Syntax::of_url(document.url.as_ref()?)).unwrap_or(source.syntax);
+        let syntax = syntax
+            .or_else(|| Syntax::of_url(document.url.as_ref()?))
+            .unwrap_or(source.syntax);
         let source = Source { syntax, ..source };
         draft_marks::reject_blanks(&source, &document)?;
 
@@ -108,14 +114,21 @@ impl ShopFile {
             minutes: expression("minutes", &minutes)?,
             amount_minor: expression("amount_minor", &orders.amount_minor)?,
             currency: expression("currency", &currency)?,
-            paid_with: orders.paid_with.as_ref().map(|text| expression("paid_with", text)).transpose()?,
+            paid_with: orders
+                .paid_with
+                .as_ref()
+                .map(|text| expression("paid_with", text))
+                .transpose()?,
             trades: source.query("trades", orders.trades.as_ref())?,
             unqueried_gateways: orders.unqueried_gateways,
         };
         let (id, table, close) = (&orders.id, &orders.table.text, document.close);
         // The locking query leaves out `waiting`, which may read other tables. With REPEATABLE READ, such a read would
         // take the transaction's snapshot before the lock is granted, and later queries would see outdated rows.
-        let lock = format!("select {0}\n from {table}\n where {0}\n in (:{ORDERS}) order by {0}\n for update", id.text);
+        let lock = format!(
+            "select {0}\n from {table}\n where {0}\n in (:{ORDERS}) order by {0}\n for update",
+            id.text
+        );
         let lock = Statement::parse(&lock, id.line, syntax).map_err(|mistake| source.mistake(0, &mistake))?;
         Ok(Self {
             name: name.to_owned(),
@@ -141,7 +154,9 @@ impl ShopFile {
     /// Returns a column that shows the state of an order: one that the close sets and `waiting` reads.
     pub fn state_column(&self) -> Option<&str> {
         let assigned = self.close.set.statement.outline.as_ref()?.assigned.iter();
-        assigned.map(|column| column.name.as_str()).find(|column| self.orders.waiting.mentions(column))
+        assigned
+            .map(|column| column.name.as_str())
+            .find(|column| self.orders.waiting.mentions(column))
     }
 
     /// Returns the close, and the payment if statements record it.
@@ -155,17 +170,28 @@ impl ShopFile {
 
     /// Returns the statements that change rows.
     pub fn changes(&self) -> impl Iterator<Item = &Change> {
-        self.settlements()
-            .flat_map(|settlement| settlement.steps.iter().flat_map(|step| &step.changes).chain([&settlement.set]))
+        self.settlements().flat_map(|settlement| {
+            settlement
+                .steps
+                .iter()
+                .flat_map(|step| &step.changes)
+                .chain([&settlement.set])
+        })
     }
 
     /// Returns the tables that closes, payments and the query for trades use.
     pub fn tables(&self) -> BTreeSet<&TableName> {
         let steps = self.settlements().flat_map(|settlement| &settlement.steps);
-        let queries = steps.flat_map(|step| &step.rows).chain(&self.orders.trades).chain([&self.close.unsettled]);
+        let queries = steps
+            .flat_map(|step| &step.rows)
+            .chain(&self.orders.trades)
+            .chain([&self.close.unsettled]);
         let statements = self.changes().map(|change| &change.statement).chain(queries);
 
-        statements.flat_map(Statement::tables).map(|table| &table.name).collect()
+        statements
+            .flat_map(Statement::tables)
+            .map(|table| &table.name)
+            .collect()
     }
 
     /// Returns the place of a statement in the file, for messages.

@@ -38,8 +38,14 @@ pub enum PaymentRecord {
 }
 
 /// Parameters with the values of a payment.
-pub const PAYMENT_PARAMETERS: [&str; 6] =
-    ["order_id", "gateway", "trade_no", "transaction_id", "paid_at", "amount_minor"];
+pub const PAYMENT_PARAMETERS: [&str; 6] = [
+    "order_id",
+    "gateway",
+    "trade_no",
+    "transaction_id",
+    "paid_at",
+    "amount_minor",
+];
 
 impl Settlement {
     /// Reads the statements of a close.
@@ -76,10 +82,18 @@ impl Settlement {
         let update = format!("update {table}\n set {}\n where {in_orders}", assignments.text);
 
         Ok(Self {
-            set: Change { statement: parse(format!("{update} and ({waiting}\n)"))?, must_match: false },
-            set_sibling: Change { statement: parse(update)?, must_match: false },
+            set: Change {
+                statement: parse(format!("{update} and ({waiting}\n)"))?,
+                must_match: false,
+            },
+            set_sibling: Change {
+                statement: parse(update)?,
+                must_match: false,
+            },
             steps: source.steps(steps)?,
-            unsettled: parse(format!("select {id}\n as order_id from {table}\n where {in_orders} and {unsettled}"))?,
+            unsettled: parse(format!(
+                "select {id}\n as order_id from {table}\n where {in_orders} and {unsettled}"
+            ))?,
             mistake,
         })
     }

@@ -47,10 +47,15 @@ impl Source<'_> {
         for step in tables {
             let (start, step) = (step.span().start, step.into_inner());
             let changes = [("must_change", &step.must_change.0), ("may_change", &step.may_change.0)];
-            let changes = changes.into_iter().flat_map(|(key, texts)| texts.iter().map(move |text| (key, text)));
+            let changes = changes
+                .into_iter()
+                .flat_map(|(key, texts)| texts.iter().map(move |text| (key, text)));
             let change = |(key, text)| {
                 let statement = self.statement(key, text, check_change)?;
-                Ok(Change { statement, must_match: key == "must_change" })
+                Ok(Change {
+                    statement,
+                    must_match: key == "must_change",
+                })
             };
             let changes = changes.map(change).collect::<Result<Vec<_>, _>>()?;
             if changes.is_empty() {
@@ -59,7 +64,11 @@ impl Source<'_> {
 
             let firsts = step.may_change.0.first().zip(step.must_change.0.first());
             let is_reordered = firsts.is_some_and(|(may, must)| may.span().start < must.span().start);
-            steps.push(Step { rows: self.query("rows", step.rows.as_ref())?, changes, is_reordered });
+            steps.push(Step {
+                rows: self.query("rows", step.rows.as_ref())?,
+                changes,
+                is_reordered,
+            });
         }
         Ok(steps)
     }

@@ -33,20 +33,34 @@ fn sample() -> ShopFile {
 
 fn mistake(from: &str, to: &str) -> String {
     assert!(FILE.contains(from), "{from}");
-    ShopFile::parse("shop.toml", &FILE.replacen(from, to, 1)).unwrap_err().to_string()
+    ShopFile::parse("shop.toml", &FILE.replacen(from, to, 1))
+        .unwrap_err()
+        .to_string()
 }
 
 #[test]
 fn each_statement_knows_its_line() {
     let file = sample();
-    let lines = file.close.steps.iter().flat_map(|step| &step.changes).map(|change| change.statement.line);
+    let lines = file
+        .close
+        .steps
+        .iter()
+        .flat_map(|step| &step.changes)
+        .map(|change| change.statement.line);
     assert_eq!(lines.collect::<Vec<_>>(), [20, 21, 25]);
-    assert_eq!((file.orders.minutes.text.as_str(), file.orders.currency.text.as_str()), ("30", "'CNY'"));
+    assert_eq!(
+        (file.orders.minutes.text.as_str(), file.orders.currency.text.as_str()),
+        ("30", "'CNY'")
+    );
 }
 
 #[test]
 fn a_table_may_have_a_keyword_for_its_name() {
-    for (name, text) in [("order", "`order`"), ("shop.order", "`shop`.`order`"), ("`order` o", "`order` o")] {
+    for (name, text) in [
+        ("order", "`order`"),
+        ("shop.order", "`shop`.`order`"),
+        ("`order` o", "`order` o"),
+    ] {
         let file = FILE.replace("table = \"orders\"", &format!("table = \"{name}\""));
         assert_eq!(ShopFile::parse("shop.toml", &file).unwrap().orders.table.text, text);
     }
@@ -61,26 +75,54 @@ fn each_mistake_is_named_with_its_line() {
         ("minutes = 30", "minutes = true", 10, ""),
         ("in (:orders)", "> 5", 18, ":orders"),
         ("in (:orders)", "= :order_id and 1 in (:orders)", 18, "`:order_id`"),
-        ("insert into log (order_id) values (:order_id)", "drop table log", 25, "`drop`"),
-        ("insert into log (order_id) values (:order_id)", "delete from log", 25, ":order_id"),
+        (
+            "insert into log (order_id) values (:order_id)",
+            "drop table log",
+            25,
+            "`drop`",
+        ),
+        (
+            "insert into log (order_id) values (:order_id)",
+            "delete from log",
+            25,
+            ":order_id",
+        ),
         ("may_change = [", "may_change = \"a\" # ", 25, "brackets"),
         ("may_change = [", "must_change = [] # ", 24, "may_change"),
         ("status = 0 -- new", "(status = 0", 7, "parenthesis"),
         ("[orders]", "time_zone = \"+08:00'; drop\"\n[orders]", 4, "time_zone"),
     ] {
         let mistake = mistake(from, to);
-        assert!(mistake.starts_with(&format!("shop.toml, line {line}: ")) && mistake.contains(word), "{mistake}");
+        assert!(
+            mistake.starts_with(&format!("shop.toml, line {line}: ")) && mistake.contains(word),
+            "{mistake}"
+        );
     }
-    assert!(ShopFile::parse("shop.toml", "\n").unwrap_err().to_string().contains("overdue shop init"));
+    assert!(
+        ShopFile::parse("shop.toml", "\n")
+            .unwrap_err()
+            .to_string()
+            .contains("overdue shop init")
+    );
 }
 
 #[test]
 fn all_blanks_are_listed_together_by_key() {
-    let draft = FILE.replace("= 30", "= \"…\"").replace("status = 4", "status=…").replace("update goods", "update …");
+    let draft = FILE
+        .replace("= 30", "= \"…\"")
+        .replace("status = 4", "status=…")
+        .replace("update goods", "update …");
     let error = ShopFile::parse("shop.toml", &draft).unwrap_err().to_string();
 
     let listed: Vec<_> = error.lines().skip(1).map(str::trim).collect();
-    assert_eq!(listed, ["line 10: orders.minutes", "line 15: close.set", "line 21: close.step.must_change"]);
+    assert_eq!(
+        listed,
+        [
+            "line 10: orders.minutes",
+            "line 15: close.set",
+            "line 21: close.step.must_change"
+        ]
+    );
 }
 
 #[test]

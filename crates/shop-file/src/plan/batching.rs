@@ -8,7 +8,12 @@ use crate::syntax::FunctionKind;
 
 /// Returns a merged stage for an operation that conflicts with no other, if its form allows that.
 pub(super) fn batch(footprint: &Footprint<'_>, catalog: &Catalog) -> Option<Stage> {
-    let Footprint { operation, statement, outline, .. } = *footprint;
+    let Footprint {
+        operation,
+        statement,
+        outline,
+        ..
+    } = *footprint;
 
     match operation {
         Operation::Rows { .. } | Operation::Verify => {
@@ -19,7 +24,10 @@ pub(super) fn batch(footprint: &Footprint<'_>, catalog: &Catalog) -> Option<Stag
         }
         // With a unique key, the sequence of the rows decides whether the update succeeds.
         Operation::Change { .. } if footprint.changes_unique_key() => None,
-        Operation::Change { .. } => Some(Stage::Combined(operation, Box::new(KeyedUpdate::of(statement, catalog)?))),
+        Operation::Change { .. } => Some(Stage::Combined(
+            operation,
+            Box::new(KeyedUpdate::of(statement, catalog)?),
+        )),
     }
 }
 

@@ -65,29 +65,51 @@ impl<'a> Footprint<'a> {
 
         let mut accesses = Vec::new();
         for table in &outline.tables {
-            let definition = catalog.get(&table.name).ok_or_else(|| Reason::UnknownTable(table.name.clone()))?;
+            let definition = catalog
+                .get(&table.name)
+                .ok_or_else(|| Reason::UnknownTable(table.name.clone()))?;
             let writes = match outline.action {
                 _ if !outline.changes(table, catalog) => Writes::Nothing,
                 Action::Update => {
                     let assigned = outline.assigned.iter().map(|column| column.name.clone());
                     let derived = definition.columns.iter().filter(|column| column.is_derived);
-                    Writes::Columns(assigned.chain(derived.map(|column| column.name.to_lowercase())).collect())
+                    Writes::Columns(
+                        assigned
+                            .chain(derived.map(|column| column.name.to_lowercase()))
+                            .collect(),
+                    )
                 }
                 _ => Writes::Rows,
             };
-            accesses.push(Access { table, definition, writes, owner: None });
+            accesses.push(Access {
+                table,
+                definition,
+                writes,
+                owner: None,
+            });
         }
-        Ok(Self { operation, statement, outline, accesses })
+        Ok(Self {
+            operation,
+            statement,
+            outline,
+            accesses,
+        })
     }
 
     /// Marks the accesses that stay within the order's own rows: those filtered by its ID, or by a primary key that
     /// the step's query `rows` has read from such rows.
     fn find_owners(&mut self, id_type: Option<&KeyType>, rows: Option<&Self>, catalog: &Catalog) {
-        let id_parameter = if matches!(self.operation, Operation::Change { .. }) { ORDER_ID } else { ORDERS };
+        let id_parameter = if matches!(self.operation, Operation::Change { .. }) {
+            ORDER_ID
+        } else {
+            ORDERS
+        };
 
         for filter @ Filter { column, parameter } in &self.outline.filters {
             let table = self.outline.table_of(column, catalog);
-            let Some(access) = self.accesses.iter_mut().find(|access| Some(access.table) == table) else { continue };
+            let Some(access) = self.accesses.iter_mut().find(|access| Some(access.table) == table) else {
+                continue;
+            };
 
             // In another type or collation, one value could equal the IDs of two orders.
             let compares_like_ids = id_type.is_some() && access.definition.key_type(&column.name) == id_type;
@@ -116,12 +138,17 @@ impl<'a> Footprint<'a> {
     }
 
     pub(super) fn changes_unique_key(&self) -> bool {
-        self.accesses.iter().any(|access| access.updated_indexes().any(|index| index.is_unique))
+        self.accesses
+            .iter()
+            .any(|access| access.updated_indexes().any(|index| index.is_unique))
     }
 
     /// Returns a conflict if the sequence matters in which two different orders run this operation and the other.
     pub(super) fn conflict(&self, other: &Self) -> Option<Reason> {
-        let mut pairs = self.accesses.iter().flat_map(|own| other.accesses.iter().map(move |theirs| (own, theirs)));
+        let mut pairs = self
+            .accesses
+            .iter()
+            .flat_map(|own| other.accesses.iter().map(move |theirs| (own, theirs)));
         let (access, _) = pairs.find(|(own, theirs)| {
             // Foreign keys and shared sequences can link the new or deleted rows of different tables.
             let may_be_linked = own.writes == Writes::Rows && theirs.writes == Writes::Rows;
@@ -130,7 +157,11 @@ impl<'a> Footprint<'a> {
             may_be_linked || own.overlaps(theirs) && (both_write || self.sees(own, theirs) || other.sees(theirs, own))
         })?;
 
-        Some(Reason::Conflict(self.statement.line, other.statement.line, access.table.name.clone()))
+        Some(Reason::Conflict(
+            self.statement.line,
+            other.statement.line,
+            access.table.name.clone(),
+        ))
     }
 
     /// Returns true if `own` may read data that another access to the same rows writes.
@@ -139,7 +170,9 @@ impl<'a> Footprint<'a> {
             Writes::Nothing => false,
             Writes::Columns(columns) => {
                 self.outline.reads_all_columns
-                    || columns.iter().any(|column| self.statement.may_name_column(own.table, column))
+                    || columns
+                        .iter()
+                        .any(|column| self.statement.may_name_column(own.table, column))
             }
             Writes::Rows => true,
         }
@@ -182,7 +215,13 @@ fn reject_indirect_effects(footprints: &[Footprint<'_>]) -> Result<(), Reason> {
     let deletes = has(Action::Delete) || has(Action::Replace);
     let updates_keys = deletes || has(Action::Upsert) || accesses().any(|it| it.updated_indexes().next().is_some());
 
-    for Access { table, definition, writes, .. } in accesses() {
+    for Access {
+        table,
+        definition,
+        writes,
+        ..
+    } in accesses()
+    {
         let may_cascade = (deletes && definition.cascades_deletes) || (updates_keys && definition.cascades_updates);
         let reason = match definition.triggers {
             _ if definition.may_be_view => Reason::View,

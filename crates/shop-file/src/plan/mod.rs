@@ -54,7 +54,12 @@ impl Plan {
     }
 
     fn unbatched(settlement: &Settlement, reason: Reason) -> Self {
-        Self { stages: vec![Stage::PerOrder { operations: Operation::sequence(settlement), reason }] }
+        Self {
+            stages: vec![Stage::PerOrder {
+                operations: Operation::sequence(settlement),
+                reason,
+            }],
+        }
     }
 }
 
@@ -81,7 +86,10 @@ fn first_stage(sequence: &[&Footprint<'_>], catalog: &Catalog) -> Stage {
         return stage;
     }
     let operations = sequence[..length].iter().map(|footprint| footprint.operation).collect();
-    Stage::PerOrder { operations, reason: first_conflict.unwrap_or(Reason::Form) }
+    Stage::PerOrder {
+        operations,
+        reason: first_conflict.unwrap_or(Reason::Form),
+    }
 }
 
 #[cfg(test)]

@@ -45,17 +45,27 @@ impl Operation {
     /// Returns the operations for one order. All queries precede the first change, so they see the unchanged order.
     pub(super) fn sequence(settlement: &Settlement) -> Vec<Self> {
         let steps = settlement.steps.iter().enumerate();
-        let queries = steps.clone().filter(|(_, step)| step.rows.is_some()).map(|(step, _)| Self::Rows { step });
+        let queries = steps
+            .clone()
+            .filter(|(_, step)| step.rows.is_some())
+            .map(|(step, _)| Self::Rows { step });
         let changes =
             steps.flat_map(|(step, it)| (0..it.changes.len()).map(move |change| Self::Change { step, change }));
 
-        queries.chain([Self::Set]).chain(changes).chain([Self::Verify]).collect()
+        queries
+            .chain([Self::Set])
+            .chain(changes)
+            .chain([Self::Verify])
+            .collect()
     }
 
     /// Returns the statement from the settlement for which the plan was made.
     pub fn statement(self, settlement: &Settlement) -> &Statement {
         match self {
-            Self::Rows { step } => settlement.steps[step].rows.as_ref().expect("only steps with a query are planned"),
+            Self::Rows { step } => settlement.steps[step]
+                .rows
+                .as_ref()
+                .expect("only steps with a query are planned"),
             Self::Set => &settlement.set.statement,
             Self::Change { step, change } => &settlement.steps[step].changes[change].statement,
             Self::Verify => &settlement.unsettled,

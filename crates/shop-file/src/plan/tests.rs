@@ -7,18 +7,29 @@ const RESTOCK: &str = "update skus set stock = stock + :n where id = :sku";
 const SEQUENTIAL: &str = "(rows set change) verify";
 
 fn name(table: &str) -> TableName {
-    TableName { database: None, table: table.to_owned() }
+    TableName {
+        database: None,
+        table: table.to_owned(),
+    }
 }
 
 /// Returns tables with the primary key `id`, a unique string `code`, and a generated column `worth`.
 fn catalog() -> Catalog {
     let column = |name: &str| Column {
         name: name.to_owned(),
-        key_type: Some(if name == "code" { KeyType::Text("binary".into()) } else { KeyType::Integer }),
+        key_type: Some(if name == "code" {
+            KeyType::Text("binary".into())
+        } else {
+            KeyType::Integer
+        }),
         is_derived: name == "worth",
         ..Column::default()
     };
-    let index = |name: &str| Index { is_primary: name == "id", is_unique: true, columns: vec![name.to_owned()] };
+    let index = |name: &str| Index {
+        is_primary: name == "id",
+        is_unique: true,
+        columns: vec![name.to_owned()],
+    };
     let table = |columns: &str| Table {
         triggers: Triggers::Absent,
         columns: columns.split(' ').chain(["id", "code", "worth"]).map(column).collect(),
@@ -26,8 +37,15 @@ fn catalog() -> Catalog {
         ..Table::default()
     };
 
-    let tables = [("orders", "status parent"), ("items", "order_id sku n"), ("skus", "stock price"), ("log", "n")];
-    tables.map(|(table_name, columns)| (name(table_name), table(columns))).into()
+    let tables = [
+        ("orders", "status parent"),
+        ("items", "order_id sku n"),
+        ("skus", "stock price"),
+        ("log", "n"),
+    ];
+    tables
+        .map(|(table_name, columns)| (name(table_name), table(columns)))
+        .into()
 }
 
 /// Returns the plan for one step. Stages that run order by order are in parentheses.
@@ -46,7 +64,11 @@ fn plan_with(catalog: &Catalog, rows: &str, changes: &[&str]) -> String {
     };
     let describe = |stage: &Stage| {
         let labels = stage.operations().iter().map(label).collect::<Vec<_>>().join(" ");
-        if matches!(stage, Stage::PerOrder { .. }) { format!("({labels})") } else { labels }
+        if matches!(stage, Stage::PerOrder { .. }) {
+            format!("({labels})")
+        } else {
+            labels
+        }
     };
 
     let plan = Plan::batched(&ShopFile::parse("shop.toml", &text).unwrap().close, catalog);
@@ -127,8 +149,15 @@ fn a_query_stays_with_the_change_whose_column_it_reads() {
 
 #[test]
 fn dependent_changes_stay_together() {
-    for second in ["insert into log select stock from skus where id = :sku", "update skus set price = :n"] {
-        assert_eq!(plan(ITEMS, &[RESTOCK, second]), "rows set (change change) verify", "{second}");
+    for second in [
+        "insert into log select stock from skus where id = :sku",
+        "update skus set price = :n",
+    ] {
+        assert_eq!(
+            plan(ITEMS, &[RESTOCK, second]),
+            "rows set (change change) verify",
+            "{second}"
+        );
     }
 }
 
@@ -136,15 +165,32 @@ fn dependent_changes_stay_together() {
 fn changes_within_the_rows_of_one_order_do_not_conflict() {
     let rows = "select order_id, id as item, sku from items where order_id in (:orders) and n > 0";
 
-    assert_eq!(plan(rows, &["update items set n = 0 where id = :item"]), "rows set change verify");
-    assert_eq!(plan(rows, &["delete from items where order_id = :order_id"]), "rows set (change) verify");
+    assert_eq!(
+        plan(rows, &["update items set n = 0 where id = :item"]),
+        "rows set change verify"
+    );
+    assert_eq!(
+        plan(rows, &["delete from items where order_id = :order_id"]),
+        "rows set (change) verify"
+    );
     assert_eq!(plan(rows, &["update items set n = 0 where id = :sku"]), SEQUENTIAL);
-    assert_eq!(plan(rows, &["update items set order_id = order_id + 1 where id = :item"]), SEQUENTIAL);
+    assert_eq!(
+        plan(rows, &["update items set order_id = order_id + 1 where id = :item"]),
+        SEQUENTIAL
+    );
 }
 
 #[test]
 fn opaque_sql_prevents_all_batching() {
-    for value in ["f()", "shop.abs(1)", "last_insert_id()", "@n", "@`n`", "1 /*! + 1 */", "next value for s"] {
+    for value in [
+        "f()",
+        "shop.abs(1)",
+        "last_insert_id()",
+        "@n",
+        "@`n`",
+        "1 /*! + 1 */",
+        "next value for s",
+    ] {
         let change = format!("update skus set stock = {value} where id = :sku");
         assert_eq!(plan(ITEMS, &[&change]), "(rows set change verify)", "{value}");
     }
@@ -155,10 +201,22 @@ fn views_triggers_and_cascades_prevent_all_batching() {
     let skus = &catalog()[&name("skus")];
 
     for table in [
-        Table { may_be_view: true, ..skus.clone() },
-        Table { triggers: Triggers::Present, ..skus.clone() },
-        Table { triggers: Triggers::Hidden, ..skus.clone() },
-        Table { cascades_deletes: true, ..skus.clone() },
+        Table {
+            may_be_view: true,
+            ..skus.clone()
+        },
+        Table {
+            triggers: Triggers::Present,
+            ..skus.clone()
+        },
+        Table {
+            triggers: Triggers::Hidden,
+            ..skus.clone()
+        },
+        Table {
+            cascades_deletes: true,
+            ..skus.clone()
+        },
     ] {
         let mut catalog = catalog();
         catalog.insert(name("skus"), table);
@@ -174,6 +232,10 @@ fn a_qualified_column_counts_only_for_its_own_table() {
         let rows = format!(
             "select order_id, sku, {column} as n from items i join skus s on s.id = sku where order_id in (:orders)"
         );
-        assert_eq!(plan_with(&catalog(), &rows, &[RESTOCK]) == SEQUENTIAL, is_sequential, "{column}");
+        assert_eq!(
+            plan_with(&catalog(), &rows, &[RESTOCK]) == SEQUENTIAL,
+            is_sequential,
+            "{column}"
+        );
     }
 }

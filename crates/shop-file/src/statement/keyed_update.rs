@@ -29,10 +29,18 @@ impl KeyedUpdate {
         let outline = statement.outline.as_ref().filter(|outline| outline.is_plain_update)?;
         let [table] = &outline.tables[..] else { return None };
         let table = catalog.get(&table.name)?;
-        let key = &outline.filters.iter().find(|filter| table.is_integer_key(&filter.column.name))?.parameter;
+        let key = &outline
+            .filters
+            .iter()
+            .find(|filter| table.is_integer_key(&filter.column.name))?
+            .parameter;
 
         let is_key = |name: &str| name.to_lowercase() == *key;
-        let uses: Vec<_> = statement.tokens.windows(2).filter(|pair| pair[1].parameter().is_some_and(is_key)).collect();
+        let uses: Vec<_> = statement
+            .tokens
+            .windows(2)
+            .filter(|pair| pair[1].parameter().is_some_and(is_key))
+            .collect();
         let [[equals, parameter]] = uses[..] else { return None };
         let set = find_keyword(&statement.tokens, &["set"])?;
 
@@ -46,17 +54,26 @@ impl KeyedUpdate {
 
     /// Returns the names of the parameters other than the key.
     pub fn other_parameters(&self) -> impl Iterator<Item = &str> {
-        self.statement.parameters().filter(|name| name.to_lowercase() != self.key)
+        self.statement
+            .parameters()
+            .filter(|name| name.to_lowercase() != self.key)
     }
 
     /// Returns the statement for these keys, with `hint` after the table, or `None` if a parameter has no value.
     pub fn query(&self, keys: &[Value], hint: &str, parameters: Parameters<'_>) -> Option<Query> {
-        let Self { statement, set, comparison, .. } = self;
+        let Self {
+            statement,
+            set,
+            comparison,
+            ..
+        } = self;
 
         let mut query = Query::new(&format!("{} {hint} ", &statement.text[..*set]));
         statement.append(*set..comparison.start, parameters, &mut query).ok()?;
         query.text("in (").values(keys).text(")");
-        statement.append(comparison.end..statement.text.len(), parameters, &mut query).ok()?;
+        statement
+            .append(comparison.end..statement.text.len(), parameters, &mut query)
+            .ok()?;
         Some(query)
     }
 }

@@ -51,7 +51,10 @@ pub struct Parameters<'a> {
 impl<'a> Parameters<'a> {
     /// Returns the columns of a row as parameters.
     pub fn of(row: &'a Row) -> Self {
-        Self { orders: &[], row: Some(row) }
+        Self {
+            orders: &[],
+            row: Some(row),
+        }
     }
 
     /// Returns the values of a parameter.
@@ -79,12 +82,20 @@ impl Statement {
             return Err("it has several statements: write each as a separate string".to_owned());
         }
         if let Some(parameter) = tokens.iter().find_map(Token::positional_parameter) {
-            return Err(format!("it has a parameter `{parameter}`: parameters have names, such as `:sku`"));
+            return Err(format!(
+                "it has a parameter `{parameter}`: parameters have names, such as `:sku`"
+            ));
         }
 
         let has_hidden_sql = EXECUTABLE_COMMENTS.iter().any(|opening| text.contains(opening));
         let outline = parser::outline(&tokens, syntax).filter(|_| !has_hidden_sql);
-        Ok(Self { text: text.to_owned(), line, syntax, tokens, outline })
+        Ok(Self {
+            text: text.to_owned(),
+            line,
+            syntax,
+            tokens,
+            outline,
+        })
     }
 
     /// Returns the effect of the statement, or `None` if the parser does not understand it.
@@ -135,7 +146,11 @@ impl Statement {
     }
 
     pub(crate) fn uses_variables(&self) -> bool {
-        self.syntax == Syntax::MySql && self.tokens.iter().any(|token| self.text[token.bytes.clone()].starts_with('@'))
+        self.syntax == Syntax::MySql
+            && self
+                .tokens
+                .iter()
+                .any(|token| self.text[token.bytes.clone()].starts_with('@'))
     }
 
     /// Returns true if a `with` clause contains or precedes a change, which PostgreSQL allows in a query.

@@ -81,15 +81,23 @@ pub(crate) struct Filter {
 impl TableUse {
     /// Returns false if the column certainly belongs to another table.
     pub(crate) fn may_have(&self, column: &ColumnRef, catalog: &Catalog) -> bool {
-        column.alias.as_ref().is_none_or(|alias| *alias == self.alias.to_lowercase())
-            && catalog.get(&self.name).is_none_or(|table| table.column(&column.name).is_some())
+        column
+            .alias
+            .as_ref()
+            .is_none_or(|alias| *alias == self.alias.to_lowercase())
+            && catalog
+                .get(&self.name)
+                .is_none_or(|table| table.column(&column.name).is_some())
     }
 }
 
 impl Outline {
     /// Returns the table of a column in the outermost clauses, if there is exactly one candidate.
     pub(crate) fn table_of(&self, column: &ColumnRef, catalog: &Catalog) -> Option<&TableUse> {
-        let mut candidates = self.tables.iter().filter(|table| table.is_outermost && table.may_have(column, catalog));
+        let mut candidates = self
+            .tables
+            .iter()
+            .filter(|table| table.is_outermost && table.may_have(column, catalog));
         candidates.next().filter(|_| candidates.next().is_none())
     }
 

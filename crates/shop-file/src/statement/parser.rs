@@ -24,13 +24,21 @@ pub(super) fn outline(tokens: &[Token], syntax: Syntax) -> Option<Outline> {
         return None;
     }
 
-    let mut parser =
-        Parser::new(syntax.grammar()).with_recursion_limit(NESTING_MAX).with_tokens_with_locations(input(tokens));
-    let mut tree = parser.parse_statement().ok().filter(|_| parser.peek_token().token == Kind::EOF)?;
+    let mut parser = Parser::new(syntax.grammar())
+        .with_recursion_limit(NESTING_MAX)
+        .with_tokens_with_locations(input(tokens));
+    let mut tree = parser
+        .parse_statement()
+        .ok()
+        .filter(|_| parser.peek_token().token == Kind::EOF)?;
 
     let mut outline = Outline::default();
     match &mut tree {
-        Tree::Query(query) => query.body.as_select().into_iter().for_each(|select| outline.read_select(select)),
+        Tree::Query(query) => query
+            .body
+            .as_select()
+            .into_iter()
+            .for_each(|select| outline.read_select(select)),
         Tree::Update(update) => outline.read_update(update)?,
         Tree::Delete(delete) => outline.read_delete(delete, syntax)?,
         Tree::Insert(insert) => outline.read_insert(insert)?,
@@ -49,8 +57,9 @@ pub(super) fn outline(tokens: &[Token], syntax: Syntax) -> Option<Outline> {
     }
 
     outline.reads_all_columns |= has(&["natural"]);
-    outline.reads_all_columns |=
-        tokens.windows(2).any(|pair| pair[0].kind == Kind::Period && pair[1].kind == Kind::Mul);
+    outline.reads_all_columns |= tokens
+        .windows(2)
+        .any(|pair| pair[0].kind == Kind::Period && pair[1].kind == Kind::Mul);
     outline.depends_on_row_set |= has(&["rollup"]);
     outline.is_plain_update &= !has(&MODIFIERS);
     if has_disjunction(tokens) {
@@ -67,10 +76,17 @@ pub(super) fn outline(tokens: &[Token], syntax: Syntax) -> Option<Outline> {
 /// tables: modifiers, `lock in share mode`, `update a, b`, and compound time units.
 fn input(tokens: &[Token]) -> Vec<TokenWithSpan> {
     let modifiers = modifiers(tokens);
-    let set = find_keyword(tokens, &["set"]).filter(|_| tokens[0].is_among(&["update"])).unwrap_or_default();
-    let end = find_keyword(tokens, &["lock"]).filter(|lock| lock + 4 == tokens.len()).unwrap_or(tokens.len());
+    let set = find_keyword(tokens, &["set"])
+        .filter(|_| tokens[0].is_among(&["update"]))
+        .unwrap_or_default();
+    let end = find_keyword(tokens, &["lock"])
+        .filter(|lock| lock + 4 == tokens.len())
+        .unwrap_or(tokens.len());
 
-    let kept = tokens[..end].iter().enumerate().filter(|(position, _)| !modifiers.contains(position));
+    let kept = tokens[..end]
+        .iter()
+        .enumerate()
+        .filter(|(position, _)| !modifiers.contains(position));
     kept.map(|(position, token)| {
         let kind = match &token.kind {
             Kind::Comma if position < set && token.depth == 0 => Kind::make_keyword("JOIN"),
@@ -112,7 +128,12 @@ impl Outline {
 
     fn read_update(&mut self, update: &Update) -> Option<()> {
         self.action = Action::Update;
-        self.assigned = update.assignments.iter().flat_map(assigned_names).map(named_column).collect::<Option<_>>()?;
+        self.assigned = update
+            .assignments
+            .iter()
+            .flat_map(assigned_names)
+            .map(named_column)
+            .collect::<Option<_>>()?;
         self.read_filters(update.selection.as_ref());
 
         let is_bare_table = matches!(
@@ -135,7 +156,9 @@ impl Outline {
         let (FromTable::WithFromKeyword(from) | FromTable::WithoutKeyword(from)) = &mut delete.from;
         if syntax == Syntax::MySql && delete.using.is_some() {
             for target in from.drain(..) {
-                let TableFactor::Table { name, .. } = target.relation else { return None };
+                let TableFactor::Table { name, .. } = target.relation else {
+                    return None;
+                };
                 delete.tables.push(name);
             }
         }
@@ -146,14 +169,23 @@ impl Outline {
     }
 
     fn read_insert(&mut self, insert: &Insert) -> Option<()> {
-        let TableObject::TableName(name) = &insert.table else { return None };
+        let TableObject::TableName(name) = &insert.table else {
+            return None;
+        };
         let mut table = table_use(name)?;
-        table.alias = insert.table_alias.as_ref().map_or(table.alias, |given| given.alias.value.clone());
+        table.alias = insert
+            .table_alias
+            .as_ref()
+            .map_or(table.alias, |given| given.alias.value.clone());
         self.tables.push(table);
 
         self.action = match insert.on {
             _ if insert.replace_into => Action::Replace,
-            Some(OnInsert::OnConflict(OnConflict { action: OnConflictAction::DoNothing, .. })) | None => Action::Insert,
+            Some(OnInsert::OnConflict(OnConflict {
+                action: OnConflictAction::DoNothing,
+                ..
+            }))
+            | None => Action::Insert,
             Some(_) => Action::Upsert,
         };
 
@@ -161,14 +193,16 @@ impl Outline {
             Some(SetExpr::Values(values)) => {
                 for row in &values.rows {
                     let columns = insert.columns.iter().map_while(named_column).map(|column| column.name);
-                    self.inserted.push(columns.zip(row.content.iter().map(Expr::to_string)).collect());
+                    self.inserted
+                        .push(columns.zip(row.content.iter().map(Expr::to_string)).collect());
                 }
             }
             Some(_) => {}
             None => {
                 let value =
                     |set: &Assignment| Some((named_column(assigned_names(set).first()?)?.name, set.value.to_string()));
-                self.inserted.push(insert.assignments.iter().filter_map(value).collect());
+                self.inserted
+                    .push(insert.assignments.iter().filter_map(value).collect());
             }
         }
         Some(())
@@ -176,7 +210,11 @@ impl Outline {
 
     fn read_filters(&mut self, condition: Option<&Expr>) {
         match condition {
-            Some(Expr::BinaryOp { left, op: BinaryOperator::And, right }) => {
+            Some(Expr::BinaryOp {
+                left,
+                op: BinaryOperator::And,
+                right,
+            }) => {
                 self.read_filters(Some(left));
                 self.read_filters(Some(right));
             }

@@ -8,34 +8,74 @@ fn parse(text: &str) -> Statement {
 #[test]
 fn casts_slices_operators_and_quotes_are_not_parameters() {
     for (text, expected) in [
-        ("select :a::text, b::int, :C::\"State\"[], tags[1:n], tags[:i], array[:d,:e]", "a C i d e"),
+        (
+            "select :a::text, b::int, :C::\"State\"[], tags[1:n], tags[:i], array[:d,:e]",
+            "a C i d e",
+        ),
         (
             "select j?:a, j ?| :b, j->>:c, j#>>:d, j@>:e, j||:f, j#-:g, j @? '$.x ? (@ > 1)', f(x=>:h), -:i, 1<:j",
             "a b c d e f g h i j",
         ),
         ("select $$:a;'$$, $q$ $$ :b $q$, :c, x$y$, :d, $$$$, :e", "c d e"),
-        (r"select '\', :a, E'\':b', :c, e'\\', U&'\0061:d', :e, E'\u00e4', :f", "a c e f"),
-        ("select \":a\", \"x\"\":b\" /* /* :c */ :d */, :e --:f\n, 5 # :g --\r, :h", "e g h"),
+        (
+            r"select '\', :a, E'\':b', :c, e'\\', U&'\0061:d', :e, E'\u00e4', :f",
+            "a c e f",
+        ),
+        (
+            "select \":a\", \"x\"\":b\" /* /* :c */ :d */, :e --:f\n, 5 # :g --\r, :h",
+            "e g h",
+        ),
     ] {
-        assert_eq!(parse(text).parameters().collect::<Vec<_>>().join(" "), expected, "{text}");
+        assert_eq!(
+            parse(text).parameters().collect::<Vec<_>>().join(" "),
+            expected,
+            "{text}"
+        );
     }
 
-    for (text, expected) in [("select $1", "`$1`"), ("j->--:i\n:j", "space"), ("j||/* :k */:l", "space")] {
-        assert!(Statement::parse(text, 1, Syntax::Postgres).unwrap_err().contains(expected), "{text}");
+    for (text, expected) in [
+        ("select $1", "`$1`"),
+        ("j->--:i\n:j", "space"),
+        ("j||/* :k */:l", "space"),
+    ] {
+        assert!(
+            Statement::parse(text, 1, Syntax::Postgres)
+                .unwrap_err()
+                .contains(expected),
+            "{text}"
+        );
     }
 }
 
 #[test]
 fn only_the_first_table_changes_and_unquoted_names_are_in_lower_case() {
     for (text, all, changed) in [
-        ("UPDATE Shop.\"Stock\" s set (a, b) = (1, 2) from Line l where l.id = s.id", "shop.Stock,line", "shop.Stock"),
+        (
+            "UPDATE Shop.\"Stock\" s set (a, b) = (1, 2) from Line l where l.id = s.id",
+            "shop.Stock,line",
+            "shop.Stock",
+        ),
         ("update only s set n = 1", "s", "s"),
         ("delete from a using b, c where a.id = b.id", "a,b,c", "a"),
-        ("insert into a as x select 1 from b on conflict (id) do update set n = excluded.n", "a,b", "a"),
-        ("select 1 from a, jsonb_array_elements(a.items) i, unnest(a.tags) t where exists (select from b)", "a,b", ""),
+        (
+            "insert into a as x select 1 from b on conflict (id) do update set n = excluded.n",
+            "a,b",
+            "a",
+        ),
+        (
+            "select 1 from a, jsonb_array_elements(a.items) i, unnest(a.tags) t where exists (select from b)",
+            "a,b",
+            "",
+        ),
     ] {
         let statement = parse(text);
-        let names = |tables: Vec<&TableUse>| tables.iter().map(|it| it.name.to_string()).collect::<Vec<_>>().join(",");
+        let names = |tables: Vec<&TableUse>| {
+            tables
+                .iter()
+                .map(|it| it.name.to_string())
+                .collect::<Vec<_>>()
+                .join(",")
+        };
 
         assert_eq!(names(statement.tables().iter().collect()), all, "{text}");
         assert_eq!(names(statement.changed_tables(&Catalog::new())), changed, "{text}");
@@ -45,11 +85,23 @@ fn only_the_first_table_changes_and_unquoted_names_are_in_lower_case() {
 #[test]
 fn matched_rows_are_selected_from_all_joined_tables() {
     for (text, expected) in [
-        ("update a set x = y is distinct from 1 from b where a.id = b.id returning x", "a , b where a.id = b.id"),
-        ("delete from a using b join c using (id) returning 1", "a , b join c using (id)"),
+        (
+            "update a set x = y is distinct from 1 from b where a.id = b.id returning x",
+            "a , b where a.id = b.id",
+        ),
+        (
+            "delete from a using b join c using (id) returning 1",
+            "a , b join c using (id)",
+        ),
     ] {
-        let sql = parse(text).select_matched("1", Parameters::default()).unwrap().render(Value::to_string);
-        assert_eq!(sql.split_whitespace().collect::<Vec<_>>().join(" "), format!("select 1 from {expected}"));
+        let sql = parse(text)
+            .select_matched("1", Parameters::default())
+            .unwrap()
+            .render(Value::to_string);
+        assert_eq!(
+            sql.split_whitespace().collect::<Vec<_>>().join(" "),
+            format!("select 1 from {expected}")
+        );
     }
 }
 

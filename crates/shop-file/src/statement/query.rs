@@ -13,7 +13,10 @@ pub struct Query {
 impl Query {
     /// Starts a query with this SQL.
     pub fn new(text: &str) -> Self {
-        Self { sql: text.to_owned(), arguments: Vec::new() }
+        Self {
+            sql: text.to_owned(),
+            arguments: Vec::new(),
+        }
     }
 
     /// Appends SQL from the file or from Overdue. Data belongs into [`Self::values`].

@@ -14,7 +14,12 @@ use crate::syntax::Syntax;
 
 /// Adds the references to the outline. Returns `None` for constructs that an outline cannot describe.
 pub(super) fn collect_references(tree: &Tree, outline: &mut Outline, syntax: Syntax) -> Option<()> {
-    let mut collector = Collector { outline, syntax, scopes: Vec::new(), bare_names: Vec::new() };
+    let mut collector = Collector {
+        outline,
+        syntax,
+        scopes: Vec::new(),
+        bare_names: Vec::new(),
+    };
     tree.visit(&mut collector).continue_value()?;
 
     // In PostgreSQL, the name of a table stands for its whole row, as in `to_jsonb(stock)`.
@@ -44,7 +49,11 @@ impl Visitor for Collector<'_> {
 
     /// Stops at `with … update`, which the tree shows as a query.
     fn pre_visit_statement(&mut self, _: &Tree) -> ControlFlow<()> {
-        if self.scopes.is_empty() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        if self.scopes.is_empty() {
+            ControlFlow::Continue(())
+        } else {
+            ControlFlow::Break(())
+        }
     }
 
     fn pre_visit_query(&mut self, query: &Query) -> ControlFlow<()> {
@@ -53,8 +62,15 @@ impl Visitor for Collector<'_> {
         let mut scope = Vec::new();
         if let Some(with) = &query.with {
             for table in &with.cte_tables {
-                let span = if with.recursive { table.alias.name.span } else { table.closing_paren_token.0.span };
-                scope.push(CommonTable { name: table.alias.name.value.clone(), visible_from: span.start });
+                let span = if with.recursive {
+                    table.alias.name.span
+                } else {
+                    table.closing_paren_token.0.span
+                };
+                scope.push(CommonTable {
+                    name: table.alias.name.value.clone(),
+                    visible_from: span.start,
+                });
             }
         }
         self.scopes.push(scope);
@@ -76,8 +92,15 @@ impl Visitor for Collector<'_> {
     fn pre_visit_table_factor(&mut self, factor: &TableFactor) -> ControlFlow<()> {
         match factor {
             TableFactor::Table { name, .. } if self.is_virtual(name) => {}
-            TableFactor::Table { name, alias, args: None, .. } => {
-                let Some(mut table) = table_use(name) else { return ControlFlow::Break(()) };
+            TableFactor::Table {
+                name,
+                alias,
+                args: None,
+                ..
+            } => {
+                let Some(mut table) = table_use(name) else {
+                    return ControlFlow::Break(());
+                };
                 table.alias = alias.as_ref().map_or(table.alias, |alias| alias.name.value.clone());
                 table.is_outermost = self.scopes.len() == usize::from(self.outline.action == Action::Select);
                 self.outline.tables.push(table);
@@ -105,12 +128,21 @@ impl Visitor for Collector<'_> {
                 self.add_call(&function.name, !is_empty);
                 self.outline.depends_on_row_set |= function.over.is_some();
             }
-            Expr::BinaryOp { left, op: BinaryOperator::Eq, right } => {
+            Expr::BinaryOp {
+                left,
+                op: BinaryOperator::Eq,
+                right,
+            } => {
                 if let (Some(left), Some(right)) = (column_of(left), column_of(right)) {
                     self.outline.lookups.extend([left, right]);
                 }
             }
-            Expr::In { expr, target: InTarget::Subquery(_), negated: false, .. } => {
+            Expr::In {
+                expr,
+                target: InTarget::Subquery(_),
+                negated: false,
+                ..
+            } => {
                 self.outline.lookups.extend(column_of(expr));
             }
             _ => {}
@@ -141,20 +173,41 @@ pub(super) fn table_use(name: &ObjectName) -> Option<TableUse> {
     let mut parts = identifiers(name).into_iter().map(|part| part.value.clone());
     let table = parts.next_back()?;
 
-    Some(TableUse { alias: table.clone(), name: TableName { database: parts.next_back(), table }, is_outermost: true })
+    Some(TableUse {
+        alias: table.clone(),
+        name: TableName {
+            database: parts.next_back(),
+            table,
+        },
+        is_outermost: true,
+    })
 }
 
 /// Returns the expression if it compares a column with a parameter.
 pub(super) fn filter_of(expr: &Expr) -> Option<Filter> {
     let (column, value) = match expr {
-        Expr::BinaryOp { left, op: BinaryOperator::Eq, right } => (left, &**right),
-        Expr::In { expr, target: InTarget::List(list), negated: false, .. } if list.len() == 1 => (expr, &list[0]),
+        Expr::BinaryOp {
+            left,
+            op: BinaryOperator::Eq,
+            right,
+        } => (left, &**right),
+        Expr::In {
+            expr,
+            target: InTarget::List(list),
+            negated: false,
+            ..
+        } if list.len() == 1 => (expr, &list[0]),
         _ => return None,
     };
     let Expr::Value(value) = value else { return None };
-    let Value::Placeholder(parameter) = &value.value else { return None };
+    let Value::Placeholder(parameter) = &value.value else {
+        return None;
+    };
 
-    Some(Filter { column: column_of(column)?, parameter: parameter.strip_prefix(':')?.to_lowercase() })
+    Some(Filter {
+        column: column_of(column)?,
+        parameter: parameter.strip_prefix(':')?.to_lowercase(),
+    })
 }
 
 /// Returns the expression if it is a plain column.
@@ -172,7 +225,10 @@ pub(super) fn named_column(name: &ObjectName) -> Option<ColumnRef> {
 
 fn column(mut parts: Vec<&Ident>) -> Option<ColumnRef> {
     let name = parts.pop()?.value.to_lowercase();
-    Some(ColumnRef { alias: parts.pop().map(|alias| alias.value.to_lowercase()), name })
+    Some(ColumnRef {
+        alias: parts.pop().map(|alias| alias.value.to_lowercase()),
+        name,
+    })
 }
 
 fn identifiers(name: &ObjectName) -> Vec<&Ident> {

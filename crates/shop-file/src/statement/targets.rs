@@ -20,22 +20,43 @@ impl Statement {
 
     /// Returns the tables that the statement may change. The catalog resolves the unqualified columns of a join.
     pub fn changed_tables(&self, catalog: &Catalog) -> Vec<&TableUse> {
-        let Some(outline) = &self.outline else { return Vec::new() };
-        outline.tables.iter().filter(|table| outline.changes(table, catalog)).collect()
+        let Some(outline) = &self.outline else {
+            return Vec::new();
+        };
+        outline
+            .tables
+            .iter()
+            .filter(|table| outline.changes(table, catalog))
+            .collect()
     }
 
     /// Returns the names of the changed tables. In SQL that the parser does not understand, any word may be one.
     pub fn possibly_changed_tables(&self, catalog: &Catalog) -> BTreeSet<TableName> {
         match self.outline {
-            Some(_) => self.changed_tables(catalog).into_iter().map(|table| table.name.clone()).collect(),
-            None => self.names().map(|word| TableName { database: None, table: word.to_owned() }).collect(),
+            Some(_) => self
+                .changed_tables(catalog)
+                .into_iter()
+                .map(|table| table.name.clone())
+                .collect(),
+            None => self
+                .names()
+                .map(|word| TableName {
+                    database: None,
+                    table: word.to_owned(),
+                })
+                .collect(),
         }
     }
 
     /// Returns a column by which the statement searches this table, and with which no index starts.
     pub fn unindexed_column<'a>(&self, table: &TableUse, catalog: &'a Catalog) -> Option<&'a Column> {
         let definition = catalog.get(&table.name)?;
-        let is_indexed = |name| definition.indexes.iter().any(|index| index.columns.first() == Some(name));
+        let is_indexed = |name| {
+            definition
+                .indexes
+                .iter()
+                .any(|index| index.columns.first() == Some(name))
+        };
 
         let mut lookups = self.outline.as_ref()?.lookups.iter();
         let column = lookups.find(|column| table.may_have(column, catalog) && !is_indexed(&column.name))?;
@@ -45,7 +66,11 @@ impl Statement {
     /// Returns a query for these columns of the rows that an `update` or `delete` matches. Returns `None` for other
     /// statements, and if evaluating the condition once more could have side effects.
     pub fn select_matched(&self, columns: &str, parameters: Parameters<'_>) -> Option<Query> {
-        let offset = |position: usize| self.tokens.get(position).map_or(self.text.len(), |token| token.bytes.start);
+        let offset = |position: usize| {
+            self.tokens
+                .get(position)
+                .map_or(self.text.len(), |token| token.bytes.start)
+        };
         let mut query = Query::new(&format!("select {columns} from "));
 
         for (separator, clause) in self.sources_and_condition()? {
@@ -53,7 +78,8 @@ impl Statement {
                 return None;
             }
             query.text(separator);
-            self.append(offset(clause.start)..offset(clause.end), parameters, &mut query).ok()?;
+            self.append(offset(clause.start)..offset(clause.end), parameters, &mut query)
+                .ok()?;
         }
         Some(query)
     }
@@ -64,7 +90,11 @@ impl Statement {
         let outline = self.outline.as_ref()?;
         let mut conditions = Vec::new();
         for row in &outline.inserted {
-            for index in table.indexes.iter().filter(|index| index.is_unique && !index.columns.is_empty()) {
+            for index in table
+                .indexes
+                .iter()
+                .filter(|index| index.is_unique && !index.columns.is_empty())
+            {
                 let equals = |column: &String| Some(self.equals(table.column(column)?, row.get(column)?));
                 let key = index.columns.iter().map(equals).collect::<Option<Vec<_>>>();
                 conditions.extend(key.map(|key| key.join(" and ")));
@@ -80,7 +110,9 @@ impl Statement {
         }
 
         let mut query = Query::new(&format!("select {columns}"));
-        select.append("select 1".len()..select.text.len(), parameters, &mut query).ok()?;
+        select
+            .append("select 1".len()..select.text.len(), parameters, &mut query)
+            .ok()?;
         Some(query)
     }
 
@@ -118,7 +150,10 @@ impl Statement {
 
         let mut clauses = vec![("", first)];
         clauses.extend(second.map(|keyword| (", ", keyword + 1..condition)));
-        if clauses.iter().any(|(_, source)| source.is_empty() || source.end > condition) {
+        if clauses
+            .iter()
+            .any(|(_, source)| source.is_empty() || source.end > condition)
+        {
             return None;
         }
 

@@ -9,11 +9,21 @@ fn parse(text: &str) -> Statement {
 fn parameters_are_found_outside_of_strings_and_comments() {
     for (text, expected) in [
         ("set a=a-:n, b=-:x where id<:b and c>=:order", "n x b order"),
-        ("select ':a', \":b\", `:c`, '\\':d', 'it''s :e' -- :f\n, :g # :h\n /* :i */ /*! :j */", "g"),
-        ("select 5--:a, @x:=1, '茶\r\n🍵', :数量, a$b$, $c, t._d, 1st, j->>'$.a', 0x1f, b'1' --", "a 数量"),
+        (
+            "select ':a', \":b\", `:c`, '\\':d', 'it''s :e' -- :f\n, :g # :h\n /* :i */ /*! :j */",
+            "g",
+        ),
+        (
+            "select 5--:a, @x:=1, '茶\r\n🍵', :数量, a$b$, $c, t._d, 1st, j->>'$.a', 0x1f, b'1' --",
+            "a 数量",
+        ),
         ("select 1 -- a\r:b\n, 2 --\n, :c /* /* */, :d#e", "c d"),
     ] {
-        assert_eq!(parse(text).parameters().collect::<Vec<_>>().join(" "), expected, "{text}");
+        assert_eq!(
+            parse(text).parameters().collect::<Vec<_>>().join(" "),
+            expected,
+            "{text}"
+        );
     }
 }
 
@@ -23,7 +33,10 @@ fn the_text_is_kept_and_a_trailing_comment_is_ended() {
     let row = Row(vec![("sku".to_owned(), Value::Text("' or 1".to_owned()))]);
 
     let query = statement.query(Parameters::of(&row)).unwrap();
-    assert_eq!(query.render(|_| "?".into()), "UPDATE  s SET note = '茶:sku' where id = ? -- :sku\n");
+    assert_eq!(
+        query.render(|_| "?".into()),
+        "UPDATE  s SET note = '茶:sku' where id = ? -- :sku\n"
+    );
     assert_eq!(statement.query(Parameters::default()).unwrap_err(), "Sku");
 }
 
@@ -31,7 +44,17 @@ fn the_text_is_kept_and_a_trailing_comment_is_ended() {
 fn only_one_complete_statement_is_accepted() {
     assert_eq!(parse(" select ';?'; -- one").text, "select ';?'");
 
-    for text in ["", ";", "select 1; drop table t", "select ?", "select 'a", "(1", "1)", "select /* a", "select `a"] {
+    for text in [
+        "",
+        ";",
+        "select 1; drop table t",
+        "select ?",
+        "select 'a",
+        "(1",
+        "1)",
+        "select /* a",
+        "select `a",
+    ] {
         assert!(Statement::parse(text, 1, Syntax::MySql).is_err(), "{text}");
     }
 }
@@ -39,20 +62,54 @@ fn only_one_complete_statement_is_accepted() {
 #[test]
 fn read_and_changed_tables_are_found() {
     for (text, all, changed) in [
-        ("select 1 from a join `shop`.`b c` b on 1, d where x in (select y from e) for update", "a,shop.b c,d,e", ""),
-        ("select 1 from json_table('[]', '$' columns (a int path '$')) j, t lock in share mode", "t", ""),
-        ("with a as (select 1 from a), b as (select 1 from dual) select 1 from a, b", "a", ""),
-        ("update ignore s set n = (select 1 from t) order by id limit :n", "s,t", "s"),
+        (
+            "select 1 from a join `shop`.`b c` b on 1, d where x in (select y from e) for update",
+            "a,shop.b c,d,e",
+            "",
+        ),
+        (
+            "select 1 from json_table('[]', '$' columns (a int path '$')) j, t lock in share mode",
+            "t",
+            "",
+        ),
+        (
+            "with a as (select 1 from a), b as (select 1 from dual) select 1 from a, b",
+            "a",
+            "",
+        ),
+        (
+            "update ignore s set n = (select 1 from t) order by id limit :n",
+            "s,t",
+            "s",
+        ),
         ("update a, b set a.x = b.x", "a,b", "a"),
-        ("insert log (a) select extract(year_month from at) from o", "log,o", "log"),
-        ("insert into log set a = trim(both 'x' from b), c = substring(d from 2)", "log", "log"),
-        ("insert into s values (1) on duplicate key update n = values(n)", "s", "s"),
+        (
+            "insert log (a) select extract(year_month from at) from o",
+            "log,o",
+            "log",
+        ),
+        (
+            "insert into log set a = trim(both 'x' from b), c = substring(d from 2)",
+            "log",
+            "log",
+        ),
+        (
+            "insert into s values (1) on duplicate key update n = values(n)",
+            "s",
+            "s",
+        ),
         ("replace into s (a) values (1)", "s", "s"),
         ("delete l from line l join s on s.id = l.sku", "line,s", "line"),
         ("delete quick from l using line l join s using (id)", "line,s", "line"),
     ] {
         let statement = parse(text);
-        let names = |tables: Vec<&TableUse>| tables.iter().map(|it| it.name.to_string()).collect::<Vec<_>>().join(",");
+        let names = |tables: Vec<&TableUse>| {
+            tables
+                .iter()
+                .map(|it| it.name.to_string())
+                .collect::<Vec<_>>()
+                .join(",")
+        };
 
         assert_eq!(names(statement.tables().iter().collect()), all, "{text}");
         assert_eq!(names(statement.changed_tables(&Catalog::new())), changed, "{text}");
@@ -62,15 +119,30 @@ fn read_and_changed_tables_are_found() {
 #[test]
 fn matched_rows_are_selected_unless_that_has_side_effects() {
     for (text, expected) in [
-        ("update ignore a set x = f(1), a.order = 2 where id = 1 limit 1", Some("a where id = 1 limit 1")),
-        ("delete a from a join b using (id) where b.x = 1", Some("a join b using (id) where b.x = 1")),
-        ("delete from a using a, b where a.id = last_insert_id()", Some("a, b where a.id = last_insert_id()")),
+        (
+            "update ignore a set x = f(1), a.order = 2 where id = 1 limit 1",
+            Some("a where id = 1 limit 1"),
+        ),
+        (
+            "delete a from a join b using (id) where b.x = 1",
+            Some("a join b using (id) where b.x = 1"),
+        ),
+        (
+            "delete from a using a, b where a.id = last_insert_id()",
+            Some("a, b where a.id = last_insert_id()"),
+        ),
         ("update a set x = 1 where id = shop.next_id()", None),
         ("update a set x = 1 where (@n := @n + 1) < 3", None),
         ("insert into a values (1)", None),
     ] {
         let query = parse(text).select_matched("1", Parameters::default());
-        let sql = query.map(|query| query.render(Value::to_string).split_whitespace().collect::<Vec<_>>().join(" "));
+        let sql = query.map(|query| {
+            query
+                .render(Value::to_string)
+                .split_whitespace()
+                .collect::<Vec<_>>()
+                .join(" ")
+        });
 
         assert_eq!(sql, expected.map(|rest| format!("select 1 from {rest}")), "{text}");
     }
@@ -78,7 +150,13 @@ fn matched_rows_are_selected_unless_that_has_side_effects() {
 
 #[test]
 fn huge_statements_are_accepted_without_being_parsed() {
-    assert_eq!(parse(&format!("select 1{}", "+1".repeat(990))).action(), Some(Action::Select));
+    assert_eq!(
+        parse(&format!("select 1{}", "+1".repeat(990))).action(),
+        Some(Action::Select)
+    );
     assert_eq!(parse(&format!("select 1{}", "+1".repeat(50_000))).action(), None);
-    assert_eq!(parse(&format!("select {}1{}", "(select ".repeat(200), ")".repeat(200))).action(), None);
+    assert_eq!(
+        parse(&format!("select {}1{}", "(select ".repeat(200), ")".repeat(200))).action(),
+        None
+    );
 }

@@ -31,13 +31,17 @@ impl Token {
 
     /// Returns the name of a parameter, without its colon.
     pub(super) fn parameter(&self) -> Option<&str> {
-        let Kind::Placeholder(name) = &self.kind else { return None };
+        let Kind::Placeholder(name) = &self.kind else {
+            return None;
+        };
         name.strip_prefix(':')
     }
 
     /// Returns a parameter without a name, such as `?` or `$1`.
     pub(super) fn positional_parameter(&self) -> Option<&str> {
-        let Kind::Placeholder(text) = &self.kind else { return None };
+        let Kind::Placeholder(text) = &self.kind else {
+            return None;
+        };
         self.parameter().is_none().then_some(text)
     }
 }
@@ -46,7 +50,9 @@ impl Token {
 pub(super) fn tokenize(text: &str, syntax: Syntax) -> Result<Vec<Token>, String> {
     // Executable comments stay comments here, because they depend on the server's version.
     let masked = text.replace("/*!", "/* ");
-    let spans = Tokenizer::new(syntax.grammar(), &masked).with_unescape(false).tokenize_with_location();
+    let spans = Tokenizer::new(syntax.grammar(), &masked)
+        .with_unescape(false)
+        .tokenize_with_location();
     let spans = spans.map_err(|error| format!("check its quotes and comments: {}", error.message))?;
 
     let offsets = character_offsets(text);
@@ -64,7 +70,11 @@ pub(super) fn tokenize(text: &str, syntax: Syntax) -> Result<Vec<Token>, String>
             }
             Kind::LParen => depth += 1,
             Kind::RParen => depth = depth.checked_sub(1).ok_or("a closing parenthesis has no opening one")?,
-            Kind::Word(Word { value, quote_style: Some(quote), .. }) => {
+            Kind::Word(Word {
+                value,
+                quote_style: Some(quote),
+                ..
+            }) => {
                 *value = value.replace(&format!("{quote}{quote}"), &quote.to_string());
             }
             Kind::Word(_) if starts_parameter(&tokens, bytes.start, syntax) => {
@@ -75,7 +85,12 @@ pub(super) fn tokenize(text: &str, syntax: Syntax) -> Result<Vec<Token>, String>
             Kind::Word(word) if syntax == Syntax::Postgres => word.value.make_ascii_lowercase(),
             _ => {}
         }
-        tokens.push(Token { kind, span, bytes, depth });
+        tokens.push(Token {
+            kind,
+            span,
+            bytes,
+            depth,
+        });
     }
 
     if depth > 0 {
@@ -87,7 +102,9 @@ pub(super) fn tokenize(text: &str, syntax: Syntax) -> Result<Vec<Token>, String>
 /// Returns true if the tokens end with the colon of a parameter whose name starts at this byte. In PostgreSQL, a colon
 /// directly after an operand separates the bounds of a slice, as in `tags[1:n]`.
 fn starts_parameter(tokens: &[Token], name_start: usize, syntax: Syntax) -> bool {
-    let Some((colon, before)) = tokens.split_last() else { return false };
+    let Some((colon, before)) = tokens.split_last() else {
+        return false;
+    };
     let follows_operand = before.last().is_some_and(|last| {
         last.bytes.end == colon.bytes.start && matches!(last.kind, Kind::Word(_) | Kind::Number(..) | Kind::RParen)
     });
@@ -101,7 +118,12 @@ fn character_offsets(text: &str) -> Vec<Vec<usize>> {
     let mut start = 0;
 
     for line in text.split('\n') {
-        lines.push(line.char_indices().map(|(offset, _)| start + offset).chain([start + line.len()]).collect());
+        lines.push(
+            line.char_indices()
+                .map(|(offset, _)| start + offset)
+                .chain([start + line.len()])
+                .collect(),
+        );
         start += line.len() + 1;
     }
     lines
@@ -117,5 +139,9 @@ pub(super) fn find_keyword(tokens: &[Token], keywords: &[&str]) -> Option<usize>
 
 /// Returns the positions of the modifiers that follow the verb, such as `ignore`.
 pub(super) fn modifiers(tokens: &[Token]) -> Range<usize> {
-    1..1 + tokens.iter().skip(1).take_while(|token| token.is_among(&MODIFIERS)).count()
+    1..1 + tokens
+        .iter()
+        .skip(1)
+        .take_while(|token| token.is_among(&MODIFIERS))
+        .count()
 }

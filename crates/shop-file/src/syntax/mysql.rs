@@ -7,8 +7,15 @@ pub(crate) const EXECUTABLE_COMMENTS: [&str; 2] = ["/*!", "/*M!"];
 pub(crate) const MODIFIERS: [&str; 5] = ["low_priority", "high_priority", "delayed", "ignore", "quick"];
 
 /// Time units that the parser does not know.
-pub(crate) const COMPOUND_UNITS: [&str; 7] =
-    ["year_month", "day_hour", "day_minute", "day_second", "hour_minute", "hour_second", "minute_second"];
+pub(crate) const COMPOUND_UNITS: [&str; 7] = [
+    "year_month",
+    "day_hour",
+    "day_minute",
+    "day_second",
+    "hour_minute",
+    "hour_second",
+    "minute_second",
+];
 
 /// Function whose result depends on the directly preceding statement.
 pub(crate) const ROW_COUNT: &str = "row_count";

@@ -29,7 +29,9 @@ struct Service {
 
 impl Service {
     fn accepts(&self, request: &Request<Vec<u8>>) -> bool {
-        let Some(key_id) = request.headers().get("overdue-key-id") else { return self.flaw == Flaw::AcceptsUnsigned };
+        let Some(key_id) = request.headers().get("overdue-key-id") else {
+            return self.flaw == Flaw::AcceptsUnsigned;
+        };
         let secrets = Secrets::new("1", &SECRET.into(), None).unwrap();
         let first_line = format!("{} {}", request.method(), request.uri().path());
         let nonce = secrets.verify(request.headers(), &first_line, request.body(), self.now());
@@ -47,18 +49,42 @@ impl Clock for Service {
 #[async_trait]
 impl crate::Transport for Service {
     async fn send(&self, request: Request<Vec<u8>>) -> Result<Response<Vec<u8>>, TransportFault> {
-        let accepted = if self.flaw == Flaw::ReturnsOtherStatus { 202 } else { 200 };
+        let accepted = if self.flaw == Flaw::ReturnsOtherStatus {
+            202
+        } else {
+            200
+        };
         let status = if self.accepts(&request) { accepted } else { 401 };
-        let request_nonce = request.headers().get("overdue-nonce").map_or("", |nonce| nonce.to_str().unwrap());
-        let nonce = if self.flaw == Flaw::RepeatsNonce { "same".to_owned() } else { RandomNonce::default().next() };
-        let signature = hmac_signature(SECRET.as_bytes(), &format!("{status} {request_nonce}"), "0", &nonce, b"");
+        let request_nonce = request
+            .headers()
+            .get("overdue-nonce")
+            .map_or("", |nonce| nonce.to_str().unwrap());
+        let nonce = if self.flaw == Flaw::RepeatsNonce {
+            "same".to_owned()
+        } else {
+            RandomNonce::default().next()
+        };
+        let signature = hmac_signature(
+            SECRET.as_bytes(),
+            &format!("{status} {request_nonce}"),
+            "0",
+            &nonce,
+            b"",
+        );
         let response = Response::builder().status(status).header("overdue-timestamp", "0");
-        Ok(response.header("overdue-nonce", nonce).header("overdue-signature", signature).body(Vec::new()).unwrap())
+        Ok(response
+            .header("overdue-nonce", nonce)
+            .header("overdue-signature", signature)
+            .body(Vec::new())
+            .unwrap())
     }
 }
 
 fn failed_checks(flaw: Flaw) -> Vec<String> {
-    let service = Arc::new(Service { flaw, nonces: Mutex::default() });
+    let service = Arc::new(Service {
+        flaw,
+        nonces: Mutex::default(),
+    });
     let caller = Caller {
         base_url: "http://localhost".parse().unwrap(),
         key_id: "1".to_owned(),
@@ -74,7 +100,11 @@ fn failed_checks(flaw: Flaw) -> Vec<String> {
     let Poll::Ready(checks) = checks.poll(&mut Context::from_waker(Waker::noop())) else {
         panic!("the service responds at once")
     };
-    checks.into_iter().filter(|check| check.verdict != Verdict::Passed).map(|check| check.name).collect()
+    checks
+        .into_iter()
+        .filter(|check| check.verdict != Verdict::Passed)
+        .map(|check| check.name)
+        .collect()
 }
 
 #[test]

@@ -14,10 +14,20 @@ impl Check<'_> {
 
         for change in self.file.changes().filter(|change| change.statement.action().is_none()) {
             let problem = "the statement cannot be analysed, so its changes are not shown";
-            self.report.note(Some(change.statement.line), problem, "it runs as written: verify its result in a copy");
+            self.report.note(
+                Some(change.statement.line),
+                problem,
+                "it runs as written: verify its result in a copy",
+            );
         }
 
-        if let [Stage::PerOrder { operations, reason: Reason::HiddenTriggers(_) }] = &plan.stages[..] {
+        if let [
+            Stage::PerOrder {
+                operations,
+                reason: Reason::HiddenTriggers(_),
+            },
+        ] = &plan.stages[..]
+        {
             self.note_hidden_triggers(operations).await?;
         }
         Ok(())
@@ -27,7 +37,11 @@ impl Check<'_> {
         let mut grants = Grants::default();
         for operation in operations {
             for table in operation.statement(&self.file.close).changed_tables(&self.catalog) {
-                if self.catalog.get(&table.name).is_some_and(|table| table.triggers == Triggers::Hidden) {
+                if self
+                    .catalog
+                    .get(&table.name)
+                    .is_some_and(|table| table.triggers == Triggers::Hidden)
+                {
                     grants.add_privileges(&table.name, &["trigger"]);
                 }
             }
@@ -59,7 +73,11 @@ fn planned_statements(plan: &Plan, close: &Settlement) -> Vec<PlannedStatement> 
                 Stage::PerOrder { reason, .. } => Some(reason.to_string()),
                 Stage::Batched(_) | Stage::Combined(..) => None,
             };
-            statements.push(PlannedStatement { line: operation.statement(close).line, key, unbatched_because });
+            statements.push(PlannedStatement {
+                line: operation.statement(close).line,
+                key,
+                unbatched_because,
+            });
         }
     }
 

@@ -24,7 +24,10 @@ struct TouchedRow {
 pub(super) fn select_list(dialect: &dyn Dialect, table: &Table, alias: &str) -> String {
     let readable = table.columns.iter().map(|column| dialect.readable(alias, column));
     let quoted = |name: &str| dialect.syntax().quoted(name);
-    let key = table.primary_key().iter().map(|column| format!("{}.{}", quoted(alias), quoted(table.spelling(column))));
+    let key = table
+        .primary_key()
+        .iter()
+        .map(|column| format!("{}.{}", quoted(alias), quoted(table.spelling(column))));
 
     readable.chain(key).collect::<Vec<_>>().join(", ")
 }
@@ -33,18 +36,38 @@ impl ChangedRows {
     /// Remembers rows with the columns of [`select_list`], unless an earlier statement has touched them.
     pub(super) fn add(&mut self, name: &TableName, table: &Table, rows: Vec<Row>, kind: RowChangeKind) {
         for row in rows {
-            let key: Vec<Value> = row.0[table.columns.len()..].iter().map(|(_, value)| value.clone()).collect();
-            if !self.touched.iter().any(|known| known.table == *name && known.key == key) {
+            let key: Vec<Value> = row.0[table.columns.len()..]
+                .iter()
+                .map(|(_, value)| value.clone())
+                .collect();
+            if !self
+                .touched
+                .iter()
+                .any(|known| known.table == *name && known.key == key)
+            {
                 let before = (kind != RowChangeKind::Added).then_some(row);
-                self.touched.push(TouchedRow { table: name.clone(), key, before });
+                self.touched.push(TouchedRow {
+                    table: name.clone(),
+                    key,
+                    before,
+                });
             }
         }
     }
 
     /// Notes a change whose rows cannot be shown.
     pub(super) fn summarize(&mut self, table: &TableName, kind: RowChangeKind, summary: String) {
-        let columns = vec![ColumnChange { column: "rows".to_owned(), before: None, after: Some(summary) }];
-        self.summaries.push(RowChange { table: table.to_string(), key: String::new(), kind, columns });
+        let columns = vec![ColumnChange {
+            column: "rows".to_owned(),
+            before: None,
+            after: Some(summary),
+        }];
+        self.summaries.push(RowChange {
+            table: table.to_string(),
+            key: String::new(),
+            kind,
+            columns,
+        });
     }
 
     /// Reads the rows again, and returns the differences.
@@ -68,7 +91,10 @@ impl ChangedRows {
 impl TouchedRow {
     fn select(&self, dialect: &dyn Dialect, table: &Table) -> Query {
         let (columns, syntax) = (select_list(dialect, table, "t"), dialect.syntax());
-        let mut query = Query::new(&format!("select {columns} from {} as t where true", self.table.quoted(syntax)));
+        let mut query = Query::new(&format!(
+            "select {columns} from {} as t where true",
+            self.table.quoted(syntax)
+        ));
 
         for (column, value) in table.primary_key().iter().zip(&self.key) {
             query
@@ -88,15 +114,26 @@ impl TouchedRow {
         let mut columns = Vec::new();
         for (position, column) in table.columns.iter().enumerate() {
             let text = |row: Option<&Row>| {
-                Some(row?.at(position)).filter(|value| **value != Value::Null).map(Value::to_string)
+                Some(row?.at(position))
+                    .filter(|value| **value != Value::Null)
+                    .map(Value::to_string)
             };
             let (old, new) = (text(self.before.as_ref()), text(after));
             if old != new {
-                columns.push(ColumnChange { column: column.name.clone(), before: old, after: new });
+                columns.push(ColumnChange {
+                    column: column.name.clone(),
+                    before: old,
+                    after: new,
+                });
             }
         }
 
         let key = self.key.iter().map(Value::to_string).collect::<Vec<_>>().join(", ");
-        (!columns.is_empty()).then(|| RowChange { table: self.table.to_string(), key, kind, columns })
+        (!columns.is_empty()).then(|| RowChange {
+            table: self.table.to_string(),
+            key,
+            kind,
+            columns,
+        })
     }
 }

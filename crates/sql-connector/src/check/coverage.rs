@@ -24,7 +24,10 @@ impl Coverage {
 
     /// Reports the steps and statements of the close that found no row. `command` is the one that would test them.
     pub(crate) fn gaps(&self, file: &ShopFile, command: &str) -> Vec<Finding> {
-        let advice = format!("correct it, or name an order that needs it: overdue shop {command} {} ORDER", file.name);
+        let advice = format!(
+            "correct it, or name an order that needs it: overdue shop {command} {} ORDER",
+            file.name
+        );
         let mut findings = Vec::new();
 
         for step in &file.close.steps {

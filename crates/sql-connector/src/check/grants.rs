@@ -66,7 +66,11 @@ mod tests {
                 &Catalog::new(),
             );
 
-            assert_eq!(grants.0.values().any(|privileges| privileges.contains("update")), needs_update, "{end}");
+            assert_eq!(
+                grants.0.values().any(|privileges| privileges.contains("update")),
+                needs_update,
+                "{end}"
+            );
         }
     }
 }

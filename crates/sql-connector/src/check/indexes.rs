@@ -18,14 +18,20 @@ impl Check<'_> {
             && let Some(read) = self.connection.full_reads(&query).await?.first()
             && table_of(read, &self.file.lock).is_some()
         {
-            let effect = if self.connection.dialect().locks_scanned_rows() { "read and lock" } else { "read" };
+            let effect = if self.connection.dialect().locks_scanned_rows() {
+                "read and lock"
+            } else {
+                "read"
+            };
             let problem = format!("each close would {effect} all of {}", describe(read, &self.file.lock));
             let advice = "use an indexed column for `id`, such as the primary key";
             self.report.fault(Some(self.file.orders.id.line), problem, advice);
         }
         let steps = self.file.close.steps.iter().filter_map(|step| step.rows.as_ref());
         for statement in self.file.orders.trades.iter().chain(steps) {
-            let Ok(query) = statement.for_orders(&ids) else { continue };
+            let Ok(query) = statement.for_orders(&ids) else {
+                continue;
+            };
             for read in self.connection.full_reads(&query).await? {
                 self.note_full_read(&read, statement);
             }
@@ -45,15 +51,37 @@ impl Check<'_> {
     /// Notes a missing index on `created`, if some of the newest rows lack that time and so may become orders later.
     pub(super) async fn examine_carts(&mut self, columns: Columns) -> Result<(), SqlError> {
         let Orders { id, table, created, .. } = &self.file.orders;
-        let newest = format!("select ({}\n) from {}\n order by {}\n desc limit 200", created.text, table.text, id.text);
-        let has_carts = Query::new(&newest).rows(self.connection).await?.iter().any(|row| *row.at(0) == Value::Null);
-        if !has_carts || is_created_indexed(self.connection, Schema { file: self.file, columns }).await? {
+        let newest = format!(
+            "select ({}\n) from {}\n order by {}\n desc limit 200",
+            created.text, table.text, id.text
+        );
+        let has_carts = Query::new(&newest)
+            .rows(self.connection)
+            .await?
+            .iter()
+            .any(|row| *row.at(0) == Value::Null);
+        if !has_carts
+            || is_created_indexed(
+                self.connection,
+                Schema {
+                    file: self.file,
+                    columns,
+                },
+            )
+            .await?
+        {
             return Ok(());
         }
 
         let index = self.file.orders_table().and_then(|name| {
-            let column = self.catalog.get(name)?.column(&created.names().last()?.to_lowercase())?;
-            Some(format!(":\n     {}", self.connection.dialect().create_index(name, column)))
+            let column = self
+                .catalog
+                .get(name)?
+                .column(&created.names().last()?.to_lowercase())?;
+            Some(format!(
+                ":\n     {}",
+                self.connection.dialect().create_index(name, column)
+            ))
         });
         let problem = "no index serves `created`, so carts that become orders are found late";
         let advice = format!("use a plain column with an index{}", index.unwrap_or_default());
@@ -77,5 +105,8 @@ pub(super) fn describe(read: &FullRead, statement: &Statement) -> String {
 
 /// Returns `None` if the statement does not name the table, as with a table behind a view.
 pub(super) fn table_of<'a>(read: &FullRead, statement: &'a Statement) -> Option<&'a TableUse> {
-    statement.tables().iter().find(|table| table.alias.eq_ignore_ascii_case(&read.alias))
+    statement
+        .tables()
+        .iter()
+        .find(|table| table.alias.eq_ignore_ascii_case(&read.alias))
 }

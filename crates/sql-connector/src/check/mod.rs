@@ -32,7 +32,9 @@ impl Database {
     /// `ids` is empty, waiting orders are chosen, due ones first. `gateways` names the gateways that this process can
     /// query.
     pub(crate) async fn check(&self, ids: &[OrderId], gateways: &[String]) -> Result<Report, SqlError> {
-        self.pool.call(async |connection| Check::new(self, connection).await?.run(ids, gateways).await).await
+        self.pool
+            .call(async |connection| Check::new(self, connection).await?.run(ids, gateways).await)
+            .await
     }
 
     /// Returns the faults of the file's statements, without running them: columns, tables and rights may have changed.
@@ -58,10 +60,14 @@ impl Check<'_> {
         self.examine_setup().await?;
         if self.report.has_faults() {
             let advice = format!("fix the failures, then run overdue shop check {}", self.file.name);
-            self.report.not_verified.push(Finding::new("closes and payments", "were not tried", advice));
+            self.report
+                .not_verified
+                .push(Finding::new("closes and payments", "were not tried", advice));
             return Ok(self.report);
         }
-        self.report.verified.push("the tables, columns and privileges of all statements exist".to_owned());
+        self.report
+            .verified
+            .push("the tables, columns and privileges of all statements exist".to_owned());
 
         let columns = Columns::read(self.connection, self.file).await?;
         self.examine_newest(columns, gateways).await?;
@@ -87,10 +93,17 @@ impl Check<'_> {
             }
             self.try_order(columns, id, order).await?;
         }
-        let closed: usize =
-            self.report.trials.iter().filter(|trial| !trial.is_payment).map(|trial| trial.ids.len()).sum();
+        let closed: usize = self
+            .report
+            .trials
+            .iter()
+            .filter(|trial| !trial.is_payment)
+            .map(|trial| trial.ids.len())
+            .sum();
         if closed > 0 {
-            self.report.verified.push(format!("the close runs without an error (orders tried: {closed})"));
+            self.report
+                .verified
+                .push(format!("the close runs without an error (orders tried: {closed})"));
         }
         self.report.trials.truncate(trials_shown);
 
@@ -107,11 +120,19 @@ impl Check<'_> {
         let server = self.connection.server().await?;
         self.report.server = server.version;
         if server.is_read_only {
-            self.report.fault(None, "the server is read-only, as a replica is", "name the primary server in the URL");
+            self.report.fault(
+                None,
+                "the server is read-only, as a replica is",
+                "name the primary server in the URL",
+            );
         }
         if let Some(path) = server.search_path {
             let advice = "if the shop uses another one, add it to the URL: search_path=SCHEMA,public";
-            self.report.note(None, format!("statements and triggers run with the search path {path}"), advice);
+            self.report.note(
+                None,
+                format!("statements and triggers run with the search path {path}"),
+                advice,
+            );
         }
 
         self.examine_statements().await?;
@@ -138,13 +159,25 @@ impl Check<'_> {
 
         if !guessed_keys.is_empty() {
             let advice = format!("confirm each value, and delete its `{GUESS}`");
-            limits.push(Finding::new("guesses of `overdue shop init`", guessed_keys.join(", "), advice));
+            limits.push(Finding::new(
+                "guesses of `overdue shop init`",
+                guessed_keys.join(", "),
+                advice,
+            ));
         }
 
         let problem = "may differ from the shop's own in status, stock, coupons or points";
-        limits.push(Finding::new("the close", problem, format!("overdue shop compare {name}")));
+        limits.push(Finding::new(
+            "the close",
+            problem,
+            format!("overdue shop compare {name}"),
+        ));
 
         let advice = "compare them with real orders: overdue watch start";
-        limits.push(Finding::new("`waiting`, `paid` and `minutes`", "may select the wrong orders or deadline", advice));
+        limits.push(Finding::new(
+            "`waiting`, `paid` and `minutes`",
+            "may select the wrong orders or deadline",
+            advice,
+        ));
     }
 }

@@ -25,7 +25,10 @@ type StateValues = (String, BTreeSet<String>);
 
 impl Check<'_> {
     pub(super) async fn examine_newest(&mut self, columns: Columns, gateways: &[String]) -> Result<(), SqlError> {
-        let schema = Schema { file: self.file, columns };
+        let schema = Schema {
+            file: self.file,
+            columns,
+        };
         let newest = newest_ids(self.connection, schema, "true", NEWEST).await?;
         let snapshot = read(self.connection, schema, &newest).await?;
         self.report.now = Some(snapshot.now);
@@ -43,19 +46,26 @@ impl Check<'_> {
             .rows(self.connection)
             .await?;
         for warning in self.connection.warnings().await? {
-            self.report.fault(Some(minutes.line), format!("`minutes`: {warning}"), "return a number");
+            self.report
+                .fault(Some(minutes.line), format!("`minutes`: {warning}"), "return a number");
         }
         Ok(())
     }
 
     /// Notes how many orders wait, are paid, or have ended, so that the user notices a wrong `waiting` or `paid`.
     async fn describe_states(&mut self, columns: Columns, snapshot: &Snapshot) -> Result<(), SqlError> {
-        let rows = snapshot.rows.iter().filter_map(|(id, row)| Some((id, row.as_ref().ok()?.status)));
+        let rows = snapshot
+            .rows
+            .iter()
+            .filter_map(|(id, row)| Some((id, row.as_ref().ok()?.status)));
         let statuses: HashMap<&OrderId, OrderStatus> = rows.collect();
         let values = self.state_values(columns, &statuses).await?;
         let described = |status: OrderStatus, name: &str| {
             let count = statuses.values().filter(|other| **other == status).count();
-            let values = values.get(&status).map(|values| format!(" ({})", listed(values))).unwrap_or_default();
+            let values = values
+                .get(&status)
+                .map(|values| format!(" ({})", listed(values)))
+                .unwrap_or_default();
             format!("{count} {name}{values}")
         };
         let problem = format!(
@@ -66,9 +76,14 @@ impl Check<'_> {
             described(OrderStatus::Closed, "ended without a payment"),
         );
         let line = Some(self.file.orders.waiting.line);
-        self.report.note(line, problem, "if that is wrong, correct `waiting` or `paid`");
+        self.report
+            .note(line, problem, "if that is wrong, correct `waiting` or `paid`");
         if let Some(several) = values.get(&OrderStatus::Pending).filter(|(_, values)| values.len() > 1) {
-            let problem = format!("`waiting` matches orders with {} values: {}", several.1.len(), listed(several));
+            let problem = format!(
+                "`waiting` matches orders with {} values: {}",
+                several.1.len(),
+                listed(several)
+            );
             let advice = "if one of them means an order that has ended, add a condition: such orders would close again, and their stock would return twice";
             self.report.note(line, problem, advice);
         }
@@ -82,7 +97,9 @@ impl Check<'_> {
         statuses: &HashMap<&OrderId, OrderStatus>,
     ) -> Result<HashMap<OrderStatus, StateValues>, SqlError> {
         let ids = columns.padded_ids(statuses.keys().copied());
-        let (Some(column), false) = (self.file.state_column(), ids.is_empty()) else { return Ok(HashMap::new()) };
+        let (Some(column), false) = (self.file.state_column(), ids.is_empty()) else {
+            return Ok(HashMap::new());
+        };
         let Orders { id, table, .. } = &self.file.orders;
         let definition = self.file.orders_table().and_then(|name| self.catalog.get(name));
         let column = definition.map_or(column, |table| table.spelling(column));
@@ -94,7 +111,10 @@ impl Check<'_> {
                 found.entry(*status).or_default().insert(row.at(1).to_string());
             }
         }
-        Ok(found.into_iter().map(|(status, values)| (status, (column.to_owned(), values))).collect())
+        Ok(found
+            .into_iter()
+            .map(|(status, values)| (status, (column.to_owned(), values)))
+            .collect())
     }
 
     /// Reports gateways of the newest orders that this process cannot query, because orders with a payment at such a
@@ -105,12 +125,19 @@ impl Check<'_> {
         let unqueried = &self.file.orders.unqueried_gateways;
         let supported: Vec<&str> = GatewayName::supported().map(GatewayName::as_str).collect();
 
-        for name in names.into_iter().filter(|name| !configured.contains(name) && !unqueried.contains(name)) {
+        for name in names
+            .into_iter()
+            .filter(|name| !configured.contains(name) && !unqueried.contains(name))
+        {
             let (problem, cure) = match supported.contains(&name.as_str()) {
-                true => {
-                    ("which is not configured here", "configure it as for `overdue run` (docs/payments.md)".to_owned())
-                }
-                false => ("which Overdue does not support", format!("correct it to one of {}", supported.join(", "))),
+                true => (
+                    "which is not configured here",
+                    "configure it as for `overdue run` (docs/payments.md)".to_owned(),
+                ),
+                false => (
+                    "which Overdue does not support",
+                    format!("correct it to one of {}", supported.join(", ")),
+                ),
             };
             let problem = format!("orders have payments at the gateway {name:?}, {problem}: they stay open");
             let advice =
@@ -126,9 +153,15 @@ impl Check<'_> {
         let line = self.file.time_zone_line;
 
         // Time zones differ by up to 26 hours, so a wrong zone cannot explain a greater age.
-        let ages = snapshot.rows.values().flatten().map(|row| snapshot.now - row.times.created_at);
+        let ages = snapshot
+            .rows
+            .values()
+            .flatten()
+            .map(|row| snapshot.now - row.times.created_at);
         let Some(age) = ages.filter(|age| age.abs() < Duration::hours(26)).min() else {
-            self.report.not_verified.push(Finding::new("`time_zone`", "there is no order of the last day", VERIFY));
+            self.report
+                .not_verified
+                .push(Finding::new("`time_zone`", "there is no order of the last day", VERIFY));
             return Ok(());
         };
         let zone = zone_for_lag(self.connection, columns, age, Duration::HOUR).await?;
@@ -141,16 +174,24 @@ impl Check<'_> {
                 Some(zone) => format!("`time_zone` is wrong: write that of the shop, probably \"{zone}\""),
                 None => "correct `created`, for example by `create_time - interval '8' hour`".to_owned(),
             };
-            self.report.fault(line, format!("the newest order was created {} in the future", hours(-age)), advice);
+            self.report.fault(
+                line,
+                format!("the newest order was created {} in the future", hours(-age)),
+                advice,
+            );
         } else if age > Duration::minutes(10) {
             let advice = match zone.filter(|_| age >= Duration::HOUR) {
                 Some(zone) => format!("if it was placed just now, set time_zone = \"{zone}\"; otherwise {VERIFY}"),
                 None => VERIFY.to_owned(),
             };
             let problem = format!("the newest order is {} old", hours(age));
-            self.report.not_verified.push(Finding::new("`time_zone`", problem, advice));
+            self.report
+                .not_verified
+                .push(Finding::new("`time_zone`", problem, advice));
         } else {
-            self.report.verified.push("`created` and `time_zone` fit an order of the last ten minutes".to_owned());
+            self.report
+                .verified
+                .push("`created` and `time_zone` fit an order of the last ten minutes".to_owned());
         }
 
         Ok(())

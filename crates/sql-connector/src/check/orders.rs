@@ -33,17 +33,33 @@ pub(super) struct ChosenOrders {
 impl Check<'_> {
     /// Chooses the orders that are closed on trial.
     pub(super) async fn choose_orders(&mut self, columns: Columns, ids: &[OrderId]) -> Result<ChosenOrders, SqlError> {
-        let candidates = if ids.is_empty() { self.waiting_ids(columns).await? } else { ids.to_vec() };
-        let snapshot = read(self.connection, Schema { file: self.file, columns }, &candidates).await?;
+        let candidates = if ids.is_empty() {
+            self.waiting_ids(columns).await?
+        } else {
+            ids.to_vec()
+        };
+        let snapshot = read(
+            self.connection,
+            Schema {
+                file: self.file,
+                columns,
+            },
+            &candidates,
+        )
+        .await?;
         let mut found = snapshot.orders();
         let (mut chosen, mut seen) = (Vec::new(), BTreeSet::new());
         for id in candidates {
             let loaded = found.remove(&id);
-            let Some(mut order) = self.closable(&id, loaded, !ids.is_empty()) else { continue };
+            let Some(mut order) = self.closable(&id, loaded, !ids.is_empty()) else {
+                continue;
+            };
             // Orders with a common trade have the same revision. They are closed in one trial, with their total amount.
             if seen.insert(order.revision.clone()) {
                 let group = Group::orders(&order.revision);
-                let amounts = group.iter().filter_map(|id| Some(snapshot.rows.get(id)?.as_ref().ok()?.amount.minor));
+                let amounts = group
+                    .iter()
+                    .filter_map(|id| Some(snapshot.rows.get(id)?.as_ref().ok()?.amount.minor));
                 order.amount.minor = amounts.sum();
                 chosen.push((id, order));
             }
@@ -67,10 +83,21 @@ impl Check<'_> {
 
     async fn waiting_ids(&mut self, columns: Columns) -> Result<Vec<OrderId>, SqlError> {
         let waiting = &self.file.orders.waiting;
-        match newest_ids(self.connection, Schema { file: self.file, columns }, &waiting.text, WAITING_MAX).await {
+        match newest_ids(
+            self.connection,
+            Schema {
+                file: self.file,
+                columns,
+            },
+            &waiting.text,
+            WAITING_MAX,
+        )
+        .await
+        {
             Err(error) if error.cause == Cause::Timeout => {
                 let problem = format!("the search for waiting orders takes too long: {error}");
-                self.report.fault(Some(waiting.line), problem, "name orders: overdue shop check FILE ID");
+                self.report
+                    .fault(Some(waiting.line), problem, "name orders: overdue shop check FILE ID");
                 Ok(Vec::new())
             }
             found => found,
@@ -82,14 +109,19 @@ impl Check<'_> {
     fn closable(&mut self, id: &OrderId, loaded: Option<OrderLookup>, is_named: bool) -> Option<TableOrder> {
         let (problem, advice) = match loaded {
             Some(OrderLookup::Order(order)) if order.status == OrderStatus::Pending => return Some(order),
-            Some(OrderLookup::Unusable(why) | OrderLookup::Blocked(why)) => {
-                (format!("order {id} cannot be closed: {why}"), "correct the file or the order")
-            }
+            Some(OrderLookup::Unusable(why) | OrderLookup::Blocked(why)) => (
+                format!("order {id} cannot be closed: {why}"),
+                "correct the file or the order",
+            ),
             // The check chose this order itself, and the order was paid or has ended since then.
             _ if !is_named => return None,
             Some(OrderLookup::Order(order)) => {
                 let is_paid = order.status == OrderStatus::Paid;
-                let met = if is_paid { "meets `paid`" } else { "meets neither `waiting` nor `paid`" };
+                let met = if is_paid {
+                    "meets `paid`"
+                } else {
+                    "meets neither `waiting` nor `paid`"
+                };
                 let advice = "name an order that is waiting for payment";
                 (format!("order {id} is not waiting for payment: it {met}"), advice)
             }

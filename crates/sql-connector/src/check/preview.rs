@@ -36,7 +36,9 @@ impl<'a> Preview<'a> {
 
     /// Returns the definition of a table whose rows can be identified by a key.
     fn keyed(&self, target: &TableUse) -> Option<&'a Table> {
-        self.catalog.get(&target.name).filter(|table| !table.primary_key().is_empty())
+        self.catalog
+            .get(&target.name)
+            .filter(|table| !table.primary_key().is_empty())
     }
 
     /// Returns the table of an `insert` that can return its new rows itself.
@@ -68,7 +70,9 @@ impl<'a> Preview<'a> {
     /// Returns a query for the rows of a plain `insert` whose keys the server has generated.
     fn select_generated(&self, dialect: &dyn Dialect, target: &TableUse, executed: &Executed) -> Option<Query> {
         let table = self.keyed(target)?;
-        let key = dialect.syntax().quoted(&table.columns.iter().find(|column| column.is_generated_id)?.name);
+        let key = dialect
+            .syntax()
+            .quoted(&table.columns.iter().find(|column| column.is_generated_id)?.name);
         let columns = select_list(dialect, table, &target.alias);
 
         let name = target.name.quoted(dialect.syntax());
@@ -86,7 +90,9 @@ impl<'a> Preview<'a> {
         query: Option<Query>,
         kind: RowChangeKind,
     ) -> Result<bool, SqlError> {
-        let (Some(query), Some(table)) = (query, self.keyed(target)) else { return Ok(false) };
+        let (Some(query), Some(table)) = (query, self.keyed(target)) else {
+            return Ok(false);
+        };
         let rows = query.rows(connection).await?;
 
         let is_found = !rows.is_empty();
@@ -109,7 +115,10 @@ impl Observer for Preview<'_> {
         query: &mut Query,
     ) -> Result<(), SqlError> {
         if let Some((target, table)) = self.returning_target(statement) {
-            query.text(&format!("returning {}", select_list(connection.dialect(), table, &target.alias)));
+            query.text(&format!(
+                "returning {}",
+                select_list(connection.dialect(), table, &target.alias)
+            ));
         }
         if !self.approved.insert(statement.text.clone()) {
             return Ok(());
@@ -118,13 +127,20 @@ impl Observer for Preview<'_> {
         let mut reads = connection.full_reads(query).await?;
         reads.retain(|read| statement.action().is_none() || table_of(read, statement).is_some());
         if !connection.dialect().locks_scanned_rows() {
-            self.full_reads.extend(reads.into_iter().map(|read| (read, statement.clone())));
+            self.full_reads
+                .extend(reads.into_iter().map(|read| (read, statement.clone())));
             return Ok(());
         }
         let Some(read) = reads.first() else { return Ok(()) };
 
-        let text = format!("the statement would read and lock all of {}, so it was not run", describe(read, statement));
-        Err(SqlError { cause: Cause::FullRead, ..SqlError::new(ErrorKind::Refused, text) })
+        let text = format!(
+            "the statement would read and lock all of {}, so it was not run",
+            describe(read, statement)
+        );
+        Err(SqlError {
+            cause: Cause::FullRead,
+            ..SqlError::new(ErrorKind::Refused, text)
+        })
     }
 
     async fn before(
@@ -153,7 +169,8 @@ impl Observer for Preview<'_> {
         self.found_rows(statement);
 
         if let Some((target, table)) = self.returning_target(statement) {
-            self.rows.add(&target.name, table, executed.returned, RowChangeKind::Added);
+            self.rows
+                .add(&target.name, table, executed.returned, RowChangeKind::Added);
             return Ok(());
         }
 
@@ -170,10 +187,15 @@ impl Observer for Preview<'_> {
             if statement.action() == Some(Action::Insert) {
                 let generated = self.select_generated(connection.dialect(), target, &executed);
                 if !self.read(connection, target, generated, RowChangeKind::Added).await? {
-                    self.rows.summarize(&target.name, RowChangeKind::Added, executed.matched.to_string());
+                    self.rows
+                        .summarize(&target.name, RowChangeKind::Added, executed.matched.to_string());
                 }
             } else {
-                self.rows.summarize(&target.name, RowChangeKind::Changed, "changed, but cannot be shown".to_owned());
+                self.rows.summarize(
+                    &target.name,
+                    RowChangeKind::Changed,
+                    "changed, but cannot be shown".to_owned(),
+                );
             }
         }
         Ok(())

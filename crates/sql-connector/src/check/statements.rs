@@ -14,8 +14,11 @@ impl Check<'_> {
         let (file, orders) = (self.file, &self.file.orders);
         // If the table of orders is wrong, all other statements would repeat that fault, so the examination ends here.
         // A missing right does not end it, so that all missing rights are collected.
-        let table_query =
-            Statement::parse(&format!("select 1 from {}", orders.table.text), orders.table.line, file.syntax);
+        let table_query = Statement::parse(
+            &format!("select 1 from {}", orders.table.text),
+            orders.table.line,
+            file.syntax,
+        );
         if let Ok(table_query) = table_query
             && self.prepare("table", &table_query).await?.is_none()
             && self.denial.is_none()
@@ -53,15 +56,24 @@ impl Check<'_> {
         if let Some(denial) = &self.denial {
             let account = self.connection.account().await?;
             let advice = format!("grant them: {}", self.missing.statements(self.connection).await?);
-            self.report.fault(None, format!("the user {} lacks rights: {denial}", account.user), advice);
+            self.report.fault(
+                None,
+                format!("the user {} lacks rights: {denial}", account.user),
+                advice,
+            );
         }
         Ok(())
     }
 
     /// Returns the parameter of a step without `rows`. A mistake in the ID is reported elsewhere.
     async fn sample_order(&mut self) -> Row {
-        let is_numeric = Columns::read(self.connection, self.file).await.is_ok_and(Columns::has_numeric_ids);
-        Row(vec![(ORDER_ID.to_owned(), if is_numeric { Value::Int(1) } else { Value::Null })])
+        let is_numeric = Columns::read(self.connection, self.file)
+            .await
+            .is_ok_and(Columns::has_numeric_ids);
+        Row(vec![(
+            ORDER_ID.to_owned(),
+            if is_numeric { Value::Int(1) } else { Value::Null },
+        )])
     }
 
     /// Returns parameters that have the types of a payment's.
@@ -74,7 +86,9 @@ impl Check<'_> {
             _ => Value::Null,
         };
 
-        Ok(Row(PAYMENT_PARAMETERS.map(|name| (name.to_owned(), sample(name))).to_vec()))
+        Ok(Row(PAYMENT_PARAMETERS
+            .map(|name| (name.to_owned(), sample(name)))
+            .to_vec()))
     }
 
     /// Examines the statements that close orders, or record payments with these parameters.
@@ -84,9 +98,14 @@ impl Check<'_> {
         order: &Row,
         parameters: &Row,
     ) -> Result<(), SqlError> {
-        self.prepare_with("set", &settlement.set.statement, Some(parameters)).await?;
+        self.prepare_with("set", &settlement.set.statement, Some(parameters))
+            .await?;
         for step in &settlement.steps {
-            if let Some(late) = step.changes.iter().find(|change| step.is_reordered && !change.must_match) {
+            if let Some(late) = step
+                .changes
+                .iter()
+                .find(|change| step.is_reordered && !change.must_match)
+            {
                 let problem = "`may_change` is written before `must_change`, but runs after it";
                 let advice = "move it below `must_change`; or, if it has to run first, into a separate step above";
                 self.report.note(Some(late.statement.line), problem, advice);
@@ -105,8 +124,11 @@ impl Check<'_> {
             for change in &step.changes {
                 let key = change.key();
                 self.prepare_with(key, &change.statement, samples.as_ref()).await?;
-                let is_missing =
-                    |name: &&str| samples.as_ref().is_some_and(|row| row.get(&name.to_lowercase()).is_none());
+                let is_missing = |name: &&str| {
+                    samples
+                        .as_ref()
+                        .is_some_and(|row| row.get(&name.to_lowercase()).is_none())
+                };
                 if let Some(name) = change.statement.parameters().find(is_missing) {
                     let problem = format!("`{key}` uses `:{name}`, but `rows` returns no column of that name");
                     let advice = format!("add it to `rows`: select … as {name}");
@@ -131,12 +153,24 @@ impl Check<'_> {
         samples: Option<&Row>,
     ) -> Result<Option<Row>, SqlError> {
         let mut values = samples.cloned().unwrap_or(Row(Vec::new()));
-        values.0.extend(statement.parameters().map(|name| (name.to_lowercase(), Value::Null)));
+        values
+            .0
+            .extend(statement.parameters().map(|name| (name.to_lowercase(), Value::Null)));
 
-        let query = statement.query(Parameters { orders: &[Value::Null], row: Some(&values) });
-        let error = match self.connection.describe(&query.map_err(SqlError::missing_parameter)?).await {
+        let query = statement.query(Parameters {
+            orders: &[Value::Null],
+            row: Some(&values),
+        });
+        let error = match self
+            .connection
+            .describe(&query.map_err(SqlError::missing_parameter)?)
+            .await
+        {
             Ok(columns) => {
-                return Ok(Some(Row(columns.into_iter().map(|column| (column.name, column.null)).collect())));
+                return Ok(Some(Row(columns
+                    .into_iter()
+                    .map(|column| (column.name, column.null))
+                    .collect())));
             }
             Err(error) => error,
         };
@@ -163,7 +197,8 @@ impl Check<'_> {
             }
             _ => "correct the statement",
         };
-        self.report.fault(Some(statement.line), format!("`{key}`: {error}"), advice);
+        self.report
+            .fault(Some(statement.line), format!("`{key}`: {error}"), advice);
         Ok(None)
     }
 
@@ -173,7 +208,8 @@ impl Check<'_> {
         let Some(columns) = columns else { return };
         for name in names.iter().filter(|name| columns.get(name).is_none()) {
             let advice = format!("add such a column: select … as {name}");
-            self.report.fault(Some(query.line), format!("the query returns no column {name}"), advice);
+            self.report
+                .fault(Some(query.line), format!("the query returns no column {name}"), advice);
         }
     }
 }

@@ -31,13 +31,21 @@ impl Check<'_> {
     ) -> Result<(), SqlError> {
         let file = self.file;
         let groups = [Group::orders(&order.revision)];
-        let close = Subject { columns, groups: &groups, settlement: &file.close, payment: None };
+        let close = Subject {
+            columns,
+            groups: &groups,
+            settlement: &file.close,
+            payment: None,
+        };
         self.preview(id, order, close).await?;
 
         if let PaymentRecord::Statements(settlement) = &file.payment
             && !self.report.trials.iter().any(|trial| trial.is_payment)
         {
-            let trade = Trade { gateway: "test".to_owned(), trade_no: "TEST".to_owned() };
+            let trade = Trade {
+                gateway: "test".to_owned(),
+                trade_no: "TEST".to_owned(),
+            };
             let payment = MissedPayment {
                 id: id.clone(),
                 trade: order.trades.first().cloned().unwrap_or(trade),
@@ -46,7 +54,16 @@ impl Check<'_> {
                 amount_minor: order.amount.minor,
             };
             let values = payment_parameters(&payment, self.connection, columns).await?;
-            self.preview(id, order, Subject { settlement, payment: Some(&values), ..close }).await?;
+            self.preview(
+                id,
+                order,
+                Subject {
+                    settlement,
+                    payment: Some(&values),
+                    ..close
+                },
+            )
+            .await?;
         }
         Ok(())
     }
@@ -57,15 +74,26 @@ impl Check<'_> {
         columns: Columns,
         orders: &[(OrderId, TableOrder)],
     ) -> Result<(), SqlError> {
-        let groups: Vec<_> =
-            orders.iter().take(TRANSACTION_ORDERS_MAX).map(|(_, order)| Group::orders(&order.revision)).collect();
+        let groups: Vec<_> = orders
+            .iter()
+            .take(TRANSACTION_ORDERS_MAX)
+            .map(|(_, order)| Group::orders(&order.revision))
+            .collect();
         if groups.len() < 2 {
             return Ok(());
         }
 
-        let subject = Subject { columns, groups: &groups, settlement: &self.file.close, payment: None };
+        let subject = Subject {
+            columns,
+            groups: &groups,
+            settlement: &self.file.close,
+            payment: None,
+        };
         match self.run_and_roll_back(subject).await? {
-            Ok(_) => self.report.verified.push("several orders close in one transaction".to_owned()),
+            Ok(_) => self
+                .report
+                .verified
+                .push("several orders close in one transaction".to_owned()),
             Err(error) if matches!(error.kind, ErrorKind::Slow | ErrorKind::Busy) => {
                 let finding = Finding::new("closing several orders together", error.to_string(), advice(&error));
                 self.report.not_verified.push(finding);
@@ -96,7 +124,8 @@ impl Check<'_> {
             Err(error) if error.cause == Cause::FullRead => self.report.fault(None, &error, advice(&error)),
             Err(error) => {
                 let action = if is_payment { "recorded as paid" } else { "closed" };
-                self.report.fault(None, format!("order {id} cannot be {action}: {error}"), advice(&error));
+                self.report
+                    .fault(None, format!("order {id} cannot be {action}: {error}"), advice(&error));
             }
         }
         Ok(())
@@ -104,7 +133,11 @@ impl Check<'_> {
 
     /// Runs a trial, with restarts after conflicts. The inner error is a finding; the outer one ends the check.
     async fn run_and_roll_back(&mut self, subject: Subject<'_>) -> Result<Result<Vec<RowChange>, SqlError>, SqlError> {
-        let mut locking = if subject.payment.is_some() { Locking::in_turn() } else { Locking::default() };
+        let mut locking = if subject.payment.is_some() {
+            Locking::in_turn()
+        } else {
+            Locking::default()
+        };
 
         loop {
             self.connection.begin().await?;
@@ -125,7 +158,12 @@ impl Check<'_> {
     }
 
     async fn attempt(&mut self, subject: Subject<'_>, locking: &Locking) -> Result<Vec<RowChange>, SqlError> {
-        let Subject { columns, groups, settlement, payment } = subject;
+        let Subject {
+            columns,
+            groups,
+            settlement,
+            payment,
+        } = subject;
         let (file, catalog) = (self.file, &self.catalog);
         let mut preview = Preview::new(catalog);
         let (plan, observer): (_, Option<&mut dyn Observer>) = match groups {
@@ -134,15 +172,29 @@ impl Check<'_> {
         };
 
         let held_rows = &HeldRows::default();
-        let job =
-            Job { schema: Schema { file, columns }, settlement, plan: &plan, catalog, payment, locking, held_rows };
+        let job = Job {
+            schema: Schema { file, columns },
+            settlement,
+            plan: &plan,
+            catalog,
+            payment,
+            locking,
+            held_rows,
+        };
         lock_orders(self.connection, file, &columns.padded_ids(&groups.concat())).await?;
         run(self.connection, job, groups, observer).await?;
         self.connection.run_deferred().await?;
 
-        let Preview { rows, coverage, full_reads, .. } = preview;
+        let Preview {
+            rows,
+            coverage,
+            full_reads,
+            ..
+        } = preview;
         self.coverage.merge(coverage);
-        full_reads.iter().for_each(|(read, statement)| self.note_full_read(read, statement));
+        full_reads
+            .iter()
+            .for_each(|(read, statement)| self.note_full_read(read, statement));
         rows.compare(self.connection, &self.catalog).await
     }
 

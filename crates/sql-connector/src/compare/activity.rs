@@ -20,8 +20,16 @@ pub(super) struct Activity<'a> {
 
 impl<'a> Activity<'a> {
     pub(super) fn new(scope: &'a Scope) -> Self {
-        let writes = scope.tables.values().map(|table| (table.name.clone(), table.writes)).collect();
-        Self { scope, touched_at: BTreeMap::new(), writes }
+        let writes = scope
+            .tables
+            .values()
+            .map(|table| (table.name.clone(), table.writes))
+            .collect();
+        Self {
+            scope,
+            touched_at: BTreeMap::new(),
+            writes,
+        }
     }
 
     pub(super) async fn update(
@@ -37,7 +45,11 @@ impl<'a> Activity<'a> {
             // A counter also moves for the trial and for changes before the start, so the rows must confirm it.
             let has_counted = self.writes.insert(table.name.clone(), table.writes) != Some(table.writes);
             let is_touched = self.scope.has_moved(&table)
-                || has_counted && !baseline.changes(connection, std::slice::from_ref(&table)).await?.is_empty();
+                || has_counted
+                    && !baseline
+                        .changes(connection, std::slice::from_ref(&table))
+                        .await?
+                        .is_empty();
             if is_touched {
                 self.touched_at.insert(table.name, Instant::now());
             }

@@ -51,7 +51,11 @@ struct Scan {
 impl Baseline {
     /// Copies the tables without transactions, and takes a snapshot of the others.
     pub(super) async fn open(connection: Connection, scope: &Scope) -> Result<Self, SqlError> {
-        let mut baseline = Self { connection, tables: HashMap::new(), unread: BTreeMap::new() };
+        let mut baseline = Self {
+            connection,
+            tables: HashMap::new(),
+            unread: BTreeMap::new(),
+        };
 
         for table in scope.tables.values().filter(|table| !table.has_snapshots) {
             let copied = baseline.copy(table).await;
@@ -68,10 +72,14 @@ impl Baseline {
 
         let mut copy = None;
         if table.rows <= ROWS_MAX as u64 {
-            copy = Some(scan.rows(&mut self.connection, &checksums.keys().copied().collect()).await?);
+            copy = Some(
+                scan.rows(&mut self.connection, &checksums.keys().copied().collect())
+                    .await?,
+            );
         }
 
-        self.tables.insert(table.name.clone(), KnownTable { scan, checksums, copy });
+        self.tables
+            .insert(table.name.clone(), KnownTable { scan, checksums, copy });
         Ok(())
     }
 
@@ -85,7 +93,10 @@ impl Baseline {
 
         for table in tables {
             let delta = self.delta(current, table).await;
-            if let Some(delta) = self.tolerate(&table.name, delta)?.filter(|delta| !delta.rows.is_empty()) {
+            if let Some(delta) = self
+                .tolerate(&table.name, delta)?
+                .filter(|delta| !delta.rows.is_empty())
+            {
                 changes.insert(table.name.clone(), delta);
             }
             self.connection.release_tables().await?;
@@ -95,15 +106,29 @@ impl Baseline {
 
     async fn delta(&mut self, current: &mut Connection, table: &TableStatus) -> Result<TableDelta, SqlError> {
         let new = self.current_checksums(current, table).await?;
-        let KnownTable { scan, checksums: old, copy } = &self.tables[&table.name];
-        let buckets: BTreeSet<i64> =
-            old.keys().chain(new.keys()).copied().filter(|bucket| old.get(bucket) != new.get(bucket)).collect();
+        let KnownTable {
+            scan,
+            checksums: old,
+            copy,
+        } = &self.tables[&table.name];
+        let buckets: BTreeSet<i64> = old
+            .keys()
+            .chain(new.keys())
+            .copied()
+            .filter(|bucket| old.get(bucket) != new.get(bucket))
+            .collect();
 
         let reading_old = async {
             match copy {
-                Some(rows) => Ok(rows.iter().filter(|(bucket, _)| buckets.contains(bucket)).cloned().collect()),
+                Some(rows) => Ok(rows
+                    .iter()
+                    .filter(|(bucket, _)| buckets.contains(bucket))
+                    .cloned()
+                    .collect()),
                 None if table.has_snapshots || buckets.is_empty() => scan.rows(&mut self.connection, &buckets).await,
-                None => Err(unreadable("it has changed, but has no transactions and is too large to copy")),
+                None => Err(unreadable(
+                    "it has changed, but has no transactions and is too large to copy",
+                )),
             }
         };
         let (before, after) = tokio::join!(reading_old, scan.rows(current, &buckets));
@@ -133,7 +158,14 @@ impl Baseline {
         let scan = Scan::new(current, table).await?;
         let (old, new) = tokio::join!(scan.checksums(&mut self.connection), scan.checksums(current));
 
-        self.tables.insert(table.name.clone(), KnownTable { scan, checksums: old?, copy: None });
+        self.tables.insert(
+            table.name.clone(),
+            KnownTable {
+                scan,
+                checksums: old?,
+                copy: None,
+            },
+        );
         new
     }
 
@@ -163,21 +195,36 @@ impl Baseline {
 impl Scan {
     async fn new(connection: &mut Connection, table: &TableStatus) -> Result<Self, SqlError> {
         let definition = connection.table(&table.name).await?;
-        let identity: Vec<_> =
-            identity_columns(&definition).into_iter().map(|column| &definition.columns[column]).collect();
+        let identity: Vec<_> = identity_columns(&definition)
+            .into_iter()
+            .map(|column| &definition.columns[column])
+            .collect();
 
         let buckets = (table.rows / BUCKET_ROWS).clamp(BUCKETS_MIN, BUCKETS_MAX);
         let bucket = format!("{} % {buckets}", connection.dialect().hash(&identity));
-        Ok(Self { table: table.name.quoted(connection.dialect().syntax()), definition, bucket })
+        Ok(Self {
+            table: table.name.quoted(connection.dialect().syntax()),
+            definition,
+            bucket,
+        })
     }
 
     async fn checksums(&self, connection: &mut Connection) -> Result<Checksums, SqlError> {
-        let Self { table, definition, bucket } = self;
-        let hash = connection.dialect().hash(&definition.columns.iter().collect::<Vec<_>>());
+        let Self {
+            table,
+            definition,
+            bucket,
+        } = self;
+        let hash = connection
+            .dialect()
+            .hash(&definition.columns.iter().collect::<Vec<_>>());
 
         let sql = format!("select {bucket} as b, count(*) as n, sum({hash}) as h from {table} group by 1");
         let rows = Query::new(&sql).rows(connection).await?;
-        Ok(rows.into_iter().map(|row| (row.at(0).integer().unwrap_or_default(), row)).collect())
+        Ok(rows
+            .into_iter()
+            .map(|row| (row.at(0).integer().unwrap_or_default(), row))
+            .collect())
     }
 
     /// Returns the rows of these buckets, each with its bucket.
@@ -186,10 +233,17 @@ impl Scan {
             return Ok(Vec::new());
         }
 
-        let Self { table, definition, bucket } = self;
+        let Self {
+            table,
+            definition,
+            bucket,
+        } = self;
         let dialect = connection.dialect();
-        let columns: Vec<_> =
-            definition.columns.iter().map(|column| format!("{} as v", dialect.readable("t", column))).collect();
+        let columns: Vec<_> = definition
+            .columns
+            .iter()
+            .map(|column| format!("{} as v", dialect.readable("t", column)))
+            .collect();
         let list: Vec<_> = buckets.iter().map(i64::to_string).collect();
         let (columns, list, limit) = (columns.join(", "), list.join(", "), ROWS_MAX + 1);
 
@@ -202,7 +256,12 @@ impl Scan {
         let text = |(_, value): &(String, Value)| (*value != Value::Null).then(|| value.to_string());
         Ok(rows
             .iter()
-            .map(|row| (row.at(0).integer().unwrap_or_default(), row.0[1..].iter().map(text).collect()))
+            .map(|row| {
+                (
+                    row.at(0).integer().unwrap_or_default(),
+                    row.0[1..].iter().map(text).collect(),
+                )
+            })
             .collect())
     }
 }

@@ -37,14 +37,18 @@ impl Observation {
         let mut evidence = self.judge(file, &pairs);
         let agreed = matcher.diff.both.len();
         if agreed > 0 {
-            evidence.verified.push(format!("file and shop make the changes listed for both (rows: {agreed})"));
+            evidence.verified.push(format!(
+                "file and shop make the changes listed for both (rows: {agreed})"
+            ));
         }
 
         if !evidence.failed.is_empty() {
             comparison.result = Agreement::Different;
         } else if evidence.not_verified.is_empty() && agreed > 0 {
             comparison.result = Agreement::Same;
-            evidence.verified.push(format!("nothing else differs in {} tables", self.scope.tables.len()));
+            evidence
+                .verified
+                .push(format!("nothing else differs in {} tables", self.scope.tables.len()));
         }
 
         evidence.not_verified.extend(self.limits(file, &matcher.random_columns));
@@ -65,7 +69,9 @@ impl Observation {
 
         for (name, reason) in &self.unread {
             let advice = format!("{repeat}, or add the table to `ignore` under [compare]");
-            evidence.not_verified.push(Finding::new(format!("table {name}"), reason, advice));
+            evidence
+                .not_verified
+                .push(Finding::new(format!("table {name}"), reason, advice));
         }
 
         if self.have_other_orders_changed(file, differences) {
@@ -82,7 +88,9 @@ impl Observation {
 
             if self.ending.busy_tables.contains(name) {
                 let advice = format!("{repeat}; if it has nothing to do with orders, {}", declare(name));
-                evidence.not_verified.push(Finding::new(object, "was also changed while the orders waited", advice));
+                evidence
+                    .not_verified
+                    .push(Finding::new(object, "was also changed while the orders waited", advice));
                 continue;
             }
 
@@ -90,16 +98,26 @@ impl Observation {
             if self.prediction.unsearched.contains(name) {
                 advice += "; if a trigger makes it, grant this user TRIGGER so that the comparison can see that";
             }
-            evidence.failed.push(Finding::new(object, "file and shop change it differently", advice));
+            evidence
+                .failed
+                .push(Finding::new(object, "file and shop change it differently", advice));
         }
         evidence
     }
 
     fn have_other_orders_changed(&self, file: &ShopFile, differences: &[Pair<'_>]) -> bool {
-        let Some(orders) = file.orders_table().and_then(|name| self.scope.find(name)) else { return false };
-        let predicted = self.prediction.changes.get(&orders.name).map_or(&[][..], |delta| &delta.rows);
+        let Some(orders) = file.orders_table().and_then(|name| self.scope.find(name)) else {
+            return false;
+        };
+        let predicted = self
+            .prediction
+            .changes
+            .get(&orders.name)
+            .map_or(&[][..], |delta| &delta.rows);
 
-        let unpaired = differences.iter().filter(|pair| *pair.name == orders.name && pair.by_file.is_none());
+        let unpaired = differences
+            .iter()
+            .filter(|pair| *pair.name == orders.name && pair.by_file.is_none());
         let mut by_shop = unpaired.filter_map(|pair| pair.by_shop);
 
         self.unread.contains_key(&orders.name)
@@ -113,7 +131,11 @@ impl Observation {
 
         for column in random_columns {
             let advice = format!("compare a value of the shop with that of {check}");
-            limits.push(Finding::new(column, "both write a generated value, such as a serial number", advice));
+            limits.push(Finding::new(
+                column,
+                "both write a generated value, such as a serial number",
+                advice,
+            ));
         }
         if !file.ignored.is_empty() {
             let advice = "remove them from `ignore` to compare them";
@@ -123,11 +145,19 @@ impl Observation {
             let side = if delay.is_negative() { "before" } else { "after" };
             let distance = time::Duration::seconds(delay.whole_seconds().abs());
             let problem = format!("the shop closed {distance} {side} the file's deadline");
-            limits.push(Finding::new("`minutes`", problem, "compare it with real orders: overdue watch start"));
+            limits.push(Finding::new(
+                "`minutes`",
+                problem,
+                "compare it with real orders: overdue watch start",
+            ));
         }
 
         let advice = "repeat with coupons, points, promotions and quantities above 1; send `order.closed` to the shop";
-        limits.push(Finding::new("other kinds of orders, caches and messages", "were not compared", advice));
+        limits.push(Finding::new(
+            "other kinds of orders, caches and messages",
+            "were not compared",
+            advice,
+        ));
         limits.push(Finding::new("amounts and trade numbers", "were not compared", check));
         limits
     }

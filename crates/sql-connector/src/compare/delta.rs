@@ -39,11 +39,17 @@ impl TableDelta {
         for row in after {
             let before = old.get_mut(&key(&row)).and_then(Vec::pop);
             if before.as_ref() != Some(&row) {
-                rows.push(RowDelta { before, after: Some(row) });
+                rows.push(RowDelta {
+                    before,
+                    after: Some(row),
+                });
             }
         }
 
-        rows.extend(old.into_values().flatten().map(|row| RowDelta { before: Some(row), after: None }));
+        rows.extend(old.into_values().flatten().map(|row| RowDelta {
+            before: Some(row),
+            after: None,
+        }));
         Self { definition, rows }
     }
 }
@@ -85,8 +91,12 @@ impl RowDelta {
             after: self.new_value(column).map(str::to_owned),
         };
 
-        let key = identity_columns(table).into_iter().filter(|_| !table.primary_key().is_empty());
-        let key: Vec<_> = key.filter_map(|column| self.old_value(column).or(self.new_value(column))).collect();
+        let key = identity_columns(table)
+            .into_iter()
+            .filter(|_| !table.primary_key().is_empty());
+        let key: Vec<_> = key
+            .filter_map(|column| self.old_value(column).or(self.new_value(column)))
+            .collect();
 
         (!columns.is_empty()).then(|| RowChange {
             table: name.to_string(),

@@ -32,24 +32,37 @@ pub(super) fn hint(
         value => literal(value),
     };
 
-    let key = identity_columns(table).into_iter().filter(|&column| row.old_value(column).is_some());
-    let key: Vec<_> =
-        key.map(|column| format!("{} = {}", column_name(column), literal(row.old_value(column)))).collect();
+    let key = identity_columns(table)
+        .into_iter()
+        .filter(|&column| row.old_value(column).is_some());
+    let key: Vec<_> = key
+        .map(|column| format!("{} = {}", column_name(column), literal(row.old_value(column))))
+        .collect();
     let key = key.join(" and ");
 
     Some(match row.kind() {
         RowChangeKind::Deleted => format!("delete from {name} where {key}"),
         RowChangeKind::Added => {
-            let given = columns.iter().copied().filter(|&column| !table.columns[column].is_generated_id);
+            let given = columns
+                .iter()
+                .copied()
+                .filter(|&column| !table.columns[column].is_generated_id);
             let (names, values): (Vec<_>, Vec<_>) = given.map(|column| (column_name(column), value(column))).unzip();
-            format!("insert into {name} ({}) values ({})", names.join(", "), values.join(", "))
+            format!(
+                "insert into {name} ({}) values ({})",
+                names.join(", "),
+                values.join(", ")
+            )
         }
         RowChangeKind::Changed => {
             let assignment = |&column: &usize| match increment(table, row, column, period) {
                 Some(increment) => format!("{0} = {0} {increment}", column_name(column)),
                 None => format!("{} = {}", column_name(column), value(column)),
             };
-            format!("update {name} set {} where {key}", columns.iter().map(assignment).collect::<Vec<_>>().join(", "))
+            format!(
+                "update {name} set {} where {key}",
+                columns.iter().map(assignment).collect::<Vec<_>>().join(", ")
+            )
         }
     })
 }
@@ -57,14 +70,22 @@ pub(super) fn hint(
 /// Returns the change of a quantity, such as `+ 2`.
 fn increment(table: &Table, row: &RowDelta, column: usize, period: Period) -> Option<String> {
     let (old, new) = (row.old_value(column)?, row.new_value(column)?);
-    let is_code = table.columns[column].name.to_lowercase().split('_').any(|word| CODE_WORDS.contains(&word));
+    let is_code = table.columns[column]
+        .name
+        .to_lowercase()
+        .split('_')
+        .any(|word| CODE_WORDS.contains(&word));
     if is_code || period.is_recent_time(new) {
         return None;
     }
 
     let difference = new.parse::<f64>().ok()? - old.parse::<f64>().ok()?;
     let decimals = new.split_once('.').map_or(0, |(_, fraction)| fraction.len());
-    Some(format!("{} {:.decimals$}", if difference < 0.0 { '-' } else { '+' }, difference.abs()))
+    Some(format!(
+        "{} {:.decimals$}",
+        if difference < 0.0 { '-' } else { '+' },
+        difference.abs()
+    ))
 }
 
 fn current_time_like(time: &str, dialect: &dyn Dialect) -> String {

@@ -23,7 +23,10 @@ pub(super) struct Pair<'a> {
 pub(super) fn pairs<'a>(by_file: &'a Changes, by_shop: &'a Changes, period: Period) -> Vec<Pair<'a>> {
     let mut pairs = Vec::new();
 
-    for (name, delta) in by_file.iter().chain(by_shop.iter().filter(|(name, _)| !by_file.contains_key(name))) {
+    for (name, delta) in by_file
+        .iter()
+        .chain(by_shop.iter().filter(|(name, _)| !by_file.contains_key(name)))
+    {
         let table = &delta.definition;
         let rows = |changes: &'a Changes| changes.get(name).map_or(&[][..], |delta| &delta.rows);
         let (file_rows, shop_rows) = (rows(by_file), rows(by_shop));
@@ -46,8 +49,18 @@ pub(super) fn pairs<'a>(by_file: &'a Changes, by_shop: &'a Changes, period: Peri
             }
         }
 
-        let pair = |by_file, by_shop| Pair { name, table, by_file, by_shop };
-        pairs.extend(file_rows.iter().zip(partners).map(|(file, shop)| pair(Some(file), shop)));
+        let pair = |by_file, by_shop| Pair {
+            name,
+            table,
+            by_file,
+            by_shop,
+        };
+        pairs.extend(
+            file_rows
+                .iter()
+                .zip(partners)
+                .map(|(file, shop)| pair(Some(file), shop)),
+        );
         pairs.extend(unpaired.into_iter().flatten().map(|shop| pair(None, Some(shop))));
     }
     pairs
@@ -56,7 +69,9 @@ pub(super) fn pairs<'a>(by_file: &'a Changes, by_shop: &'a Changes, period: Peri
 /// Returns the number of columns in which two rows differ.
 fn distance(table: &Table, file: &RowDelta, shop: &RowDelta, period: Period) -> usize {
     let columns = (0..table.columns.len()).filter(|&column| !table.columns[column].is_generated_id);
-    columns.filter(|&column| !period.is_equivalent(file.new_value(column), shop.new_value(column))).count()
+    columns
+        .filter(|&column| !period.is_equivalent(file.new_value(column), shop.new_value(column)))
+        .count()
 }
 
 /// Builder of a diff.
@@ -77,7 +92,10 @@ impl<'a> Matcher<'a> {
     pub(super) fn new(pairs: &[Pair<'a>], period: Period, dialect: &'a dyn Dialect, ignored: &'a [String]) -> Self {
         let generated = |pair: &Pair<'a>| {
             let column = pair.table.columns.iter().position(|column| column.is_generated_id)?;
-            Some((pair.name, pair.by_file?.new_value(column).zip(pair.by_shop?.new_value(column))?))
+            Some((
+                pair.name,
+                pair.by_file?.new_value(column).zip(pair.by_shop?.new_value(column))?,
+            ))
         };
         let old_rows = pairs.iter().filter_map(|pair| pair.by_shop?.before.as_ref());
 
@@ -118,10 +136,17 @@ impl<'a> Matcher<'a> {
         self.diff.both.extend(report(pair.by_shop, &same));
         self.diff.only_shop.extend(report(pair.by_shop, &different));
         self.diff.only_file.extend(report(pair.by_file, &different));
-        self.diff.ignored.extend([pair.by_shop, pair.by_file].into_iter().filter_map(|row| report(row, &declared)));
+        self.diff.ignored.extend(
+            [pair.by_shop, pair.by_file]
+                .into_iter()
+                .filter_map(|row| report(row, &declared)),
+        );
 
         // If both sides insert the row, no statement is missing.
-        if let Some(row) = pair.by_shop.filter(|row| pair.by_file.is_none() || row.kind() == RowChangeKind::Changed) {
+        if let Some(row) = pair
+            .by_shop
+            .filter(|row| pair.by_file.is_none() || row.kind() == RowChangeKind::Changed)
+        {
             self.diff.hints.extend(hint(
                 pair.name,
                 pair.table,
@@ -144,16 +169,24 @@ impl<'a> Matcher<'a> {
         let definition = &pair.table.columns[column];
         let is_added = pair.by_shop.is_some_and(|row| row.kind() == RowChangeKind::Added);
         let is_known_uuid = definition.key_type == Some(KeyType::Uuid)
-            && [file, shop].into_iter().flatten().any(|value| self.known_values.contains(value));
+            && [file, shop]
+                .into_iter()
+                .flatten()
+                .any(|value| self.known_values.contains(value));
         let is_new_id = definition.is_generated_id && is_added && !is_known_uuid;
         let refers_to_new_row = definition.name.to_lowercase().ends_with("id")
-            && self.generated_ids.iter().any(|(table, ids)| *table != pair.name && Some(*ids) == file.zip(shop));
+            && self
+                .generated_ids
+                .iter()
+                .any(|(table, ids)| *table != pair.name && Some(*ids) == file.zip(shop));
 
         is_new_id || refers_to_new_row || self.period.is_equivalent(file, shop)
     }
 
     fn is_random(&self, pair: &Pair<'_>, column: usize) -> bool {
-        let (Some(file), Some(shop)) = (pair.by_file, pair.by_shop) else { return false };
+        let (Some(file), Some(shop)) = (pair.by_file, pair.by_shop) else {
+            return false;
+        };
         let is_new_token = |value: &str| self.period.is_token(value) && !self.known_values.contains(value);
 
         shop.kind() == RowChangeKind::Added

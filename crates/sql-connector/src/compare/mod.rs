@@ -74,14 +74,30 @@ async fn observe(
 
     let mut baseline = Baseline::open(database.pool.driver().connect().await?, &scope).await?;
     let prediction = prediction::predict(connection, &mut baseline, &scope, schema, &catalog, &groups).await?;
-    let ending =
-        wait::until_ended(connection, &mut baseline, &scope, schema, CompareRequest { ids: &ids, ..request }).await?;
+    let ending = wait::until_ended(
+        connection,
+        &mut baseline,
+        &scope,
+        schema,
+        CompareRequest { ids: &ids, ..request },
+    )
+    .await?;
 
     connection.begin_snapshot().await?;
-    let period = Period { start, end: now(connection).await? };
+    let period = Period {
+        start,
+        end: now(connection).await?,
+    };
     let tables = scope.changed_since(connection, start, &prediction.changes).await?;
     let by_shop = baseline.changes(connection, &tables).await?;
 
     let unread = baseline.close().await;
-    Ok(Observation { scope, period, prediction, ending, by_shop, unread })
+    Ok(Observation {
+        scope,
+        period,
+        prediction,
+        ending,
+        by_shop,
+        unread,
+    })
 }

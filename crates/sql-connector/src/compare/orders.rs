@@ -31,7 +31,10 @@ pub(super) async fn choose(
 
     let snapshot = read(connection, schema, &ids).await?;
     let found = snapshot.orders();
-    let mut orders = ids.iter().map(|id| waiting(id, found.get(id))).collect::<Result<Vec<_>, _>>()?;
+    let mut orders = ids
+        .iter()
+        .map(|id| waiting(id, found.get(id)))
+        .collect::<Result<Vec<_>, _>>()?;
     orders.sort_by_key(|order| order.times.created_at);
 
     if named.is_empty() {
@@ -57,12 +60,18 @@ pub(super) async fn choose(
 pub(super) fn waiting<'a>(id: &OrderId, lookup: Option<&'a OrderLookup>) -> Result<&'a TableOrder, Stop> {
     match lookup {
         Some(OrderLookup::Order(order)) if order.status == OrderStatus::Pending => Ok(order),
-        Some(OrderLookup::Order(_)) => {
-            Err(Stop::not_verified(format!("order {id} does not meet `waiting`"), PLACE_ORDER))
-        }
-        Some(OrderLookup::Unusable(reason) | OrderLookup::Blocked(reason)) => {
-            Err(Stop::Failed(vec![Finding::new(format!("order {id}"), reason, "correct the file or the order")]))
-        }
-        None => Err(Stop::not_verified(format!("there is no order {id}"), "name a value of the column `id`")),
+        Some(OrderLookup::Order(_)) => Err(Stop::not_verified(
+            format!("order {id} does not meet `waiting`"),
+            PLACE_ORDER,
+        )),
+        Some(OrderLookup::Unusable(reason) | OrderLookup::Blocked(reason)) => Err(Stop::Failed(vec![Finding::new(
+            format!("order {id}"),
+            reason,
+            "correct the file or the order",
+        )])),
+        None => Err(Stop::not_verified(
+            format!("there is no order {id}"),
+            "name a value of the column `id`",
+        )),
     }
 }

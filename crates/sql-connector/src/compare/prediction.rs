@@ -41,7 +41,11 @@ pub(super) async fn predict(
     connection.begin_snapshot().await?;
     let trial = async {
         let coverage = close(connection, schema, catalog, groups).await?;
-        Ok(Prediction { changes: baseline.changes(connection, &tables).await?, coverage, unsearched })
+        Ok(Prediction {
+            changes: baseline.changes(connection, &tables).await?,
+            coverage,
+            unsearched,
+        })
     };
     let prediction = trial.await;
 
@@ -60,7 +64,9 @@ async fn close(
     groups: &[Vec<OrderId>],
 ) -> Result<Coverage, Stop> {
     let ids = groups.concat();
-    lock_orders(connection, schema.file, &schema.columns.padded_ids(&ids)).await.map_err(stop)?;
+    lock_orders(connection, schema.file, &schema.columns.padded_ids(&ids))
+        .await
+        .map_err(stop)?;
 
     let orders = read(connection, schema, &ids).await?.orders();
     for id in &ids {
@@ -69,7 +75,15 @@ async fn close(
 
     let settlement = &schema.file.close;
     let (plan, locking, held_rows) = (&Plan::sequential(settlement), &Locking::in_turn(), &HeldRows::default());
-    let job = Job { schema, settlement, plan, catalog, payment: None, locking, held_rows };
+    let job = Job {
+        schema,
+        settlement,
+        plan,
+        catalog,
+        payment: None,
+        locking,
+        held_rows,
+    };
 
     let mut preview = Preview::new(catalog);
     for group in groups.chunks(1) {
@@ -83,28 +97,51 @@ async fn close(
 fn stop(error: SqlError) -> Stop {
     match error.kind {
         ErrorKind::Unreachable => Stop::Error(error),
-        ErrorKind::Slow | ErrorKind::Busy => {
-            Stop::not_verified(format!("another transaction interfered: {error}"), "run the comparison again")
-        }
-        _ => Stop::Failed(vec![Finding::new("the file cannot close the orders", &error.text, advice(&error))]),
+        ErrorKind::Slow | ErrorKind::Busy => Stop::not_verified(
+            format!("another transaction interfered: {error}"),
+            "run the comparison again",
+        ),
+        _ => Stop::Failed(vec![Finding::new(
+            "the file cannot close the orders",
+            &error.text,
+            advice(&error),
+        )]),
     }
 }
 
 /// Returns the tables in which the close may show, and the ones that are skipped because of their size.
 fn tables_to_search(scope: &Scope, file: &ShopFile, catalog: &Catalog) -> (Vec<TableStatus>, Vec<TableName>) {
-    let changes = file.close.steps.iter().flat_map(|step| &step.changes).chain([&file.close.set]);
+    let changes = file
+        .close
+        .steps
+        .iter()
+        .flat_map(|step| &step.changes)
+        .chain([&file.close.set]);
     let statements: Vec<_> = changes.map(|change| &change.statement).collect();
-    let targets = statements.iter().flat_map(|statement| statement.possibly_changed_tables(catalog));
+    let targets = statements
+        .iter()
+        .flat_map(|statement| statement.possibly_changed_tables(catalog));
     let targets: BTreeSet<_> = targets.filter_map(|name| Some(&scope.find(&name)?.name)).collect();
 
     // A deletion may cascade to tables that the file does not mention.
-    let deletes =
-        statements.iter().any(|statement| !matches!(statement.action(), Some(Action::Update | Action::Insert)));
+    let deletes = statements
+        .iter()
+        .any(|statement| !matches!(statement.action(), Some(Action::Update | Action::Insert)));
     let mut budget = match &Plan::batched(&file.close, catalog).stages[..] {
         _ if deletes => u64::MAX,
-        [Stage::PerOrder { reason: Reason::HiddenTriggers(_), .. }] => SPECULATIVE_ROWS_MAX,
+        [
+            Stage::PerOrder {
+                reason: Reason::HiddenTriggers(_),
+                ..
+            },
+        ] => SPECULATIVE_ROWS_MAX,
         [Stage::PerOrder { reason, .. }] if !matches!(reason, Reason::Form | Reason::Conflict(..)) => u64::MAX,
-        _ => return (targets.into_iter().map(|name| scope.tables[name].clone()).collect(), Vec::new()),
+        _ => {
+            return (
+                targets.into_iter().map(|name| scope.tables[name].clone()).collect(),
+                Vec::new(),
+            );
+        }
     };
 
     let mut by_size: Vec<_> = scope.tables.values().filter(|table| table.has_snapshots).collect();

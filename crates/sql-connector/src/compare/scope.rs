@@ -21,19 +21,35 @@ impl Scope {
     /// Lists the tables. Fails unless the user can read all, because the server hides the others.
     pub(super) async fn read(connection: &mut Connection, file: &ShopFile) -> Result<Self, Stop> {
         let home = connection.account().await?.database;
-        let targets = file.changes().flat_map(|change| change.statement.possibly_changed_tables(&Catalog::new()));
-        let databases: BTreeSet<_> =
-            targets.map(|name| name.database.filter(|database| *database != home)).chain([None]).collect();
+        let targets = file
+            .changes()
+            .flat_map(|change| change.statement.possibly_changed_tables(&Catalog::new()));
+        let databases: BTreeSet<_> = targets
+            .map(|name| name.database.filter(|database| *database != home))
+            .chain([None])
+            .collect();
 
         for database in &databases {
             if let Some(grant) = connection.missing_read_grant(database.as_deref()).await? {
-                return Err(Stop::not_verified("the shop may change tables that this user cannot read", grant));
+                return Err(Stop::not_verified(
+                    "the shop may change tables that this user cannot read",
+                    grant,
+                ));
             }
         }
 
         let qualifiers = databases.into_iter().flatten().collect();
-        let mut scope = Self { tables: BTreeMap::new(), qualifiers, ignored: file.ignored.clone() };
-        scope.tables = scope.current(connection).await?.into_iter().map(|table| (table.name.clone(), table)).collect();
+        let mut scope = Self {
+            tables: BTreeMap::new(),
+            qualifiers,
+            ignored: file.ignored.clone(),
+        };
+        scope.tables = scope
+            .current(connection)
+            .await?
+            .into_iter()
+            .map(|table| (table.name.clone(), table))
+            .collect();
         Ok(scope)
     }
 
@@ -56,7 +72,10 @@ impl Scope {
         let is_changed = |table: &TableStatus| self.has_moved(table) || table.changed_at > Some(start.unix_timestamp());
 
         // The orders have ended, so statistics that show no such change are stale, as behind some proxies.
-        if tables.iter().any(|table| is_changed(table) && predicted.contains_key(&table.name)) {
+        if tables
+            .iter()
+            .any(|table| is_changed(table) && predicted.contains_key(&table.name))
+        {
             tables
                 .retain(|table| is_changed(table) || table.changed_at.is_none() || predicted.contains_key(&table.name));
         }
@@ -65,7 +84,9 @@ impl Scope {
 
     /// Returns true if the time of the last change has moved since the start.
     pub(super) fn has_moved(&self, table: &TableStatus) -> bool {
-        self.tables.get(&table.name).is_none_or(|before| before.changed_at != table.changed_at)
+        self.tables
+            .get(&table.name)
+            .is_none_or(|before| before.changed_at != table.changed_at)
     }
 
     /// Reads the status of the tables again.
@@ -78,5 +99,7 @@ impl Scope {
 
 /// Returns true if the list has this `table` or `table.column`, in any case and with or without quotes.
 pub(super) fn is_ignored(ignored: &[String], name: &str) -> bool {
-    ignored.iter().any(|entry| entry.trim().replace(['`', '"'], "").eq_ignore_ascii_case(name))
+    ignored
+        .iter()
+        .any(|entry| entry.trim().replace(['`', '"'], "").eq_ignore_ascii_case(name))
 }

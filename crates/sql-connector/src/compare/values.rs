@@ -23,7 +23,9 @@ impl Period {
     /// Returns true for equal values, equal JSON, and times that differ only because the shop closed later. A time in
     /// another zone or unit is a difference.
     pub(super) fn is_equivalent(self, by_file: Option<&str>, by_shop: Option<&str>) -> bool {
-        let (Some(file), Some(shop)) = (by_file, by_shop) else { return by_file == by_shop };
+        let (Some(file), Some(shop)) = (by_file, by_shop) else {
+            return by_file == by_shop;
+        };
         if file == shop {
             return true;
         }
@@ -37,7 +39,8 @@ impl Period {
 
     /// Returns true if a value is a time of about the present, in any zone.
     pub(super) fn is_recent_time(self, value: &str) -> bool {
-        self.time(value).is_some_and(|time| (time - self.end).abs() < Duration::hours(15))
+        self.time(value)
+            .is_some_and(|time| (time - self.end).abs() < Duration::hours(15))
     }
 
     /// Reads Unix seconds or milliseconds, or a local time as if it were in UTC.
@@ -53,7 +56,9 @@ impl Period {
 
     /// Returns true if a value looks generated, like a UUID or serial number.
     pub(super) fn is_token(self, value: &str) -> bool {
-        let is_word = value.chars().all(|character| character.is_ascii_alphanumeric() || "-_".contains(character));
+        let is_word = value
+            .chars()
+            .all(|character| character.is_ascii_alphanumeric() || "-_".contains(character));
         let digits = value.chars().filter(char::is_ascii_digit).count();
 
         is_word && value.len() >= TOKEN_LENGTH_MIN && digits >= 3 && self.time(value).is_none()
@@ -61,7 +66,9 @@ impl Period {
 }
 
 fn json(text: &str) -> Option<serde_json::Value> {
-    text.starts_with(['{', '[']).then(|| serde_json::from_str(text).ok()).flatten()
+    text.starts_with(['{', '['])
+        .then(|| serde_json::from_str(text).ok())
+        .flatten()
 }
 
 #[cfg(test)]
@@ -70,7 +77,11 @@ mod tests {
 
     fn is_equivalent(by_file: &str, by_shop: &str) -> bool {
         let start = OffsetDateTime::from_unix_timestamp(1_800_000_000).unwrap();
-        Period { start, end: start + Duration::MINUTE }.is_equivalent(Some(by_file), Some(by_shop))
+        Period {
+            start,
+            end: start + Duration::MINUTE,
+        }
+        .is_equivalent(Some(by_file), Some(by_shop))
     }
 
     #[test]

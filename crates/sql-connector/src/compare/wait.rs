@@ -33,7 +33,10 @@ pub(super) async fn until_ended(
     request: CompareRequest<'_>,
 ) -> Result<Ending, Stop> {
     let started = Instant::now();
-    let mut ending = Ending { busy_tables: BTreeSet::new(), delay: None };
+    let mut ending = Ending {
+        busy_tables: BTreeSet::new(),
+        delay: None,
+    };
     let mut activity = Activity::new(scope);
 
     loop {
@@ -41,7 +44,10 @@ pub(super) async fn until_ended(
         let snapshot = read(connection, schema, request.ids).await?;
         let remaining = still_waiting(&snapshot, request.ids)?;
         if remaining.len() == request.ids.len() {
-            let early = activity.touched_at.iter().filter(|(_, at)| read_at - **at >= request.grace);
+            let early = activity
+                .touched_at
+                .iter()
+                .filter(|(_, at)| read_at - **at >= request.grace);
             ending.busy_tables.extend(early.map(|(table, _)| table.clone()));
         } else if ending.delay.is_none() {
             let ended = request.ids.iter().filter(|id| !remaining.contains(id));
@@ -85,7 +91,11 @@ fn still_waiting(snapshot: &Snapshot, ids: &[OrderId]) -> Result<Vec<OrderId>, S
                 return Err(Stop::not_verified(format!("order {id} now meets `paid`"), advice));
             }
             Some(Err(mistake)) => {
-                return Err(Stop::Failed(vec![Finding::new(format!("order {id}"), mistake, "correct the file")]));
+                return Err(Stop::Failed(vec![Finding::new(
+                    format!("order {id}"),
+                    mistake,
+                    "correct the file",
+                )]));
             }
             Some(Ok(_)) | None => {}
         }
@@ -98,5 +108,8 @@ fn timed_out(remaining: &[OrderId]) -> Stop {
     let advice = "start the shop's timeout job, name other orders, or raise --timeout; if the shop has closed them, \
                   correct `waiting`";
 
-    Stop::not_verified(format!("these orders still met `waiting` at the time limit: {}", ids.join(", ")), advice)
+    Stop::not_verified(
+        format!("these orders still met `waiting` at the time limit: {}", ids.join(", ")),
+        advice,
+    )
 }

@@ -38,7 +38,10 @@ pub(super) const STOCK: &str = "lock_stock on_hold reserved reserved_stock stock
 impl<'a> Guess<'a> {
     pub(super) fn new(tables: &'a Tables) -> Self {
         let orders = ranked(tables, |table| {
-            let usual = [STATUS, CREATED, AMOUNT].into_iter().filter(|names| table.has(names)).count();
+            let usual = [STATUS, CREATED, AMOUNT]
+                .into_iter()
+                .filter(|names| table.has(names))
+                .count();
             let is_order = table.name.table.to_lowercase().trim_end_matches('s').ends_with("order");
             let score = usual + 4 * usize::from(is_order) + usize::from(table.has(PAID_AT) || table.has(IS_PAID));
             usize::from(usual > 1 && table.is_named(&["order"])) * score
@@ -73,7 +76,11 @@ fn ranked(tables: &Tables, score: impl Fn(&Table<'_>) -> usize) -> Vec<Table<'_>
 impl<'a> Table<'a> {
     /// Returns the columns with these names, in the order of the names.
     pub(super) fn all(&self, names: &str) -> Vec<&'a Column> {
-        let column = |name: &str| self.columns.iter().find(|column| snake_case(&column.name) == snake_case(name));
+        let column = |name: &str| {
+            self.columns
+                .iter()
+                .find(|column| snake_case(&column.name) == snake_case(name))
+        };
         names.split(' ').filter_map(column).collect()
     }
 

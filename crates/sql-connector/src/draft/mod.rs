@@ -54,7 +54,10 @@ pub async fn draft_file(
 async fn known_or_draft(connection: &mut Connection) -> Result<String, SqlError> {
     let tables = tables(connection).await?;
 
-    match KNOWN.into_iter().find(|known| fits(known, &tables, connection.dialect().syntax())) {
+    match KNOWN
+        .into_iter()
+        .find(|known| fits(known, &tables, connection.dialect().syntax()))
+    {
         Some(known) => Ok(known.lines().map(mark_default).collect()),
         None => template::draft(connection, &tables).await,
     }
@@ -70,10 +73,18 @@ fn mark_default(line: &str) -> String {
 
 /// Returns true if the database has all tables that a known shop's file changes.
 fn fits(known: &str, tables: &Tables, syntax: Syntax) -> bool {
-    let Ok(file) = ShopFile::parse("", known) else { return false };
-    let mut needed = file.changes().flat_map(|change| change.statement.changed_tables(&Catalog::new()));
+    let Ok(file) = ShopFile::parse("", known) else {
+        return false;
+    };
+    let mut needed = file
+        .changes()
+        .flat_map(|change| change.statement.changed_tables(&Catalog::new()));
     file.syntax == syntax
-        && needed.all(|table| tables.keys().any(|name| name.to_string().eq_ignore_ascii_case(&table.name.table)))
+        && needed.all(|table| {
+            tables
+                .keys()
+                .any(|name| name.to_string().eq_ignore_ascii_case(&table.name.table))
+        })
 }
 
 #[cfg(test)]
@@ -85,10 +96,15 @@ mod tests {
         for known in KNOWN {
             let file = ShopFile::parse("shop.toml", known).unwrap();
             let changes = file.changes();
-            let names =
-                changes.flat_map(|change| change.statement.tables()).map(|table| (table.name.clone(), Vec::new()));
+            let names = changes
+                .flat_map(|change| change.statement.tables())
+                .map(|table| (table.name.clone(), Vec::new()));
             let tables: Tables = names.collect();
-            assert_eq!(KNOWN.iter().filter(|other| fits(other, &tables, file.syntax)).count(), 1, "{known}");
+            assert_eq!(
+                KNOWN.iter().filter(|other| fits(other, &tables, file.syntax)).count(),
+                1,
+                "{known}"
+            );
         }
     }
 }

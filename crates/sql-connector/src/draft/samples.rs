@@ -22,9 +22,15 @@ pub(super) async fn values(
 
     let dialect = connection.dialect();
     let list: Vec<_> = columns.iter().map(|column| as_text(column, dialect)).collect();
-    let rows =
-        fetch(connection, &format!("select {} {} limit 3", list.join(", "), from_newest(table, dialect.syntax())))
-            .await?;
+    let rows = fetch(
+        connection,
+        &format!(
+            "select {} {} limit 3",
+            list.join(", "),
+            from_newest(table, dialect.syntax())
+        ),
+    )
+    .await?;
 
     let describe = |(position, column): (usize, &&Column)| {
         line(table, column, rows.iter().map(|row| row.at(position).to_string()))
@@ -42,25 +48,42 @@ pub(super) async fn frequencies(
     let mut lines = String::new();
 
     for column in columns {
-        let newest =
-            format!("select {} as v {} limit 10000", as_text(column, dialect), from_newest(table, dialect.syntax()));
-        let rows =
-            fetch(connection, &format!("select v, count(*) from ({newest}) n group by 1 order by 1 limit 20")).await?;
+        let newest = format!(
+            "select {} as v {} limit 10000",
+            as_text(column, dialect),
+            from_newest(table, dialect.syntax())
+        );
+        let rows = fetch(
+            connection,
+            &format!("select v, count(*) from ({newest}) n group by 1 order by 1 limit 20"),
+        )
+        .await?;
 
-        lines += &line(table, column, rows.iter().map(|row| format!("{} ({}×)", row.at(0), row.at(1))));
+        lines += &line(
+            table,
+            column,
+            rows.iter().map(|row| format!("{} ({}×)", row.at(0), row.at(1))),
+        );
     }
     Ok(lines)
 }
 
 fn as_text(column: &Column, dialect: &dyn Dialect) -> String {
     let type_name = column.kind.split('(').next().unwrap_or_default().to_owned();
-    let column = shop_file::Column { name: column.name.clone(), type_name, ..Default::default() };
+    let column = shop_file::Column {
+        name: column.name.clone(),
+        type_name,
+        ..Default::default()
+    };
 
     format!("left({}, {LENGTH_MAX})", dialect.readable("t", &column))
 }
 
 fn from_newest(table: Table<'_>, syntax: Syntax) -> String {
-    let order = table.key().map(|key| format!("order by t.{} desc", syntax.quoted(&key.name))).unwrap_or_default();
+    let order = table
+        .key()
+        .map(|key| format!("order by t.{} desc", syntax.quoted(&key.name)))
+        .unwrap_or_default();
     format!("from {} as t {order}", table.name.quoted(syntax))
 }
 
@@ -74,7 +97,13 @@ async fn fetch(connection: &mut Connection, sql: &str) -> Result<Vec<Row>, SqlEr
 
 fn line(table: Table<'_>, column: &Column, values: impl Iterator<Item = String>) -> String {
     let values: Vec<_> = values.collect();
-    comment(&format!("  {}.{}: {}  {}", table.name, column.name, values.join(", "), column.comment))
+    comment(&format!(
+        "  {}.{}: {}  {}",
+        table.name,
+        column.name,
+        values.join(", "),
+        column.comment
+    ))
 }
 
 /// Returns a comment line. Control characters are replaced, so that text from the database cannot end the comment.

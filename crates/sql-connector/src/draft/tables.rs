@@ -21,10 +21,21 @@ pub(super) struct Column {
 /// Returns the tables of the database.
 pub(super) async fn tables(connection: &mut Connection) -> Result<Tables, SqlError> {
     let mut tables = Tables::new();
-    for row in Query::new(&connection.dialect().select_columns()).rows(connection).await? {
+    for row in Query::new(&connection.dialect().select_columns())
+        .rows(connection)
+        .await?
+    {
         let text = |position: usize| Value::to_string(row.at(position));
-        let column = Column { name: text(2), kind: text(3), is_key: row.at(4).integer() == Some(1), comment: text(5) };
-        let table = TableName { database: (*row.at(0) != Value::Null).then(|| text(0)), table: text(1) };
+        let column = Column {
+            name: text(2),
+            kind: text(3),
+            is_key: row.at(4).integer() == Some(1),
+            comment: text(5),
+        };
+        let table = TableName {
+            database: (*row.at(0) != Value::Null).then(|| text(0)),
+            table: text(1),
+        };
         tables.entry(table).or_default().push(column);
     }
     Ok(tables)

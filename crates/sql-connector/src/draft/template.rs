@@ -14,7 +14,13 @@ pub(super) async fn draft(connection: &mut Connection, tables: &Tables) -> Resul
     let syntax = connection.dialect().syntax();
     let name = |column| column_sql(column, syntax);
 
-    let no_table = Table { name: &TableName { database: None, table: BLANK.to_owned() }, columns: &[] };
+    let no_table = Table {
+        name: &TableName {
+            database: None,
+            table: BLANK.to_owned(),
+        },
+        columns: &[],
+    };
     let guess = Guess::new(tables);
     let orders = guess.orders.first().copied().unwrap_or(no_table);
     let lines = guess.lines.first().copied().unwrap_or(no_table);
@@ -31,11 +37,19 @@ pub(super) async fn draft(connection: &mut Connection, tables: &Tables) -> Resul
 
     let states = [orders.containing("status state"), orders.all(IS_PAID)].concat();
     let states = frequencies(connection, orders, &states).await?;
-    let paid =
-        values(connection, orders, &[orders.all(PAID_AT), orders.all(IS_PAID), orders.all("pay_status")].concat())
-            .await?;
+    let paid = values(
+        connection,
+        orders,
+        &[orders.all(PAID_AT), orders.all(IS_PAID), orders.all("pay_status")].concat(),
+    )
+    .await?;
     let created = values(connection, orders, &orders.all(CREATED)).await?;
-    let amounts = values(connection, orders, &orders.containing("amount price total money fee cents")).await?;
+    let amounts = values(
+        connection,
+        orders,
+        &orders.containing("amount price total money fee cents"),
+    )
+    .await?;
     let numbers = orders.containing("order_no order_sn order_number order_id trade pay_no pay_sn pay_type pay_way");
     let numbers = values(connection, orders, &numbers).await?;
     let items = values(connection, lines, &[lines.all(SKU), lines.all(QUANTITY)].concat()).await?;
@@ -73,7 +87,10 @@ pub(super) fn toml_string(text: &str) -> String {
     if text.contains('"') && !text.contains(|character: char| character == '\'' || character.is_control()) {
         return format!("'''{text}'''");
     }
-    format!("\"{}\"", text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n"))
+    format!(
+        "\"{}\"",
+        text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n")
+    )
 }
 
 /// Returns a column as SQL, or a blank.
@@ -99,7 +116,11 @@ fn paid_condition(orders: Table<'_>, syntax: Syntax) -> String {
 
 fn flag_condition(flag: &Column, value: bool, syntax: Syntax) -> String {
     let name = column_sql(Some(flag), syntax);
-    if flag.kind == "boolean" { format!("{name} = {value}") } else { format!("{name} = {}", u8::from(value)) }
+    if flag.kind == "boolean" {
+        format!("{name} = {value}")
+    } else {
+        format!("{name} = {}", u8::from(value))
+    }
 }
 
 /// Returns the query for the lines of orders. If several columns could be the SKU or the quantity, it is left blank.
@@ -127,14 +148,21 @@ fn select_lines(orders: Table<'_>, lines: Table<'_>, syntax: Syntax) -> String {
 
 fn other_tables(candidates: &[Table<'_>]) -> String {
     let names: Vec<_> = candidates.iter().skip(1).map(|table| table.name.to_string()).collect();
-    if names.is_empty() { String::new() } else { comment(&format!("Other candidates: {}", names.join(", "))) }
+    if names.is_empty() {
+        String::new()
+    } else {
+        comment(&format!("Other candidates: {}", names.join(", ")))
+    }
 }
 
 /// Lists the columns of the most likely tables, and all tables if none seems to have orders.
 fn appendix(guess: &Guess<'_>, tables: &Tables) -> String {
     let mut text = String::new();
 
-    for table in [&guess.orders, &guess.lines, &guess.stock].into_iter().filter_map(|ranked| ranked.first()) {
+    for table in [&guess.orders, &guess.lines, &guess.stock]
+        .into_iter()
+        .filter_map(|ranked| ranked.first())
+    {
         text += &format!("\n{}", comment(&format!("Columns of {}:", table.name)));
         for column in table.columns {
             text += &comment(&format!("  {} {}  {}", column.name, column.kind, column.comment));
@@ -143,7 +171,10 @@ fn appendix(guess: &Guess<'_>, tables: &Tables) -> String {
 
     if guess.orders.is_empty() {
         let names: Vec<_> = tables.keys().map(TableName::to_string).collect();
-        text += &format!("\n{}", comment(&format!("Tables of the database: {}", names.join(", "))));
+        text += &format!(
+            "\n{}",
+            comment(&format!("Tables of the database: {}", names.join(", ")))
+        );
     }
     text
 }

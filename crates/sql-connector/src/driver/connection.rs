@@ -140,7 +140,12 @@ pub trait Fetch {
 
     /// Returns the first row. If there is none, all columns of the result are null.
     async fn row(&self, connection: &mut Connection) -> Result<Row, SqlError> {
-        Ok(self.rows(connection).await?.into_iter().next().unwrap_or(Row(Vec::new())))
+        Ok(self
+            .rows(connection)
+            .await?
+            .into_iter()
+            .next()
+            .unwrap_or(Row(Vec::new())))
     }
 }
 

@@ -70,7 +70,12 @@ pub(crate) struct Blame {
 impl SqlError {
     /// Returns an error that did not come from the server.
     pub fn new(kind: ErrorKind, text: String) -> Self {
-        Self { kind, cause: Cause::Client, text, blame: Box::default() }
+        Self {
+            kind,
+            cause: Cause::Client,
+            text,
+            blame: Box::default(),
+        }
     }
 
     /// Returns an error after which the transaction may or may not be committed.
@@ -81,13 +86,19 @@ impl SqlError {
     }
 
     pub(crate) fn missing_parameter(name: String) -> Self {
-        Self::new(ErrorKind::Misconfigured, format!("`rows` has no column {name} for `:{name}`"))
+        Self::new(
+            ErrorKind::Misconfigured,
+            format!("`rows` has no column {name} for `:{name}`"),
+        )
     }
 
     /// Puts `context` before the message.
     #[must_use]
     pub fn within(self, context: &str) -> Self {
-        Self { text: format!("{context}: {}", self.text), ..self }
+        Self {
+            text: format!("{context}: {}", self.text),
+            ..self
+        }
     }
 
     /// Puts file and line before the message.
@@ -108,6 +119,10 @@ impl SqlError {
 
 impl From<SqlError> for ConnectorError {
     fn from(SqlError { kind, cause, text, .. }: SqlError) -> Self {
-        Self { kind, is_access_denied: matches!(cause, Cause::Login | Cause::DatabaseAccess), text }
+        Self {
+            kind,
+            is_access_denied: matches!(cause, Cause::Login | Cause::DatabaseAccess),
+            text,
+        }
     }
 }

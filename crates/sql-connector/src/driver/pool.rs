@@ -45,7 +45,10 @@ impl Pool {
             .wait_timeout(Some(CALL_MAX))
             .recycle_timeout(Some(PING_MAX))
             .build();
-        Self { pool: pool.expect("a pool with a runtime is valid"), has_closer: Arc::default() }
+        Self {
+            pool: pool.expect("a pool with a runtime is valid"),
+            has_closer: Arc::default(),
+        }
     }
 
     pub(crate) fn driver(&self) -> &dyn Driver {

@@ -27,16 +27,28 @@ pub(crate) struct Columns {
 impl Columns {
     pub(crate) async fn read(connection: &mut Connection, file: &ShopFile) -> Result<Self, SqlError> {
         let orders = &file.orders;
-        let sql = format!("select {}\n, {}\n from {}", orders.id.text, orders.created.text, orders.table.text);
-        let columns =
-            connection.describe(&Query::new(&sql)).await.map_err(|error| error.at(file, orders.table.line))?;
+        let sql = format!(
+            "select {}\n, {}\n from {}",
+            orders.id.text, orders.created.text, orders.table.text
+        );
+        let columns = connection
+            .describe(&Query::new(&sql))
+            .await
+            .map_err(|error| error.at(file, orders.table.line))?;
         let (id, created) = (&columns[0], &columns[1]);
 
         if !matches!(id.kind, ColumnKind::Integer | ColumnKind::Text | ColumnKind::Uuid) {
-            let text = format!("the ID has the type {}, but must be an integer, a text or a UUID", id.type_name);
+            let text = format!(
+                "the ID has the type {}, but must be an integer, a text or a UUID",
+                id.type_name
+            );
             return Err(SqlError::new(ErrorKind::Misconfigured, text).at(file, orders.id.line));
         }
-        Ok(Self { id: id.kind, created: created.kind, dialect: connection.dialect() })
+        Ok(Self {
+            id: id.kind,
+            created: created.kind,
+            dialect: connection.dialect(),
+        })
     }
 
     pub(crate) fn has_numeric_ids(self) -> bool {
@@ -65,12 +77,16 @@ impl Columns {
     pub(crate) fn add_created_since(self, created: &Statement, since: OffsetDateTime, query: &mut Query) {
         let created = &created.text;
         if matches!(self.created, ColumnKind::LocalTime | ColumnKind::Instant) {
-            return self.dialect.add_local_time(since, query.text(&format!("({created}\n) >= ")));
+            return self
+                .dialect
+                .add_local_time(since, query.text(&format!("({created}\n) >= ")));
         }
 
         // The column may count seconds or milliseconds. Numbers of up to eleven digits are seconds.
         let seconds = since.unix_timestamp();
-        query.text(&format!("(({created}\n) between ")).values(&[Value::Int(seconds)]);
+        query
+            .text(&format!("(({created}\n) between "))
+            .values(&[Value::Int(seconds)]);
         query.text(&format!(" and 99999999999 or ({created}\n) >= "));
         query.values(&[Value::Int(seconds * 1000)]).text(")");
     }

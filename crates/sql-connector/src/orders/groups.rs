@@ -23,7 +23,10 @@ impl Group {
     fn revision(rows: &[(&OrderId, &OrderRow)], trades: &[&Trade]) -> String {
         let waiting = rows.iter().filter(|(_, row)| row.status == OrderStatus::Pending);
         let orders = waiting.map(|(id, row)| (id.to_string(), row.times.deadline.to_string(), row.amount.minor));
-        let group = Self { orders: orders.collect(), trades: trades.iter().copied().cloned().collect() };
+        let group = Self {
+            orders: orders.collect(),
+            trades: trades.iter().copied().cloned().collect(),
+        };
 
         // Serializing cannot fail, because a group has only texts and numbers.
         serde_json::to_string(&group).unwrap_or_default()
@@ -32,7 +35,11 @@ impl Group {
     /// Returns the orders that wait, from the revision of one of them.
     pub(crate) fn orders(revision: &str) -> Vec<OrderId> {
         let group = serde_json::from_str::<Self>(revision);
-        group.into_iter().flat_map(|group| group.orders).filter_map(|(id, ..)| OrderId::new(&id).ok()).collect()
+        group
+            .into_iter()
+            .flat_map(|group| group.orders)
+            .filter_map(|(id, ..)| OrderId::new(&id).ok())
+            .collect()
     }
 }
 
@@ -52,7 +59,10 @@ impl Snapshot {
     /// Returns the orders, each with the revision of its group. Waiting orders get the latest deadline among
     /// the orders with which they share trades.
     pub(crate) fn orders(&self) -> HashMap<OrderId, OrderLookup> {
-        let mut index = Index { trades: HashMap::new(), orders: HashMap::new() };
+        let mut index = Index {
+            trades: HashMap::new(),
+            orders: HashMap::new(),
+        };
         for (id, trade) in &self.trades {
             index.trades.entry(id).or_default().push(trade);
             index.orders.entry(trade).or_default().push(id);
@@ -80,7 +90,10 @@ impl Snapshot {
             }
         }
 
-        let waiting = groups.values().flatten().filter(|(_, row)| row.status == OrderStatus::Pending);
+        let waiting = groups
+            .values()
+            .flatten()
+            .filter(|(_, row)| row.status == OrderStatus::Pending);
         let latest = waiting.map(|(_, row)| row.times.deadline).max();
         let obstacle = ids.iter().find_map(|id| self.obstacle(id, index));
 
@@ -149,13 +162,33 @@ mod tests {
     fn load(rows: &[(&str, OrderStatus, i64)], trades: &[(&str, &str)]) -> HashMap<OrderId, OrderLookup> {
         let row = |(text, status, minute): &(&str, OrderStatus, i64)| {
             let created_at = OffsetDateTime::UNIX_EPOCH + time::Duration::minutes(*minute);
-            let amount = Money { minor: 1, currency: "CNY".to_owned() };
-            let times = OrderTimes { created_at, repeated_at: None, deadline: Deadline::at(created_at) };
-            (id(text), Ok(OrderRow { status: *status, times, amount }))
+            let amount = Money {
+                minor: 1,
+                currency: "CNY".to_owned(),
+            };
+            let times = OrderTimes {
+                created_at,
+                repeated_at: None,
+                deadline: Deadline::at(created_at),
+            };
+            (
+                id(text),
+                Ok(OrderRow {
+                    status: *status,
+                    times,
+                    amount,
+                }),
+            )
         };
         let trade = |(order, number): &(&str, &str)| {
             let gateway = if *number == "wallet" { "wallet" } else { "wechat" };
-            (id(order), Trade { gateway: gateway.to_owned(), trade_no: (*number).to_owned() })
+            (
+                id(order),
+                Trade {
+                    gateway: gateway.to_owned(),
+                    trade_no: (*number).to_owned(),
+                },
+            )
         };
         let rows = rows.iter().map(row).collect();
         let snapshot = Snapshot {
@@ -177,13 +210,28 @@ mod tests {
     #[test]
     fn orders_with_a_common_trade_are_due_together() {
         use OrderStatus::{Closed, Pending};
-        let rows = [("1", Pending, 5), ("2", Pending, 9), ("3", Closed, 20), ("4", Pending, 1)];
-        let loaded = load(&rows, &[("1", "a"), ("1", "b"), ("2", "a"), ("2", "b"), ("3", "b"), ("4", "c")]);
+        let rows = [
+            ("1", Pending, 5),
+            ("2", Pending, 9),
+            ("3", Closed, 20),
+            ("4", Pending, 1),
+        ];
+        let loaded = load(
+            &rows,
+            &[("1", "a"), ("1", "b"), ("2", "a"), ("2", "b"), ("3", "b"), ("4", "c")],
+        );
         let (first, second, other) = (order(&loaded, "1"), order(&loaded, "2"), order(&loaded, "4"));
         assert_eq!((first.deadline, &first.revision), (second.deadline, &second.revision));
-        assert_eq!(first.deadline.instant().minute(), 9, "an order that has ended does not count");
+        assert_eq!(
+            first.deadline.instant().minute(),
+            9,
+            "an order that has ended does not count"
+        );
         assert_eq!(Group::orders(&first.revision), [id("1"), id("2")]);
-        assert_eq!((other.deadline.instant().minute(), Group::orders(&other.revision)), (1, vec![id("4")]));
+        assert_eq!(
+            (other.deadline.instant().minute(), Group::orders(&other.revision)),
+            (1, vec![id("4")])
+        );
     }
 
     #[test]

@@ -59,9 +59,14 @@ pub(crate) async fn read(
             }
             for row in order_rows(connection, schema, &values).await? {
                 // Rows with another ID are skipped: a case-insensitive collation also finds `a1` for `A1`.
-                let Some(id) = row.order_id().filter(|id| part.contains(id)) else { continue };
+                let Some(id) = row.order_id().filter(|id| part.contains(id)) else {
+                    continue;
+                };
                 let order = match rows.contains_key(&id) {
-                    true => Err(format!("{}: the table has two rows with this ID", file.place(file.orders.id.line))),
+                    true => Err(format!(
+                        "{}: the table has two rows with this ID",
+                        file.place(file.orders.id.line)
+                    )),
                     false => order_row(&row, file),
                 };
                 rows.insert(id, order);
@@ -70,7 +75,11 @@ pub(crate) async fn read(
                 found.extend(trades_of(connection, file, trades, &values).await?);
             }
         }
-        next = found.iter().map(|(id, _)| id.clone()).filter(|id| !asked.contains(id)).collect();
+        next = found
+            .iter()
+            .map(|(id, _)| id.clone())
+            .filter(|id| !asked.contains(id))
+            .collect();
         next.sort_unstable();
         next.dedup();
         all_trades.extend(found);
@@ -79,7 +88,12 @@ pub(crate) async fn read(
             all_trades.dedup();
             let unqueried_gateways = file.orders.unqueried_gateways.clone();
             // The time is read last, because callers take it for the database's time at the end of this call.
-            return Ok(Snapshot { now: now(connection).await?, rows, trades: all_trades, unqueried_gateways });
+            return Ok(Snapshot {
+                now: now(connection).await?,
+                rows,
+                trades: all_trades,
+                unqueried_gateways,
+            });
         }
     }
     let text = "too many orders are linked by shared trades".to_owned();
@@ -94,24 +108,50 @@ pub(crate) async fn newest_ids(
     orders_max: usize,
 ) -> Result<Vec<OrderId>, SqlError> {
     let (id, table) = (&file.orders.id.text, &file.orders.table.text);
-    let age = if columns.has_numeric_ids() { id } else { &file.orders.created.text };
+    let age = if columns.has_numeric_ids() {
+        id
+    } else {
+        &file.orders.created.text
+    };
 
     // Carts may have no time yet, and PostgreSQL sorts nulls as the highest values. A waiting order without a time is
     // a fault, and is returned so that the check reports it.
-    let condition = format!("({condition}\n) and (({age}\n) is not null or ({}\n))", file.orders.waiting.text);
+    let condition = format!(
+        "({condition}\n) and (({age}\n) is not null or ({}\n))",
+        file.orders.waiting.text
+    );
     let sql = format!("select {id}\n from {table}\n where {condition} order by {age}\n desc limit {orders_max}");
-    Ok(Query::new(&sql).rows(connection).await?.iter().filter_map(Row::order_id).collect())
+    Ok(Query::new(&sql)
+        .rows(connection)
+        .await?
+        .iter()
+        .filter_map(Row::order_id)
+        .collect())
 }
 
 /// Returns the time of the database.
 pub(crate) async fn now(connection: &mut Connection) -> Result<OffsetDateTime, SqlError> {
-    let now = Query::new(connection.dialect().select_now()).row(connection).await?.at(0).instant();
-    now.ok_or_else(|| SqlError::new(ErrorKind::Unreachable, "the database did not return its time".to_owned()))
+    let now = Query::new(connection.dialect().select_now())
+        .row(connection)
+        .await?
+        .at(0)
+        .instant();
+    now.ok_or_else(|| {
+        SqlError::new(
+            ErrorKind::Unreachable,
+            "the database did not return its time".to_owned(),
+        )
+    })
 }
 
 async fn order_rows(connection: &mut Connection, schema: Schema<'_>, ids: &[Value]) -> Result<Vec<Row>, SqlError> {
     let (mut query, orders) = (select_orders(schema), &schema.file.orders);
-    let rows = query.text(&format!("{}\n in (", orders.id.text)).values(ids).text(")").rows(connection).await;
+    let rows = query
+        .text(&format!("{}\n in (", orders.id.text))
+        .values(ids)
+        .text(")")
+        .rows(connection)
+        .await;
     rows.map_err(|error| error.at(schema.file, orders.table.line))
 }
 
@@ -135,7 +175,14 @@ pub(crate) fn select_orders(Schema { file, columns }: Schema<'_>) -> Query {
 
 /// Interprets a row with the columns of `select_orders`. The error names the line of the file and the mistake.
 pub(crate) fn order_row(row: &Row, file: &ShopFile) -> Result<OrderRow, String> {
-    let Orders { waiting, created, minutes, amount_minor, currency, .. } = &file.orders;
+    let Orders {
+        waiting,
+        created,
+        minutes,
+        amount_minor,
+        currency,
+        ..
+    } = &file.orders;
     let mistake = |statement: &Statement, text: &str| format!("{}: {text}", file.place(statement.line));
     let is_true = |position: usize| row.at(position).integer() == Some(1);
     let status = match (is_true(1), is_true(2)) {
@@ -144,16 +191,28 @@ pub(crate) fn order_row(row: &Row, file: &ShopFile) -> Result<OrderRow, String> 
         (false, true) => OrderStatus::Paid,
         (false, false) => OrderStatus::Closed,
     };
-    let created_at = row.at(3).instant().ok_or_else(|| mistake(created, "`created` is not a time"))?;
+    let created_at = row
+        .at(3)
+        .instant()
+        .ok_or_else(|| mistake(created, "`created` is not a time"))?;
     // Zero is rejected, because the server converts a text that is no number to zero. The limit is ten years.
-    let duration = row.at(4).number().filter(|minutes| *minutes > 0.0 && *minutes < 5_256_000.0);
+    let duration = row
+        .at(4)
+        .number()
+        .filter(|minutes| *minutes > 0.0 && *minutes < 5_256_000.0);
     let deadline = duration.and_then(|minutes| created_at.checked_add(Duration::seconds_f64(minutes * 60.0)));
     let deadline = deadline.ok_or_else(|| {
-        mistake(minutes, &format!("`minutes` is `{}`, not a number between 0 and ten years", row.at(4)))
+        mistake(
+            minutes,
+            &format!("`minutes` is `{}`, not a number between 0 and ten years", row.at(4)),
+        )
     })?;
     let code = row.at(6).to_string();
     if !is_currency(&code) {
-        return Err(mistake(currency, &format!("`currency` is `{code}`, not three capital letters (ISO 4217)")));
+        return Err(mistake(
+            currency,
+            &format!("`currency` is `{code}`, not three capital letters (ISO 4217)"),
+        ));
     }
     let minor = minor_units(row.at(5)).ok_or_else(|| {
         let text = "not a whole number of the smallest unit, such as cents";
@@ -161,8 +220,16 @@ pub(crate) fn order_row(row: &Row, file: &ShopFile) -> Result<OrderRow, String> 
     })?;
 
     let repeated_at = row.at(7).instant().filter(|at| *at > created_at);
-    let times = OrderTimes { created_at, repeated_at, deadline: Deadline::at(deadline) };
-    Ok(OrderRow { status, times, amount: Money { minor, currency: code } })
+    let times = OrderTimes {
+        created_at,
+        repeated_at,
+        deadline: Deadline::at(deadline),
+    };
+    Ok(OrderRow {
+        status,
+        times,
+        amount: Money { minor, currency: code },
+    })
 }
 
 /// Runs the query `trades` for these orders.
@@ -207,5 +274,8 @@ async fn rows_of(
     ids: &[Value],
 ) -> Result<Vec<Row>, SqlError> {
     let query = statement.for_orders(ids).map_err(SqlError::missing_parameter)?;
-    query.rows(connection).await.map_err(|error| error.at(file, statement.line))
+    query
+        .rows(connection)
+        .await
+        .map_err(|error| error.at(file, statement.line))
 }

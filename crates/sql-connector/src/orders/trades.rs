@@ -16,7 +16,9 @@ pub(crate) async fn trades(
     Schema { file, columns }: Schema<'_>,
     ids: &[OrderId],
 ) -> Result<Vec<(OrderId, Trade)>, SqlError> {
-    let Some(query) = &file.orders.trades else { return Ok(Vec::new()) };
+    let Some(query) = &file.orders.trades else {
+        return Ok(Vec::new());
+    };
 
     let mut trades = Vec::new();
     for part in ids.chunks(LOAD_MAX) {
@@ -31,13 +33,19 @@ pub(crate) async fn paid_with(
     Schema { file, columns }: Schema<'_>,
     ids: &[OrderId],
 ) -> Result<HashMap<OrderId, String>, SqlError> {
-    let Some(paid_with) = &file.orders.paid_with else { return Ok(HashMap::new()) };
+    let Some(paid_with) = &file.orders.paid_with else {
+        return Ok(HashMap::new());
+    };
     let (id, table) = (&file.orders.id.text, &file.orders.table.text);
     let select = format!("select {id}\n, ({}\n) from {table}\n where {id}\n in (", paid_with.text);
 
     let mut rows = Vec::new();
     for part in ids.chunks(LOAD_MAX) {
-        let found = Query::new(&select).values(&columns.padded_ids(part)).text(")").rows(connection).await;
+        let found = Query::new(&select)
+            .values(&columns.padded_ids(part))
+            .text(")")
+            .rows(connection)
+            .await;
         rows.extend(found.map_err(|error| error.at(file, paid_with.line))?);
     }
 

@@ -45,7 +45,8 @@ impl Carts {
 
         let now = now(connection).await?;
         let previous = self.polled_at.replace(now).unwrap_or(now);
-        self.reported.retain(|(_, created_at)| *created_at > previous - 2 * COMMIT_MAX);
+        self.reported
+            .retain(|(_, created_at)| *created_at > previous - 2 * COMMIT_MAX);
         self.reported.extend(rows.iter().filter_map(waiting_order));
 
         let since = previous - if is_thorough { COMMIT_MAX } else { COMMIT_USUAL };
@@ -64,7 +65,10 @@ impl Carts {
     }
 
     async fn is_enabled(&mut self, connection: &mut Connection, schema: Schema<'_>) -> Result<bool, SqlError> {
-        if let Some((is_indexed, _)) = self.is_indexed.filter(|(_, read_at)| read_at.elapsed() < INDEXES_AGE_MAX) {
+        if let Some((is_indexed, _)) = self
+            .is_indexed
+            .filter(|(_, read_at)| read_at.elapsed() < INDEXES_AGE_MAX)
+        {
             return Ok(is_indexed);
         }
 
@@ -77,7 +81,9 @@ impl Carts {
 /// Returns true if an index may contain `created`, and the server finds recent orders without reading the whole table.
 pub(crate) async fn is_created_indexed(connection: &mut Connection, schema: Schema<'_>) -> Result<bool, SqlError> {
     let orders = &schema.file.orders;
-    let Some(table) = schema.file.lock.tables().first() else { return Ok(false) };
+    let Some(table) = schema.file.lock.tables().first() else {
+        return Ok(false);
+    };
 
     let may_serve =
         |index: &Index| index.columns.is_empty() || index.columns.iter().any(|column| orders.created.mentions(column));
@@ -86,7 +92,9 @@ pub(crate) async fn is_created_indexed(connection: &mut Connection, schema: Sche
     }
 
     let select_where = Query::new(&format!("select 1 from {}\n where ", orders.table.text));
-    let reads = connection.full_reads(&waiting_since(select_where, schema, OffsetDateTime::now_utc())).await;
+    let reads = connection
+        .full_reads(&waiting_since(select_where, schema, OffsetDateTime::now_utc()))
+        .await;
     match reads {
         Ok(reads) => Ok(reads.iter().all(|read| !read.alias.eq_ignore_ascii_case(&table.alias))),
         // Some proxies do not explain statements, and MySQL needs a further privilege for views.
@@ -103,5 +111,7 @@ fn waiting_since(mut query: Query, Schema { file, columns }: Schema<'_>, since: 
 
 /// Returns ID and time of creation, if a row of `select_orders` waits.
 fn waiting_order(row: &Row) -> Option<(OrderId, OffsetDateTime)> {
-    row.order_id().zip(row.at(3).instant()).filter(|_| row.at(1).integer() == Some(1))
+    row.order_id()
+        .zip(row.at(3).instant())
+        .filter(|_| row.at(1).integer() == Some(1))
 }

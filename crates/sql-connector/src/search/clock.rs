@@ -14,8 +14,10 @@ impl Database {
         self.read_orders(async |connection, schema| {
             let orders = &self.file.orders;
             let created = schema.columns.created(&orders.created);
-            let newest =
-                format!("select {created}\n from {}\n order by {}\n desc limit 10", orders.table.text, orders.id.text);
+            let newest = format!(
+                "select {created}\n from {}\n order by {}\n desc limit 10",
+                orders.table.text, orders.id.text
+            );
             let rows = Query::new(&newest).rows(connection).await?;
             let now = now(connection).await?;
 
@@ -31,7 +33,8 @@ impl Database {
 
     /// Returns the `time_zone` that removes this lag, which was measured on an order up to `age_max` old.
     pub(crate) async fn zone_for_lag(&self, lag: Duration, age_max: Duration) -> Result<Option<String>, SqlError> {
-        self.read_orders(async |connection, schema| zone_for_lag(connection, schema.columns, lag, age_max).await).await
+        self.read_orders(async |connection, schema| zone_for_lag(connection, schema.columns, lag, age_max).await)
+            .await
     }
 }
 
@@ -46,7 +49,9 @@ pub(crate) async fn zone_for_lag(
         return Ok(None);
     }
 
-    let row = Query::new(connection.dialect().select_offset_minutes()).row(connection).await?;
+    let row = Query::new(connection.dialect().select_offset_minutes())
+        .row(connection)
+        .await?;
     let session_offset = Duration::minutes(row.at(0).integer().unwrap_or_default());
 
     Ok(TimeZone::estimate(session_offset - lag, age_max).map(|zone| zone.as_str().to_owned()))

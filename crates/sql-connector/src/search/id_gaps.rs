@@ -21,7 +21,13 @@ struct Gap {
 impl IdGaps {
     pub(super) fn add(&mut self, ids: Range<u64>, noticed_at: Instant) {
         if !ids.is_empty() {
-            self.0.insert(ids.start, Gap { end: ids.end, noticed_at });
+            self.0.insert(
+                ids.start,
+                Gap {
+                    end: ids.end,
+                    noticed_at,
+                },
+            );
         }
         if self.0.len() > GAPS_MAX {
             self.0.pop_first();
@@ -63,7 +69,10 @@ mod tests {
         let mut gaps = IdGaps::default();
         gaps.add(5..8, Instant::now());
 
-        assert_eq!([4, 8, 6, 6, 5].map(|id| gaps.fill(id)), [false, false, true, false, true]);
+        assert_eq!(
+            [4, 8, 6, 6, 5].map(|id| gaps.fill(id)),
+            [false, false, true, false, true]
+        );
         assert_eq!(gaps.span(|_| true), Some(7..8));
     }
 

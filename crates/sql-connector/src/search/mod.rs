@@ -35,7 +35,9 @@ fn is_fault_of_row<T>(result: &Result<T, SqlError>) -> bool {
 /// and no creation time, minutes, amount or currency.
 fn select_ids(Schema { file, .. }: Schema<'_>) -> Query {
     let (id, table) = (&file.orders.id.text, &file.orders.table.text);
-    Query::new(&format!("select {id}\n, 1, 0, null, null, null, null from {table}\n where "))
+    Query::new(&format!(
+        "select {id}\n, 1, 0, null, null, null, null from {table}\n where "
+    ))
 }
 
 /// Returns the order of a row, if it waits or has a mistake.
@@ -44,7 +46,10 @@ fn found(row: &Row, file: &ShopFile) -> Option<FoundOrder> {
     match order_row(row, file) {
         Ok(order) if order.status != OrderStatus::Pending => None,
         Ok(order) => {
-            let terms = OrderTerms { times: order.times, amount: order.amount };
+            let terms = OrderTerms {
+                times: order.times,
+                amount: order.amount,
+            };
             Some(FoundOrder { id, terms: Some(terms) })
         }
         // Column 1 is `waiting`. A row that does not wait may be incomplete, as a cart without an amount is.

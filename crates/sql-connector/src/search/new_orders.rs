@@ -80,15 +80,26 @@ impl Database {
         self.read_orders(async |connection, schema| {
             let cursor = if schema.columns.has_numeric_ids() && self.has_ascending_ids(connection).await? {
                 let highest = highest_id(connection, &self.file).await?;
-                let last =
-                    position.and_then(|position| position.parse().ok()).map_or(highest, |last: u64| last.min(highest));
-                Cursor::Ids { last, skipped: IdGaps::default() }
+                let last = position
+                    .and_then(|position| position.parse().ok())
+                    .map_or(highest, |last: u64| last.min(highest));
+                Cursor::Ids {
+                    last,
+                    skipped: IdGaps::default(),
+                }
             } else {
                 let now = now(connection).await?;
                 let last = position.and_then(|position| OffsetDateTime::parse(position, &Rfc3339).ok());
-                Cursor::Times { last: last.unwrap_or(now).clamp(now - INTERRUPTION_MAX, now) }
+                Cursor::Times {
+                    last: last.unwrap_or(now).clamp(now - INTERRUPTION_MAX, now),
+                }
             };
-            Ok(NewOrders { cursor, carts: Carts::default(), polls: 0, is_full: false })
+            Ok(NewOrders {
+                cursor,
+                carts: Carts::default(),
+                polls: 0,
+                is_full: false,
+            })
         })
         .await
     }
@@ -97,7 +108,11 @@ impl Database {
     /// was.
     pub(crate) async fn find_new(&self, search: &mut NewOrders) -> Result<FoundOrders, SqlError> {
         let result = self.poll(search, select_orders).await;
-        if is_fault_of_row(&result) { self.poll(search, select_ids).await } else { result }
+        if is_fault_of_row(&result) {
+            self.poll(search, select_ids).await
+        } else {
+            result
+        }
     }
 
     async fn poll(&self, search: &mut NewOrders, select: Select) -> Result<FoundOrders, SqlError> {
@@ -108,20 +123,28 @@ impl Database {
             let select_where = select(schema);
             let mut rows = match &mut next.cursor {
                 Cursor::Ids { last, skipped } => {
-                    self.rows_by_id(connection, &select_where, (last, skipped), is_thorough).await?
+                    self.rows_by_id(connection, &select_where, (last, skipped), is_thorough)
+                        .await?
                 }
                 Cursor::Times { last } => {
-                    self.rows_by_time(connection, schema.columns, select_where.clone(), last).await?
+                    self.rows_by_time(connection, schema.columns, select_where.clone(), last)
+                        .await?
                 }
             };
             next.is_full = next.has_ids() && rows.len() >= ORDERS_MAX;
 
-            next.carts.add_to(&mut rows, connection, schema, select_where, is_thorough).await?;
+            next.carts
+                .add_to(&mut rows, connection, schema, select_where, is_thorough)
+                .await?;
             Ok((rows, now(connection).await?))
         });
         let (rows, now) = rows.await?;
         *search = next;
-        let mut orders = FoundOrders { now, waiting: Vec::new(), ended: Vec::new() };
+        let mut orders = FoundOrders {
+            now,
+            waiting: Vec::new(),
+            ended: Vec::new(),
+        };
         for row in &rows {
             match found(row, &self.file) {
                 Some(order) => orders.waiting.push(order),
@@ -144,15 +167,25 @@ impl Database {
         let id = &self.file.orders.id.text;
         let mut query = select_where.clone();
         query.text(&format!("{id}\n > ")).values(&[id_value(*last)]);
-        let mut rows = query.text(&format!(" order by {id}\n limit {ORDERS_MAX}")).rows(connection).await?;
+        let mut rows = query
+            .text(&format!(" order by {id}\n limit {ORDERS_MAX}"))
+            .rows(connection)
+            .await?;
 
         skipped.retain(|noticed_at| noticed_at.elapsed() < SOUGHT);
         if let Some(span) = skipped.span(|noticed_at| is_thorough || noticed_at.elapsed() < SOUGHT_OFTEN) {
             let present = ids_within(connection, &self.file, span).await?;
-            let late: Vec<Value> = present.into_iter().filter(|id| skipped.fill(*id)).map(id_value).collect();
+            let late: Vec<Value> = present
+                .into_iter()
+                .filter(|id| skipped.fill(*id))
+                .map(id_value)
+                .collect();
             for part in late.chunks(IDS_MAX) {
                 let mut query = select_where.clone();
-                query.text(&format!("{id}\n in (")).values(&padded(part.to_vec())).text(")");
+                query
+                    .text(&format!("{id}\n in ("))
+                    .values(&padded(part.to_vec()))
+                    .text(")");
                 rows.extend(query.rows(connection).await?);
             }
         }
@@ -186,7 +219,9 @@ impl Database {
         // Column 3 is the time of creation. The cursor stops at the present, because a shop may write times of the
         // future.
         let newest = rows.iter().filter_map(|row| row.at(3).instant()).max();
-        *last = newest.map_or(*last, |newest| newest.max(*last)).min(now(connection).await?);
+        *last = newest
+            .map_or(*last, |newest| newest.max(*last))
+            .min(now(connection).await?);
         Ok(rows)
     }
 }
@@ -195,7 +230,10 @@ impl Database {
 async fn ids_within(connection: &mut Connection, file: &ShopFile, ids: Range<u64>) -> Result<Vec<u64>, SqlError> {
     let (id, table) = (&file.orders.id.text, &file.orders.table.text);
     let mut query = Query::new(&format!("select {id}\n from {table}\n where {id}\n between "));
-    query.values(&[id_value(ids.start)]).text(" and ").values(&[id_value(ids.end - 1)]);
+    query
+        .values(&[id_value(ids.start)])
+        .text(" and ")
+        .values(&[id_value(ids.end - 1)]);
     query.text(&format!(" order by {id}\n desc limit {GAPS_MAX}"));
 
     Ok(query.rows(connection).await?.iter().filter_map(row_id).collect())

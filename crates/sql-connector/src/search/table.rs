@@ -14,7 +14,9 @@ impl Database {
         };
 
         let table = connection.table(table).await?;
-        Ok(table.column(&id.to_lowercase()).is_some_and(|column| column.is_generated_id))
+        Ok(table
+            .column(&id.to_lowercase())
+            .is_some_and(|column| column.is_generated_id))
     }
 
     /// Reads the table of orders. Errors name its line in the file.
@@ -26,6 +28,7 @@ impl Database {
             ErrorKind::Unreachable => error,
             _ => error.at(&self.file, self.file.orders.table.line),
         };
-        self.read_at_primary(async |connection, schema| read(connection, schema).await.map_err(locate)).await
+        self.read_at_primary(async |connection, schema| read(connection, schema).await.map_err(locate))
+            .await
     }
 }

@@ -27,7 +27,10 @@ impl Database {
         }
 
         let part = self.part_after(previous, select_ids).await?;
-        Ok(TablePart { orders: self.with_terms(part.orders).await?, end: part.end })
+        Ok(TablePart {
+            orders: self.with_terms(part.orders).await?,
+            end: part.end,
+        })
     }
 
     /// Reads the terms of orders that were found by ID only, halving each batch that fails. The good rows need their
@@ -43,7 +46,10 @@ impl Database {
                 orders.waiting.extend(found.waiting);
                 orders.now = found.now;
             } else if let [id] = batch {
-                orders.waiting.push(FoundOrder { id: id.clone(), terms: None });
+                orders.waiting.push(FoundOrder {
+                    id: id.clone(),
+                    terms: None,
+                });
             } else {
                 batches.extend(batch.chunks(batch.len().div_ceil(2)));
             }
@@ -60,7 +66,8 @@ impl Database {
             // The first query finds the ID at which this part ends. The second reads the waiting orders up to that ID.
             let mut last = Query::new(&format!("select {id}\n from {table}\n"));
             if let Some(begin) = &begin {
-                last.text(&format!(" where {id}\n > ")).values(std::slice::from_ref(begin));
+                last.text(&format!(" where {id}\n > "))
+                    .values(std::slice::from_ref(begin));
             }
             last.text(&format!(" order by {id}\n limit 1 offset {}", ROWS - 1));
             let end = last.rows(connection).await?.first().map(|row| row.at(0).clone());
@@ -68,13 +75,22 @@ impl Database {
             query.text(&format!("({}\n)", orders.waiting.text));
             for (bound, value) in [(">", &begin), ("<=", &end)] {
                 if let Some(value) = value {
-                    query.text(&format!(" and {id}\n {bound} ")).values(std::slice::from_ref(value));
+                    query
+                        .text(&format!(" and {id}\n {bound} "))
+                        .values(std::slice::from_ref(value));
                 }
             }
             let rows = query.rows(connection).await?;
             let waiting = rows.iter().filter_map(|row| found(row, &self.file)).collect();
             let end = end.map(|id| id.to_string());
-            Ok(TablePart { orders: FoundOrders { now: now(connection).await?, waiting, ended: Vec::new() }, end })
+            Ok(TablePart {
+                orders: FoundOrders {
+                    now: now(connection).await?,
+                    waiting,
+                    ended: Vec::new(),
+                },
+                end,
+            })
         })
         .await
     }
@@ -82,7 +98,11 @@ impl Database {
     /// Returns those of these orders that still wait.
     pub(crate) async fn still_waiting(&self, ids: &[OrderId]) -> Result<FoundOrders, SqlError> {
         let result = self.waiting_among(ids, select_orders).await;
-        if is_fault_of_row(&result) { self.waiting_among(ids, select_ids).await } else { result }
+        if is_fault_of_row(&result) {
+            self.waiting_among(ids, select_ids).await
+        } else {
+            result
+        }
     }
 
     async fn waiting_among(&self, ids: &[OrderId], select: Select) -> Result<FoundOrders, SqlError> {
@@ -90,16 +110,27 @@ impl Database {
         self.read_orders(async |connection, schema| {
             let values = schema.columns.padded_ids(ids);
             if values.is_empty() {
-                return Ok(FoundOrders { now: now(connection).await?, waiting: Vec::new(), ended: Vec::new() });
+                return Ok(FoundOrders {
+                    now: now(connection).await?,
+                    waiting: Vec::new(),
+                    ended: Vec::new(),
+                });
             }
             let mut query = select(schema);
             let (id, waiting) = (&self.file.orders.id.text, &self.file.orders.waiting.text);
-            query.text(&format!("({waiting}\n) and {id}\n in (")).values(&values).text(")");
+            query
+                .text(&format!("({waiting}\n) and {id}\n in ("))
+                .values(&values)
+                .text(")");
             let rows = query.rows(connection).await?;
             // Rows with another ID are dropped: a case-insensitive collation also finds `a1` for `A1`.
             let found = rows.iter().filter_map(|row| found(row, &self.file));
             let waiting = found.filter(|order| wanted.contains(&order.id)).collect();
-            Ok(FoundOrders { now: now(connection).await?, waiting, ended: Vec::new() })
+            Ok(FoundOrders {
+                now: now(connection).await?,
+                waiting,
+                ended: Vec::new(),
+            })
         })
         .await
     }

@@ -74,7 +74,16 @@ impl Batch {
         }
     }
 
-    fn add_commit(&mut self, Committed { now, read_at, closed, changed, postponed }: Committed) {
+    fn add_commit(
+        &mut self,
+        Committed {
+            now,
+            read_at,
+            closed,
+            changed,
+            postponed,
+        }: Committed,
+    ) {
         self.clock = (now, read_at);
         self.record(&closed, &Ok(Outcome::Done(None)));
         self.record(&changed, &Ok(Outcome::Changed));
@@ -119,7 +128,11 @@ impl Batch {
             return Err(error);
         }
 
-        let verdict = if error.blame.is_uncertain { Err(NoVerdict::Unanswered) } else { Ok(Outcome::Changed) };
+        let verdict = if error.blame.is_uncertain {
+            Err(NoVerdict::Unanswered)
+        } else {
+            Ok(Outcome::Changed)
+        };
         self.record(part, &verdict);
         self.skip_untried(&Outcome::Changed);
         Ok(())
@@ -151,7 +164,11 @@ impl Batch {
     }
 
     fn record(&mut self, part: &Part, verdict: &Result<Outcome, NoVerdict>) {
-        self.verdicts.extend(part.iter().flat_map(|group| &group.ids).map(|id| (id.clone(), verdict.clone())));
+        self.verdicts.extend(
+            part.iter()
+                .flat_map(|group| &group.ids)
+                .map(|id| (id.clone(), verdict.clone())),
+        );
     }
 }
 
@@ -169,7 +186,10 @@ fn parts(orders: &[(OrderId, String)]) -> Vec<Part> {
     let mut parts: Vec<Part> = Vec::new();
     let mut size = 0;
     for (revision, ids) in groups {
-        let group = DueGroup { revision: revision.clone(), ids };
+        let group = DueGroup {
+            revision: revision.clone(),
+            ids,
+        };
         size += group.ids.len();
         match parts.last_mut() {
             Some(part) if size <= TRANSACTION_ORDERS_MAX => part.push(group),
@@ -192,10 +212,16 @@ mod tests {
             |number: usize, revision: usize| (OrderId::new(&number.to_string()).unwrap(), format!("{revision:03}"));
         let orders: Vec<_> = (0..40).map(|number| order(number, number / 4)).collect();
         let sizes = |orders: &[(OrderId, String)]| -> Vec<usize> {
-            parts(orders).iter().map(|part| part.iter().map(|group| group.ids.len()).sum()).collect()
+            parts(orders)
+                .iter()
+                .map(|part| part.iter().map(|group| group.ids.len()).sum())
+                .collect()
         };
         assert_eq!(sizes(&orders), [32, 8]);
-        assert_eq!(sizes(&(0..35).map(|number| order(number, number / 5)).collect::<Vec<_>>()), [30, 5]);
+        assert_eq!(
+            sizes(&(0..35).map(|number| order(number, number / 5)).collect::<Vec<_>>()),
+            [30, 5]
+        );
         assert_eq!(
             sizes(&(0..40).map(|number| order(number, 0)).collect::<Vec<_>>()),
             [40],

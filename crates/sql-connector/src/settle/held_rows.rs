@@ -53,8 +53,9 @@ impl HeldRows {
     pub(super) fn state(&self, row: &HeldRow, now: Instant) -> RowState {
         let rows = self.rows();
         let count = |time: Duration| {
-            let recent =
-                rows.iter().filter(|(other, since)| other.change == row.change && now.duration_since(**since) < time);
+            let recent = rows
+                .iter()
+                .filter(|(other, since)| other.change == row.change && now.duration_since(**since) < time);
             recent.count()
         };
         let is_within = |time: Duration| rows.get(row).is_some_and(|since| now.duration_since(*since) < time);
@@ -91,7 +92,10 @@ mod tests {
         assert_eq!(held.state(&row(1, 2), now), RowState::Unknown);
         // Several rows mean the whole table.
         (2..=ROWS_MAX + 1).for_each(|value| held.add(row(1, value), now));
-        assert_eq!([now, now + HELD].map(|now| held.state(&row(1, 99), now)), [RowState::Held, RowState::Doubtful]);
+        assert_eq!(
+            [now, now + HELD].map(|now| held.state(&row(1, 99), now)),
+            [RowState::Held, RowState::Doubtful]
+        );
         assert_eq!(held.state(&row(2, 1), now), RowState::Unknown);
         held.remove(&row(1, 1));
         assert_eq!(held.state(&row(1, 99), now), RowState::Unknown);

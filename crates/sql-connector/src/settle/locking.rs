@@ -18,7 +18,10 @@ pub(crate) struct Locking {
 impl Locking {
     /// Lets each statement wait from the first attempt on.
     pub(crate) fn in_turn() -> Self {
-        Self { conflicts: CONFLICTS_MAX, last_conflict: None }
+        Self {
+            conflicts: CONFLICTS_MAX,
+            last_conflict: None,
+        }
     }
 
     /// Records a conflict. Returns false if a transaction with this many groups of orders must not restart, because
@@ -31,7 +34,11 @@ impl Locking {
     }
 
     pub(super) fn wait(&self) -> LockWait {
-        if self.conflicts < CONFLICTS_MAX { LockWait::Fail } else { LockWait::Wait }
+        if self.conflicts < CONFLICTS_MAX {
+            LockWait::Fail
+        } else {
+            LockWait::Wait
+        }
     }
 
     /// Returns false after a conflict, because only a statement per row shows which row causes it.

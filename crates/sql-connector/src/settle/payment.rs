@@ -15,7 +15,9 @@ use crate::orders::{Columns, Schema, lock_orders, read};
 
 /// Records a payment for those orders of its trade that still wait, and returns them.
 pub(crate) async fn record_payment(database: &Database, payment: &MissedPayment) -> Result<Vec<OrderId>, SqlError> {
-    let PaymentRecord::Statements(settlement) = &database.file.payment else { return Ok(Vec::new()) };
+    let PaymentRecord::Statements(settlement) = &database.file.payment else {
+        return Ok(Vec::new());
+    };
     let plan = Plan::sequential(settlement);
 
     let recording = database.pool.call(async |connection| {
@@ -47,9 +49,14 @@ async fn lock_trade(
     connection: &mut Connection,
     schema: Schema<'_>,
 ) -> Result<Vec<OrderId>, SqlError> {
-    let trades = read(connection, schema, std::slice::from_ref(&payment.id)).await?.trades;
-    let mut ids: Vec<OrderId> =
-        trades.into_iter().filter(|(_, trade)| *trade == payment.trade).map(|(id, _)| id).collect();
+    let trades = read(connection, schema, std::slice::from_ref(&payment.id))
+        .await?
+        .trades;
+    let mut ids: Vec<OrderId> = trades
+        .into_iter()
+        .filter(|(_, trade)| *trade == payment.trade)
+        .map(|(id, _)| id)
+        .collect();
     ids.push(payment.id.clone());
     ids.sort_unstable();
     ids.dedup();

@@ -40,12 +40,18 @@ impl PlanCache {
         if let Some(reason) = obstacle(&plan).filter(|reason| Some(*reason) != previous) {
             tracing::info!(%reason, "no statement of the shop file is batched; `overdue shop check` has details");
         }
-        Ok(Arc::clone(cached.insert(Arc::new(CurrentPlan { plan, catalog, read_at: Instant::now() }))))
+        Ok(Arc::clone(cached.insert(Arc::new(CurrentPlan {
+            plan,
+            catalog,
+            read_at: Instant::now(),
+        }))))
     }
 }
 
 /// Returns the reason why a plan batches nothing.
 fn obstacle(plan: &Plan) -> Option<&Reason> {
-    let [Stage::PerOrder { reason, .. }] = &plan.stages[..] else { return None };
+    let [Stage::PerOrder { reason, .. }] = &plan.stages[..] else {
+        return None;
+    };
     Some(reason)
 }

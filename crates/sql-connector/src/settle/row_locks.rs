@@ -28,15 +28,26 @@ pub(super) struct Target<'a> {
 impl Target<'_> {
     fn row(self) -> HeldRow {
         let names = self.write.change.statement.condition_parameters();
-        let values = names.filter_map(|name| self.input.row.get(&name.to_lowercase())).map(Value::to_string);
-        HeldRow { change: self.write.operation, values: values.collect() }
+        let values = names
+            .filter_map(|name| self.input.row.get(&name.to_lowercase()))
+            .map(Value::to_string);
+        HeldRow {
+            change: self.write.operation,
+            values: values.collect(),
+        }
     }
 }
 
 impl<'a> RowLocks<'a> {
     pub(super) fn new(job: Job<'a>, dialect: &'static dyn Dialect, writes: &'a [Write<'a>]) -> Self {
-        let targets = writes.iter().flat_map(|write| write.inputs.iter().map(move |input| Target { write, input }));
-        Self { job, dialect, targets: targets.collect() }
+        let targets = writes
+            .iter()
+            .flat_map(|write| write.inputs.iter().map(move |input| Target { write, input }));
+        Self {
+            job,
+            dialect,
+            targets: targets.collect(),
+        }
     }
 
     /// Locks rows before they are changed. `has_locks` is true if the transaction may already hold rows other than its
@@ -61,7 +72,9 @@ impl<'a> RowLocks<'a> {
             return Ok(None);
         }
         let find = |state| self.targets.iter().copied().find(|target| self.state(*target) == state);
-        let Some(held) = find(RowState::Held) else { return Ok(find(RowState::Doubtful)) };
+        let Some(held) = find(RowState::Held) else {
+            return Ok(find(RowState::Doubtful));
+        };
 
         let error = SqlError::new(ErrorKind::Slow, "another transaction holds the row".to_owned());
         let mut error = self.blame(error, held, LockWait::Wait);
@@ -77,7 +90,12 @@ impl<'a> RowLocks<'a> {
     /// Returns each row once, by statement and key. On servers that can only wait, this order avoids most deadlocks.
     fn in_lock_order(&self) -> Vec<Target<'a>> {
         let mut seen = HashSet::new();
-        let mut targets: Vec<_> = self.targets.iter().copied().filter(|target| seen.insert(target.row())).collect();
+        let mut targets: Vec<_> = self
+            .targets
+            .iter()
+            .copied()
+            .filter(|target| seen.insert(target.row()))
+            .collect();
 
         targets.sort_by(|one, other| {
             let by_key = || lock_order(one.write.change, &one.input.row, &other.input.row);
@@ -87,7 +105,9 @@ impl<'a> RowLocks<'a> {
     }
 
     async fn lock(&self, connection: &mut Connection, targets: &[Target<'a>], wait: LockWait) -> Result<(), SqlError> {
-        let locks = targets.iter().filter_map(|target| Some((*target, self.lock_query(*target, wait)?)));
+        let locks = targets
+            .iter()
+            .filter_map(|target| Some((*target, self.lock_query(*target, wait)?)));
         let (targets, queries): (Vec<_>, Vec<_>) = locks.unzip();
 
         let results = connection.execute(&queries.iter().collect::<Vec<_>>(), wait).await;
@@ -118,7 +138,10 @@ impl<'a> RowLocks<'a> {
         }
 
         let row = target.row();
-        let blocked = self.targets.iter().filter(|other| other.row() == row || self.state(**other) == RowState::Held);
+        let blocked = self
+            .targets
+            .iter()
+            .filter(|other| other.row() == row || self.state(**other) == RowState::Held);
         error.blame.orders = blocked.map(|other| other.input.order.clone()).collect();
         error.blame.held_row = Some(row);
         error.blame.lock = self.lock_query(target, LockWait::Wait);
@@ -129,8 +152,12 @@ impl<'a> RowLocks<'a> {
 
 /// Waits for the row that caused the previous attempt's conflict. Returns false if there is no such row.
 pub(super) async fn await_conflict(connection: &mut Connection, job: Job<'_>) -> Result<bool, SqlError> {
-    let Some(conflict) = &job.locking.last_conflict else { return Ok(false) };
-    let Some(lock) = &conflict.blame.lock else { return Ok(false) };
+    let Some(conflict) = &job.locking.last_conflict else {
+        return Ok(false);
+    };
+    let Some(lock) = &conflict.blame.lock else {
+        return Ok(false);
+    };
 
     match connection.execute(&[lock], LockWait::Wait).await.pop() {
         Some(Err(error)) if error.is_locked() => {

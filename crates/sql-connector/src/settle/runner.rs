@@ -35,7 +35,11 @@ pub(crate) async fn run<'a>(
         return Ok(0);
     }
 
-    let mut runner = Runner { job, orders, sender: Sender::new(connection, job, observer) };
+    let mut runner = Runner {
+        job,
+        orders,
+        sender: Sender::new(connection, job, observer),
+    };
     for stage in &job.plan.stages {
         let all = 0..runner.orders.len();
         match stage {
@@ -71,7 +75,12 @@ impl<'a> Order<'a> {
             None => vec![Row(vec![(ORDER_ID.to_owned(), key.clone())])],
         });
 
-        Some(Self { id, group, rows: rows.collect(), key })
+        Some(Self {
+            id,
+            group,
+            rows: rows.collect(),
+            key,
+        })
     }
 }
 
@@ -100,7 +109,11 @@ impl Runner<'_> {
     /// deferred trigger would see the changes of later orders.
     fn needs_transaction_per_group(&self) -> bool {
         self.sender.connection.no_wait() == NoWait::Unsupported
-            || self.job.catalog.values().any(|table| table.triggers == Triggers::Deferred)
+            || self
+                .job
+                .catalog
+                .values()
+                .any(|table| table.triggers == Triggers::Deferred)
     }
 
     /// Returns true if the order belongs to the same group as the one before it.
@@ -115,7 +128,10 @@ impl Runner<'_> {
         update: Option<&KeyedUpdate>,
     ) -> Result<(), SqlError> {
         let job = self.job;
-        let keys = self.orders[orders.clone()].iter().map(|order| order.key.clone()).collect();
+        let keys = self.orders[orders.clone()]
+            .iter()
+            .map(|order| order.key.clone())
+            .collect();
 
         let result = match operation {
             Operation::Rows { step } => {
@@ -123,7 +139,11 @@ impl Runner<'_> {
                 distribute(rows, step, &mut self.orders[orders])
             }
             Operation::Set => {
-                let set = if self.is_sibling(orders.start) { &job.settlement.set_sibling } else { &job.settlement.set };
+                let set = if self.is_sibling(orders.start) {
+                    &job.settlement.set_sibling
+                } else {
+                    &job.settlement.set
+                };
                 Write::set(job, set, keys).map(|write| self.sender.queue.push(write))
             }
             Operation::Change { step, change } => self.queue_change(step, change, orders, update),
@@ -148,7 +168,8 @@ impl Runner<'_> {
             rows.sort_by(|one, other| lock_order(change, one, other));
 
             for mut row in rows {
-                row.0.extend(self.job.payment.iter().flat_map(|payment| payment.0.clone()));
+                row.0
+                    .extend(self.job.payment.iter().flat_map(|payment| payment.0.clone()));
                 writes.push(Write::single(operation, change, Input { order: order.id, row })?);
             }
         }
@@ -156,7 +177,11 @@ impl Runner<'_> {
         let hint = self.sender.connection.dialect().primary_key_hint();
         let update = update.filter(|_| self.job.locking.may_combine());
         let combined = update.and_then(|update| Write::combine(&writes, update, hint));
-        self.sender.queue.extend(combined.filter(|combined| combined.len() < writes.len()).unwrap_or(writes));
+        self.sender.queue.extend(
+            combined
+                .filter(|combined| combined.len() < writes.len())
+                .unwrap_or(writes),
+        );
         Ok(())
     }
 }
@@ -185,5 +210,8 @@ fn reject_unsettled(rows: &[Row], job: Job<'_>) -> Result<(), SqlError> {
     let Some(row) = rows.first() else { return Ok(()) };
 
     let advice = "`set` must change that, or `waiting` matches orders that have ended";
-    Err(SqlError::new(ErrorKind::Refused, format!("order {} {}: {advice}", row.at(0), job.settlement.mistake)))
+    Err(SqlError::new(
+        ErrorKind::Refused,
+        format!("order {} {}: {advice}", row.at(0), job.settlement.mistake),
+    ))
 }

@@ -21,7 +21,13 @@ pub(super) struct Sender<'a> {
 
 impl<'a> Sender<'a> {
     pub(super) fn new(connection: &'a mut Connection, job: Job<'a>, observer: Option<&'a mut dyn Observer>) -> Self {
-        Self { connection, queue: Vec::new(), job, observer, has_locks: false }
+        Self {
+            connection,
+            queue: Vec::new(),
+            job,
+            observer,
+            has_locks: false,
+        }
     }
 
     /// Runs the queued changes, and then a query of the file for these orders.
@@ -59,7 +65,9 @@ impl<'a> Sender<'a> {
         }
         if let Some(observer) = &mut self.observer {
             for write in &mut writes {
-                let approved = observer.approve(self.connection, &write.change.statement, &mut write.query).await;
+                let approved = observer
+                    .approve(self.connection, &write.change.statement, &mut write.query)
+                    .await;
                 approved.map_err(|error| self.job.locate(error, write.operation))?;
             }
         }
@@ -70,8 +78,9 @@ impl<'a> Sender<'a> {
 
         // An observer reads between the statements, unless that would change their meaning.
         let is_observed = self.observer.is_some();
-        let runs: Vec<_> =
-            writes.chunk_by(|_, next| !is_observed || next.change.statement.depends_on_previous()).collect();
+        let runs: Vec<_> = writes
+            .chunk_by(|_, next| !is_observed || next.change.statement.depends_on_previous())
+            .collect();
         for run in runs {
             self.execute(run, &locks).await?;
         }
@@ -81,7 +90,9 @@ impl<'a> Sender<'a> {
     async fn execute(&mut self, writes: &[Write<'_>], locks: &RowLocks<'_>) -> Result<(), SqlError> {
         if let Some(observer) = &mut self.observer {
             for write in writes {
-                observer.before(self.connection, &write.change.statement, write.parameters(self.job)).await?;
+                observer
+                    .before(self.connection, &write.change.statement, write.parameters(self.job))
+                    .await?;
             }
         }
 
@@ -94,7 +105,14 @@ impl<'a> Sender<'a> {
                 Err(error) => return Err(self.attribute(error, write, locks).await),
             };
             if let Some(observer) = &mut self.observer {
-                observer.after(self.connection, &write.change.statement, write.parameters(self.job), executed).await?;
+                observer
+                    .after(
+                        self.connection,
+                        &write.change.statement,
+                        write.parameters(self.job),
+                        executed,
+                    )
+                    .await?;
             }
         }
         Ok(())

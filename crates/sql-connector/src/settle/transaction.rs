@@ -53,7 +53,12 @@ pub(super) struct Committed {
 
 impl Closer {
     pub(crate) fn new(database: Arc<Database>) -> Self {
-        Self { database, plans: PlanCache::default(), held_rows: HeldRows::default(), turns: Turns::default() }
+        Self {
+            database,
+            plans: PlanCache::default(),
+            held_rows: HeldRows::default(),
+            turns: Turns::default(),
+        }
     }
 
     pub(super) async fn transact(&self, groups: &[DueGroup]) -> Result<Committed, SqlError> {
@@ -62,7 +67,10 @@ impl Closer {
 
         loop {
             let turn = self.turns.next().await;
-            let attempt = self.database.pool.call(async |connection| self.attempt(connection, groups, &locking).await);
+            let attempt = self
+                .database
+                .pool
+                .call(async |connection| self.attempt(connection, groups, &locking).await);
             let result = attempt.await.flatten();
             drop(turn);
 
@@ -71,7 +79,10 @@ impl Closer {
                     self.turns.note_conflict();
                     if !locking.restart_after(&conflict, groups.len()) {
                         // An error that blames no order makes the caller divide the groups into halves.
-                        return Err(SqlError { blame: Box::default(), ..conflict });
+                        return Err(SqlError {
+                            blame: Box::default(),
+                            ..conflict
+                        });
                     }
                 }
                 Err(error) if error.kind == ErrorKind::Busy && retries < BUSY_RETRIES => {
@@ -144,5 +155,11 @@ async fn close_unchanged(
 
     let ready: Vec<Vec<OrderId>> = closed.iter().map(|group| group.ids.clone()).collect();
     let postponed = closed.split_off(run(connection, job, &ready, None).await?);
-    Ok(Committed { now: snapshot.now, read_at, closed, changed, postponed })
+    Ok(Committed {
+        now: snapshot.now,
+        read_at,
+        closed,
+        changed,
+        postponed,
+    })
 }

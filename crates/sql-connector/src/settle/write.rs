@@ -34,8 +34,20 @@ pub(super) struct Input<'a> {
 impl<'a> Write<'a> {
     /// Returns the update of the orders themselves.
     pub(super) fn set(job: Job<'a>, change: &'a Change, orders: Vec<Value>) -> Result<Self, SqlError> {
-        let query = bind(change, Parameters { orders: &orders, row: job.payment })?;
-        Ok(Self { operation: Operation::Set, change, query, inputs: Vec::new(), orders })
+        let query = bind(
+            change,
+            Parameters {
+                orders: &orders,
+                row: job.payment,
+            },
+        )?;
+        Ok(Self {
+            operation: Operation::Set,
+            change,
+            query,
+            inputs: Vec::new(),
+            orders,
+        })
     }
 
     /// Returns a change for one row.
@@ -45,7 +57,13 @@ impl<'a> Write<'a> {
             error
         })?;
 
-        Ok(Self { operation, change, query, inputs: vec![input], orders: Vec::new() })
+        Ok(Self {
+            operation,
+            change,
+            query,
+            inputs: vec![input],
+            orders: Vec::new(),
+        })
     }
 
     /// Merges the updates of single rows that differ only in their key, which takes the server a fifth of the time.
@@ -56,10 +74,18 @@ impl<'a> Write<'a> {
         let mut uses: HashMap<i64, usize> = HashMap::new();
         let mut groups: BTreeMap<_, Vec<(Value, &Input<'a>)>> = BTreeMap::new();
         for input in writes.iter().flat_map(|write| &write.inputs) {
-            let &Value::Int(key) = input.row.get(&update.key)?.untyped() else { return None };
+            let &Value::Int(key) = input.row.get(&update.key)?.untyped() else {
+                return None;
+            };
             let round = *uses.entry(key).and_modify(|count| *count += 1).or_default();
-            let others: Vec<_> = update.other_parameters().map(|name| Parameters::of(&input.row).get(name)).collect();
-            groups.entry((round, format!("{others:?}"))).or_default().push((Value::Int(key), input));
+            let others: Vec<_> = update
+                .other_parameters()
+                .map(|name| Parameters::of(&input.row).get(name))
+                .collect();
+            groups
+                .entry((round, format!("{others:?}")))
+                .or_default()
+                .push((Value::Int(key), input));
         }
 
         let Self { operation, change, .. } = *writes.first()?;
@@ -67,14 +93,27 @@ impl<'a> Write<'a> {
             let (keys, inputs): (Vec<_>, Vec<_>) =
                 group.iter().map(|(key, input)| (key.clone(), (*input).clone())).unzip();
             let query = update.query(&keys, hint, Parameters::of(&inputs[0].row))?;
-            Some(Self { operation, change, query, inputs, orders: Vec::new() })
+            Some(Self {
+                operation,
+                change,
+                query,
+                inputs,
+                orders: Vec::new(),
+            })
         };
-        groups.values().flat_map(|group| group.chunks(KEYS_MAX)).map(merge).collect()
+        groups
+            .values()
+            .flat_map(|group| group.chunks(KEYS_MAX))
+            .map(merge)
+            .collect()
     }
 
     /// Returns the parameters of a statement that is not combined.
     pub(super) fn parameters<'p>(&'p self, job: Job<'p>) -> Parameters<'p> {
-        Parameters { orders: &self.orders, row: self.inputs.first().map(|input| &input.row).or(job.payment) }
+        Parameters {
+            orders: &self.orders,
+            row: self.inputs.first().map(|input| &input.row).or(job.payment),
+        }
     }
 
     /// Fails if the statement has matched the wrong number of rows.
@@ -88,7 +127,10 @@ impl<'a> Write<'a> {
 
         let values: Vec<String> = self.query.arguments().map(Value::to_string).collect();
         let text = format!("the statement matched no row, with the values {}", values.join(", "));
-        Err(SqlError { cause: Cause::NoMatch, ..SqlError::new(ErrorKind::Refused, text) })
+        Err(SqlError {
+            cause: Cause::NoMatch,
+            ..SqlError::new(ErrorKind::Refused, text)
+        })
     }
 }
 
@@ -102,9 +144,16 @@ pub(super) fn lock_order(change: &Change, one: &Row, other: &Row) -> Ordering {
 
 /// Returns the statement with its values. A null is an error, because `stock + null` would erase the stock.
 fn bind(change: &Change, parameters: Parameters<'_>) -> Result<Query, SqlError> {
-    let query = change.statement.query(parameters).map_err(SqlError::missing_parameter)?;
+    let query = change
+        .statement
+        .query(parameters)
+        .map_err(SqlError::missing_parameter)?;
 
-    if let Some(name) = change.statement.parameters().find(|name| parameters.get(name) == Some(&[Value::Null])) {
+    if let Some(name) = change
+        .statement
+        .parameters()
+        .find(|name| parameters.get(name) == Some(&[Value::Null]))
+    {
         let text = format!("`:{name}` is null: leave such rows out of `rows`, or use coalesce there");
         return Err(SqlError::new(ErrorKind::Refused, text));
     }
@@ -116,9 +165,10 @@ fn bind(change: &Change, parameters: Parameters<'_>) -> Result<Query, SqlError> 
 fn check_orders_matched(matched: u64, orders: u64) -> Result<(), SqlError> {
     match matched.cmp(&orders) {
         Ordering::Equal => Ok(()),
-        Ordering::Less => {
-            Err(SqlError::new(ErrorKind::Busy, format!("{matched} of {orders} orders still met `waiting`")))
-        }
+        Ordering::Less => Err(SqlError::new(
+            ErrorKind::Busy,
+            format!("{matched} of {orders} orders still met `waiting`"),
+        )),
         Ordering::Greater => {
             let text = format!("the statement matched {matched} rows for {orders} orders: no two may share an `id`");
             Err(SqlError::new(ErrorKind::Refused, text))

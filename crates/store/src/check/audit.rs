@@ -264,16 +264,26 @@ const WITHOUT_LIMITS: &str = "
 
 /// Checks all rules in one snapshot. `grace` is the accepted delay of a close or a publish.
 pub async fn audit(client: &Client, grace: Duration) -> Result<Audit, StoreError> {
-    let is_stock_remote = registered_order_location(client).await?.is_some_and(|location| location.is_remote());
+    let is_stock_remote = registered_order_location(client)
+        .await?
+        .is_some_and(|location| location.is_remote());
     // The connection leaves the pool, because the rules may take longer than the time limit of a call.
     let mut connection = client.take().await?;
     // With this setting, the server cancels the query soon after this process has died. An error is ignored, because
     // some platforms do not support the setting.
-    let _ = connection.batch_execute("set client_connection_check_interval = '10s'").await;
-    let snapshot = connection.build_transaction().isolation_level(IsolationLevel::RepeatableRead).read_only(true);
+    let _ = connection
+        .batch_execute("set client_connection_check_interval = '10s'")
+        .await;
+    let snapshot = connection
+        .build_transaction()
+        .isolation_level(IsolationLevel::RepeatableRead)
+        .read_only(true);
     let transaction = snapshot.start().await?;
     transaction.batch_execute(WITHOUT_LIMITS).await?;
-    let orders = transaction.query_one("select count(*) from orders", &[]).await?.try_get(0)?;
+    let orders = transaction
+        .query_one("select count(*) from orders", &[])
+        .await?
+        .try_get(0)?;
     let mut checks = Vec::with_capacity(CHECKS.len());
     let reasons: Vec<&str> = ParkReason::codes_cleared_when_settled().collect();
     for (name, rule, query) in CHECKS {
@@ -287,8 +297,15 @@ pub async fn audit(client: &Client, grace: Duration) -> Result<Audit, StoreError
                   broken as ({query})
              select (select count(*) from broken), coalesce((select array_agg(key::text) from (select key from broken order by key limit 10) first_ten), '{{}}')"
         );
-        let row = transaction.query_one(&counted, &[&grace.as_secs_f64(), &reasons]).await?;
-        checks.push(Check { name, rule, violations: row.try_get(0)?, examples: row.try_get(1)? });
+        let row = transaction
+            .query_one(&counted, &[&grace.as_secs_f64(), &reasons])
+            .await?;
+        checks.push(Check {
+            name,
+            rule,
+            violations: row.try_get(0)?,
+            examples: row.try_get(1)?,
+        });
     }
 
     let balances = balances(&transaction, grace).await?;
@@ -296,9 +313,19 @@ pub async fn audit(client: &Client, grace: Duration) -> Result<Audit, StoreError
         name: "payments_balance",
         rule: "every received payment has an outcome",
         violations: balances.iter().map(|balance| balance.unexplained).sum(),
-        examples: balances.iter().flat_map(|balance| balance.examples.clone()).take(10).collect(),
+        examples: balances
+            .iter()
+            .flat_map(|balance| balance.examples.clone())
+            .take(10)
+            .collect(),
     });
 
     transaction.commit().await?;
-    Ok(Audit { clean: checks.iter().all(|check| check.violations == 0), orders, is_stock_remote, checks, balances })
+    Ok(Audit {
+        clean: checks.iter().all(|check| check.violations == 0),
+        orders,
+        is_stock_remote,
+        checks,
+        balances,
+    })
 }

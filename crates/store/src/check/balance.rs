@@ -38,12 +38,20 @@ pub struct Balance {
 
 /// Returns the balances in a snapshot of the database.
 pub(super) async fn balances(snapshot: &Transaction<'_>, grace: Duration) -> Result<Vec<Balance>, Error> {
-    snapshot.query(include_str!("balance.sql"), &[&grace.as_secs_f64()]).await?.iter().map(balance).collect()
+    snapshot
+        .query(include_str!("balance.sql"), &[&grace.as_secs_f64()])
+        .await?
+        .iter()
+        .map(balance)
+        .collect()
 }
 
 fn balance(row: &Row) -> Result<Balance, Error> {
     // Sums saturate, so that an absurd amount in one report does not prevent the audit.
-    let sum = |name: &str| row.try_get::<_, &str>(name).map(|digits| digits.parse().unwrap_or(i64::MAX));
+    let sum = |name: &str| {
+        row.try_get::<_, &str>(name)
+            .map(|digits| digits.parse().unwrap_or(i64::MAX))
+    };
 
     Ok(Balance {
         gateway: row.try_get("gateway")?,

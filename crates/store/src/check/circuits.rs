@@ -24,10 +24,16 @@ pub fn circuit_findings(processes: &[ProcessRow]) -> Vec<Finding> {
     let mut calls: BTreeMap<(CircuitTarget, &str, &str), Vec<Report<'_>>> = BTreeMap::new();
     for process in processes.iter().filter(|process| !process.is_silent()) {
         for circuit in &process.heartbeat.circuits {
-            calls.entry((circuit.target, &circuit.name, &circuit.call)).or_default().push((process.seen_at, circuit));
+            calls
+                .entry((circuit.target, &circuit.name, &circuit.call))
+                .or_default()
+                .push((process.seen_at, circuit));
         }
     }
-    calls.into_iter().filter_map(|((target, name, call), circuits)| finding(target, name, call, &circuits)).collect()
+    calls
+        .into_iter()
+        .filter_map(|((target, name, call), circuits)| finding(target, name, call, &circuits))
+        .collect()
 }
 
 fn finding(target: CircuitTarget, name: &str, call: &str, circuits: &[Report<'_>]) -> Option<Finding> {
@@ -52,7 +58,11 @@ fn finding(target: CircuitTarget, name: &str, call: &str, circuits: &[Report<'_>
     Some(match target {
         CircuitTarget::Gateway => {
             let problem = format!("returns no usable answer to a {call}: {fault}");
-            let waits = if call.contains("refund") { "refunds wait" } else { "orders that are paid there stay open" };
+            let waits = if call.contains("refund") {
+                "refunds wait"
+            } else {
+                "orders that are paid there stay open"
+            };
             let advice = format!(
                 "check that it can be reached, and correct the setting that it rejects; if it limits requests, reduce `OVERDUE_GATEWAY_CALLS_PER_SECOND_MAX`; {waits} until it answers"
             );
@@ -61,7 +71,11 @@ fn finding(target: CircuitTarget, name: &str, call: &str, circuits: &[Report<'_>
         CircuitTarget::Endpoint => {
             let advice = "find out from its log why it refuses the events; they wait until it answers 2xx. If it reads only JSON, as Express does, set \
                           `content_type = \"application/json\"`";
-            Finding::new(format!("endpoint {name}"), format!("does not accept events: {fault}"), advice)
+            Finding::new(
+                format!("endpoint {name}"),
+                format!("does not accept events: {fault}"),
+                advice,
+            )
         }
     })
 }
@@ -105,7 +119,10 @@ mod tests {
     fn failures_of_all_processes_count_until_one_gets_an_answer() {
         assert_eq!(found(&[circuit(3, -5, None)]), 1);
         assert_eq!(found(&[circuit(2, -5, None)]), 0, "too few failures");
-        assert_eq!(found(&[circuit(1, -5, None), circuit(1, -6, None), circuit(1, -7, None)]), 1);
+        assert_eq!(
+            found(&[circuit(1, -5, None), circuit(1, -6, None), circuit(1, -7, None)]),
+            1
+        );
         assert_eq!(
             found(&[circuit(9, -5, None), circuit(0, -900, Some(-1))]),
             0,
@@ -113,7 +130,14 @@ mod tests {
         );
         assert_eq!(found(&[circuit(9, -5, Some(-60))]), 1);
         assert_eq!(found(&[circuit(9, -3_600, None)]), 0, "the last call was an hour ago");
-        let open = CircuitState { open_since: Some(at(-1)), ..circuit(0, -1, None) };
-        assert_eq!(found(&[open, circuit(0, -900, Some(0))]), 1, "wrong credentials open the circuit breaker at once");
+        let open = CircuitState {
+            open_since: Some(at(-1)),
+            ..circuit(0, -1, None)
+        };
+        assert_eq!(
+            found(&[open, circuit(0, -900, Some(0))]),
+            1,
+            "wrong credentials open the circuit breaker at once"
+        );
     }
 }

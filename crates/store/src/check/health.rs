@@ -10,8 +10,14 @@ use crate::StoreError;
 /// Indexes that frequent statements need, with the consequence if one is missing. A shop's own tables need indexes on
 /// the same columns.
 const INDEXES: [(&str, &str); 26] = [
-    ("orders_pending_by_deadline", "the sweep and the metrics read all orders"),
-    ("orders_ended_by_deadline", "the console lists no ended orders of a large table"),
+    (
+        "orders_pending_by_deadline",
+        "the sweep and the metrics read all orders",
+    ),
+    (
+        "orders_ended_by_deadline",
+        "the console lists no ended orders of a large table",
+    ),
     ("outbox_timeouts", "the timeouts of new orders wait behind events"),
     ("outbox_events", "queries for events also scan all timeouts"),
     ("outbox_refused", "queries for refused events scan all other events"),
@@ -24,7 +30,10 @@ const INDEXES: [(&str, &str); 26] = [
     ("refunds_by_trade", "each payment reads all refunds"),
     ("refunds_to_recheck", "workers read all refunds every second"),
     ("refunds_to_confirm", "refunds that may still fail are slow to find"),
-    ("received_payments_by_order", "the payments of an order are slow to find"),
+    (
+        "received_payments_by_order",
+        "the payments of an order are slow to find",
+    ),
     ("received_payments_undecided", "workers read all payments every second"),
     ("refunds_by_age", "refunds are slow to list"),
     ("refunds_needing_person", "the console and the metrics read all refunds"),
@@ -33,7 +42,10 @@ const INDEXES: [(&str, &str); 26] = [
     ("timers_by_subject", "the timers of an order are slow to find"),
     ("timers_ended", "old timers are slow to delete"),
     ("reminders_to_send", "reminders that are due are slow to find"),
-    ("order_options_to_look_at", "the reminders of single orders are slow to find"),
+    (
+        "order_options_to_look_at",
+        "the reminders of single orders are slow to find",
+    ),
     ("parked_held", "parked messages are slow to count"),
     ("api_requests_by_age", "old API responses are slow to delete"),
 ];
@@ -71,7 +83,9 @@ pub async fn timers_past_due(client: &Client) -> Result<i64, StoreError> {
 
 /// Returns the number of refunds that need an operator.
 pub async fn refunds_needing_operator(client: &Client) -> Result<i64, StoreError> {
-    Ok(client.query_value("select count(*) from refunds where state = 'needs_person'", &[]).await?)
+    Ok(client
+        .query_value("select count(*) from refunds where state = 'needs_person'", &[])
+        .await?)
 }
 
 /// Returns the number of refunds that their gateway has not accepted for an hour or more.
@@ -84,7 +98,9 @@ pub async fn refunds_waiting(client: &Client) -> Result<i64, StoreError> {
 /// Returns the number of parked messages that wait for an operator. The metrics need it every ten seconds, so this
 /// query uses an index. [`ParkedTable::count`](crate::ParkedTable::count) cannot use it, because of its filters.
 pub async fn parked_messages(client: &Client) -> Result<i64, StoreError> {
-    Ok(client.query_value("select count(*) from parked where state = 'held'", &[]).await?)
+    Ok(client
+        .query_value("select count(*) from parked where state = 'held'", &[])
+        .await?)
 }
 
 /// Finds missing and invalid indexes.
@@ -102,8 +118,20 @@ pub async fn missing_indexes(client: &Client) -> Result<Vec<Finding>, StoreError
         |index: &str| (is_plain || !index.starts_with("orders")) && !usable.iter().any(|name| name == index);
     let advice = "create it as migrations/ does (`create index concurrently`), or `reindex` it if it is invalid";
     let finding = |(index, consequence)| {
-        let advice = if index == "orders_ended_by_deadline" { "run `overdue migrate`" } else { advice };
-        Finding::new(format!("index {index}"), format!("is missing or invalid: {consequence}"), advice)
+        let advice = if index == "orders_ended_by_deadline" {
+            "run `overdue migrate`"
+        } else {
+            advice
+        };
+        Finding::new(
+            format!("index {index}"),
+            format!("is missing or invalid: {consequence}"),
+            advice,
+        )
     };
-    Ok(INDEXES.into_iter().filter(|(index, _)| is_missing(index)).map(finding).collect())
+    Ok(INDEXES
+        .into_iter()
+        .filter(|(index, _)| is_missing(index))
+        .map(finding)
+        .collect())
 }

@@ -12,7 +12,11 @@ use crate::ProcessRow;
 /// among the roles, because [`crate::has_sweep_leader()`] checks it by its lock.
 #[must_use]
 pub fn process_findings(processes: &[ProcessRow], needs_webhooks: bool) -> Vec<Finding> {
-    let needed: &[&str] = if needs_webhooks { &["relay", "worker", "webhooks"] } else { &["relay", "worker"] };
+    let needed: &[&str] = if needs_webhooks {
+        &["relay", "worker", "webhooks"]
+    } else {
+        &["relay", "worker"]
+    };
     let mut findings = Vec::new();
     let alive: Vec<&ProcessRow> = processes.iter().filter(|process| !process.is_silent()).collect();
     if alive.is_empty() {
@@ -33,14 +37,19 @@ pub fn process_findings(processes: &[ProcessRow], needs_webhooks: bool) -> Vec<F
         findings.push(Finding::new("processes", problem, advice));
     }
     for process in &alive {
-        let Some(lines @ 1..) = process.heartbeat.counters.get("log_lines_dropped") else { continue };
+        let Some(lines @ 1..) = process.heartbeat.counters.get("log_lines_dropped") else {
+            continue;
+        };
         let problem =
             format!("has dropped {lines} lines of its log, because its standard error is not read fast enough");
         let advice =
             "check that the program that collects the logs runs and reaches its server, then restart the process";
         findings.push(Finding::new(name(process), problem, advice));
     }
-    for process in processes.iter().filter(|process| process.is_silent() && !is_replaced(process, &alive)) {
+    for process in processes
+        .iter()
+        .filter(|process| process.is_silent() && !is_replaced(process, &alive))
+    {
         let (roles, silent) = (process.heartbeat.roles.join(", "), rough(process.silent_for));
         let problem = format!("has sent no heartbeat for {silent} ({roles})");
         let advice = "check that it runs and reaches the database; this finding ends an hour after its last heartbeat";
@@ -107,7 +116,9 @@ pub(crate) mod tests {
 
     fn problems(processes: &[ProcessRow], needs_webhooks: bool) -> Vec<String> {
         let findings = process_findings(processes, needs_webhooks).into_iter();
-        findings.map(|finding| format!("{}: {}", finding.object, finding.problem)).collect()
+        findings
+            .map(|finding| format!("{}: {}", finding.object, finding.problem))
+            .collect()
     }
 
     const ALL: [&str; 3] = ["relay", "worker", "sweep"];
@@ -115,27 +126,48 @@ pub(crate) mod tests {
     #[test]
     fn one_version_with_every_role_has_no_finding() {
         assert_eq!(problems(&[process(1, &ALL, "1", 14)], false), [""; 0]);
-        assert_eq!(problems(&[process(1, &["relay"], "1", 0), process(2, &["worker"], "1", 0)], false), [""; 0]);
+        assert_eq!(
+            problems(
+                &[process(1, &["relay"], "1", 0), process(2, &["worker"], "1", 0)],
+                false
+            ),
+            [""; 0]
+        );
     }
 
     #[test]
     fn missing_roles_different_versions_and_silent_processes_are_findings() {
         assert_eq!(problems(&[], true), ["processes: none is running"]);
-        assert_eq!(problems(&[process(1, &["worker"], "1", 0)], false), ["role relay: no process runs it"]);
-        assert_eq!(problems(&[process(1, &ALL, "1", 0)], true), ["role webhooks: no process runs it"]);
+        assert_eq!(
+            problems(&[process(1, &["worker"], "1", 0)], false),
+            ["role relay: no process runs it"]
+        );
+        assert_eq!(
+            problems(&[process(1, &ALL, "1", 0)], true),
+            ["role webhooks: no process runs it"]
+        );
         let two = [process(1, &ALL, "1", 0), process(2, &ALL, "2", 0)];
         assert_eq!(problems(&two, false), ["processes: run in different versions: 1, 2"]);
         let silent = [process(1, &ALL, "1", 0), process(2, &["relay"], "1", 200)];
-        assert_eq!(problems(&silent, false), ["process 2 on a: has sent no heartbeat for 3 min (relay)"]);
+        assert_eq!(
+            problems(&silent, false),
+            ["process 2 on a: has sent no heartbeat for 3 min (relay)"]
+        );
         let dead = [process(1, &ALL, "1", 16)];
         assert_eq!(
             problems(&dead, false),
-            ["processes: none is running", "process 1 on a: has sent no heartbeat for 16 s (relay, worker, sweep)"]
+            [
+                "processes: none is running",
+                "process 1 on a: has sent no heartbeat for 16 s (relay, worker, sweep)"
+            ]
         );
     }
 
     #[test]
     fn a_restarted_process_is_not_missed() {
-        assert_eq!(problems(&[process(1, &ALL, "1", 60), process(2, &ALL, "1", 0)], false), [""; 0]);
+        assert_eq!(
+            problems(&[process(1, &ALL, "1", 60), process(2, &ALL, "1", 0)], false),
+            [""; 0]
+        );
     }
 }

@@ -32,7 +32,12 @@ pub async fn grant_roles(client: &Client) -> Result<(), StoreError> {
 /// Returns the names of all roles.
 #[must_use]
 pub fn role_names() -> Vec<&'static str> {
-    rights().iter().map(|right| right.role).collect::<BTreeSet<_>>().into_iter().collect()
+    rights()
+        .iter()
+        .map(|right| right.role)
+        .collect::<BTreeSet<_>>()
+        .into_iter()
+        .collect()
 }
 
 /// Returns true if the roles were granted rights in this database, which an upgrade must then complete.
@@ -66,14 +71,25 @@ pub(super) async fn missing_rights(client: &Client) -> Result<Vec<Finding>, Stor
     for row in client.query(all, &[&roles, &tables, &columns, &privileges]).await? {
         let (role, table): (String, String) = (row.try_get(0)?, row.try_get(1)?);
         let (column, privilege): (String, String) = (row.try_get(2)?, row.try_get(3)?);
-        let column = if column.is_empty() { column } else { format!(" ({column})") };
-        let table = if privilege == "execute" { format!("function {table}") } else { table };
+        let column = if column.is_empty() {
+            column
+        } else {
+            format!(" ({column})")
+        };
+        let table = if privilege == "execute" {
+            format!("function {table}")
+        } else {
+            table
+        };
         // Column 4 is `has`, which is null if the role or the object does not exist. Column 5 is `is_public`: a right
         // that all users have does not show that the role is used here.
         match row.try_get(4)? {
             Some(true) if row.try_get(5)? => {}
             Some(true) => drop(used.insert(role)),
-            Some(false) => missing.entry(role).or_default().push(format!("{privilege}{column} on {table}")),
+            Some(false) => missing
+                .entry(role)
+                .or_default()
+                .push(format!("{privilege}{column} on {table}")),
             None => {}
         }
     }
@@ -83,7 +99,11 @@ pub(super) async fn missing_rights(client: &Client) -> Result<Vec<Finding>, Stor
         let advice = format!("run `{}`, or docs/database-roles.sql again", grants.join("; "));
         Finding::new(format!("role {role}"), problem, advice)
     };
-    Ok(missing.into_iter().filter(|(role, _)| used.contains(role)).map(finding).collect())
+    Ok(missing
+        .into_iter()
+        .filter(|(role, _)| used.contains(role))
+        .map(finding)
+        .collect())
 }
 
 /// Finds users whose inserts into `orders` fail, because they may not execute `overdue_is_id`, which checks the ID.
@@ -98,7 +118,12 @@ pub(super) async fn refused_orders(client: &Client) -> Result<Vec<Finding>, Stor
         let problem = "may insert orders, but not execute the function that checks their IDs";
         Finding::new(format!("user {user}"), problem, advice)
     };
-    Ok(client.query_value::<Vec<String>>(users, &[]).await?.into_iter().map(finding).collect())
+    Ok(client
+        .query_value::<Vec<String>>(users, &[])
+        .await?
+        .into_iter()
+        .map(finding)
+        .collect())
 }
 
 /// Returns a finding for each user of the worker's role that may not write the rows about remote orders. Call it only
@@ -114,17 +139,34 @@ pub async fn remote_order_findings(client: &Client) -> Result<Vec<Finding>, Stor
                     and has_column_privilege(u.oid, 'orders', 'amount_minor', 'update'))";
     let finding = |user: String| {
         let problem = "may not write the rows that mirror the orders of the shop's service, so no order is settled";
-        Finding::new(format!("user {user}"), problem, format!("run `grant overdue_mirror to {user}`"))
+        Finding::new(
+            format!("user {user}"),
+            problem,
+            format!("run `grant overdue_mirror to {user}`"),
+        )
     };
-    Ok(client.query_value::<Vec<String>>(users, &[]).await?.into_iter().map(finding).collect())
+    Ok(client
+        .query_value::<Vec<String>>(users, &[])
+        .await?
+        .into_iter()
+        .map(finding)
+        .collect())
 }
 
 /// Returns every right that the file grants.
 fn rights() -> Vec<Right<'static>> {
     static STATEMENTS: LazyLock<String> = LazyLock::new(|| {
-        ROLES.lines().filter(|line| !line.trim_start().starts_with("--")).collect::<Vec<_>>().join(" ")
+        ROLES
+            .lines()
+            .filter(|line| !line.trim_start().starts_with("--"))
+            .collect::<Vec<_>>()
+            .join(" ")
     });
-    STATEMENTS.split(';').filter_map(|statement| granted(statement.trim())).flatten().collect()
+    STATEMENTS
+        .split(';')
+        .filter_map(|statement| granted(statement.trim()))
+        .flatten()
+        .collect()
 }
 
 /// Returns the rights that a statement such as `grant select, update (a, b) on t, u to r, s` grants, or `None` for
@@ -136,7 +178,12 @@ fn granted(statement: &str) -> Option<Vec<Right<'_>>> {
     let mut rights = Vec::new();
     for (privilege, columns) in privileges_of(privileges) {
         for (table, role) in names(tables).flat_map(|table| names(roles).map(move |role| (table, role))) {
-            rights.extend(names(columns).map(|column| Right { role, table, column, privilege }));
+            rights.extend(names(columns).map(|column| Right {
+                role,
+                table,
+                column,
+                privilege,
+            }));
         }
     }
     Some(rights)
@@ -149,7 +196,10 @@ fn privileges_of(text: &str) -> Vec<(&str, &str)> {
     while !rest.is_empty() {
         let end = rest.find([',', '(']).unwrap_or(rest.len());
         let (word, after) = rest.split_at(end);
-        let (columns, after) = after.strip_prefix('(').and_then(|list| list.split_once(')')).unwrap_or(("", after));
+        let (columns, after) = after
+            .strip_prefix('(')
+            .and_then(|list| list.split_once(')'))
+            .unwrap_or(("", after));
         found.push((word.trim(), columns));
         rest = after.trim_start_matches([',', ' ']);
     }
@@ -184,7 +234,11 @@ mod tests {
             "delete u. r",
         ];
         assert_eq!(shown, expected);
-        assert_eq!(granted("grant overdue_worker to overdue_api"), None, "a role, not a right");
+        assert_eq!(
+            granted("grant overdue_worker to overdue_api"),
+            None,
+            "a role, not a right"
+        );
     }
 
     #[test]

@@ -34,11 +34,18 @@ async fn durability(client: &Client) -> Result<Vec<Finding>, StoreError> {
     for row in client.query(settings, &[]).await? {
         let (name, database, role): (String, String, String) = (row.try_get(0)?, row.try_get(1)?, row.try_get(2)?);
         let (scope, advice) = match (database.as_str(), role.as_str()) {
-            ("", "") => ("".to_owned(), format!("run `alter system set {name} = on` and `select pg_reload_conf()`")),
-            (database, "") => {
-                (format!(" for the database {database}"), format!("run `alter database {database} reset {name}`"))
-            }
-            ("", role) => (format!(" for the user {role}"), format!("run `alter role {role} reset {name}`")),
+            ("", "") => (
+                "".to_owned(),
+                format!("run `alter system set {name} = on` and `select pg_reload_conf()`"),
+            ),
+            (database, "") => (
+                format!(" for the database {database}"),
+                format!("run `alter database {database} reset {name}`"),
+            ),
+            ("", role) => (
+                format!(" for the user {role}"),
+                format!("run `alter role {role} reset {name}`"),
+            ),
             (database, role) => (
                 format!(" for the user {role} in the database {database}"),
                 format!("run `alter role {role} in database {database} reset {name}`"),
@@ -58,16 +65,28 @@ async fn unlogged_tables(client: &Client) -> Result<Vec<Finding>, StoreError> {
          join pg_class c on c.oid = to_regclass(name) and c.relpersistence = 'u'";
     let finding = |table: String| {
         let advice = format!("run `alter table {table} set logged`");
-        Finding::new(format!("table {table}"), "is unlogged: a crash of the server empties it", advice)
+        Finding::new(
+            format!("table {table}"),
+            "is unlogged: a crash of the server empties it",
+            advice,
+        )
     };
-    Ok(client.query_value::<Vec<String>>(unlogged, &[]).await?.into_iter().map(finding).collect())
+    Ok(client
+        .query_value::<Vec<String>>(unlogged, &[])
+        .await?
+        .into_iter()
+        .map(finding)
+        .collect())
 }
 
 /// Finds tables whose row security hides rows from the database users of Overdue's roles. Processes with those users
 /// stop working. The check also covers users other than its own, because its own may see all rows.
 async fn row_security(client: &Client) -> Result<Vec<Finding>, StoreError> {
     let hidden = client.hidden_rows().await?;
-    Ok(hidden.into_iter().map(|hidden| Finding::new("row security", hidden.problem(), hidden.advice())).collect())
+    Ok(hidden
+        .into_iter()
+        .map(|hidden| Finding::new("row security", hidden.problem(), hidden.advice()))
+        .collect())
 }
 
 /// Finds another program that holds the sweep's lock.
@@ -77,7 +96,9 @@ async fn foreign_lock_holder(client: &Client) -> Result<Option<Finding>, StoreEr
          join pg_stat_activity a on a.pid = l.pid where a.application_name <> current_setting('application_name')",
         sweep_lock_holders()
     );
-    let Some(row) = client.query(&holder, &[]).await?.pop() else { return Ok(None) };
+    let Some(row) = client.query(&holder, &[]).await?.pop() else {
+        return Ok(None);
+    };
     let (pid, application, user): (i32, String, String) = (row.try_get(0)?, row.try_get(1)?, row.try_get(2)?);
     let problem = format!(
         "another program holds the sweep's lock (process {pid}, user {user:?}, application {application:?}), so there is no sweep"

@@ -53,13 +53,19 @@ pub async fn slow_lookups(client: &Client) -> Result<Vec<Finding>, StoreError> {
         let lookup = format!("select from {relation} where {column}{CONDITION}");
         if let Some(scan) = largest_scan(client, &lookup).await? {
             let expression = compared_expression(&scan.filter, &scan.alias).unwrap_or_else(|| column.to_owned());
-            slow.push(scan.finding(client, format!("{relation}.{column}"), &[expression]).await?);
+            slow.push(
+                scan.finding(client, format!("{relation}.{column}"), &[expression])
+                    .await?,
+            );
         }
     }
     if let Some(scan) = largest_scan(client, OVERDUE).await? {
         let whole = scan_behind_orders(client).await?;
         let expressions = whole.map_or_else(|| OVERDUE_COLUMNS.map(str::to_owned).to_vec(), |whole| whole.output);
-        slow.push(scan.finding(client, "orders.payment_deadline".to_owned(), &expressions).await?);
+        slow.push(
+            scan.finding(client, "orders.payment_deadline".to_owned(), &expressions)
+                .await?,
+        );
     }
     Ok(slow)
 }
@@ -82,13 +88,20 @@ pub async fn list_index_advice(client: &Client) -> Result<String, StoreError> {
 /// of a query that selects only these columns shows them.
 async fn scan_behind_orders(client: &Client) -> Result<Option<Scan>, StoreError> {
     let columns = format!("select {} from orders", OVERDUE_COLUMNS.join(", "));
-    Ok(largest_scan(client, &columns).await?.filter(|scan| scan.output.len() == OVERDUE_COLUMNS.len()))
+    Ok(largest_scan(client, &columns)
+        .await?
+        .filter(|scan| scan.output.len() == OVERDUE_COLUMNS.len()))
 }
 
 impl Scan {
     async fn finding(self, client: &Client, column: String, expressions: &[String]) -> Result<Finding, StoreError> {
-        let rows = self.rows.map_or_else(String::new, |rows| format!(", about {rows} rows"));
-        let problem = format!("is queried without an index: each query reads all of {}{rows}", self.table);
+        let rows = self
+            .rows
+            .map_or_else(String::new, |rows| format!(", about {rows} rows"));
+        let problem = format!(
+            "is queried without an index: each query reads all of {}{rows}",
+            self.table
+        );
         Ok(Finding::new(column, problem, self.advice(client, expressions).await?))
     }
 
@@ -116,7 +129,10 @@ async fn can_be_indexed(client: &Client, table: &str, expressions: &str) -> Resu
     // Statements that are sent together are one transaction, which drops the copy. If no copy can be created, the index
     // counts as possible.
     let is_refused = async |client: &mut ClientWrapper| {
-        Ok(client.batch_execute(&statements).await.is_err_and(|error| is_not_immutable(&error)))
+        Ok(client
+            .batch_execute(&statements)
+            .await
+            .is_err_and(|error| is_not_immutable(&error)))
     };
     Ok(!client.within(is_refused).await?)
 }
@@ -135,10 +151,22 @@ async fn largest_scan(client: &Client, query: &str) -> Result<Option<Scan>, Stor
         if largest.as_ref().is_some_and(|largest| rows < largest.rows) {
             continue;
         }
-        let table = client.query_value("select format('%I.%I', $1::text, $2::text)", &[&schema, &name]).await?;
-        let output = scan["Output"].as_array().into_iter().flatten().filter_map(Value::as_str);
+        let table = client
+            .query_value("select format('%I.%I', $1::text, $2::text)", &[&schema, &name])
+            .await?;
+        let output = scan["Output"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter_map(Value::as_str);
         let output = output.map(|expression| without_alias(expression, &alias)).collect();
-        largest = Some(Scan { table, rows, filter: text("Filter"), alias, output });
+        largest = Some(Scan {
+            table,
+            rows,
+            filter: text("Filter"),
+            alias,
+            output,
+        });
     }
     Ok(largest)
 }
@@ -149,7 +177,9 @@ async fn plan(client: &Client, query: &str) -> Result<Value, StoreError> {
     // Index-only scans are disabled, because in a small table PostgreSQL would read all of a covering index although
     // the right index exists, which would cause a false finding.
     let explain = format!("set local enable_indexonlyscan = off; explain (format json, verbose) {query}");
-    let messages = client.within(async |client| client.simple_query(&explain).await).await?;
+    let messages = client
+        .within(async |client| client.simple_query(&explain).await)
+        .await?;
     let text: String = messages
         .iter()
         .filter_map(|message| match message {
@@ -209,8 +239,14 @@ mod tests {
         let cases = [
             ("((t.id)::text = ANY ('{a,b}'::text[]))", Some("(id)::text")),
             ("(t.id = ANY ('{a,b}'::text[]))", Some("id")),
-            ("((t.gone_at IS NULL) AND ((t.id)::text = ANY ('{a,b}'::text[])))", Some("(id)::text")),
-            ("((t.kind = ANY ('{x,y}'::text[])) AND (t.id = ANY ('{a,b}'::text[])))", Some("id")),
+            (
+                "((t.gone_at IS NULL) AND ((t.id)::text = ANY ('{a,b}'::text[])))",
+                Some("(id)::text"),
+            ),
+            (
+                "((t.kind = ANY ('{x,y}'::text[])) AND (t.id = ANY ('{a,b}'::text[])))",
+                Some("id"),
+            ),
             ("(t.id > 7)", None),
         ];
         for (filter, compared) in cases {

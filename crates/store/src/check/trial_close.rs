@@ -63,7 +63,14 @@ pub async fn try_closing(client: &Client) -> Result<Evidence, StoreError> {
         Err(error) if is_temporary(&error) => not_verified("the database is busy, or the rows are locked"),
         Err(error) => refusal(&error),
     };
-    Ok(if is_customized { evidence } else { Evidence { failed: evidence.failed, ..Evidence::default() } })
+    Ok(if is_customized {
+        evidence
+    } else {
+        Evidence {
+            failed: evidence.failed,
+            ..Evidence::default()
+        }
+    })
 }
 
 async fn close_one(client: &ClientWrapper, with_stock: bool) -> Result<Trial, Error> {
@@ -76,7 +83,11 @@ async fn close_one(client: &ClientWrapper, with_stock: bool) -> Result<Trial, Er
     };
     let id: String = order.try_get("id")?;
     let with_stock = with_stock && order.try_get("has_stock")?;
-    let expected = if with_stock { lock_stock(client, &id).await? } else { ExpectedStock::default() };
+    let expected = if with_stock {
+        lock_stock(client, &id).await?
+    } else {
+        ExpectedStock::default()
+    };
 
     let close =
         "update orders set status = 'closed', closed_at = clock_timestamp() where id = $1 and status = 'pending'";
@@ -100,7 +111,10 @@ async fn close_one(client: &ClientWrapper, with_stock: bool) -> Result<Trial, Er
 
     Ok(match differing_sku(client, &expected).await? {
         Some(sku) => Trial::WrongStock { id, sku },
-        None => Trial::Closed { id, skus: expected.skus.len() },
+        None => Trial::Closed {
+            id,
+            skus: expected.skus.len(),
+        },
     })
 }
 
@@ -124,7 +138,10 @@ async fn differing_sku(client: &ClientWrapper, expected: &ExpectedStock) -> Resu
         "select min(e.sku_id) from unnest($1::text[], $2::text[], $3::text[]) as e (sku_id, available, reserved)
         left join inventory s on s.sku_id = e.sku_id
         where (s.available, s.reserved) is distinct from (e.available::numeric, e.reserved::numeric)";
-    client.query_one(compare, &[&expected.skus, &expected.available, &expected.reserved]).await?.try_get(0)
+    client
+        .query_one(compare, &[&expected.skus, &expected.available, &expected.reserved])
+        .await?
+        .try_get(0)
 }
 
 async fn evidence_of(client: &Client, trial: Trial) -> Result<Evidence, StoreError> {
@@ -136,13 +153,19 @@ async fn evidence_of(client: &Client, trial: Trial) -> Result<Evidence, StoreErr
             } else {
                 Evidence::default()
             };
-            Evidence { verified: vec![format!("a trial close, rolled back, ended the order {id}")], ..rest }
+            Evidence {
+                verified: vec![format!("a trial close, rolled back, ended the order {id}")],
+                ..rest
+            }
         }
         Trial::Closed { id, .. } => {
             let statement = format!(
                 "a trial close, rolled back, ended the order {id} and moved its items from `reserved` to `available`"
             );
-            Evidence { verified: vec![statement], ..Evidence::default() }
+            Evidence {
+                verified: vec![statement],
+                ..Evidence::default()
+            }
         }
         Trial::Discarded { id } => {
             let by = suspects(client).await?;
@@ -165,7 +188,9 @@ async fn evidence_of(client: &Client, trial: Trial) -> Result<Evidence, StoreErr
 }
 
 fn is_temporary(error: &Error) -> bool {
-    error.code().is_some_and(|code| *code == SqlState::LOCK_NOT_AVAILABLE || means_busy(code.code()))
+    error
+        .code()
+        .is_some_and(|code| *code == SqlState::LOCK_NOT_AVAILABLE || means_busy(code.code()))
 }
 
 fn refusal(error: &Error) -> Evidence {
@@ -175,17 +200,28 @@ fn refusal(error: &Error) -> Evidence {
     let context = refusal.and_then(|refusal| refusal.where_()?.lines().next());
     let place = context.map(|context| format!(" ({context})")).unwrap_or_default();
 
-    let unknown_names = [SqlState::UNDEFINED_TABLE, SqlState::UNDEFINED_FUNCTION, SqlState::UNDEFINED_OBJECT];
+    let unknown_names = [
+        SqlState::UNDEFINED_TABLE,
+        SqlState::UNDEFINED_FUNCTION,
+        SqlState::UNDEFINED_OBJECT,
+    ];
     let advice = if error.code().is_some_and(|code| unknown_names.contains(code)) {
         "if a trigger of the shop omits the schema, set the search_path of its function (docs/own-tables.md#your-own-triggers)"
     } else {
         "correct the view, trigger, constraint, rule or policy of orders or stock that causes this"
     };
-    failed(Finding::new("orders", format!("the database refuses a trial close: {cause}{place}"), advice))
+    failed(Finding::new(
+        "orders",
+        format!("the database refuses a trial close: {cause}{place}"),
+        advice,
+    ))
 }
 
 fn failed(finding: Finding) -> Evidence {
-    Evidence { failed: vec![finding], ..Evidence::default() }
+    Evidence {
+        failed: vec![finding],
+        ..Evidence::default()
+    }
 }
 
 fn not_verified(reason: &str) -> Evidence {

@@ -42,7 +42,10 @@ pub(super) async fn missing_triggers(client: &Client) -> Result<Vec<Finding>, St
          or coalesce((select relkind not in ('r', 'p') from pg_class where oid = to_regclass($1)), true)";
     let mut findings = Vec::new();
     for (table, name, file, consequence) in TRIGGERS {
-        if !client.query_value::<bool>(is_enabled, &[&table, &name, &format!("overdue_{name}")]).await? {
+        if !client
+            .query_value::<bool>(is_enabled, &[&table, &name, &format!("overdue_{name}")])
+            .await?
+        {
             findings.push(Finding::new(
                 format!("trigger {name}"),
                 format!("is missing or disabled on the table {table}: {consequence}"),

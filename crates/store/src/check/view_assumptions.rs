@@ -25,11 +25,15 @@ pub async fn view_assumptions(client: &Client) -> Result<Evidence, StoreError> {
         if let Some(sku) = texts(client, OVER_RESERVED).await?.first() {
             let problem =
                 format!("is higher for {sku:?} than pending orders need, as if paid orders kept their reservation");
-            evidence.failed.push(Finding::new("inventory.reserved", problem, STOCK_MODEL));
+            evidence
+                .failed
+                .push(Finding::new("inventory.reserved", problem, STOCK_MODEL));
         }
 
         let problem = "if it shows the stock on hand, each close adds stock that does not exist";
-        evidence.not_verified.push(Finding::new("inventory.available", problem, STOCK_MODEL));
+        evidence
+            .not_verified
+            .push(Finding::new("inventory.available", problem, STOCK_MODEL));
     }
 
     if is_view(client, "orders").await?
@@ -39,7 +43,9 @@ pub async fn view_assumptions(client: &Client) -> Result<Evidence, StoreError> {
             "is null for the paid order {id:?}, so Overdue cannot tell whether an order was paid before the shop cancelled it"
         );
         let advice = "show the time of payment, or use a shop file (docs/own-tables.md#missing-columns)";
-        evidence.not_verified.push(Finding::new("orders.paid_at", problem, advice));
+        evidence
+            .not_verified
+            .push(Finding::new("orders.paid_at", problem, advice));
     }
     Ok(evidence)
 }

@@ -88,16 +88,34 @@ fn status_finding(statuses: &[String]) -> Option<Finding> {
         return Some(finding(format!("is {status:?} for some orders: they are never closed")));
     }
     let are_all_unknown = !statuses.is_empty() && statuses.iter().all(|status| status.parse::<OrderStatus>().is_err());
-    let found = || statuses.iter().take(5).map(|status| format!("{status:?}")).collect::<Vec<_>>().join(", ");
-    are_all_unknown.then(|| finding(format!("has no known status, only {}: no order is ever closed", found())))
+    let found = || {
+        statuses
+            .iter()
+            .take(5)
+            .map(|status| format!("{status:?}"))
+            .collect::<Vec<_>>()
+            .join(", ")
+    };
+    are_all_unknown.then(|| {
+        finding(format!(
+            "has no known status, only {}: no order is ever closed",
+            found()
+        ))
+    })
 }
 
 /// Returns true if PostgreSQL cannot update this column of a view. The update is only prepared, which needs no right.
 async fn is_read_only(client: &Client, view: &str, column: &str) -> Result<bool, StoreError> {
     let update = format!("update {view} set {column} = {column}");
-    let refusals = [SqlState::FEATURE_NOT_SUPPORTED, SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE];
+    let refusals = [
+        SqlState::FEATURE_NOT_SUPPORTED,
+        SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+    ];
     let prepare = async |client: &mut ClientWrapper| {
-        Ok(client.prepare(&update).await.is_err_and(|error| error.code().is_some_and(|code| refusals.contains(code))))
+        Ok(client
+            .prepare(&update)
+            .await
+            .is_err_and(|error| error.code().is_some_and(|code| refusals.contains(code))))
     };
     Ok(client.within(prepare).await?)
 }
@@ -137,7 +155,11 @@ mod tests {
         };
         assert_eq!(problem(&["closed", "paid", "pending", "shipped"]), None);
         assert_eq!(problem(&[]), None);
-        assert!(problem(&["PENDING", "closed", "pending"]).unwrap().contains("\"PENDING\""));
+        assert!(
+            problem(&["PENDING", "closed", "pending"])
+                .unwrap()
+                .contains("\"PENDING\"")
+        );
         assert!(problem(&["awaiting", "shipped"]).unwrap().contains("no known status"));
     }
 }

@@ -48,17 +48,26 @@ impl FollowUps {
     /// Has the sweep query the trades of payments that are about to go to an operator as undecided. The gateway may
     /// repeat its notification too late for that, and the order may have no message before its deadline.
     pub async fn query_undecided_soon(&self) -> Result<(), StoreError> {
-        self.client.execute(include_str!("query_undecided_soon.sql"), &[]).await?;
+        self.client
+            .execute(include_str!("query_undecided_soon.sql"), &[])
+            .await?;
         Ok(())
     }
 
     /// Returns the rechecks that are due, and schedules the next one of each.
     pub async fn claim_rechecks(&self, count_max: i64) -> Result<Vec<Recheck>, StoreError> {
-        let rows = self.client.query(include_str!("claim_rechecks.sql"), &[&count_max, &agreeing_array()]).await?;
+        let rows = self
+            .client
+            .query(include_str!("claim_rechecks.sql"), &[&count_max, &agreeing_array()])
+            .await?;
 
         let recheck = |row: &Row| {
             let (refund_no, is_accepted) = (row.try_get("refund_no")?, row.try_get("is_accepted")?);
-            Ok(Recheck { refund_no, payment: received_payment(row)?, is_accepted })
+            Ok(Recheck {
+                refund_no,
+                payment: received_payment(row)?,
+                is_accepted,
+            })
         };
         rows.iter().map(recheck).collect()
     }
@@ -73,19 +82,31 @@ impl FollowUps {
         let claim = include_str!("claim_confirmations.sql");
         let seconds = reversible_for.as_secs_f64();
 
-        let rows = self.client.query(claim, &[&gateway, &count_max, &seconds, &agreeing_array()]).await?;
+        let rows = self
+            .client
+            .query(claim, &[&gateway, &count_max, &seconds, &agreeing_array()])
+            .await?;
         rows.iter().map(|row| Ok(row.try_get("refund_no")?)).collect()
     }
 
     /// Creates an entry for an operator about a refund whose order is paid, unless another payment pays the order.
     /// Returns true if this call has created it.
     pub async fn report_paid_order(&self, refund_no: &str) -> Result<bool, StoreError> {
-        Ok(self.client.execute(include_str!("paid_after_refund.sql"), &[&refund_no]).await? == 1)
+        Ok(self
+            .client
+            .execute(include_str!("paid_after_refund.sql"), &[&refund_no])
+            .await?
+            == 1)
     }
 
     /// Records that an accepted payment was passed to the shop.
     pub async fn finish_acceptance(&self, refund_no: &str) -> Result<(), StoreError> {
-        self.client.execute("update refunds set recheck_at = null where refund_no = $1", &[&refund_no]).await?;
+        self.client
+            .execute(
+                "update refunds set recheck_at = null where refund_no = $1",
+                &[&refund_no],
+            )
+            .await?;
         Ok(())
     }
 
@@ -112,12 +133,16 @@ fn received_payment(row: &Row) -> Result<ReceivedPayment, tokio_postgres::Error>
     let money = ReportedPayment {
         transaction_id: row.try_get("transaction_id")?,
         paid_at: row.try_get("paid_at")?,
-        amount: minor.zip(row.try_get("currency")?).map(|(minor, currency)| Money { minor, currency }),
+        amount: minor
+            .zip(row.try_get("currency")?)
+            .map(|(minor, currency)| Money { minor, currency }),
         said: Vec::new(),
     };
 
     Ok(ReceivedPayment {
-        id: row.try_get::<_, Option<&str>>("order_id")?.and_then(|id| OrderId::new(id).ok()),
+        id: row
+            .try_get::<_, Option<&str>>("order_id")?
+            .and_then(|id| OrderId::new(id).ok()),
         gateway: row.try_get("gateway")?,
         trade_no: row.try_get("trade_no")?,
         money,

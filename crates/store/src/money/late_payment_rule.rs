@@ -29,7 +29,10 @@ pub enum RuleOrigin {
 impl Default for LatePaymentRule {
     /// Returns the defaults of the table `order_policy`.
     fn default() -> Self {
-        Self { treatment: LatePayments::Refund, within: Duration::from_hours(1) }
+        Self {
+            treatment: LatePayments::Refund,
+            within: Duration::from_hours(1),
+        }
     }
 }
 
@@ -44,7 +47,14 @@ impl LatePaymentRule {
         // Parsing cannot fail, because a constraint of the table allows only `refund` and `accept`.
         let treatment = row.try_get::<_, &str>(0)?.parse().unwrap_or_default();
         let within = Duration::from_millis(row.try_get::<_, i64>(1)?.unsigned_abs());
-        Ok((Self { treatment, within }, if row.try_get(2)? { RuleOrigin::Command } else { RuleOrigin::Process }))
+        Ok((
+            Self { treatment, within },
+            if row.try_get(2)? {
+                RuleOrigin::Command
+            } else {
+                RuleOrigin::Process
+            },
+        ))
     }
 
     /// Makes this the rule of the deployment, for all payments from now on.
@@ -56,7 +66,9 @@ impl LatePaymentRule {
                             late_payments_within = excluded.late_payments_within,
                             is_set_by_command = excluded.is_set_by_command";
         let (within_s, is_command) = (self.within.as_secs_f64(), origin == RuleOrigin::Command);
-        client.execute(register, &[&self.treatment.as_str(), &within_s, &is_command]).await?;
+        client
+            .execute(register, &[&self.treatment.as_str(), &within_s, &is_command])
+            .await?;
         Ok(())
     }
 }

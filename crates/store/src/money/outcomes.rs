@@ -29,7 +29,10 @@ impl PaymentStatus {
     /// Returns the amount, if the gateway has reported it.
     #[must_use]
     pub fn amount(&self) -> Option<Money> {
-        Some(Money { minor: self.amount_minor?, currency: self.currency.clone()? })
+        Some(Money {
+            minor: self.amount_minor?,
+            currency: self.currency.clone()?,
+        })
     }
 }
 

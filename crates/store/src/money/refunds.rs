@@ -171,7 +171,10 @@ impl RefundRecord {
     /// Returns the amount, if the gateway has reported it.
     #[must_use]
     pub fn amount(&self) -> Option<Money> {
-        Some(Money { minor: self.amount_minor?, currency: self.currency.clone()? })
+        Some(Money {
+            minor: self.amount_minor?,
+            currency: self.currency.clone()?,
+        })
     }
 }
 
@@ -197,16 +200,31 @@ impl Refunds {
     ) -> Result<Vec<DueRefund>, StoreError> {
         let rows = self
             .client
-            .query(include_str!("claim_refunds.sql"), &[&gateways, &count_max, &lease.as_secs_f64(), &agreeing_array()])
+            .query(
+                include_str!("claim_refunds.sql"),
+                &[&gateways, &count_max, &lease.as_secs_f64(), &agreeing_array()],
+            )
             .await?;
-        Ok(rows.iter().filter_map(|row| due_refund(row).transpose()).collect::<Result<_, _>>()?)
+        Ok(rows
+            .iter()
+            .filter_map(|row| due_refund(row).transpose())
+            .collect::<Result<_, _>>()?)
     }
 
     /// Records the result of a step, and returns true if it was recorded. `record_refund.sql` has the conditions.
     pub async fn record(&self, refund_no: &str, progress: &RefundProgress) -> Result<bool, StoreError> {
         let (state, attempts, problem, wait, succeeded_at) = match progress {
-            RefundProgress::Again { step, attempts, problem, wait } => {
-                let state = if *step == RefundStep::Request { "requested" } else { "processing" };
+            RefundProgress::Again {
+                step,
+                attempts,
+                problem,
+                wait,
+            } => {
+                let state = if *step == RefundStep::Request {
+                    "requested"
+                } else {
+                    "processing"
+                };
                 let attempts = i32::try_from(*attempts).unwrap_or(i32::MAX);
                 (state, Some(attempts), problem.as_deref(), wait.as_secs_f64(), None)
             }
@@ -223,7 +241,16 @@ impl Refunds {
             .client
             .query(
                 include_str!("record_refund.sql"),
-                &[&refund_no, &state, &attempts, &problem, &wait, &succeeded_at, &agreeing_array(), &obstacle],
+                &[
+                    &refund_no,
+                    &state,
+                    &attempts,
+                    &problem,
+                    &wait,
+                    &succeeded_at,
+                    &agreeing_array(),
+                    &obstacle,
+                ],
             )
             .await?;
         Ok(!recorded.is_empty())
@@ -249,7 +276,8 @@ impl Refunds {
 
     /// Returns the refunds of an order, the oldest first.
     pub async fn of_order(&self, id: &str) -> Result<Vec<RefundRecord>, StoreError> {
-        self.records("order_id = $1 order by created_at, refund_no limit 100", &[&id]).await
+        self.records("order_id = $1 order by created_at, refund_no limit 100", &[&id])
+            .await
     }
 
     /// Returns a refund.
@@ -303,7 +331,9 @@ impl Refunds {
 
 /// Returns the refund of a row, or `None` if the row has no valid order ID.
 fn due_refund(row: &Row) -> Result<Option<DueRefund>, tokio_postgres::Error> {
-    let Ok(order_id) = OrderId::new(row.try_get("order_id")?) else { return Ok(None) };
+    let Ok(order_id) = OrderId::new(row.try_get("order_id")?) else {
+        return Ok(None);
+    };
     let step = match row.try_get("state")? {
         "requested" => RefundStep::Request,
         _ => RefundStep::Query,
@@ -314,7 +344,10 @@ fn due_refund(row: &Row) -> Result<Option<DueRefund>, tokio_postgres::Error> {
         gateway: row.try_get("gateway")?,
         trade_no: row.try_get("trade_no")?,
         transaction_id: row.try_get("transaction_id")?,
-        amount: Money { minor: row.try_get("amount_minor")?, currency: row.try_get("currency")? },
+        amount: Money {
+            minor: row.try_get("amount_minor")?,
+            currency: row.try_get("currency")?,
+        },
         reason: row.try_get("reason")?,
         step,
         attempts: u32::try_from(row.try_get::<_, i32>("attempts")?).unwrap_or(0),
@@ -340,7 +373,9 @@ fn refund_record(row: &Row) -> Result<RefundRecord, tokio_postgres::Error> {
         created_at: row.try_get("created_at")?,
         succeeded_at: row.try_get("succeeded_at")?,
         went_back: row.try_get("went_back")?,
-        said: row.try_get::<_, Option<&[u8]>>("said")?.map(|bytes| String::from_utf8_lossy(bytes).into_owned()),
+        said: row
+            .try_get::<_, Option<&[u8]>>("said")?
+            .map(|bytes| String::from_utf8_lossy(bytes).into_owned()),
         next_attempt_at: row.try_get("next_attempt_at")?,
         // A newer program may write further kinds.
         kind: row.try_get::<_, &str>("kind")?.parse().unwrap_or(RefundKind::Notice),

@@ -60,6 +60,8 @@ impl Trades {
     /// Returns true if orders are in the shop's own database or service. This database may then get a row for an order
     /// only when it is due, perhaps long after it was paid.
     pub async fn orders_are_remote(&self) -> Result<bool, StoreError> {
-        Ok(registered_order_location(&self.client).await?.is_some_and(|location| location.is_remote()))
+        Ok(registered_order_location(&self.client)
+            .await?
+            .is_some_and(|location| location.is_remote()))
     }
 }

@@ -17,13 +17,17 @@ pub struct Lateness {
 
 /// Upper bounds of the histogram's buckets, in seconds. The lowest are around the 10 ms for which a worker collects due
 /// orders into a batch, because orders normally close that soon.
-pub const LATENESS_BOUNDS_S: [f64; 14] =
-    [0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 15.0, 60.0, 300.0, 1800.0, 7200.0];
+pub const LATENESS_BOUNDS_S: [f64; 14] = [
+    0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 15.0, 60.0, 300.0, 1800.0, 7200.0,
+];
 
 impl Lateness {
     /// Converts the columns `late` and `late_max_ms`.
     pub(crate) fn from_columns(counts: Vec<i64>, max_ms: i64) -> Self {
-        Self { counts: counts.into_iter().map(unsigned).collect(), max: Duration::from_millis(unsigned(max_ms)) }
+        Self {
+            counts: counts.into_iter().map(unsigned).collect(),
+            max: Duration::from_millis(unsigned(max_ms)),
+        }
     }
 
     /// Returns the number of closes.
@@ -53,12 +57,16 @@ impl Lateness {
             seen += count;
             seen as f64 >= wanted
         })?;
-        let bound = LATENESS_BOUNDS_S.get(place).map(|bound| Duration::from_secs_f64(*bound));
+        let bound = LATENESS_BOUNDS_S
+            .get(place)
+            .map(|bound| Duration::from_secs_f64(*bound));
         // A maximum of zero means that it is unknown.
         let max = Some(self.max).filter(|max| !max.is_zero());
         match (bound, max) {
             (Some(bound), Some(max)) => Some(bound.min(max)),
-            (bound, max) => bound.or(max).or_else(|| LATENESS_BOUNDS_S.last().map(|s| Duration::from_secs_f64(*s))),
+            (bound, max) => bound
+                .or(max)
+                .or_else(|| LATENESS_BOUNDS_S.last().map(|s| Duration::from_secs_f64(*s))),
         }
     }
 }
@@ -72,7 +80,10 @@ mod tests {
         for (place, count) in pairs {
             counts[*place] = *count;
         }
-        Lateness { counts, max: Duration::from_millis(max_ms) }
+        Lateness {
+            counts,
+            max: Duration::from_millis(max_ms),
+        }
     }
 
     #[test]
@@ -80,7 +91,11 @@ mod tests {
         let mixed = of(&[(0, 98), (3, 1), (14, 1)], 9_000_000);
         let bounds = [0.5, 0.98, 0.99, 1.0].map(|share| mixed.bound_of(share).unwrap().as_millis());
         assert_eq!(bounds, [10, 10, 100, 9_000_000]);
-        assert_eq!(of(&[(0, 1)], 3).bound_of(0.5), Some(Duration::from_millis(3)), "not above the greatest");
+        assert_eq!(
+            of(&[(0, 1)], 3).bound_of(0.5),
+            Some(Duration::from_millis(3)),
+            "not above the greatest"
+        );
         assert_eq!(of(&[], 0).bound_of(0.5), None);
         assert_eq!(Lateness::default().bound_of(0.5), None);
     }

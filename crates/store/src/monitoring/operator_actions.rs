@@ -126,8 +126,19 @@ impl OperatorActions {
 
     /// Inserts an action and returns its ID, or `None` if only one may run at a time and one is running.
     async fn insert(&self, action: &NewAction, state: &str, after: Option<&str>) -> Result<Option<i64>, StoreError> {
-        let NewAction { operator, role, address, action, subject, note, before, total } = action;
-        let values: Arguments<'_> = &[operator, role, address, action, subject, note, before, total, &state, &after];
+        let NewAction {
+            operator,
+            role,
+            address,
+            action,
+            subject,
+            note,
+            before,
+            total,
+        } = action;
+        let values: Arguments<'_> = &[
+            operator, role, address, action, subject, note, before, total, &state, &after,
+        ];
         let insert =
             "insert into operator_actions (operator, role, address, action, subject, note, before, total, state, after)
                       values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)
@@ -154,12 +165,15 @@ impl OperatorActions {
 
     /// Returns actions with an ID below `before`, the newest first.
     pub async fn page(&self, before: i64, count_max: i64) -> Result<Vec<ActionRow>, StoreError> {
-        self.rows("where id < $1 order by id desc limit $2", &[&before, &count_max]).await
+        self.rows("where id < $1 order by id desc limit $2", &[&before, &count_max])
+            .await
     }
 
     /// Returns the last actions about a subject, the oldest first.
     pub async fn about(&self, subject: &str, count_max: i64) -> Result<Vec<ActionRow>, StoreError> {
-        let mut rows = self.rows("where subject = $1 order by id desc limit $2", &[&subject, &count_max]).await?;
+        let mut rows = self
+            .rows("where subject = $1 order by id desc limit $2", &[&subject, &count_max])
+            .await?;
         rows.reverse();
         Ok(rows)
     }
@@ -171,7 +185,8 @@ impl OperatorActions {
 
     /// Returns actions that have begun and not ended, the newest first.
     pub async fn under_way(&self, count_max: i64) -> Result<Vec<ActionRow>, StoreError> {
-        self.rows("where state = 'begun' order by id desc limit $1", &[&count_max]).await
+        self.rows("where state = 'begun' order by id desc limit $1", &[&count_max])
+            .await
     }
 
     /// Deletes old actions and returns their number. Marks actions as failed that have been abandoned for a day.

@@ -57,7 +57,10 @@ pub const COUNT_MAX: u64 = 10_000;
 impl Count {
     /// Converts the result of a statement that stops counting just above `max`.
     pub(crate) fn up_to(max: u64, counted: i64) -> Self {
-        Self { number: unsigned(counted).min(max), is_more: unsigned(counted) > max }
+        Self {
+            number: unsigned(counted).min(max),
+            is_more: unsigned(counted) > max,
+        }
     }
 }
 
@@ -66,10 +69,16 @@ pub async fn overview(client: &Client) -> Result<Overview, StoreError> {
     let bound = bigint(COUNT_MAX + 1);
     let row = client.query_one(include_str!("overview.sql"), &[&bound]).await?;
     let count = |name: &str| -> Result<Count, StoreError> {
-        Ok(Count::up_to(COUNT_MAX, row.try_get::<_, i64>(format!("{name}_count").as_str())?))
+        Ok(Count::up_to(
+            COUNT_MAX,
+            row.try_get::<_, i64>(format!("{name}_count").as_str())?,
+        ))
     };
     let waiting = |name: &str| -> Result<Waiting, StoreError> {
-        Ok(Waiting { count: count(name)?, oldest: row.try_get(format!("{name}_oldest").as_str())? })
+        Ok(Waiting {
+            count: count(name)?,
+            oldest: row.try_get(format!("{name}_oldest").as_str())?,
+        })
     };
     Ok(Overview {
         now: row.try_get("now")?,

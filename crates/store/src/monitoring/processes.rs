@@ -113,7 +113,10 @@ impl Processes {
         let counters = serde_json::json!(beat.counters).to_string();
         // The text of a fault may come from a gateway. PostgreSQL accepts no zero character, not even in JSON.
         let mut circuits = beat.circuits.clone();
-        circuits.iter_mut().filter_map(|circuit| circuit.fault.as_mut()).for_each(|fault| fault.retain(|c| c != '\0'));
+        circuits
+            .iter_mut()
+            .filter_map(|circuit| circuit.fault.as_mut())
+            .for_each(|fault| fault.retain(|c| c != '\0'));
         let circuits = serde_json::json!(circuits).to_string();
         let late: Vec<i64> = beat.lateness.counts.iter().copied().map(bigint).collect();
         let (pid, max_ms) = (i64::from(beat.pid), bigint(beat.lateness.max.as_millis()));
@@ -143,7 +146,11 @@ impl Processes {
 
     /// Removes a process that has stopped. Returns true if it had a row.
     pub async fn remove(&self, id: &str) -> Result<bool, StoreError> {
-        Ok(self.client.execute("delete from processes where id::text = $1", &[&id]).await? > 0)
+        Ok(self
+            .client
+            .execute("delete from processes where id::text = $1", &[&id])
+            .await?
+            > 0)
     }
 
     /// Removes a silent process, so that it is not reported as missing. Returns false if no silent process has this ID.
@@ -202,7 +209,11 @@ fn probe(row: &Row) -> Result<Option<ProbeRequest>, StoreError> {
         "endpoint" => CircuitTarget::Endpoint,
         _ => return Ok(None),
     };
-    Ok(Some(ProbeRequest { target, name: row.try_get("name")?, requested_at: row.try_get("requested_at")? }))
+    Ok(Some(ProbeRequest {
+        target,
+        name: row.try_get("name")?,
+        requested_at: row.try_get("requested_at")?,
+    }))
 }
 
 fn process(row: &Row) -> Result<ProcessRow, StoreError> {

@@ -104,7 +104,11 @@ const DELETED_MAX: i64 = 10_000;
 impl Default for Inner {
     fn default() -> Self {
         let quota = Quota::per_second(FREQUENT_STEPS_PER_SECOND).allow_burst(FREQUENT_STEPS_BURST);
-        Self { sender: OnceLock::new(), frequent_steps: RateLimiter::direct(quota), left_out: AtomicU64::new(0) }
+        Self {
+            sender: OnceLock::new(),
+            frequent_steps: RateLimiter::direct(quota),
+            left_out: AtomicU64::new(0),
+        }
     }
 }
 
@@ -137,7 +141,11 @@ impl StepLog {
     pub fn writer(&self, client: Client) -> Option<StepLogWriter> {
         let (sender, receiver) = mpsc::channel(WAITING_MAX);
         self.inner.sender.set(sender).ok()?;
-        Some(StepLogWriter { client, receiver, log: self.clone() })
+        Some(StepLogWriter {
+            client,
+            receiver,
+            log: self.clone(),
+        })
     }
 
     /// Records a step of each of these orders or timers. A step that has effects, such as a published message, happens
@@ -151,16 +159,28 @@ impl StepLog {
         detail: &str,
     ) {
         let Some(sender) = self.inner.sender.get() else { return };
-        let Some(count) = u32::try_from(subjects.len()).ok().and_then(NonZeroU32::new) else { return };
+        let Some(count) = u32::try_from(subjects.len()).ok().and_then(NonZeroU32::new) else {
+            return;
+        };
         // The orders of a message are recorded or left out together.
         if step.is_frequent() && !matches!(self.inner.frequent_steps.check_n(count), Ok(Ok(()))) {
             self.leave_out(u64::from(count.get()));
             return;
         }
         // Details may come from other programs. PostgreSQL accepts no zero character in a text.
-        let detail: String = detail.chars().filter(|c| *c != '\0').take(DETAIL_CHARACTERS_MAX).collect();
+        let detail: String = detail
+            .chars()
+            .filter(|c| *c != '\0')
+            .take(DETAIL_CHARACTERS_MAX)
+            .collect();
         for subject in subjects {
-            let step = Step { subject: subject.to_owned(), step, actor: actor.to_owned(), detail: detail.clone(), at };
+            let step = Step {
+                subject: subject.to_owned(),
+                step,
+                actor: actor.to_owned(),
+                detail: detail.clone(),
+                at,
+            };
             if sender.try_send(step).is_err() {
                 self.leave_out(1);
             }
@@ -222,7 +242,9 @@ impl StepLogWriter {
             let insert = "insert into order_trail (subject, step, actor, detail, at)
                           select * from unnest($1::text[], $2::text[], $3::text[], $4::text[], $5::timestamptz[])";
             let insert = client.prepare_cached(insert).await?;
-            client.execute(&insert, &[&subjects, &names, &actors, &details, &times]).await
+            client
+                .execute(&insert, &[&subjects, &names, &actors, &details, &times])
+                .await
         });
         Ok(written.await.map(drop)?)
     }
@@ -238,7 +260,13 @@ async fn read_clocks(client: &ClientWrapper) -> Result<(OffsetDateTime, Instant)
         let sent_after = start.elapsed();
         Ok(client.query_one(&query, &[]).await?.try_get::<_, OffsetDateTime>(0)? - sent_after)
     };
-    Ok((time_at_start().await?.min(time_at_start().await?).min(time_at_start().await?), start))
+    Ok((
+        time_at_start()
+            .await?
+            .min(time_at_start().await?)
+            .min(time_at_start().await?),
+        start,
+    ))
 }
 
 /// Returns the last `count_max` steps of an order or timer, the oldest first.
@@ -287,6 +315,10 @@ mod tests {
         assert_eq!((receiver.len(), log.left_out()), (1_000, 900));
         record(&log, OrderStep::GatewayQueried, 2_000);
         assert_eq!((receiver.len(), log.left_out()), (3_000, 900));
-        assert!(receiver.try_recv().is_ok_and(|step| step.subject == "A-1" && step.detail == "by the lane 30m"));
+        assert!(
+            receiver
+                .try_recv()
+                .is_ok_and(|step| step.subject == "A-1" && step.detail == "by the lane 30m")
+        );
     }
 }

@@ -49,14 +49,19 @@ pub async fn record_minute(client: &Client) -> Result<Duration, StoreError> {
         transaction
             .batch_execute("set local lock_timeout = '100ms'; set local statement_timeout = '4s'; set local jit = off")
             .await?;
-        transaction.query_one(include_str!("record_minute.sql"), &[&bigint(BACKLOG_MAX + 1)]).await?.try_get(0)
+        transaction
+            .query_one(include_str!("record_minute.sql"), &[&bigint(BACKLOG_MAX + 1)])
+            .await?
+            .try_get(0)
     });
     Ok(seconds(rest_s.await?))
 }
 
 fn totals_of(row: &Row) -> Result<Totals, StoreError> {
     let backlog = |name| -> Result<Option<Count>, StoreError> {
-        Ok(row.try_get::<_, Option<i64>>(name)?.map(|counted| Count::up_to(BACKLOG_MAX, counted)))
+        Ok(row
+            .try_get::<_, Option<i64>>(name)?
+            .map(|counted| Count::up_to(BACKLOG_MAX, counted)))
     };
     Ok(Totals {
         at: row.try_get("at")?,

@@ -57,7 +57,10 @@ pub async fn unfit_columns(client: &Client) -> Result<Vec<String>, StoreError> {
     let mut found = std::collections::HashMap::new();
     for row in client.query(include_str!("column_types.sql"), &[]).await? {
         let column = Column::try_from_row(&row)?;
-        found.insert((row.try_get::<_, String>("relation")?, row.try_get::<_, String>("name")?), column);
+        found.insert(
+            (row.try_get::<_, String>("relation")?, row.try_get::<_, String>("name")?),
+            column,
+        );
     }
     let column = |table: &str, name: &str| found.get(&(table.to_owned(), name.to_owned()));
     let mut unfit: Vec<String> = Vec::new();
@@ -65,17 +68,20 @@ pub async fn unfit_columns(client: &Client) -> Result<Vec<String>, StoreError> {
         match column(table, name) {
             None => unfit.push(format!("{table}.{name} is missing")),
             Some(column) => {
-                unfit.extend(
-                    advice(column, required).map(|advice| {
-                        format!("{table}.{name} is of the type {}; it must be {advice}", column.type_name)
-                    }),
-                );
+                unfit.extend(advice(column, required).map(|advice| {
+                    format!(
+                        "{table}.{name} is of the type {}; it must be {advice}",
+                        column.type_name
+                    )
+                }));
             }
         }
     }
     let fractional = |table, name| column(table, name).is_some_and(|column| column.base == "numeric");
     if fractional("order_items", "quantity") {
-        let integers = ["available", "reserved"].into_iter().filter(|name| !fractional("inventory", name));
+        let integers = ["available", "reserved"]
+            .into_iter()
+            .filter(|name| !fractional("inventory", name));
         unfit.extend(integers.map(|name| {
             format!("order_items.quantity is numeric and inventory.{name} is not: fractions would be lost; give both the same type")
         }));
@@ -91,14 +97,19 @@ fn advice(column: &Column, required: ColumnType) -> Option<&'static str> {
         ColumnType::Id => (text && column.base != "bpchar", TEXT_ADVICE),
         ColumnType::Text => (text, TEXT_ADVICE),
         ColumnType::Status => (
-            text || STATUSES.iter().all(|status| column.labels.iter().any(|label| label == status)),
+            text || STATUSES
+                .iter()
+                .all(|status| column.labels.iter().any(|label| label == status)),
             "text, varchar, or an enum with the labels pending, paid, cancelled and closed",
         ),
         ColumnType::Integer => (
             integer,
             "bigint, integer or smallint, in the smallest unit of the currency; a view can convert it ((amount * 100)::bigint)",
         ),
-        ColumnType::Quantity => (integer || column.base == "numeric", "bigint, integer, smallint or numeric"),
+        ColumnType::Quantity => (
+            integer || column.base == "numeric",
+            "bigint, integer, smallint or numeric",
+        ),
         ColumnType::Instant => (
             column.base == "timestamptz",
             "timestamptz; without a time zone the instant is ambiguous. Alter it (`using … at time zone 'UTC'`) or, if it is only read, convert it in a view",
@@ -123,19 +134,45 @@ mod tests {
     fn an_unsuitable_column_gets_the_type_that_it_must_have() {
         assert_eq!(advice(&column("varchar", &[]), ColumnType::Text), None);
         assert_eq!(
-            (advice(&column("bpchar", &[]), ColumnType::Text), advice(&column("varchar", &[]), ColumnType::Id)),
+            (
+                advice(&column("bpchar", &[]), ColumnType::Text),
+                advice(&column("varchar", &[]), ColumnType::Id)
+            ),
             (None, None)
         );
-        assert!(advice(&column("bpchar", &[]), ColumnType::Id).unwrap().contains("::text"));
+        assert!(
+            advice(&column("bpchar", &[]), ColumnType::Id)
+                .unwrap()
+                .contains("::text")
+        );
         assert_eq!(advice(&column("int4", &[]), ColumnType::Integer), None);
         assert_eq!(advice(&column("numeric", &[]), ColumnType::Quantity), None);
         assert_eq!(
-            advice(&column("order_state", &["closed", "paid", "cancelled", "pending", "lost"]), ColumnType::Status),
+            advice(
+                &column("order_state", &["closed", "paid", "cancelled", "pending", "lost"]),
+                ColumnType::Status
+            ),
             None
         );
-        assert!(advice(&column("order_state", &["closed", "paid"]), ColumnType::Status).unwrap().contains("cancelled"));
-        assert!(advice(&column("uuid", &[]), ColumnType::Text).unwrap().contains("::text"));
-        assert!(advice(&column("numeric", &[]), ColumnType::Integer).unwrap().contains("smallest unit"));
-        assert!(advice(&column("timestamp", &[]), ColumnType::Instant).unwrap().contains("timestamptz"));
+        assert!(
+            advice(&column("order_state", &["closed", "paid"]), ColumnType::Status)
+                .unwrap()
+                .contains("cancelled")
+        );
+        assert!(
+            advice(&column("uuid", &[]), ColumnType::Text)
+                .unwrap()
+                .contains("::text")
+        );
+        assert!(
+            advice(&column("numeric", &[]), ColumnType::Integer)
+                .unwrap()
+                .contains("smallest unit")
+        );
+        assert!(
+            advice(&column("timestamp", &[]), ColumnType::Instant)
+                .unwrap()
+                .contains("timestamptz")
+        );
     }
 }

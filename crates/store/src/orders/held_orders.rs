@@ -8,7 +8,9 @@ use crate::StoreError;
 /// Releases the held orders to the sweep, which closes them, and returns their number. `with_stock` means that their
 /// stock was reserved in this database and becomes available again.
 pub async fn close_held_orders(client: &Client, with_stock: bool) -> Result<i64, StoreError> {
-    Ok(client.query_value("select overdue_close_held($1)", &[&with_stock]).await?)
+    Ok(client
+        .query_value("select overdue_close_held($1)", &[&with_stock])
+        .await?)
 }
 
 /// Releases the held orders in the shop's own tables, so that the search for orders (crate `remote`) arms them. Returns
@@ -17,8 +19,12 @@ pub async fn close_held_orders(client: &Client, with_stock: bool) -> Result<i64,
 /// The search skips orders that were due before `order_book.old_before`, and stores their number in `old_orders`.
 /// Clearing `old_before` therefore releases them. Held orders that already have a row in `orders` are released too.
 pub async fn close_held_shop_orders(client: &Client) -> Result<Option<i64>, StoreError> {
-    let is_read: bool =
-        client.query_value("select exists (select from order_book where old_orders is not null)", &[]).await?;
+    let is_read: bool = client
+        .query_value(
+            "select exists (select from order_book where old_orders is not null)",
+            &[],
+        )
+        .await?;
     if !is_read {
         return Ok(None);
     }

@@ -121,13 +121,17 @@ pub async fn order_location_conflict(
     location: OrderLocation,
 ) -> Result<Option<LocationConflict>, StoreError> {
     let registered = registered_order_location(client).await?;
-    Ok(registered.filter(|registered| *registered != location).map(LocationConflict::Registered))
+    Ok(registered
+        .filter(|registered| *registered != location)
+        .map(LocationConflict::Registered))
 }
 
 /// Returns the registered location, or `None` before the first start.
 pub async fn registered_order_location(client: &Client) -> Result<Option<OrderLocation>, StoreError> {
     let rows = client.query("select is_elsewhere, place from order_book", &[]).await?;
-    let Some(row) = rows.into_iter().next() else { return Ok(None) };
+    let Some(row) = rows.into_iter().next() else {
+        return Ok(None);
+    };
     Ok(Some(match (row.try_get("is_elsewhere")?, row.try_get("place")?) {
         (false, _) => OrderLocation::Database,
         (true, Some(table)) => OrderLocation::ShopTables(table),
@@ -149,8 +153,12 @@ pub enum LocationReset {
 /// this is done only for remote orders and only if `cancel` is set. Overdue's copies of them are then cancelled, so
 /// that no process takes them for real orders. During a watch, the watched orders and trades are deleted too.
 pub async fn reset_order_location(client: &Client, cancel: bool) -> Result<LocationReset, StoreError> {
-    let location = registered_order_location(client).await?.unwrap_or(OrderLocation::Database);
-    let pending = client.query_value("select count(*) from orders where status = 'pending'", &[]).await?;
+    let location = registered_order_location(client)
+        .await?
+        .unwrap_or(OrderLocation::Database);
+    let pending = client
+        .query_value("select count(*) from orders where status = 'pending'", &[])
+        .await?;
     if pending > 0 && !(cancel && location.is_remote()) {
         return Ok(LocationReset::Pending(pending, location));
     }
@@ -158,12 +166,16 @@ pub async fn reset_order_location(client: &Client, cancel: bool) -> Result<Locat
     let cancelled = client.transaction(async |transaction| {
         transaction.execute("delete from order_book", &[]).await?;
         if is_watching {
-            transaction.batch_execute("delete from watched_orders; delete from watched_trades").await?;
+            transaction
+                .batch_execute("delete from watched_orders; delete from watched_trades")
+                .await?;
         }
         if !location.is_remote() || (is_watching && pending == 0) {
             return Ok(0);
         }
-        transaction.execute("update orders set status = 'cancelled' where status = 'pending'", &[]).await
+        transaction
+            .execute("update orders set status = 'cancelled' where status = 'pending'", &[])
+            .await
     });
     Ok(LocationReset::Done(cancelled.await?))
 }

@@ -61,7 +61,9 @@ pub trait OrderStore: Send + Sync {
     /// before. The others have no result. `ids` has each ID once.
     async fn close_due(&self, ids: &[OrderId], by: &Actor, trace: Option<&TraceParent>) -> StoreResult<ClosedOrder> {
         let _ = (ids, by, trace);
-        Err(StoreError::Refused("this order store closes only orders that were loaded".to_owned()))
+        Err(StoreError::Refused(
+            "this order store closes only orders that were loaded".to_owned(),
+        ))
     }
 
     /// Stores payments that gateways have reported, before anything is decided. A decision is expected within `wait`;

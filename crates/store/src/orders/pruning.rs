@@ -88,15 +88,29 @@ impl Pruning {
             parts.push(row.try_get("part")?);
             rows.insert(row.try_get("name")?, 0);
         }
-        let report = PruneReport { ended_before, rows, refused: 0, refusal: None };
-        Ok(Self { client: client.clone(), is_dry_run, parts, after: String::new(), page_rows: PAGE_ROWS_FIRST, report })
+        let report = PruneReport {
+            ended_before,
+            rows,
+            refused: 0,
+            refusal: None,
+        };
+        Ok(Self {
+            client: client.clone(),
+            is_dry_run,
+            parts,
+            after: String::new(),
+            page_rows: PAGE_ROWS_FIRST,
+            report,
+        })
     }
 
     /// Handles the next page. Returns the number of its rows that were deleted or counted, or `None` at the end of the
     /// run. Unless this is a dry run, the call waits while many orders are due, and rests nine times as long as its
     /// page took, to limit the load on the database.
     pub async fn next_page(&mut self) -> Result<Option<u64>, StoreError> {
-        let Some(part) = self.parts.last().cloned() else { return Ok(None) };
+        let Some(part) = self.parts.last().cloned() else {
+            return Ok(None);
+        };
         while !self.is_dry_run && self.client.query_value(IS_BUSY, &[]).await? {
             tokio::time::sleep(PAUSE).await;
         }
@@ -134,7 +148,10 @@ impl Pruning {
             "select last, deleted::text, refused, refusal from overdue_prune($1::text::regclass, $2, $3, $4, $5)";
         loop {
             let (begun, before, rows) = (Instant::now(), self.report.ended_before, self.page_rows);
-            let page = self.client.query(prune, &[&part, &self.after, &before, &self.is_dry_run, &rows]).await;
+            let page = self
+                .client
+                .query(prune, &[&part, &self.after, &before, &self.is_dry_run, &rows])
+                .await;
             let took = begun.elapsed();
             let is_quick = page.is_ok() && took < PAGE_TIME;
             self.page_rows = if is_quick { rows + rows / 4 + 1 } else { rows / 2 }.clamp(1, PAGE_ROWS_MAX);

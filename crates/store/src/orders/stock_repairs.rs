@@ -23,7 +23,9 @@ pub async fn settle_reopened_stock(client: &Client) -> Result<(), StoreError> {
     const ORDERS_PER_CALL: i32 = 200;
     const PAUSE: Duration = Duration::from_millis(50);
     // The SQL function calls the reopened orders "revived", although no late payment is involved.
-    while client.query_value::<i64>("select overdue_settle_revived($1)", &[&ORDERS_PER_CALL]).await?
+    while client
+        .query_value::<i64>("select overdue_settle_revived($1)", &[&ORDERS_PER_CALL])
+        .await?
         >= ORDERS_PER_CALL.into()
     {
         tokio::time::sleep(PAUSE).await;

@@ -31,7 +31,10 @@ impl SweepLock {
     /// [`StoreError`] if the database cannot be queried, or the clocks differ.
     pub async fn acquire(client: &Client) -> Result<Option<Self>, StoreError> {
         // The connection leaves the pool for good: in the pool, it would serve other calls and keep the lock.
-        let lock = Self { connection: client.take().await?, answer_timeout: client.answer_timeout() };
+        let lock = Self {
+            connection: client.take().await?,
+            answer_timeout: client.answer_timeout(),
+        };
         let is_acquired = lock.query(&format!("pg_try_advisory_lock({KEY})")).await?;
         Ok(is_acquired.then_some(lock))
     }
@@ -41,10 +44,15 @@ impl SweepLock {
     /// # Errors
     /// [`StoreError`] if this process must not lead the sweep.
     pub async fn check(&self) -> Result<(), StoreError> {
-        let is_held = format!("exists (select from ({}) holder where pid = pg_backend_pid())", sweep_lock_holders());
+        let is_held = format!(
+            "exists (select from ({}) holder where pid = pg_backend_pid())",
+            sweep_lock_holders()
+        );
         match self.query(&is_held).await? {
             true => Ok(()),
-            false => Err(StoreError::Unavailable("the connection does not hold the sweep's lock".to_owned())),
+            false => Err(StoreError::Unavailable(
+                "the connection does not hold the sweep's lock".to_owned(),
+            )),
         }
     }
 
@@ -62,7 +70,9 @@ impl SweepLock {
 
 /// Returns true if a process leads the sweep.
 pub async fn has_sweep_leader(client: &Client) -> Result<bool, StoreError> {
-    Ok(client.query_value(&format!("select exists ({})", sweep_lock_holders()), &[]).await?)
+    Ok(client
+        .query_value(&format!("select exists ({})", sweep_lock_holders()), &[])
+        .await?)
 }
 
 /// Returns a query for the connections that hold the lock. `pg_locks` shows a 64-bit key in two halves, `classid` and

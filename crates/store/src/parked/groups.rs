@@ -35,6 +35,9 @@ impl ParkedTable {
     /// Returns the held messages by reason, by ascending reason. Groups are counted up to `count_max + 1`, which means
     /// "more than `count_max`". The times are those of the rows with the lowest and the highest ID.
     pub async fn groups_up_to(&self, count_max: i64) -> Result<Vec<ParkedGroup>, StoreError> {
-        Ok(self.client.query_as(include_str!("group_counts.sql"), &[&count_max.saturating_add(1)]).await?)
+        Ok(self
+            .client
+            .query_as(include_str!("group_counts.sql"), &[&count_max.saturating_add(1)])
+            .await?)
     }
 }

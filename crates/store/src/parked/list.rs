@@ -55,7 +55,11 @@ impl ParkedTable {
     /// Returns the number of messages that match the filter and the state, and the highest ID.
     pub async fn count(&self, filter: &ParkedFilter, state: ParkedState) -> Result<(i64, i64), StoreError> {
         let count = format!("select count(*), coalesce(max(id), 0) from parked where {MATCHES}");
-        let row = self.client.replanning().query_one(&count, &arguments(&filter.columns(state, &[]))).await?;
+        let row = self
+            .client
+            .replanning()
+            .query_one(&count, &arguments(&filter.columns(state, &[])))
+            .await?;
         Ok((row.try_get(0)?, row.try_get(1)?))
     }
 

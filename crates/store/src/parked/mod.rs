@@ -100,7 +100,9 @@ impl ParkedTable {
     /// appear later, so an action on all messages up to an ID handles only those that the operator has seen.
     pub async fn add(&self, records: &[ParkRecord]) -> Result<(), StoreError> {
         let added = self.client.transaction(async |transaction| {
-            transaction.batch_execute(&format!("set local lock_timeout = '{LOCK_TIMEOUT}'; {WAIT_FOR_TURN}")).await?;
+            transaction
+                .batch_execute(&format!("set local lock_timeout = '{LOCK_TIMEOUT}'; {WAIT_FOR_TURN}"))
+                .await?;
             for record in records {
                 add_one(transaction, record).await?;
             }
@@ -111,7 +113,11 @@ impl ParkedTable {
 
     /// Returns a message in any state.
     pub async fn get(&self, id: i64) -> Result<Option<ParkedRow>, StoreError> {
-        let row = self.client.query(&format!("select {COLUMNS} from parked where id = $1"), &[&id]).await?.pop();
+        let row = self
+            .client
+            .query(&format!("select {COLUMNS} from parked where id = $1"), &[&id])
+            .await?
+            .pop();
         Ok(row.as_ref().map(parked_row).transpose()?)
     }
 
@@ -135,7 +141,11 @@ impl ParkedTable {
                             and not exists (
                                 select from parked later
                                 where later.id = any($1) and later.state = $2 and later.fingerprint = p.fingerprint and later.id > p.id)))";
-        Ok(self.client.replanning().execute(change, &[&ids, &from.as_str(), &to.as_str(), &by]).await?)
+        Ok(self
+            .client
+            .replanning()
+            .execute(change, &[&ids, &from.as_str(), &to.as_str(), &by])
+            .await?)
     }
 
     /// Drops messages that were parked because their orders could not be settled, if all of these orders have settled
@@ -143,7 +153,10 @@ impl ParkedTable {
     /// with which to continue, or `None` after the last message.
     pub async fn clear_settled(&self, after: i64, count_max: i64) -> Result<(i64, Option<i64>), StoreError> {
         let reasons: Vec<&str> = ParkReason::codes_cleared_when_settled().collect();
-        let row = self.client.query_one(include_str!("drop_settled.sql"), &[&reasons, &after, &count_max]).await?;
+        let row = self
+            .client
+            .query_one(include_str!("drop_settled.sql"), &[&reasons, &after, &count_max])
+            .await?;
         let (checked, last): (i64, Option<i64>) = (row.try_get(0)?, row.try_get(1)?);
         Ok((row.try_get(2)?, last.filter(|_| checked == count_max)))
     }
@@ -158,7 +171,10 @@ impl ParkedTable {
 
 pub(crate) fn parked_row(row: &Row) -> Result<ParkedRow, tokio_postgres::Error> {
     // `add_one` writes JSON objects into these columns, so the text can be parsed.
-    let json = |name: &str| row.try_get(name).map(|text| serde_json::from_str(text).unwrap_or_default());
+    let json = |name: &str| {
+        row.try_get(name)
+            .map(|text| serde_json::from_str(text).unwrap_or_default())
+    };
     Ok(ParkedRow {
         id: row.try_get("id")?,
         record: ParkRecord {

@@ -51,7 +51,11 @@ pub(crate) async fn add_one(transaction: &Transaction<'_>, record: &ParkRecord) 
     let fingerprint = fingerprint(record);
     let reasons: Vec<&str> = ParkReason::codes_cleared_when_settled().collect();
     // An empty list turns off the comparison by orders, which applies only to these reasons.
-    let reasons = if reasons.contains(&record.reason.as_str()) { reasons } else { Vec::new() };
+    let reasons = if reasons.contains(&record.reason.as_str()) {
+        reasons
+    } else {
+        Vec::new()
+    };
     let arguments: [&(dyn ToSql + Sync); 12] = [
         &record.reason,
         &record.detail,
@@ -66,7 +70,13 @@ pub(crate) async fn add_one(transaction: &Transaction<'_>, record: &ParkRecord) 
         &record.at,
         &reasons,
     ];
-    transaction.execute(&transaction.prepare_cached(include_str!("add_message.sql")).await?, &arguments).await.map(drop)
+    transaction
+        .execute(
+            &transaction.prepare_cached(include_str!("add_message.sql")).await?,
+            &arguments,
+        )
+        .await
+        .map(drop)
 }
 
 /// Returns a hash that deliveries of the same message with the same reason share.

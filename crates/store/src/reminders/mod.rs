@@ -72,7 +72,10 @@ impl Reminders {
     /// Returns the table of this database.
     #[must_use]
     pub fn new(client: Client) -> Self {
-        Self { client, clock: DatabaseClock::default() }
+        Self {
+            client,
+            clock: DatabaseClock::default(),
+        }
     }
 
     /// Returns the time until the next attempt of a reminder, or `None` if none waits. Call it before the other
@@ -90,9 +93,15 @@ impl Reminders {
 
     /// Continues a search by one page, and adds its reminders. Returns true if there may be another page.
     pub async fn find_by_time(&self, search: &mut ReminderSearch) -> Result<bool, StoreError> {
-        let (deadline, id) = search.after.as_ref().map_or((None, ""), |(deadline, id)| (Some(deadline), id));
+        let (deadline, id) = search
+            .after
+            .as_ref()
+            .map_or((None, ""), |(deadline, id)| (Some(deadline), id));
         let (find, ahead_s) = (include_str!("find_by_time.sql"), AHEAD.as_secs_f64());
-        let rows = self.client.query(find, &[&search.before_s, &ahead_s, &deadline, &id, &PAGE_ORDERS]).await?;
+        let rows = self
+            .client
+            .query(find, &[&search.before_s, &ahead_s, &deadline, &id, &PAGE_ORDERS])
+            .await?;
         let Some(last) = rows.first() else { return Ok(false) };
         search.after = Some((last.try_get("payment_deadline")?, last.try_get("id")?));
         Ok(last.try_get("has_more")?)
@@ -101,17 +110,29 @@ impl Reminders {
     /// Adds the reminders of orders that have reminder times of their own. Returns true if there may be more.
     pub async fn find_by_order(&self) -> Result<bool, StoreError> {
         let find = include_str!("find_by_order.sql");
-        Ok(self.client.query_value::<i64>(find, &[&AHEAD.as_secs_f64(), &PAGE_ORDERS]).await? >= PAGE_ORDERS)
+        Ok(self
+            .client
+            .query_value::<i64>(find, &[&AHEAD.as_secs_f64(), &PAGE_ORDERS])
+            .await?
+            >= PAGE_ORDERS)
     }
 
     /// Claims up to this many due reminders for the time of `lease`, and returns those that may be needed.
     pub async fn claim(&self, count_max: i64, lease: Duration) -> Result<Vec<DueReminder>, StoreError> {
         let mut due = Vec::new();
-        for row in self.client.query(include_str!("claim.sql"), &[&count_max, &lease.as_secs_f64()]).await? {
+        for row in self
+            .client
+            .query(include_str!("claim.sql"), &[&count_max, &lease.as_secs_f64()])
+            .await?
+        {
             // An order without a valid ID cannot have an event.
             if let (true, Ok(id)) = (row.try_get("is_needed")?, OrderId::new(row.try_get("order_id")?)) {
                 let deadline = Deadline::at(row.try_get("payment_deadline")?);
-                due.push(DueReminder { id, deadline, before_s: row.try_get("before_s")? });
+                due.push(DueReminder {
+                    id,
+                    deadline,
+                    before_s: row.try_get("before_s")?,
+                });
             }
         }
         Ok(due)
@@ -129,7 +150,11 @@ impl Reminders {
         let times: Vec<i32> = results.iter().map(|(due, _)| due.before_s).collect();
         let actions: Vec<&str> = results.iter().map(|(_, action)| name(*action)).collect();
         let record = include_str!("record.sql");
-        Ok(self.client.query_value::<i64>(record, &[&deadlines, &ids, &times, &actions]).await?.unsigned_abs())
+        Ok(self
+            .client
+            .query_value::<i64>(record, &[&deadlines, &ids, &times, &actions])
+            .await?
+            .unsigned_abs())
     }
 
     /// Deletes a page of reminders whose deadline has passed. Returns true if there may be more.

@@ -38,7 +38,8 @@ impl DatabaseClock {
     /// [`StoreError::Unavailable`] if the clocks differ: no order or timer may be judged by this time.
     pub(crate) fn time_of_load(&self, rows: &[Row]) -> Result<ServerTime, StoreError> {
         // Each row has the time at which it was read, so the last row has the latest.
-        rows.last().map_or_else(|| Ok(self.latest()), |row| self.check(row.try_get("now")?))
+        rows.last()
+            .map_or_else(|| Ok(self.latest()), |row| self.check(row.try_get("now")?))
     }
 
     /// Returns the time of a change, or the latest known one if nothing was changed. `rows` is the reply of a statement
@@ -47,7 +48,9 @@ impl DatabaseClock {
     /// # Errors
     /// [`StoreError::Unavailable`] if the statement has changed nothing because the clocks differ.
     pub(crate) fn time_of_change(&self, rows: &[Row]) -> Result<ServerTime, StoreError> {
-        let Some(row) = rows.last() else { return Ok(self.latest()) };
+        let Some(row) = rows.last() else {
+            return Ok(self.latest());
+        };
         let checked = self.check(row.try_get("now")?);
         // A statement that refuses the change returns one row with the time, whose first column is null.
         let is_refused = row.try_get::<_, Option<&str>>(0)?.is_none();
@@ -55,7 +58,9 @@ impl DatabaseClock {
             // The clocks agreed when the statement made its change, so the change counts. Only its time is unusable.
             Err(_) if !is_refused => Ok(self.latest()),
             // The clocks differed when the statement ran, and agree now.
-            Ok(_) if is_refused => Err(StoreError::Unavailable("the database's clock has just been set".to_owned())),
+            Ok(_) if is_refused => Err(StoreError::Unavailable(
+                "the database's clock has just been set".to_owned(),
+            )),
             checked => checked,
         }
     }
@@ -70,7 +75,9 @@ impl DatabaseClock {
 
     /// Returns the latest known time. The clock of this machine stands in until the database has returned its time.
     pub(crate) fn latest(&self) -> ServerTime {
-        self.state().latest.unwrap_or_else(|| ServerTime::from(OffsetDateTime::now_utc()))
+        self.state()
+            .latest
+            .unwrap_or_else(|| ServerTime::from(OffsetDateTime::now_utc()))
     }
 
     /// Compares a time of the database with the clock of this process, and stores it as the latest if they agree.
@@ -80,10 +87,15 @@ impl DatabaseClock {
         match compared {
             Ok(()) => {
                 let time = ServerTime::from(now);
-                *state = State { latest: Some(time), difference: None };
+                *state = State {
+                    latest: Some(time),
+                    difference: None,
+                };
                 Ok(time)
             }
-            Err(difference) => Err(StoreError::Unavailable(state.difference.get_or_insert(difference).to_string())),
+            Err(difference) => Err(StoreError::Unavailable(
+                state.difference.get_or_insert(difference).to_string(),
+            )),
         }
     }
 

@@ -101,16 +101,20 @@ impl From<tokio_postgres::Error> for StoreError {
 fn failure(error: &tokio_postgres::Error) -> Failure {
     let Some(db) = error.as_db_error() else {
         let text = causes(error);
-        return if is_conversion_error(error) { Failure::Refused(text) } else { Failure::Unavailable(text) };
+        return if is_conversion_error(error) {
+            Failure::Refused(text)
+        } else {
+            Failure::Unavailable(text)
+        };
     };
     let text = format!("{} (SQLSTATE {})", db.message(), db.code().code());
     match db.code() {
         // Row security affects all orders, so none is at fault. The check of the next new connection reports the tables
         // that have it (`database/src/row_security.rs`).
         _ if is_refused_by_row_security(error) => Failure::Unavailable(text),
-        code if *code == SqlState::INSUFFICIENT_PRIVILEGE => {
-            Failure::Refused(format!("{text}; docs/database-roles.sql lists the rights that each role needs"))
-        }
+        code if *code == SqlState::INSUFFICIENT_PRIVILEGE => Failure::Refused(format!(
+            "{text}; docs/database-roles.sql lists the rights that each role needs"
+        )),
         // The guard of the watch refuses every order.
         code if code.code() == "OV007" => Failure::Watching(db.message().to_owned()),
         code if *code == SqlState::LOCK_NOT_AVAILABLE => Failure::Locked(text),

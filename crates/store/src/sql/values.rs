@@ -31,6 +31,10 @@ pub(crate) fn seconds(seconds: f64) -> Duration {
 
 /// Returns the order IDs in a column. Nulls and invalid IDs are left out, because no such order can be settled.
 pub(crate) fn order_ids<C: FromIterator<OrderId>>(rows: &[Row], column: &str) -> Result<C, StoreError> {
-    let id = |row: &Row| Ok(row.try_get::<_, Option<&str>>(column)?.and_then(|id| OrderId::new(id).ok()));
+    let id = |row: &Row| {
+        Ok(row
+            .try_get::<_, Option<&str>>(column)?
+            .and_then(|id| OrderId::new(id).ok()))
+    };
     rows.iter().map(id).filter_map(Result::transpose).collect()
 }

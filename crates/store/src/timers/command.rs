@@ -42,15 +42,23 @@ impl Timers {
             let dues: Vec<Option<OffsetDateTime>> = free.iter().map(|it| it.due.map(Deadline::instant)).collect();
             let data: Vec<Option<&str>> = free.iter().map(|command| command.data.as_deref()).collect();
             let versions: Vec<Option<i64>> = free.iter().map(|command| command.version).collect();
-            transaction.query(&statement, &[&kinds, &subjects, &dues, &data, &versions, &trace]).await
+            transaction
+                .query(&statement, &[&kinds, &subjects, &dues, &data, &versions, &trace])
+                .await
         });
         done.await?;
         let reply = |command: &TimerCommand| match held.contains(&command.id) {
             true => ItemReply::Locked("another transaction holds the timer".to_owned()),
             false => ItemReply::Done(()),
         };
-        let items = commands.iter().map(|command| (command.id.clone(), reply(command))).collect();
-        Ok(Reply { time: self.clock.latest(), items })
+        let items = commands
+            .iter()
+            .map(|command| (command.id.clone(), reply(command)))
+            .collect();
+        Ok(Reply {
+            time: self.clock.latest(),
+            items,
+        })
     }
 
     /// Checks that commands can be executed. Changes nothing.
@@ -60,7 +68,9 @@ impl Timers {
                         and has_function_privilege(to_regproc('overdue_cancel'), 'execute')";
         match self.client.query_value::<bool>(right, &[]).await? {
             true => Ok(()),
-            false => Err(StoreError::Misconfigured("no right to execute overdue_arm and overdue_cancel".to_owned())),
+            false => Err(StoreError::Misconfigured(
+                "no right to execute overdue_arm and overdue_cancel".to_owned(),
+            )),
         }
     }
 }

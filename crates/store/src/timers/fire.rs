@@ -68,7 +68,10 @@ impl Timers {
         let trace = trace.map(TraceParent::as_str);
         let rows = self
             .client
-            .query(include_str!("fire.sql"), &[&kinds, &subjects, &dues, &revisions, &trace, &agreeing_array()])
+            .query(
+                include_str!("fire.sql"),
+                &[&kinds, &subjects, &dues, &revisions, &trace, &agreeing_array()],
+            )
             .await?;
         let time = self.clock.time_of_change(&rows)?;
         let mut items = HashMap::with_capacity(rows.len());

@@ -43,13 +43,19 @@ impl Timers {
     /// Returns the timers of this database.
     #[must_use]
     pub fn new(client: Client) -> Self {
-        Self { client, clock: DatabaseClock::default() }
+        Self {
+            client,
+            clock: DatabaseClock::default(),
+        }
     }
 
     /// Loads timers.
     pub async fn load(&self, ids: &[TimerId]) -> TimerReply<TimerFacts> {
         let (kinds, subjects) = names(ids.iter());
-        let rows = self.client.query(include_str!("load.sql"), &[&kinds, &subjects]).await?;
+        let rows = self
+            .client
+            .query(include_str!("load.sql"), &[&kinds, &subjects])
+            .await?;
         let time = self.clock.time_of_load(&rows)?;
         let mut items = HashMap::with_capacity(rows.len());
         for row in &rows {
@@ -74,9 +80,18 @@ impl Timers {
                    and changed_at < statement_timestamp() - $1 * interval '1 second'
                    and (due_at, kind, subject) > ($2::text::timestamptz, $3, $4)
                  order by timers.due_at, kind, subject limit $5";
-        let rows = self.client.query(statement, &[&grace, &due, &kind, &subject, &count_max]).await?;
-        let ids = rows.iter().filter_map(|row| id(row).transpose()).collect::<Result<_, _>>()?;
-        Ok(TimerPage { ids, next: PageCursor::end(&rows, page.orders_max)? })
+        let rows = self
+            .client
+            .query(statement, &[&grace, &due, &kind, &subject, &count_max])
+            .await?;
+        let ids = rows
+            .iter()
+            .filter_map(|row| id(row).transpose())
+            .collect::<Result<_, _>>()?;
+        Ok(TimerPage {
+            ids,
+            next: PageCursor::end(&rows, page.orders_max)?,
+        })
     }
 
     /// Deletes up to `count_max` timers that fired or were cancelled longer ago than `kept_for`. Returns their number.
@@ -107,7 +122,10 @@ impl Timers {
 
 /// Returns the kinds and the subjects of timers.
 fn names<'a>(ids: impl Iterator<Item = &'a TimerId> + Clone) -> (Vec<&'a str>, Vec<&'a str>) {
-    (ids.clone().map(TimerId::kind).collect(), ids.map(TimerId::subject).collect())
+    (
+        ids.clone().map(TimerId::kind).collect(),
+        ids.map(TimerId::subject).collect(),
+    )
 }
 
 /// Returns the name of a row's timer, or `None` if it is not valid.
@@ -121,5 +139,9 @@ fn facts(row: &Row, state: &str) -> Result<Result<TimerFacts, String>, tokio_pos
         Ok(state) => state,
         Err(error) => return Ok(Err(error.to_string())),
     };
-    Ok(Ok(TimerFacts { state, due: Deadline::at(row.try_get("due_at")?), revision: row.try_get("revision")? }))
+    Ok(Ok(TimerFacts {
+        state,
+        due: Deadline::at(row.try_get("due_at")?),
+        revision: row.try_get("revision")?,
+    }))
 }

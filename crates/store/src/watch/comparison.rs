@@ -133,7 +133,10 @@ impl WatchedOrder {
     /// Returns the payment that the gateway has reported.
     #[must_use]
     pub fn amount(&self) -> Option<order::Money> {
-        Some(order::Money { minor: self.amount_minor?, currency: self.currency.clone()? })
+        Some(order::Money {
+            minor: self.amount_minor?,
+            currency: self.currency.clone()?,
+        })
     }
 }
 
@@ -184,16 +187,27 @@ pub async fn compare(
 ) -> Result<Comparison, StoreError> {
     // The connection leaves the pool, because the statements together may take longer than the time limit of a call.
     let mut connection = client.take().await?;
-    let snapshot = connection.build_transaction().isolation_level(IsolationLevel::RepeatableRead).read_only(true);
+    let snapshot = connection
+        .build_transaction()
+        .isolation_level(IsolationLevel::RepeatableRead)
+        .read_only(true);
     let snapshot = snapshot.start().await?;
-    let counts = NAMES.map(|name| format!("count(*) filter (where {name}) as {name}")).join(", ");
+    let counts = NAMES
+        .map(|name| format!("count(*) filter (where {name}) as {name}"))
+        .join(", ");
     let count = records.query(&format!("{GROUPS} select {FIGURES}, {counts} from grouped"));
     snapshot.batch_execute("set local statement_timeout = '10min'").await?;
-    let trades = snapshot.query(&records.query(&format!("{GROUPS} {KNOWN_TRADES}")), &[&since]).await?;
+    let trades = snapshot
+        .query(&records.query(&format!("{GROUPS} {KNOWN_TRADES}")), &[&since])
+        .await?;
     let row = snapshot.query_one(&count, &[&since]).await?;
     let group = async |name: &str| -> Result<OrderGroup, StoreError> {
         let count = row.try_get(name)?;
-        let orders = if count > 0 { orders_of(&snapshot, records, name, since, orders_max).await? } else { Vec::new() };
+        let orders = if count > 0 {
+            orders_of(&snapshot, records, name, since, orders_max).await?
+        } else {
+            Vec::new()
+        };
         Ok(OrderGroup { count, orders })
     };
     Ok(Comparison {

@@ -12,7 +12,9 @@ pub enum WatchRecords {
 impl WatchRecords {
     /// Makes a query of the watch's tables read these records, by hiding each table behind a `with` query.
     pub(crate) fn query(self, query: &str) -> String {
-        let Self::Earlier(number) = self else { return query.to_owned() };
+        let Self::Earlier(number) = self else {
+            return query.to_owned();
+        };
 
         let tables = ["watch_mode", "watched_orders", "watched_trades"].map(|table| {
             format!(

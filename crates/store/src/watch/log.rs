@@ -76,16 +76,32 @@ impl WatchLog {
         is_by_message: bool,
     ) -> Result<HashMap<OrderId, WatchedState>, StoreError> {
         let ids: Vec<&str> = orders.iter().map(|order| order.id.as_str()).collect();
-        let statuses: Vec<&str> =
-            orders.iter().map(|order| order.state.map_or("unknown", |(status, _)| status.as_str())).collect();
+        let statuses: Vec<&str> = orders
+            .iter()
+            .map(|order| order.state.map_or("unknown", |(status, _)| status.as_str()))
+            .collect();
         let deadlines: Vec<_> = orders.iter().map(|order| Some(order.state?.1.instant())).collect();
         let has_trades: Vec<bool> = orders.iter().map(|order| order.has_trades).collect();
         let record = include_str!("record_readings.sql");
-        let rows = self.client.query(record, &[&ids, &statuses, &deadlines, &has_trades, &now, &is_by_message]).await?;
+        let rows = self
+            .client
+            .query(
+                record,
+                &[&ids, &statuses, &deadlines, &has_trades, &now, &is_by_message],
+            )
+            .await?;
         let mut states: HashMap<OrderId, WatchedState> = HashMap::with_capacity(orders.len());
         for row in rows {
-            let Ok(id) = OrderId::new(row.try_get("order_id")?) else { continue };
-            let status = |decision| if decision == "pay" { OrderStatus::Paid } else { OrderStatus::Closed };
+            let Ok(id) = OrderId::new(row.try_get("order_id")?) else {
+                continue;
+            };
+            let status = |decision| {
+                if decision == "pay" {
+                    OrderStatus::Paid
+                } else {
+                    OrderStatus::Closed
+                }
+            };
             let state = states.entry(id).or_insert(WatchedState {
                 decision: row.try_get::<_, Option<&str>>("decision")?.map(status),
                 needs_query: row.try_get("needs_query")?,
@@ -96,7 +112,12 @@ impl WatchLog {
             if let Some(gateway) = row.try_get("gateway")? {
                 let (trade_no, is_seen) = (row.try_get("trade_no")?, row.try_get("is_seen")?);
                 let not_found_at = row.try_get("not_found_at")?;
-                state.trades.push(WatchedTrade { gateway, trade_no, is_seen, not_found_at });
+                state.trades.push(WatchedTrade {
+                    gateway,
+                    trade_no,
+                    is_seen,
+                    not_found_at,
+                });
             }
         }
         Ok(states)
@@ -123,11 +144,26 @@ impl WatchLog {
         is_recordable: bool,
     ) -> Result<bool, StoreError> {
         let record = include_str!("record_payment.sql");
-        let Payment { id, gateway, trade_no, receipt, .. } = payment;
+        let Payment {
+            id,
+            gateway,
+            trade_no,
+            receipt,
+            ..
+        } = payment;
         let (id, amount) = (id.as_str(), &receipt.amount);
         let (transaction, paid_at) = (&receipt.transaction_id, &receipt.paid_at);
-        let arguments: Arguments<'_> =
-            &[&id, gateway, trade_no, transaction, paid_at, &amount.minor, &amount.currency, &now, &is_recordable];
+        let arguments: Arguments<'_> = &[
+            &id,
+            gateway,
+            trade_no,
+            transaction,
+            paid_at,
+            &amount.minor,
+            &amount.currency,
+            &now,
+            &is_recordable,
+        ];
         let rows = self.client.query(record, arguments).await?;
         Ok(rows.first().map(|row| row.try_get(0)).transpose()?.unwrap_or(false))
     }
@@ -141,10 +177,18 @@ impl WatchLog {
         let (ids, gateways) = (texts(|note| note.id.as_str()), texts(|note| &note.gateway));
         let (trade_nos, findings) = (texts(|note| &note.trade_no), texts(|note| note.finding.as_str()));
         let seen: Vec<bool> = notes.iter().map(|note| note.exists).collect();
-        let under_way: Vec<bool> = notes.iter().map(|note| note.finding == TradeFinding::UnderWay).collect();
+        let under_way: Vec<bool> = notes
+            .iter()
+            .map(|note| note.finding == TradeFinding::UnderWay)
+            .collect();
 
         let record = include_str!("record_notes.sql");
-        self.client.execute(record, &[&ids, &gateways, &trade_nos, &findings, &seen, &now, &under_way]).await?;
+        self.client
+            .execute(
+                record,
+                &[&ids, &gateways, &trade_nos, &findings, &seen, &now, &under_way],
+            )
+            .await?;
         Ok(())
     }
 
@@ -158,7 +202,10 @@ impl WatchLog {
     /// Records that a gateway had a payment for this order, and has refunded it.
     pub async fn record_refunded(&self, id: &OrderId) -> Result<(), StoreError> {
         self.client
-            .execute("update watched_orders set is_refunded = true where order_id = $1", &[&id.as_str()])
+            .execute(
+                "update watched_orders set is_refunded = true where order_id = $1",
+                &[&id.as_str()],
+            )
             .await?;
         Ok(())
     }
@@ -183,7 +230,10 @@ impl WatchLog {
         let ids: Vec<&str> = obstacles.iter().map(|obstacle| obstacle.id.as_str()).collect();
         let kinds: Vec<&str> = obstacles.iter().map(kind).collect();
         // The text may come from a gateway, and PostgreSQL accepts no zero character.
-        let problems: Vec<String> = obstacles.iter().map(|obstacle| obstacle.detail.replace('\0', "")).collect();
+        let problems: Vec<String> = obstacles
+            .iter()
+            .map(|obstacle| obstacle.detail.replace('\0', ""))
+            .collect();
         self.client.execute(record, &[&ids, &kinds, &problems]).await?;
         Ok(())
     }

@@ -21,13 +21,17 @@ impl WatchLog {
         ended: &[OrderId],
         arm_from: Option<OffsetDateTime>,
     ) -> Result<(), StoreError> {
-        let pending = pending.iter().map(|order| (order.id.as_str(), Some(order.deadline.instant())));
+        let pending = pending
+            .iter()
+            .map(|order| (order.id.as_str(), Some(order.deadline.instant())));
         let mut found: Vec<_> = pending.chain(ended.iter().map(|id| (id.as_str(), None))).collect();
         found.sort_by_key(|(id, _)| *id);
         found.dedup_by_key(|(id, _)| *id);
         for part in found.chunks(ORDERS_MAX) {
             let (ids, deadlines): (Vec<&str>, Vec<Option<OffsetDateTime>>) = part.iter().copied().unzip();
-            self.client.query(include_str!("record_found.sql"), &[&ids, &deadlines, &arm_from]).await?;
+            self.client
+                .query(include_str!("record_found.sql"), &[&ids, &deadlines, &arm_from])
+                .await?;
         }
         Ok(())
     }
@@ -44,8 +48,10 @@ impl WatchLog {
                    select * from unnest($1::text[], $2::timestamptz[]) as pending (id, deadline)
                    where deadline >= $3 and deadline < '9000-01-01Z'";
         for part in pending.chunks(ORDERS_MAX) {
-            let (ids, deadlines): (Vec<&str>, Vec<OffsetDateTime>) =
-                part.iter().map(|order| (order.id.as_str(), order.deadline.instant())).unzip();
+            let (ids, deadlines): (Vec<&str>, Vec<OffsetDateTime>) = part
+                .iter()
+                .map(|order| (order.id.as_str(), order.deadline.instant()))
+                .unzip();
             self.client.query(arm, &[&ids, &deadlines, &arm_from]).await?;
         }
         Ok(())
@@ -62,7 +68,9 @@ impl WatchLog {
 
     /// Records that all pending orders were listed.
     pub async fn record_listed(&self) -> Result<(), StoreError> {
-        self.client.execute("update watch_mode set listed_at = clock_timestamp()", &[]).await?;
+        self.client
+            .execute("update watch_mode set listed_at = clock_timestamp()", &[])
+            .await?;
         Ok(())
     }
 
@@ -114,8 +122,14 @@ impl WatchLog {
                     order by payment_deadline, order_id limit $5";
         let (grace, catch_up) = (page.grace.as_secs_f64(), CATCH_UP.as_secs_f64());
         let count_max = bigint(page.orders_max);
-        let rows = self.client.query(find, &[&grace, &catch_up, &deadline, &id, &count_max]).await?;
-        Ok(OverduePage { ids: order_ids(&rows, "id")?, next: PageCursor::end(&rows, page.orders_max)? })
+        let rows = self
+            .client
+            .query(find, &[&grace, &catch_up, &deadline, &id, &count_max])
+            .await?;
+        Ok(OverduePage {
+            ids: order_ids(&rows, "id")?,
+            next: PageCursor::end(&rows, page.orders_max)?,
+        })
     }
 
     /// Returns those of these orders that were overdue when the watch began, or have waited for a payment under way.

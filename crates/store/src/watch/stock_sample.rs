@@ -53,11 +53,18 @@ pub async fn stock_sample(client: &Client, orders_max: u32) -> Result<Vec<Sample
             order: row.try_get(0)?,
             sku: row.try_get(1)?,
             quantity: row.try_get(2)?,
-            stock: row.try_get::<_, Option<Vec<String>>>(3)?.and_then(|numbers| numbers.try_into().ok()),
+            stock: row
+                .try_get::<_, Option<Vec<String>>>(3)?
+                .and_then(|numbers| numbers.try_into().ok()),
             problem: row.try_get(4)?,
         })
     };
-    client.query(sample, &[&i64::from(orders_max)]).await?.iter().map(item).collect()
+    client
+        .query(sample, &[&i64::from(orders_max)])
+        .await?
+        .iter()
+        .map(item)
+        .collect()
 }
 
 /// Returns true if stock is reserved although no pending order has an item, as with a view that joins the wrong

@@ -40,7 +40,10 @@ pub async fn recorded_payments(
     // The current shop file decides about the others, so that a correction applies to earlier orders too.
     if let Some(tables) = tables.filter(|tables| tables.profile().has_trades && !unconfirmed.is_empty()) {
         let ids: Vec<_> = unconfirmed.iter().map(|(id, _)| id.clone()).collect();
-        let (_, current) = tables.load(&ids).await.map_err(|error| StoreError::Unavailable(error.text))?;
+        let (_, current) = tables
+            .load(&ids)
+            .await
+            .map_err(|error| StoreError::Unavailable(error.text))?;
 
         for (id, recorded) in &unconfirmed {
             if let Some(OrderLookup::Order(order)) = current.get(id)
@@ -55,7 +58,10 @@ pub async fn recorded_payments(
 
 /// Classifies an order without a recorded payment by its current trades.
 fn reassess(recorded: &PaidOrder, order: &TableOrder, profile: &Profile) -> PaymentLookup {
-    let was_queried = order.trades.iter().all(|trade| recorded.denied_trades.contains(&trade.trade_no));
+    let was_queried = order
+        .trades
+        .iter()
+        .all(|trade| recorded.denied_trades.contains(&trade.trade_no));
 
     match PaymentLookup::without_payment(order, profile) {
         PaymentLookup::Missing(_) if !was_queried => PaymentLookup::Unanswered,
@@ -64,5 +70,12 @@ fn reassess(recorded: &PaidOrder, order: &TableOrder, profile: &Profile) -> Paym
 }
 
 fn missing(order: &PaidOrder) -> PaymentLookup {
-    PaymentLookup::Missing(order.denied_by.iter().cloned().zip(order.denied_trades.iter().cloned()).collect())
+    PaymentLookup::Missing(
+        order
+            .denied_by
+            .iter()
+            .cloned()
+            .zip(order.denied_trades.iter().cloned())
+            .collect(),
+    )
 }

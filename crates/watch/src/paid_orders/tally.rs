@@ -61,14 +61,23 @@ impl PaymentLookup {
     /// Classifies an order of a shop file for which no gateway has a payment.
     #[must_use]
     pub fn without_payment(order: &TableOrder, profile: &Profile) -> Self {
-        let is_internal = order.trades.iter().any(|trade| profile.unqueried_gateways.contains(&trade.gateway));
+        let is_internal = order
+            .trades
+            .iter()
+            .any(|trade| profile.unqueried_gateways.contains(&trade.gateway));
 
         if is_internal || order.amount.minor == 0 {
             Self::Exempt
         } else if order.trades.is_empty() {
             Self::NoTrade
         } else {
-            Self::Missing(order.trades.iter().map(|trade| (trade.gateway.clone(), trade.trade_no.clone())).collect())
+            Self::Missing(
+                order
+                    .trades
+                    .iter()
+                    .map(|trade| (trade.gateway.clone(), trade.trade_no.clone()))
+                    .collect(),
+            )
         }
     }
 }
@@ -87,7 +96,10 @@ impl PaymentTally {
             PaymentLookup::Missing(trades) => {
                 self.without_trade.orders += 1;
                 for (gateway, trade_no) in trades {
-                    self.gateways.entry(gateway).or_default().add_missing(format!("order {id} with trade {trade_no}"));
+                    self.gateways
+                        .entry(gateway)
+                        .or_default()
+                        .add_missing(format!("order {id} with trade {trade_no}"));
                 }
             }
         }
@@ -110,9 +122,10 @@ impl PaymentTally {
             }
             evidence.not_verified.extend(finding);
             if missing < orders {
-                evidence
-                    .verified
-                    .push(format!("{gateway} has the payments of {} of {orders} paid orders", orders - missing));
+                evidence.verified.push(format!(
+                    "{gateway} has the payments of {} of {orders} paid orders",
+                    orders - missing
+                ));
             }
         }
 
@@ -131,7 +144,10 @@ impl PaymentTally {
         let mut gaps = Vec::new();
 
         if self.unanswered > 0 {
-            let problem = format!("{} were not looked up under their current trade numbers", self.unanswered);
+            let problem = format!(
+                "{} were not looked up under their current trade numbers",
+                self.unanswered
+            );
             gaps.push(Finding::new("other paid orders", problem, "overdue shop check FILE"));
         }
 
@@ -168,8 +184,15 @@ impl Share {
     }
 
     fn finding(&self, object: String, verb: &str) -> Option<Finding> {
-        let Self { orders, missing, example } = self;
-        let problem = format!("{verb} for {missing} of {orders} paid orders, such as {}", example.as_ref()?);
+        let Self {
+            orders,
+            missing,
+            example,
+        } = self;
+        let problem = format!(
+            "{verb} for {missing} of {orders} paid orders, such as {}",
+            example.as_ref()?
+        );
         Some(Finding::new(object, problem, CAUSES))
     }
 }
@@ -190,15 +213,26 @@ mod tests {
         let mut tally = PaymentTally::default();
         lookups.concat().into_iter().for_each(|lookup| tally.add("1", lookup));
 
-        let Evidence { verified, failed, not_verified } = tally.evidence(&["wechat".to_owned()], "the check");
-        [["verified"].repeat(verified.len()), ["failed"].repeat(failed.len()), ["open"].repeat(not_verified.len())]
-            .concat()
+        let Evidence {
+            verified,
+            failed,
+            not_verified,
+        } = tally.evidence(&["wechat".to_owned()], "the check");
+        [
+            ["verified"].repeat(verified.len()),
+            ["failed"].repeat(failed.len()),
+            ["open"].repeat(not_verified.len()),
+        ]
+        .concat()
     }
 
     #[test]
     fn a_few_missing_payments_are_named_without_failing() {
         assert_eq!(verdicts(&[found(20)]), ["verified"]);
-        assert_eq!(verdicts(&[found(20), vec![PaymentLookup::Unanswered]]), ["verified", "open"]);
+        assert_eq!(
+            verdicts(&[found(20), vec![PaymentLookup::Unanswered]]),
+            ["verified", "open"]
+        );
         assert_eq!(verdicts(&[found(10), missing(2, "wechat")]), ["verified", "open"]);
         assert_eq!(verdicts(&[found(190), missing(10, "wechat")]), ["verified", "open"]);
     }
@@ -219,7 +253,13 @@ mod tests {
 
     #[test]
     fn orders_without_a_trade_fail_only_as_a_majority() {
-        assert_eq!(verdicts(&[found(5), vec![PaymentLookup::NoTrade; 5]]), ["verified", "open"]);
-        assert_eq!(verdicts(&[found(4), vec![PaymentLookup::NoTrade; 5]]), ["verified", "failed"]);
+        assert_eq!(
+            verdicts(&[found(5), vec![PaymentLookup::NoTrade; 5]]),
+            ["verified", "open"]
+        );
+        assert_eq!(
+            verdicts(&[found(4), vec![PaymentLookup::NoTrade; 5]]),
+            ["verified", "failed"]
+        );
     }
 }

@@ -23,7 +23,9 @@ pub(super) fn of_orders(report: &Report, has_shop_file: bool) -> Evidence {
             ));
         }
         Some(pending) if pending.missed == 0 && report.period.is_listed => {
-            evidence.verified.push("no overdue order of the shop is missing from the watch".to_owned());
+            evidence
+                .verified
+                .push("no overdue order of the shop is missing from the watch".to_owned());
         }
         _ => {}
     }
@@ -32,11 +34,13 @@ pub(super) fn of_orders(report: &Report, has_shop_file: bool) -> Evidence {
         (0, _) => {
             let advice = "let the shop's job close an overdue order, then run overdue watch";
             let problem = "the shop has closed none of those that Overdue would have";
-            evidence.not_verified.push(Finding::new("the choice of orders", problem, advice));
+            evidence
+                .not_verified
+                .push(Finding::new("the choice of orders", problem, advice));
         }
-        (both, all) => {
-            evidence.verified.push(format!("the shop also closed {both} of the {all} orders that Overdue would have"))
-        }
+        (both, all) => evidence.verified.push(format!(
+            "the shop also closed {both} of the {all} orders that Overdue would have"
+        )),
     }
 
     let advice = match report.stock {

@@ -38,13 +38,25 @@ pub struct ReportRequest<'a> {
 /// Makes the report about this watch. It changes nothing; closes in the shop's tables are tried and rolled back. A shop
 /// that cannot be reached is an obstacle, not an error.
 pub async fn report(period: WatchPeriod, request: ReportRequest<'_>) -> Result<Report, StoreError> {
-    let ReportRequest { reader, tables, records, within, orders_max } = request;
+    let ReportRequest {
+        reader,
+        tables,
+        records,
+        within,
+        orders_max,
+    } = request;
     let end = period.ended_at.unwrap_or_else(OffsetDateTime::now_utc);
     // A period that reaches back beyond 1970 stands for the whole watch, so that the subtraction cannot overflow.
-    let since = within.filter(|within| *within < end - OffsetDateTime::UNIX_EPOCH).map(|within| end - within);
+    let since = within
+        .filter(|within| *within < end - OffsetDateTime::UNIX_EPOCH)
+        .map(|within| end - within);
     let comparison = store::compare(reader.client(), records, since, orders_max).await?;
     let own_timeout = tables.and_then(|tables| tables.profile().own_timeout.clone());
-    let mut report = Report { since, own_timeout, ..Report::new(period, comparison) };
+    let mut report = Report {
+        since,
+        own_timeout,
+        ..Report::new(period, comparison)
+    };
     if report.period.mode() == Mode::Closing {
         return Ok(report);
     }
@@ -53,7 +65,11 @@ pub async fn report(period: WatchPeriod, request: ReportRequest<'_>) -> Result<R
         Ok(pending) => report.pending = Some(pending),
         Err(error) => {
             let advice = "check that this command has the settings of the processes, and reaches the shop";
-            report.obstacles.push(Finding::new("pending orders", format!("cannot be listed: {error}"), advice));
+            report.obstacles.push(Finding::new(
+                "pending orders",
+                format!("cannot be listed: {error}"),
+                advice,
+            ));
         }
     }
 
@@ -66,7 +82,9 @@ pub async fn report(period: WatchPeriod, request: ReportRequest<'_>) -> Result<R
     report.merge(coverage::of_orders(&report, tables.is_some()));
     if let Err(error) = coverage::add_payments(&mut report, reader.client(), tables).await {
         let advice = "run this command as a user with the role overdue_operator, where it reaches the shop";
-        report.obstacles.push(Finding::new("paid orders", format!("cannot be read: {error}"), advice));
+        report
+            .obstacles
+            .push(Finding::new("paid orders", format!("cannot be read: {error}"), advice));
     }
     Ok(report)
 }

@@ -12,19 +12,34 @@ const SLOW_S: f64 = 10.0;
 pub(super) fn find(report: &Report) -> Vec<Finding> {
     let mut found = of_search(report);
     found.extend(of_groups(&report.comparison));
-    let Comparison { would_close, direct_delays, .. } = &report.comparison;
+    let Comparison {
+        would_close,
+        direct_delays,
+        ..
+    } = &report.comparison;
     if would_close.count == 0 {
         let advice = "let it watch longer. If the shop's own job always comes first, make that later than the deadline";
-        found.push(Finding::new("the watch", "has not seen an order that it would close", advice));
+        found.push(Finding::new(
+            "the watch",
+            "has not seen an order that it would close",
+            advice,
+        ));
     }
     if let Some(delays) = direct_delays.filter(|delays| delays.p99_s > SLOW_S) {
-        let problem = format!("would be slow: one in a hundred comes {:.0} s or more after its deadline", delays.p99_s);
+        let problem = format!(
+            "would be slow: one in a hundred comes {:.0} s or more after its deadline",
+            delays.p99_s
+        );
         let advice = "look for slow statements and outages in the log of the worker";
         found.push(Finding::new("closes", problem, advice));
     }
     if let Some(problem) = &report.period.closing_problem {
         let advice = "grant the rights of docs/database-roles.sql, and make the views updatable (docs/own-tables.md)";
-        found.push(Finding::new("the database user of the sweep", format!("cannot close orders: {problem}"), advice));
+        found.push(Finding::new(
+            "the database user of the sweep",
+            format!("cannot close orders: {problem}"),
+            advice,
+        ));
     }
     found
 }
@@ -34,10 +49,18 @@ fn of_search(report: &Report) -> Vec<Finding> {
     let advice = "start a process with the role sweep; if one runs, its log has the cause";
     match &report.pending {
         Some(pending) if pending.missed > 0 => {
-            vec![Finding::new("overdue orders", format!("{} were not found by the watch", pending.missed), advice)]
+            vec![Finding::new(
+                "overdue orders",
+                format!("{} were not found by the watch", pending.missed),
+                advice,
+            )]
         }
         Some(pending) if pending.in_shop.is_some() && !report.period.is_listed => {
-            vec![Finding::new("the watch", "has not listed all pending orders yet", advice)]
+            vec![Finding::new(
+                "the watch",
+                "has not listed all pending orders yet",
+                advice,
+            )]
         }
         _ => Vec::new(),
     }
@@ -57,7 +80,11 @@ fn of_groups(comparison: &Comparison) -> Vec<Finding> {
             "came due without a message, so only the sweep would close them, a minute or two late",
             "create a timeout with each order (docs/contract.md)",
         ),
-        (&comparison.would_park, "would need an operator", "correct the cause; docs/runbook.md explains the reasons"),
+        (
+            &comparison.would_park,
+            "would need an operator",
+            "correct the cause; docs/runbook.md explains the reasons",
+        ),
         (
             &comparison.unanswered,
             "got no usable answer from their payment gateway",
@@ -74,9 +101,17 @@ fn of_groups(comparison: &Comparison) -> Vec<Finding> {
             Some(problem) => format!(" (order {}: {problem})", order.id),
             None => format!(" (such as order {})", order.id),
         });
-        Finding::new("orders", format!("{} {problem}{}", group.count, example.unwrap_or_default()), advice)
+        Finding::new(
+            "orders",
+            format!("{} {problem}{}", group.count, example.unwrap_or_default()),
+            advice,
+        )
     };
-    groups.into_iter().filter(|(group, ..)| group.count > 0).map(finding).collect()
+    groups
+        .into_iter()
+        .filter(|(group, ..)| group.count > 0)
+        .map(finding)
+        .collect()
 }
 
 #[cfg(test)]
@@ -89,7 +124,10 @@ mod tests {
 
     /// Returns the report of a shop whose own job has faults, and with which Overdue has none.
     fn good() -> Report {
-        let some = || OrderGroup { count: 3, orders: Vec::new() };
+        let some = || OrderGroup {
+            count: 3,
+            orders: Vec::new(),
+        };
         let period = WatchPeriod {
             number: 1,
             by_command: true,
@@ -107,11 +145,23 @@ mod tests {
             never_closed: some(),
             closed_although_paid: some(),
             missed_payments: some(),
-            direct_delays: Some(Delays { p50_s: 0.01, p99_s: 0.1, max_s: 60.0 }),
+            direct_delays: Some(Delays {
+                p50_s: 0.01,
+                p99_s: 0.1,
+                max_s: 60.0,
+            }),
             ..Comparison::default()
         };
-        let pending = Some(PendingOrders { in_shop: Some(5), seen: 4, held: 2, ..PendingOrders::default() });
-        Report { pending, ..Report::new(period, comparison) }
+        let pending = Some(PendingOrders {
+            in_shop: Some(5),
+            seen: 4,
+            held: 2,
+            ..PendingOrders::default()
+        });
+        Report {
+            pending,
+            ..Report::new(period, comparison)
+        }
     }
 
     #[test]
@@ -119,22 +169,35 @@ mod tests {
         assert_eq!(find(&good()), []);
         type Change = fn(&mut Report);
         let cases: [(&str, Change); 10] = [
-            ("has not seen an order", |report| report.comparison.would_close.count = 0),
+            ("has not seen an order", |report| {
+                report.comparison.would_close.count = 0
+            }),
             ("paid afterwards", |report| report.comparison.paid_afterwards.count = 1),
-            ("without a message", |report| report.comparison.without_timeout.count = 1),
+            ("without a message", |report| {
+                report.comparison.without_timeout.count = 1
+            }),
             ("need an operator", |report| report.comparison.would_park.count = 1),
             ("no usable answer", |report| report.comparison.unanswered.count = 1),
             ("no decision", |report| report.comparison.undecided.count = 1),
-            ("slow", |report| report.comparison.direct_delays.as_mut().unwrap().p99_s = 11.0),
-            ("cannot close", |report| report.period.closing_problem = Some("permission denied".to_owned())),
-            ("not found by the watch", |report| report.pending.as_mut().unwrap().missed = 1),
+            ("slow", |report| {
+                report.comparison.direct_delays.as_mut().unwrap().p99_s = 11.0
+            }),
+            ("cannot close", |report| {
+                report.period.closing_problem = Some("permission denied".to_owned())
+            }),
+            ("not found by the watch", |report| {
+                report.pending.as_mut().unwrap().missed = 1
+            }),
             ("not listed", |report| report.period.is_listed = false),
         ];
         for (words, change) in cases {
             let mut report = good();
             change(&mut report);
             let found = find(&report);
-            assert!(found.len() == 1 && found[0].problem.contains(words), "{words}: {found:?}");
+            assert!(
+                found.len() == 1 && found[0].problem.contains(words),
+                "{words}: {found:?}"
+            );
         }
     }
 }

@@ -47,7 +47,10 @@ pub(super) async fn count(reader: &OrderReader, ids_max: u32) -> Result<PendingO
         Some(orders) => orders,
         None => WatchLog::new(reader.client().clone()).pending().await?,
     };
-    let mut counts = PendingOrders { in_shop, ..PendingOrders::default() };
+    let mut counts = PendingOrders {
+        in_shop,
+        ..PendingOrders::default()
+    };
     for part in orders.chunks(ORDERS_MAX) {
         let ids: Vec<&OrderId> = part.iter().map(|order| &order.id).collect();
         let seen = store::watched_among(reader.client(), &ids).await?;
@@ -68,7 +71,9 @@ pub(super) async fn count(reader: &OrderReader, ids_max: u32) -> Result<PendingO
                 counts.not_closing += 1;
             } else {
                 counts.close_at_once += 1;
-                counts.closing_ids.extend((counts.close_at_once <= ids_max.into()).then(|| id.to_string()));
+                counts
+                    .closing_ids
+                    .extend((counts.close_at_once <= ids_max.into()).then(|| id.to_string()));
             }
         }
     }

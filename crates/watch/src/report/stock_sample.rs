@@ -46,13 +46,18 @@ pub(super) async fn take(
 ) -> (StockSample, Vec<Finding>) {
     let taken = match tables {
         Some(tables) if has_pending => of_shop_tables(reader.client(), tables).await,
-        None if reader.is_local() => of_postgres(reader.client(), has_pending).await.map_err(|error| error.to_string()),
+        None if reader.is_local() => of_postgres(reader.client(), has_pending)
+            .await
+            .map_err(|error| error.to_string()),
         Some(_) => Ok((StockSample::NoOrders, Vec::new())),
         None => Ok((StockSample::InService, Vec::new())),
     };
     taken.unwrap_or_else(|error| {
         let advice = "run this command as a user who may read the items and the stock";
-        (StockSample::Failed, vec![Finding::new("stock", format!("cannot be sampled: {error}"), advice)])
+        (
+            StockSample::Failed,
+            vec![Finding::new("stock", format!("cannot be sampled: {error}"), advice)],
+        )
     })
 }
 
@@ -65,18 +70,35 @@ async fn of_postgres(client: &Client, has_pending: bool) -> Result<(StockSample,
     }
     if items.is_empty() && store::has_reserved_stock_without_items(client).await? {
         let problem = "is reserved, but no pending order has items, so closes would return none";
-        findings.push(Finding::new("stock", problem, "fill order_items, or correct its view (docs/own-tables.md)"));
+        findings.push(Finding::new(
+            "stock",
+            problem,
+            "fill order_items, or correct its view (docs/own-tables.md)",
+        ));
     }
-    for SampledItem { order, sku, quantity, stock, problem } in items {
+    for SampledItem {
+        order,
+        sku,
+        quantity,
+        stock,
+        problem,
+    } in items
+    {
         let (available, reserved) = match stock {
-            Some([available, available_after, reserved, reserved_after]) => {
-                (format!("{available} -> {available_after}"), format!("{reserved} -> {reserved_after}"))
-            }
+            Some([available, available_after, reserved, reserved_after]) => (
+                format!("{available} -> {available_after}"),
+                format!("{reserved} -> {reserved_after}"),
+            ),
             None => (format!("+{quantity}"), format!("-{quantity}")),
         };
         for (column, change) in [("available", available), ("reserved", reserved)] {
             let (order, row, column) = (order.clone(), format!("inventory {sku}"), column.to_owned());
-            changes.push(SampledChange { order, row, column, change });
+            changes.push(SampledChange {
+                order,
+                row,
+                column,
+                change,
+            });
         }
         let advice = "have the shop reserve the items of each pending order, or correct the views (docs/own-tables.md)";
         findings.extend(problem.map(|problem| Finding::new(format!("SKU {sku} of order {order}"), problem, advice)));
@@ -87,14 +109,20 @@ async fn of_postgres(client: &Client, has_pending: bool) -> Result<(StockSample,
 
 /// Closes some orders as `overdue shop check` does, in transactions that are rolled back.
 async fn of_shop_tables(client: &Client, tables: &dyn Connector) -> Result<(StockSample, Vec<Finding>), String> {
-    let gateways = store::registered_gateways(client).await.map_err(|error| error.to_string())?;
+    let gateways = store::registered_gateways(client)
+        .await
+        .map_err(|error| error.to_string())?;
     let gateways: Vec<String> = gateways.into_iter().map(|gateway| gateway.name).collect();
     let report = tables.check(&[], &gateways).await.map_err(|error| error.to_string())?;
 
     let mut changes = Vec::new();
     for trial in report.trials.iter().filter(|trial| !trial.is_payment) {
         let seen = store::watched_among(client, &trial.ids.iter().collect::<Vec<_>>()).await;
-        if seen.map_err(|error| error.to_string())?.iter().any(|order| order.stays_open) {
+        if seen
+            .map_err(|error| error.to_string())?
+            .iter()
+            .any(|order| order.stays_open)
+        {
             continue;
         }
 

@@ -38,7 +38,10 @@ fn each_rule_has_its_own_error() {
     assert_eq!(endpoint("shop", url, &["order.closed", "timer.*", "#"]), Ok(()));
     assert_eq!(endpoint("shop-2_eu", url, &["timer.sms_2"]), Ok(()));
     for name in ["", "Shop", "1", "a.b", &"a".repeat(33)] {
-        assert!(matches!(endpoint(name, url, &["#"]), Err(BadEndpoint::BadName(_))), "{name}");
+        assert!(
+            matches!(endpoint(name, url, &["#"]), Err(BadEndpoint::BadName(_))),
+            "{name}"
+        );
     }
     for (url, words) in [
         ("http://shop.example/", "http only for this machine"),
@@ -53,31 +56,72 @@ fn each_rule_has_its_own_error() {
         ("https://[::1]/", "not a public address"),
         ("http://127.0.0.1:8080/", "not a public address"),
     ] {
-        let Err(BadEndpoint::BadUrl(text)) = endpoint("shop", url, &["#"]) else { panic!("{url}") };
+        let Err(BadEndpoint::BadUrl(text)) = endpoint("shop", url, &["#"]) else {
+            panic!("{url}")
+        };
         assert!(text.contains(words) && !text.contains("secret"), "{url}: {text}");
     }
     assert_eq!(endpoint("shop", url, &[]), Err(BadEndpoint::NoTypes));
-    for text in ["", "order..closed", "Order", "order closed", &format!("timer.{}", "a".repeat(95))] {
-        assert!(matches!(endpoint("shop", url, &[text]), Err(BadEndpoint::BadType(_))), "{text}");
+    for text in [
+        "",
+        "order..closed",
+        "Order",
+        "order closed",
+        &format!("timer.{}", "a".repeat(95)),
+    ] {
+        assert!(
+            matches!(endpoint("shop", url, &[text]), Err(BadEndpoint::BadType(_))),
+            "{text}"
+        );
     }
-    for text in ["#", "*.*", "order.#", "*.closed", "timer.sms", "timer.#", "#.refunded", "endpoint.stopped"] {
+    for text in [
+        "#",
+        "*.*",
+        "order.#",
+        "*.closed",
+        "timer.sms",
+        "timer.#",
+        "#.refunded",
+        "endpoint.stopped",
+    ] {
         assert_eq!(endpoint("shop", url, &[text]), Ok(()), "{text}");
     }
-    for text in ["order.closd", "orders.*", "order", "timer", "timer.a.b", "*", "order.closed.now"] {
-        assert!(matches!(endpoint("shop", url, &[text]), Err(BadEndpoint::UnknownType(..))), "{text}");
+    for text in [
+        "order.closd",
+        "orders.*",
+        "order",
+        "timer",
+        "timer.a.b",
+        "*",
+        "order.closed.now",
+    ] {
+        assert!(
+            matches!(endpoint("shop", url, &[text]), Err(BadEndpoint::UnknownType(..))),
+            "{text}"
+        );
     }
 }
 
 #[test]
 fn allow_private_permits_http_to_this_machine_only() {
-    for (url, is_valid) in [("http://127.0.0.1/", true), ("http://localhost/", true), ("http://10.0.0.1/", false)] {
+    for (url, is_valid) in [
+        ("http://127.0.0.1/", true),
+        ("http://localhost/", true),
+        ("http://10.0.0.1/", false),
+    ] {
         assert_eq!(check_url(&url.parse().unwrap(), true).is_ok(), is_valid, "{url}");
     }
 }
 
 #[test]
 fn an_endpoint_has_up_to_two_keys_of_each_kind() {
-    let check = |keys: &[&str]| Endpoint { keys: keys.iter().copied().map(key).collect(), ..valid() }.check();
+    let check = |keys: &[&str]| {
+        Endpoint {
+            keys: keys.iter().copied().map(key).collect(),
+            ..valid()
+        }
+        .check()
+    };
     assert_eq!(check(&[SHARED, SHARED, SEED, SEED]), Ok(()));
     assert_eq!(check(&[SHARED; 3]), Err(BadEndpoint::KeyCount(3)));
     assert_eq!(check(&[SEED; 3]), Err(BadEndpoint::KeyCount(3)));
@@ -86,17 +130,30 @@ fn an_endpoint_has_up_to_two_keys_of_each_kind() {
 #[test]
 fn limits_are_accepted_within_their_ranges_only() {
     for (seconds, is_valid) in [(0, false), (1, true), (30, true), (31, false)] {
-        let endpoint = Endpoint { timeout: Duration::from_secs(seconds), ..valid() };
+        let endpoint = Endpoint {
+            timeout: Duration::from_secs(seconds),
+            ..valid()
+        };
         assert_eq!(endpoint.check().is_ok(), is_valid, "{seconds} s");
     }
     for (concurrency, is_valid) in [(0, false), (1, true), (256, true), (257, false)] {
-        assert_eq!(Endpoint { concurrency, ..valid() }.check().is_ok(), is_valid, "{concurrency}");
+        assert_eq!(
+            Endpoint { concurrency, ..valid() }.check().is_ok(),
+            is_valid,
+            "{concurrency}"
+        );
     }
 }
 
 #[test]
 fn a_content_type_has_two_parts_and_fits_into_a_header() {
-    let check = |kind: &str| Endpoint { content_type: Some(kind.to_owned()), ..valid() }.check();
+    let check = |kind: &str| {
+        Endpoint {
+            content_type: Some(kind.to_owned()),
+            ..valid()
+        }
+        .check()
+    };
     assert_eq!(check("application/json; charset=utf-8"), Ok(()));
     for kind in ["json", "/json", "application/ ", "application/json\n"] {
         assert!(matches!(check(kind), Err(BadEndpoint::BadLimit(_))), "{kind:?}");

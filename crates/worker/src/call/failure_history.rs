@@ -104,14 +104,26 @@ const PAUSE: Duration = Duration::from_secs(1);
 
 impl<I> Default for State<I> {
     fn default() -> Self {
-        Self { successes: 0, failed_since: HashSet::new(), problem: None, is_holding_back: false }
+        Self {
+            successes: 0,
+            failed_since: HashSet::new(),
+            problem: None,
+            is_holding_back: false,
+        }
     }
 }
 
 impl<I: Eq + Hash + Send + Sync + 'static> Default for FailureHistory<I> {
     fn default() -> Self {
-        let failures = Cache::builder().max_capacity(FAILED_ORDERS_MAX).time_to_live(FAILED_ORDERS_KEPT_FOR).build();
-        Self { state: Arc::default(), failures, warnings: Throttle::default() }
+        let failures = Cache::builder()
+            .max_capacity(FAILED_ORDERS_MAX)
+            .time_to_live(FAILED_ORDERS_KEPT_FOR)
+            .build();
+        Self {
+            state: Arc::default(),
+            failures,
+            warnings: Throttle::default(),
+        }
     }
 }
 
@@ -123,12 +135,18 @@ impl<I: Clone + Eq + Hash + Send + Sync + 'static> FailureHistory<I> {
 
     /// Returns the current problem of the order store, if there is one.
     pub(crate) fn problem(&self) -> Option<Problem> {
-        self.state().problem.clone().filter(|problem| problem.last_seen_at.elapsed() < PROBLEM_KEPT_FOR)
+        self.state()
+            .problem
+            .clone()
+            .filter(|problem| problem.last_seen_at.elapsed() < PROBLEM_KEPT_FOR)
     }
 
     /// Starts a call. `after_successes` is true if other orders of its batch have succeeded.
     pub(crate) fn start_call(&self, after_successes: bool) -> CallStart {
-        CallStart { successes: self.state().successes, after_successes }
+        CallStart {
+            successes: self.state().successes,
+            after_successes,
+        }
     }
 
     /// Records that a call succeeded for at least one order, which ends the current problem.
@@ -137,7 +155,10 @@ impl<I: Clone + Eq + Hash + Send + Sync + 'static> FailureHistory<I> {
         if state.is_holding_back {
             tracing::info!("orders or timers that were held back succeed again");
         }
-        *state = State { successes: state.successes + 1, ..State::default() };
+        *state = State {
+            successes: state.successes + 1,
+            ..State::default()
+        };
     }
 
     /// Waits until the server takes calls, and logs `problem` meanwhile. Returns the server's time if the server is
@@ -167,7 +188,11 @@ impl<I: Clone + Eq + Hash + Send + Sync + 'static> FailureHistory<I> {
         let mut state = self.state();
         let now = Instant::now();
         let since = state.problem.as_ref().map_or(now, |problem| problem.since);
-        state.problem = Some(Problem { text: text.to_owned(), since, last_seen_at: now });
+        state.problem = Some(Problem {
+            text: text.to_owned(),
+            since,
+            last_seen_at: now,
+        });
     }
 
     /// Records a problem for which every order is held back until one succeeds.
@@ -209,13 +234,19 @@ impl<I: Clone + Eq + Hash + Send + Sync + 'static> FailureHistory<I> {
             self.forget_failures(id);
             return Fault::Order;
         }
-        Fault::Store(if all_fail || is_repeated { STORE_FAULT_DELAY } else { FIRST_FAULT_DELAY })
+        Fault::Store(if all_fail || is_repeated {
+            STORE_FAULT_DELAY
+        } else {
+            FIRST_FAULT_DELAY
+        })
     }
 
     /// Counts a failure of an order. If it fails again after another order has succeeded, it is at fault.
     pub(crate) fn record_failure(&self, id: &I) -> OrderFailures {
-        let mut failures =
-            self.failures.get(id).unwrap_or(OrderFailures { successes: self.state().successes, count: 0 });
+        let mut failures = self.failures.get(id).unwrap_or(OrderFailures {
+            successes: self.state().successes,
+            count: 0,
+        });
         failures.count += 1;
         self.failures.insert(id.clone(), failures);
         failures
@@ -235,7 +266,9 @@ mod tests {
     use super::*;
 
     fn ids(prefix: &str, count: usize) -> Vec<OrderId> {
-        (0..count).map(|number| OrderId::new(&format!("{prefix}-{number}")).unwrap()).collect()
+        (0..count)
+            .map(|number| OrderId::new(&format!("{prefix}-{number}")).unwrap())
+            .collect()
     }
 
     const SOON: Fault = Fault::Store(FIRST_FAULT_DELAY);
@@ -259,7 +292,11 @@ mod tests {
         assert_eq!(judge(&history, &many, true), [Fault::Order; 20]);
         assert_eq!(judge(&history, &many[..1], false), [SOON], "one alone may be either");
         history.record_success();
-        assert_eq!(judge(&history, &many[..1], false), [Fault::Order], "another order has succeeded");
+        assert_eq!(
+            judge(&history, &many[..1], false),
+            [Fault::Order],
+            "another order has succeeded"
+        );
     }
 
     #[test]
@@ -279,7 +316,11 @@ mod tests {
             assert_eq!(judge(&history, &many, false), [LATER; 20], "still");
         }
         history.record_success();
-        assert_eq!(judge(&history, &many, false), [Fault::Order; 20], "another order has succeeded since");
+        assert_eq!(
+            judge(&history, &many, false),
+            [Fault::Order; 20],
+            "another order has succeeded since"
+        );
         assert_eq!(judge(&history, &ids("n", 20), false), [LATER; 20], "a new problem");
     }
 
@@ -294,13 +335,20 @@ mod tests {
         let start = history.start_call(false);
         history.record_success();
         assert_eq!(judge_call(&history, start, few), [LATER; 3]);
-        assert_eq!(judge(&history, few, false), [Fault::Order; 3], "they fail although others succeed");
+        assert_eq!(
+            judge(&history, few, false),
+            [Fault::Order; 3],
+            "they fail although others succeed"
+        );
     }
 
     #[test]
     fn orders_that_fail_one_by_one_are_counted_together() {
         let history: FailureHistory = FailureHistory::default();
-        let faults: Vec<Fault> = ids("o", 9).chunks(1).flat_map(|one| judge(&history, one, false)).collect();
+        let faults: Vec<Fault> = ids("o", 9)
+            .chunks(1)
+            .flat_map(|one| judge(&history, one, false))
+            .collect();
         assert_eq!(faults[..STORE_FAULT_ORDERS - 1], [SOON; STORE_FAULT_ORDERS - 1]);
         assert_eq!(faults[STORE_FAULT_ORDERS - 1..], [LATER; 2]);
         assert!(history.is_every_order_failing());

@@ -40,7 +40,10 @@ const SPLIT: usize = 4;
 const SAMPLE_AFTER_FAILURES: usize = 1 + SPLIT + SPLIT * SPLIT;
 
 /// Retries of the whole batch while the order store is busy. If all of them fail, one of the orders may be the cause.
-const BUSY_BACK_OFF: Policy = Policy { initial: Duration::from_millis(50), max: Duration::from_millis(200) };
+const BUSY_BACK_OFF: Policy = Policy {
+    initial: Duration::from_millis(50),
+    max: Duration::from_millis(200),
+};
 const BUSY_RETRIES: u32 = 3;
 
 impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator<'a, I> {
@@ -50,7 +53,12 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
         retry_until: &'a RetryUntil,
         problem: &'static str,
     ) -> Self {
-        Self { server, history, retry_until, problem }
+        Self {
+            server,
+            history,
+            retry_until,
+            problem,
+        }
     }
 
     /// Makes `call` about the whole batch, and retries while the order store is unavailable. If the order store refuses
@@ -68,7 +76,10 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
         last_time: ServerTime,
         call: impl Fn(&'b [T]) -> BoxFuture<'b, CallResult<R, I>>,
     ) -> Result<Reply<R, I>, Interrupted> {
-        let mut replies = Reply { time: last_time, items: HashMap::new() };
+        let mut replies = Reply {
+            time: last_time,
+            items: HashMap::new(),
+        };
         let mut delays = Policy::RECONNECT.delays();
         while !batch.is_empty()
             && let Some(outage) = self.call_parts(batch, id_of, &mut replies, &mut delays, &call).await?
@@ -107,7 +118,9 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
                     add_reply(replies, reply, part.iter().map(id_of));
                 }
                 (Err(error), [item]) if has_successes => {
-                    replies.items.insert(id_of(item).clone(), self.reply_to_failure(id_of(item), start, &error));
+                    replies
+                        .items
+                        .insert(id_of(item).clone(), self.reply_to_failure(id_of(item), start, &error));
                 }
                 (Err(error), [item]) => suspects.push(Suspect { item, start, error }),
                 (Err(_), _) if self.retry_until.has_expired() => return Err(Interrupted),
@@ -142,7 +155,8 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
         id_of: fn(&T) -> &I,
         replies: &mut Reply<R, I>,
     ) -> Option<StoreError> {
-        self.history.record_failing(suspects.iter().map(|suspect| id_of(suspect.item)));
+        self.history
+            .record_failing(suspects.iter().map(|suspect| id_of(suspect.item)));
         let mut outage = None;
         for Suspect { item, start, error } in suspects {
             let reply = self.reply_to_failure(id_of(item), start, &error);
@@ -182,7 +196,11 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
 
     /// Returns true if the call succeeded for any order.
     fn record_successes<R>(&self, reply: &Reply<R, I>) -> bool {
-        let mut done = reply.items.iter().filter(|(_, item)| matches!(item, ItemReply::Done(_))).peekable();
+        let mut done = reply
+            .items
+            .iter()
+            .filter(|(_, item)| matches!(item, ItemReply::Done(_)))
+            .peekable();
         if done.peek().is_none() {
             return false;
         }

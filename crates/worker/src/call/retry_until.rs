@@ -27,18 +27,28 @@ pub(crate) struct Interrupted;
 
 /// Back-off after failures of a session or a batch, not of a server that is unavailable. The delays are short, so that
 /// a message that breaks sessions repeatedly soon reaches its delivery limit and is parked.
-pub(crate) const SHORT_BACK_OFF: Policy =
-    Policy { initial: Duration::from_millis(100), max: Duration::from_millis(500) };
+pub(crate) const SHORT_BACK_OFF: Policy = Policy {
+    initial: Duration::from_millis(100),
+    max: Duration::from_millis(500),
+};
 
 impl RetryUntil {
     /// Returns a `RetryUntil` without a time limit. `waits` counts the delays between retries.
     pub(crate) fn until_shutdown(shutdown: CancellationToken, waits: Counter) -> Self {
-        Self { shutdown, expires_at: None, waits, warnings: Throttle::default() }
+        Self {
+            shutdown,
+            expires_at: None,
+            waits,
+            warnings: Throttle::default(),
+        }
     }
 
     /// Returns a copy that retries for `limit` from now.
     pub(crate) fn within(&self, limit: Duration) -> Self {
-        Self { expires_at: Some(Instant::now() + limit), ..self.clone() }
+        Self {
+            expires_at: Some(Instant::now() + limit),
+            ..self.clone()
+        }
     }
 
     pub(crate) fn shutdown(&self) -> &CancellationToken {
@@ -87,7 +97,10 @@ impl RetryUntil {
 
     /// Sleeps unless the process shuts down.
     pub(crate) async fn sleep(&self, delay: Duration) -> Result<(), Interrupted> {
-        self.shutdown.run_until_cancelled(tokio::time::sleep(delay)).await.ok_or(Interrupted)
+        self.shutdown
+            .run_until_cancelled(tokio::time::sleep(delay))
+            .await
+            .ok_or(Interrupted)
     }
 
     /// Waits before the next session with a queue if the last one has failed. Returns at once at shutdown, which the

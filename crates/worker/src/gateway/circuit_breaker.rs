@@ -96,7 +96,10 @@ const QUERY: &str = "query";
 const FAILURES_MAX: u32 = 20;
 
 /// Back-off between probes.
-const PROBES: Policy = Policy { initial: Duration::from_millis(500), max: Duration::from_secs(10) };
+const PROBES: Policy = Policy {
+    initial: Duration::from_millis(500),
+    max: Duration::from_secs(10),
+};
 
 impl CircuitBreaker {
     pub(crate) fn new(gateway: &str, call: &'static str, open_count: Gauge) -> Self {
@@ -113,8 +116,18 @@ impl CircuitBreaker {
     pub(crate) fn admit(&self, about: &str) -> Result<CallPermit<'_>, String> {
         match &mut *self.state() {
             State::Closed { .. } => Ok(CallPermit { probe_of: None }),
-            State::Open { fault, next_probe, is_probing, suspects, .. } => {
-                let delay = if suspects.contains(about) { SUSPECT_DELAY } else { Duration::ZERO };
+            State::Open {
+                fault,
+                next_probe,
+                is_probing,
+                suspects,
+                ..
+            } => {
+                let delay = if suspects.contains(about) {
+                    SUSPECT_DELAY
+                } else {
+                    Duration::ZERO
+                };
                 if *is_probing || Instant::now() < *next_probe + delay {
                     return Err(fault.clone());
                 }
@@ -138,7 +151,11 @@ impl CircuitBreaker {
         let blames_settings = is_unauthenticated || matches!(fault, Some(GatewayFault::Misconfigured(_)));
         let is_unusable = matches!(fault, Some(GatewayFault::Transient(_) | GatewayFault::Protocol(_)));
         match &mut *state {
-            State::Closed { failures, failed, suspects } if blames_settings || is_unusable => {
+            State::Closed {
+                failures,
+                failed,
+                suspects,
+            } if blames_settings || is_unusable => {
                 *failures += 1;
                 if failed.len() < 2 {
                     failed.insert(about.to_owned());
@@ -169,7 +186,13 @@ impl CircuitBreaker {
             }
             // This call began before the circuit breaker opened, so its result does not change the state.
             State::Open { .. } if permit.probe_of.is_none() => fault.is_none(),
-            State::Open { fault: last_fault, suspects, delays, next_probe, .. } => {
+            State::Open {
+                fault: last_fault,
+                suspects,
+                delays,
+                next_probe,
+                ..
+            } => {
                 if blames_settings || is_unusable || matches!(fault, Some(GatewayFault::RateLimited(_))) {
                     let delay = delays.next_delay();
                     *next_probe = Instant::now() + delay;
@@ -178,7 +201,13 @@ impl CircuitBreaker {
                         suspects.insert(about.to_owned());
                     }
                     let (fault, retry_in_ms) = (last_fault.as_str(), delay.as_millis());
-                    tracing::warn!(gateway, call, fault, retry_in_ms, "the payment gateway is still unavailable");
+                    tracing::warn!(
+                        gateway,
+                        call,
+                        fault,
+                        retry_in_ms,
+                        "the payment gateway is still unavailable"
+                    );
                     return false;
                 }
                 tracing::info!(gateway, call, "the payment gateway answers again");
@@ -200,13 +229,29 @@ impl CircuitBreaker {
 
     /// Returns the state for operators. `in_flight` is the number of calls to the gateway that are in flight.
     pub(crate) fn report(&self, in_flight: u64) -> CircuitState {
-        let LastCalls { failures, fault, answered_at, .. } = self.last_calls().clone();
+        let LastCalls {
+            failures,
+            fault,
+            answered_at,
+            ..
+        } = self.last_calls().clone();
         let (fault_at, last_fault) = fault.unzip();
         let (failures, open_since, next_probe, open_fault) = match &*self.state() {
             State::Closed { .. } => (failures, None, None, None),
-            State::Open { since, is_probing, next_probe, fault, .. } => {
+            State::Open {
+                since,
+                is_probing,
+                next_probe,
+                fault,
+                ..
+            } => {
                 let next_probe = OffsetDateTime::now_utc() + next_probe.saturating_duration_since(Instant::now());
-                (0, Some(*since), (!is_probing).then_some(next_probe), Some(fault.clone()))
+                (
+                    0,
+                    Some(*since),
+                    (!is_probing).then_some(next_probe),
+                    Some(fault.clone()),
+                )
             }
         };
         CircuitState {
@@ -268,13 +313,24 @@ impl Drop for CircuitBreaker {
 }
 
 fn closed() -> State {
-    State::Closed { failures: 0, failed: HashSet::new(), suspects: Suspects::new() }
+    State::Closed {
+        failures: 0,
+        failed: HashSet::new(),
+        suspects: Suspects::new(),
+    }
 }
 
 fn open(fault: String, suspects: Suspects) -> State {
     let mut delays = PROBES.delays();
     let next_probe = Instant::now() + delays.next_delay();
-    State::Open { since: OffsetDateTime::now_utc(), fault, suspects, delays, next_probe, is_probing: false }
+    State::Open {
+        since: OffsetDateTime::now_utc(),
+        fault,
+        suspects,
+        delays,
+        next_probe,
+        is_probing: false,
+    }
 }
 
 #[cfg(test)]

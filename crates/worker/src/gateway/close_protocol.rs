@@ -17,7 +17,10 @@ use super::refund_calls::is_refunded_by_overdue;
 use super::trade_answer::{Observations, TradeAnswer, TradeQuery};
 
 /// Back-off between tries. A try is one run of the protocol; all tries together count as one attempt of the order.
-const TRIES: Policy = Policy { initial: Duration::from_millis(200), max: Duration::from_secs(2) };
+const TRIES: Policy = Policy {
+    initial: Duration::from_millis(200),
+    max: Duration::from_secs(2),
+};
 
 /// Runs the close protocol for a trade until it has a verdict. After a transient fault the protocol starts over from
 /// the first query, a few times.
@@ -27,21 +30,36 @@ pub(crate) async fn run_close_protocol(client: &GatewayClient, query: TradeQuery
     }
 
     // A mere query, as for a notification before the deadline, does not wait behind a backlog of closes.
-    let _turn = if query.closes { client.protocol_turn().await } else { None };
+    let _turn = if query.closes {
+        client.protocol_turn().await
+    } else {
+        None
+    };
 
     let is_number_unique = client.gateway.capabilities().issues_trade_numbers();
     let mut run = Run {
         client,
         query: &query,
         time,
-        payment: PaymentFacts { prepay: assumed_prepay(client, &query), ..query.payment.clone() },
+        payment: PaymentFacts {
+            prepay: assumed_prepay(client, &query),
+            ..query.payment.clone()
+        },
         exists: false,
-        observed: Observations { is_number_unique, ..Observations::default() },
+        observed: Observations {
+            is_number_unique,
+            ..Observations::default()
+        },
     };
 
     let verdict = run.with_retries().await;
     let Run { exists, observed, .. } = run;
-    TradeAnswer { query, verdict, exists, observed }
+    TradeAnswer {
+        query,
+        verdict,
+        exists,
+        observed,
+    }
 }
 
 /// Returns how certain it is that the trade exists. If the gateway denies a `Created` trade, an operator is needed.
@@ -102,7 +120,18 @@ impl Run<'_> {
 
     /// Makes the calls of one try.
     async fn take_steps(&mut self) -> Result<Verdict, CallError> {
-        let Self { client, time, query: TradeQuery { id: order, closes, payment, .. }, .. } = *self;
+        let Self {
+            client,
+            time,
+            query:
+                TradeQuery {
+                    id: order,
+                    closes,
+                    payment,
+                    ..
+                },
+            ..
+        } = *self;
         let trade_no = &payment.trade_no;
         let (mut last, mut queried_at) = (LastRequest::None, time.now());
         let mut step = self.step_after(&GatewayAnswer::Nothing);
@@ -114,7 +143,12 @@ impl Run<'_> {
                     queried_at = time.now();
                     self.query_step(&mut last).await?
                 }
-                Step::Close if !closes => return Ok(Verdict::Later { at: time.now(), why: RetryReason::TooEarly }),
+                Step::Close if !closes => {
+                    return Ok(Verdict::Later {
+                        at: time.now(),
+                        why: RetryReason::TooEarly,
+                    });
+                }
                 Step::Close if client.settings.is_watching => {
                     let step = format!("close {trade_no}: not sent, because Overdue only watches");
                     client.log_step(OrderStep::GatewayQueried, order, &step);
@@ -161,7 +195,10 @@ impl Run<'_> {
             None => {}
         }
 
-        Ok(self.step_after(&GatewayAnswer::Trade { trade, after_close: *last != LastRequest::None }))
+        Ok(self.step_after(&GatewayAnswer::Trade {
+            trade,
+            after_close: *last != LastRequest::None,
+        }))
     }
 
     /// Sends a request that ends the trade, and records the response among the steps of its order.
@@ -171,9 +208,18 @@ impl Run<'_> {
         call: impl Future<Output = Result<CloseOutcome, GatewayFault>>,
     ) -> Result<CloseOutcome, CallError> {
         let trade_no = &self.payment.trade_no;
-        let outcome = self.client.call(CallKind::Close, self.client.gateway.payment_no(trade_no), call).await;
+        let outcome = self
+            .client
+            .call(CallKind::Close, self.client.gateway.payment_no(trade_no), call)
+            .await;
 
-        log_step(self.client, &self.query.id, &format!("{verb} {trade_no}"), &outcome, describe_close);
+        log_step(
+            self.client,
+            &self.query.id,
+            &format!("{verb} {trade_no}"),
+            &outcome,
+            describe_close,
+        );
         outcome
     }
 
@@ -190,12 +236,20 @@ pub(crate) async fn query_trade(
     last: LastRequest,
 ) -> Result<TradeReport, CallError> {
     let about = client.gateway.payment_no(trade_no);
-    let report = client.call(CallKind::Query, about, client.gateway.report(trade_no, last)).await;
+    let report = client
+        .call(CallKind::Query, about, client.gateway.report(trade_no, last))
+        .await;
 
-    log_step(client, order, &format!("query {trade_no}"), &report, |report| match report.phase {
-        Some(Phase::UnderWay) => "the payment is under way, which may take days".to_owned(),
-        _ => describe_trade(&report.trade),
-    });
+    log_step(
+        client,
+        order,
+        &format!("query {trade_no}"),
+        &report,
+        |report| match report.phase {
+            Some(Phase::UnderWay) => "the payment is under way, which may take days".to_owned(),
+            _ => describe_trade(&report.trade),
+        },
+    );
     report
 }
 

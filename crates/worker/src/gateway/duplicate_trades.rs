@@ -32,11 +32,18 @@ fn close_at_other_accounts(answers: &mut [TradeAnswer], index: usize) {
 fn keep_one_number(answers: &mut [TradeAnswer], index: usize) {
     let answer = answers[index].clone();
     let trade = &answer.query.payment;
-    let Some(transaction_id) = answer.received_payment().and_then(|payment| payment.money.transaction_id) else {
+    let Some(transaction_id) = answer
+        .received_payment()
+        .and_then(|payment| payment.money.transaction_id)
+    else {
         return;
     };
 
-    let received = answer.query.received.iter().filter(|other| other.transaction_id.as_ref() == Some(&transaction_id));
+    let received = answer
+        .query
+        .received
+        .iter()
+        .filter(|other| other.transaction_id.as_ref() == Some(&transaction_id));
     if let Some(first) = received.map(|other| &other.trade_no).min() {
         if *first != trade.trade_no {
             close(&mut answers[index]);
@@ -52,7 +59,10 @@ fn keep_one_number(answers: &mut [TradeAnswer], index: usize) {
         // The checkout is shared with orders that have not recorded the transaction.
         Some(transaction) if transaction.query.payment.amount != trade.amount => close(transaction),
         Some(transaction) => {
-            *transaction = TradeAnswer { query: transaction.query.clone(), ..answer };
+            *transaction = TradeAnswer {
+                query: transaction.query.clone(),
+                ..answer
+            };
             close(&mut answers[index]);
         }
         None => {}

@@ -58,7 +58,10 @@ struct Pause {
 }
 
 /// Back-off for a gateway that limits requests.
-const PAUSES: Policy = Policy { initial: Duration::from_secs(1), max: Duration::from_secs(30) };
+const PAUSES: Policy = Policy {
+    initial: Duration::from_secs(1),
+    max: Duration::from_secs(30),
+};
 
 /// Returns the number of calls that may leave at the same moment. Gateways reject calls if a whole second's quota
 /// arrives at once.
@@ -77,7 +80,11 @@ impl GatewayClient {
         let min_close_age = settings.rules.min_close_age.max(gateway.min_close_age());
         let payable_for = settings.rules.payable_for.max(gateway.payable_for());
 
-        let rate = settings.calls_per_second_max.into_iter().chain(gateway.capabilities().calls_per_second_max).min();
+        let rate = settings
+            .calls_per_second_max
+            .into_iter()
+            .chain(gateway.capabilities().calls_per_second_max)
+            .min();
         let quota = rate.map(|rate| Quota::per_second(rate).allow_burst(burst(rate)));
 
         let circuit_breaker =
@@ -85,13 +92,20 @@ impl GatewayClient {
         Self {
             name: name.to_owned(),
             gateway,
-            rules: CloseRules { min_close_age, payable_for, ..settings.rules },
+            rules: CloseRules {
+                min_close_age,
+                payable_for,
+                ..settings.rules
+            },
             settings: settings.clone(),
             in_flight: Semaphore::new(settings.calls_in_flight_max),
             protocols: Semaphore::new(rate.map_or(Semaphore::MAX_PERMITS, |rate| rate.get() as usize)),
             limiter: quota.map(RateLimiter::direct),
             circuit_breakers: CallKind::VARIANTS.iter().map(circuit_breaker).collect(),
-            pause: Mutex::new(Pause { until: Instant::now(), delays: PAUSES.delays() }),
+            pause: Mutex::new(Pause {
+                until: Instant::now(),
+                delays: PAUSES.delays(),
+            }),
             metrics,
             step_log,
         }
@@ -159,7 +173,8 @@ impl GatewayClient {
 
     /// As `log_step`, for a step that began earlier.
     pub(crate) fn log_step_at(&self, step: OrderStep, at: Instant, order: &OrderId, answer: &str) {
-        self.step_log.record(step, at, &self.name, std::iter::once(order.as_str()), answer);
+        self.step_log
+            .record(step, at, &self.name, std::iter::once(order.as_str()), answer);
     }
 
     /// Returns the time until trades may be queried again. `None` means that they can be queried now.
@@ -169,8 +184,13 @@ impl GatewayClient {
 
     /// Returns the states of the circuit breakers, one for each kind of call.
     pub(crate) fn circuits(&self) -> impl Iterator<Item = CircuitState> {
-        let in_flight = self.settings.calls_in_flight_max.saturating_sub(self.in_flight.available_permits());
-        self.circuit_breakers.iter().map(move |circuit_breaker| circuit_breaker.report(in_flight as u64))
+        let in_flight = self
+            .settings
+            .calls_in_flight_max
+            .saturating_sub(self.in_flight.available_permits());
+        self.circuit_breakers
+            .iter()
+            .map(move |circuit_breaker| circuit_breaker.report(in_flight as u64))
     }
 
     /// Lets each open circuit breaker admit the next call as a probe.

@@ -31,7 +31,12 @@ pub(crate) const GATEWAY_TIME_MAX: Duration = Duration::from_secs(300);
 impl<'a> GatewayQueries<'a> {
     pub(crate) fn new(gateways: &'a Gateways, time_max: Duration) -> Self {
         let ends_at = Instant::now() + time_max;
-        Self { gateways, in_flight: JoinSet::new(), unanswered: HashMap::new(), ends_at }
+        Self {
+            gateways,
+            in_flight: JoinSet::new(),
+            unanswered: HashMap::new(),
+            ends_at,
+        }
     }
 
     /// Starts to query the trades of an order. `time` is the order store's.
@@ -62,7 +67,11 @@ impl<'a> GatewayQueries<'a> {
             let detail = format!("the account {gateway} cannot be queried about the payment");
             return Err(Verdict::needs_operator(ParkReason::AccountGone, detail));
         }
-        let held = || Verdict::Held(format!("the payment gateway {gateway} is not configured in this process"));
+        let held = || {
+            Verdict::Held(format!(
+                "the payment gateway {gateway} is not configured in this process"
+            ))
+        };
         self.gateways.client(gateway).ok_or_else(held)
     }
 
@@ -125,7 +134,10 @@ mod tests {
 
     /// A gateway that never answers.
     fn silent_gateway() -> FakeGateway {
-        FakeGateway { gate: CancellationToken::new(), ..FakeGateway::in_state(TradeState::Closed) }
+        FakeGateway {
+            gate: CancellationToken::new(),
+            ..FakeGateway::in_state(TradeState::Closed)
+        }
     }
 
     #[tokio::test]
@@ -155,8 +167,20 @@ mod tests {
         queries.ends_at = Instant::now();
         let shutdown = CancellationToken::new();
         let held = queries.next_answers(&shutdown).await.unwrap();
-        assert!(matches!(held.as_slice(), [TradeAnswer { verdict: Verdict::Held(_), .. }]), "{held:?}");
-        assert!(queries.next_answers(&shutdown).await.unwrap().is_empty(), "no query is left");
+        assert!(
+            matches!(
+                held.as_slice(),
+                [TradeAnswer {
+                    verdict: Verdict::Held(_),
+                    ..
+                }]
+            ),
+            "{held:?}"
+        );
+        assert!(
+            queries.next_answers(&shutdown).await.unwrap().is_empty(),
+            "no query is left"
+        );
     }
 
     #[tokio::test]

@@ -43,7 +43,10 @@ impl Default for GatewaySettings {
             call_timeout: Duration::from_secs(5),
             tries: 3,
             rules: CloseRules::default(),
-            back_off: Policy { initial: Duration::from_secs(2), max: Duration::from_secs(600) },
+            back_off: Policy {
+                initial: Duration::from_secs(2),
+                max: Duration::from_secs(600),
+            },
             attempts_max: 60,
             later_max: Duration::from_hours(6),
             unavailable_delay: Duration::from_secs(30),

@@ -62,14 +62,32 @@ impl Gateways {
         previous: Vec<(String, Arc<dyn PaymentGateway>)>,
         settings: GatewaySettings,
     ) -> Self {
-        let account = |is_previous| move |(gateway, client)| Account { gateway, client, is_previous };
-        let accounts = gateways.into_iter().map(account(false)).chain(previous.into_iter().map(account(true)));
+        let account = |is_previous| {
+            move |(gateway, client)| Account {
+                gateway,
+                client,
+                is_previous,
+            }
+        };
+        let accounts = gateways
+            .into_iter()
+            .map(account(false))
+            .chain(previous.into_iter().map(account(true)));
         let (accounts, metrics, step_log) = (accounts.collect(), WorkerMetrics::default(), StepLog::default());
-        let gateways = Self { accounts: Arc::new(accounts), routes: Arc::default(), settings, metrics, step_log };
+        let gateways = Self {
+            accounts: Arc::new(accounts),
+            routes: Arc::default(),
+            settings,
+            metrics,
+            step_log,
+        };
         let present = gateways.accounts.iter().filter(|account| !account.is_previous);
         let clients = present.map(|account| (account.gateway.clone(), gateways.new_client(&account.gateway, account)));
         let clients = clients.collect();
-        gateways.replace_routes(Routes { clients, gone: HashSet::new() });
+        gateways.replace_routes(Routes {
+            clients,
+            gone: HashSet::new(),
+        });
         gateways
     }
 
@@ -78,11 +96,16 @@ impl Gateways {
     /// identify the database, so that a copy of it does not use the accounts of the original.
     pub fn assign(&self, registered: &[RegisteredGateway], places: &[TablePlace]) {
         let before = self.routes().clone();
-        let mut routes = Routes { clients: before.clients.clone(), gone: HashSet::new() };
+        let mut routes = Routes {
+            clients: before.clients.clone(),
+            gone: HashSet::new(),
+        };
         // Clients of replaced accounts (`gateway@account`) stay only if the loop finds them registered.
         routes.clients.retain(|name, _| gateway_of(name) == name);
         for gateway in registered {
-            let Some(registered_account) = &gateway.account else { continue };
+            let Some(registered_account) = &gateway.account else {
+                continue;
+            };
             let known = before.clients.get(&gateway.name);
             routes.clients.remove(&gateway.name);
             if gateway.is_gone {
@@ -90,7 +113,9 @@ impl Gateways {
             } else if gateway.foreign_owner(places).is_none()
                 && let Some(account) = self.account(&gateway.name, registered_account)
             {
-                let client = known.filter(|client| Arc::ptr_eq(&client.gateway, &account.client)).cloned();
+                let client = known
+                    .filter(|client| Arc::ptr_eq(&client.gateway, &account.client))
+                    .cloned();
                 let client = client.unwrap_or_else(|| self.new_client(&gateway.name, account));
                 routes.clients.insert(gateway.name.clone(), client);
             } else if known.is_some() {
@@ -130,26 +155,42 @@ impl Gateways {
     /// Returns the gateway name and bare client of each account, for checks that must bypass the circuit breakers.
     #[must_use]
     pub fn account_clients(&self) -> Vec<(String, Arc<dyn PaymentGateway>)> {
-        self.accounts.iter().map(|account| (account.gateway.clone(), Arc::clone(&account.client))).collect()
+        self.accounts
+            .iter()
+            .map(|account| (account.gateway.clone(), Arc::clone(&account.client)))
+            .collect()
     }
 
     /// As [`Gateways::account_clients`], without the previous accounts.
     #[must_use]
     pub fn present_clients(&self) -> Vec<(String, Arc<dyn PaymentGateway>)> {
         let present = self.accounts.iter().filter(|account| !account.is_previous);
-        present.map(|account| (account.gateway.clone(), Arc::clone(&account.client))).collect()
+        present
+            .map(|account| (account.gateway.clone(), Arc::clone(&account.client)))
+            .collect()
     }
 
     /// Returns the entries under which the gateways are registered in the database, so that every process queries the
     /// same ones.
     #[must_use]
     pub fn entries(&self) -> Vec<GatewayEntry> {
-        let entry = |Account { gateway, client, is_previous }: &Account| {
+        let entry = |Account {
+                         gateway,
+                         client,
+                         is_previous,
+                     }: &Account| {
             let accounts = client.accounts();
             let replaced = accounts.first().filter(|_| *is_previous);
             let name = replaced.map_or_else(|| gateway.clone(), |replaced| replaced_gateway(gateway, replaced));
-            let trade_numbers = client.trade_numbers().map(|(pattern, words)| (pattern.to_owned(), words.to_owned()));
-            GatewayEntry { name, trade_numbers, currencies: client.currencies().map(str::to_owned), accounts }
+            let trade_numbers = client
+                .trade_numbers()
+                .map(|(pattern, words)| (pattern.to_owned(), words.to_owned()));
+            GatewayEntry {
+                name,
+                trade_numbers,
+                currencies: client.currencies().map(str::to_owned),
+                accounts,
+            }
         };
         self.accounts.iter().map(entry).collect()
     }
@@ -157,7 +198,8 @@ impl Gateways {
     /// Checks that a trade at this gateway can have this number. Every number passes at an unknown gateway. The error
     /// describes valid numbers.
     pub fn check_trade_no(&self, gateway: &str, trade_no: &str) -> Result<(), String> {
-        self.client(gateway).map_or(Ok(()), |client| client.gateway.check_trade_no(trade_no))
+        self.client(gateway)
+            .map_or(Ok(()), |client| client.gateway.check_trade_no(trade_no))
     }
 
     /// Returns the metrics that all users of these gateways share.
@@ -175,8 +217,12 @@ impl Gateways {
     /// Returns the states of this process's circuit breakers, sorted by gateway and call.
     #[must_use]
     pub fn circuits(&self) -> Vec<CircuitState> {
-        let mut circuits: Vec<CircuitState> =
-            self.routes().clients.values().flat_map(|client| client.circuits()).collect();
+        let mut circuits: Vec<CircuitState> = self
+            .routes()
+            .clients
+            .values()
+            .flat_map(|client| client.circuits())
+            .collect();
         circuits.sort_by(|one, other| (&one.name, &one.call).cmp(&(&other.name, &other.call)));
         circuits
     }
@@ -194,7 +240,12 @@ impl Gateways {
 
     /// Returns the clients of all accounts at a gateway, that of the present account first.
     pub(crate) fn clients_of(&self, gateway: &str) -> Vec<Arc<GatewayClient>> {
-        self.routes().clients.values().filter(|client| gateway_of(&client.name) == gateway).cloned().collect()
+        self.routes()
+            .clients
+            .values()
+            .filter(|client| gateway_of(&client.name) == gateway)
+            .cloned()
+            .collect()
     }
 
     /// Returns true if nobody can query the account with this name.
@@ -240,7 +291,10 @@ mod tests {
     }
 
     fn gateway(account: &str) -> Arc<dyn PaymentGateway> {
-        Arc::new(FakeGateway { account: account.to_owned(), ..FakeGateway::in_state(TradeState::NotFound) })
+        Arc::new(FakeGateway {
+            account: account.to_owned(),
+            ..FakeGateway::in_state(TradeState::NotFound)
+        })
     }
 
     fn accounts(gateways: &Gateways) -> Vec<(String, String)> {
@@ -266,9 +320,18 @@ mod tests {
         new.assign(&after, &[]);
         assert_eq!(accounts(&new), [owned("wechat", "b"), owned("wechat@a", "a")]);
         new.assign(
-            &[registered("wechat", "b"), RegisteredGateway { is_gone: true, ..registered("wechat@a", "a") }],
+            &[
+                registered("wechat", "b"),
+                RegisteredGateway {
+                    is_gone: true,
+                    ..registered("wechat@a", "a")
+                },
+            ],
             &[],
         );
-        assert_eq!((accounts(&new), new.is_gone("wechat@a")), (vec![owned("wechat", "b")], true));
+        assert_eq!(
+            (accounts(&new), new.is_gone("wechat@a")),
+            (vec![owned("wechat", "b")], true)
+        );
     }
 }

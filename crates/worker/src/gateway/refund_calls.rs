@@ -15,12 +15,21 @@ pub(crate) async fn request_refund(
     request: &RefundRequest,
     order: &OrderId,
 ) -> Result<Refund, CallError> {
-    let earlier = RefundRequest { refund_no: earlier_refund_no(order), ..request.clone() };
+    let earlier = RefundRequest {
+        refund_no: earlier_refund_no(order),
+        ..request.clone()
+    };
     let is_from_before_schema_25 = request.refund_no == earlier.refund_no;
     if is_from_before_schema_25 {
         return request_earlier(client, request, order).await;
     }
-    let trade = client.call(CallKind::Query, &request.trade_no, client.gateway.query(&request.trade_no)).await?;
+    let trade = client
+        .call(
+            CallKind::Query,
+            &request.trade_no,
+            client.gateway.query(&request.trade_no),
+        )
+        .await?;
     // Overdue refunds whole payments, so a refund that the trade shows can be Overdue's only if it is of the whole
     // amount, or of an amount that the gateway does not report, as with WeChat Pay.
     let is_whole_refunded = trade.refunded_minor > 0 && trade.refunded_minor >= request.amount.minor;
@@ -33,7 +42,10 @@ pub(crate) async fn request_refund(
         }
         // The shop has returned all of it by hand.
         if trade.refunded_minor >= request.amount.minor {
-            return Ok(Refund { state: RefundState::Succeeded, succeeded_at: None });
+            return Ok(Refund {
+                state: RefundState::Succeeded,
+                succeeded_at: None,
+            });
         }
     }
     request_one(client, request).await
@@ -95,19 +107,33 @@ pub(crate) async fn is_refunded_by_overdue(
 }
 
 fn is_made(refund: &Refund) -> bool {
-    matches!(refund.state, RefundState::Succeeded | RefundState::Processing | RefundState::Blocked(_))
+    matches!(
+        refund.state,
+        RefundState::Succeeded | RefundState::Processing | RefundState::Blocked(_)
+    )
 }
 
 async fn request_one(client: &GatewayClient, request: &RefundRequest) -> Result<Refund, CallError> {
-    client.call(CallKind::Refund, &request.refund_no, client.gateway.refund(request)).await
+    client
+        .call(CallKind::Refund, &request.refund_no, client.gateway.refund(request))
+        .await
 }
 
 async fn query(client: &GatewayClient, request: &RefundRequest) -> Result<Refund, CallError> {
-    client.call(CallKind::RefundQuery, &request.refund_no, client.gateway.query_refund(request)).await
+    client
+        .call(
+            CallKind::RefundQuery,
+            &request.refund_no,
+            client.gateway.query_refund(request),
+        )
+        .await
 }
 
 /// Returns the request with the number that follows from order and transaction.
 fn with_own_number(client: &GatewayClient, request: &RefundRequest, order: &OrderId) -> RefundRequest {
     let refund_no = refund_no(order, gateway_of(&client.name), &request.transaction_id);
-    RefundRequest { refund_no, ..request.clone() }
+    RefundRequest {
+        refund_no,
+        ..request.clone()
+    }
 }

@@ -109,8 +109,12 @@ impl TradeAnswers {
     /// Returns false if this batch has recorded the same payment before. The order has then stayed pending in spite of
     /// the payment, and further rounds would repeat that without end.
     pub(crate) fn remove_recorded(&mut self, payment: &Payment) -> bool {
-        let Payment { id, gateway, trade_no, .. } = payment;
-        let Some(answers) = self.by_order.get_mut(id) else { return false };
+        let Payment {
+            id, gateway, trade_no, ..
+        } = payment;
+        let Some(answers) = self.by_order.get_mut(id) else {
+            return false;
+        };
         answers.retain(|TradeAnswer { query, .. }| {
             (&query.payment.gateway, &query.payment.trade_no) != (gateway, trade_no)
         });
@@ -121,7 +125,12 @@ impl TradeAnswers {
 impl TradeAnswer {
     /// Returns an answer in which the gateway has reported nothing about the trade.
     pub(crate) fn new(query: TradeQuery, verdict: Verdict) -> Self {
-        Self { query, verdict, exists: false, observed: Observations::default() }
+        Self {
+            query,
+            verdict,
+            exists: false,
+            observed: Observations::default(),
+        }
     }
 
     /// Returns true if the answer still applies to the order. The order is not locked during the query, which may take
@@ -132,7 +141,11 @@ impl TradeAnswer {
     /// - If the order has ended, no answer applies to a recorded payment, because its refund may be under way.
     /// - The verdict `Paid` always applies.
     pub(crate) fn applies_to(&self, order: Option<&OrderFacts>) -> bool {
-        let TradeQuery { deadline, payment: queried, .. } = &self.query;
+        let TradeQuery {
+            deadline,
+            payment: queried,
+            ..
+        } = &self.query;
         let applies = |order: &OrderFacts| {
             let pending = order.status == OrderStatus::Pending;
             let same_deadline = !pending || order.deadline == *deadline;
@@ -146,15 +159,25 @@ impl TradeAnswer {
     /// Returns true if another order has taken the ID during the query. The trade has then moved to the record of the
     /// earlier order, where the sweep queries it again.
     pub(crate) fn is_of_replaced_order(&self, order: &LoadedOrder) -> bool {
-        let is_other_order = self.query.creation.zip(order.creation).is_some_and(|(then, now)| then.at != now.at);
-        let has_trade = order.trades.iter().any(|trade| trade.trade_no == self.query.payment.trade_no);
+        let is_other_order = self
+            .query
+            .creation
+            .zip(order.creation)
+            .is_some_and(|(then, now)| then.at != now.at);
+        let has_trade = order
+            .trades
+            .iter()
+            .any(|trade| trade.trade_no == self.query.payment.trade_no);
 
         is_other_order && !has_trade
     }
 
     /// Returns the answer in the form that [`order::decide`] takes.
     pub(crate) fn report(&self) -> GatewayReport<'_> {
-        GatewayReport { payment: &self.query.payment, verdict: &self.verdict }
+        GatewayReport {
+            payment: &self.query.payment,
+            verdict: &self.verdict,
+        }
     }
 
     /// Returns the note to record if the deadline of the order was moved during the query. A new deadline does not
@@ -185,7 +208,14 @@ impl TradeAnswer {
     pub(crate) fn note_finding(&self, finding: TradeFinding) -> TradeNote {
         let TradeQuery { id, payment, .. } = &self.query;
         let (gateway, trade_no) = (payment.gateway.clone(), payment.trade_no.clone());
-        TradeNote { id: id.clone(), gateway, trade_no, finding, exists: self.exists, next_query: None }
+        TradeNote {
+            id: id.clone(),
+            gateway,
+            trade_no,
+            finding,
+            exists: self.exists,
+            next_query: None,
+        }
     }
 
     /// Returns the payment that the gateway reports, whether or not it fits the order.
@@ -197,7 +227,10 @@ impl TradeAnswer {
         };
 
         let other_ids = self.observed.other_ids.clone();
-        Some(ReceivedPayment { other_ids, ..received(&self.query.id, &self.query.payment, money) })
+        Some(ReceivedPayment {
+            other_ids,
+            ..received(&self.query.id, &self.query.payment, money)
+        })
     }
 
     /// Returns the entry for an operator if the close has cancelled an authorization.
@@ -220,13 +253,18 @@ impl TradeAnswer {
             Verdict::Person { detail, .. } if payment.money.is_returned() && !is_pending => {
                 (Mismatch::Returned, detail.as_str())
             }
-            Verdict::Person { reason, detail, .. } => {
-                (mismatch_of(*reason, &payment.money, &self.query.payment), detail.as_str())
-            }
+            Verdict::Person { reason, detail, .. } => (
+                mismatch_of(*reason, &payment.money, &self.query.payment),
+                detail.as_str(),
+            ),
             _ if order.is_none() => (Mismatch::UnknownOrder, NO_SUCH_ORDER),
             _ => return None,
         };
-        Some(UnmatchedPayment { payment, mismatch, problem: problem.to_owned() })
+        Some(UnmatchedPayment {
+            payment,
+            mismatch,
+            problem: problem.to_owned(),
+        })
     }
 }
 

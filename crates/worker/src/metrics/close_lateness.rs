@@ -24,7 +24,10 @@ struct Counts {
 
 impl Default for CloseLateness {
     fn default() -> Self {
-        Self { histogram: Histogram::new(LATENESS_BOUNDS_S), counts: Arc::default() }
+        Self {
+            histogram: Histogram::new(LATENESS_BOUNDS_S),
+            counts: Arc::default(),
+        }
     }
 }
 
@@ -43,8 +46,16 @@ impl CloseLateness {
 
     /// Returns the counts since the start, and the maximum since the last call.
     pub(super) fn take(&self) -> Lateness {
-        let counts = self.counts.buckets.iter().map(|count| count.load(Ordering::Relaxed)).collect();
-        Lateness { counts, max: Duration::from_millis(self.counts.recent_max_ms.swap(0, Ordering::Relaxed)) }
+        let counts = self
+            .counts
+            .buckets
+            .iter()
+            .map(|count| count.load(Ordering::Relaxed))
+            .collect();
+        Lateness {
+            counts,
+            max: Duration::from_millis(self.counts.recent_max_ms.swap(0, Ordering::Relaxed)),
+        }
     }
 
     /// Makes the next call of [`CloseLateness::take`] include a maximum that was taken, but not reported.
@@ -69,7 +80,13 @@ mod tests {
         }
         let taken = lateness.take();
         assert_eq!(
-            (taken.counts[0], taken.counts[1], taken.counts[3], taken.counts[14], taken.count()),
+            (
+                taken.counts[0],
+                taken.counts[1],
+                taken.counts[3],
+                taken.counts[14],
+                taken.count()
+            ),
             (1, 1, 1, 1, 4)
         );
         assert_eq!(taken.max, Duration::from_millis(9_000_000));

@@ -23,13 +23,18 @@ const KINDS_MAX: usize = 64;
 
 impl Default for TimerLateness {
     fn default() -> Self {
-        Self { family: Family::new_with_constructor(|| Histogram::new(LATENESS_BOUNDS_S)), kinds: Arc::default() }
+        Self {
+            family: Family::new_with_constructor(|| Histogram::new(LATENESS_BOUNDS_S)),
+            kinds: Arc::default(),
+        }
     }
 }
 
 impl TimerLateness {
     pub(crate) fn observe(&self, kind: &str, lateness: Duration) {
-        self.family.get_or_create(&[("kind", self.label(kind))]).observe(lateness.as_secs_f64());
+        self.family
+            .get_or_create(&[("kind", self.label(kind))])
+            .observe(lateness.as_secs_f64());
     }
 
     fn label(&self, kind: &str) -> String {
@@ -37,6 +42,10 @@ impl TimerLateness {
         if kinds.len() < KINDS_MAX && !kinds.contains(kind) {
             kinds.insert(kind.to_owned());
         }
-        if kinds.contains(kind) { kind.to_owned() } else { "other".to_owned() }
+        if kinds.contains(kind) {
+            kind.to_owned()
+        } else {
+            "other".to_owned()
+        }
     }
 }

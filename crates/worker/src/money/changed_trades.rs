@@ -57,7 +57,12 @@ impl ChangedTrades {
         }
 
         for id in &ids {
-            client.log_step_at(OrderStep::Notified, arrived, id, &format!("{} has changed", trade_numbers.join(", ")));
+            client.log_step_at(
+                OrderStep::Notified,
+                arrived,
+                id,
+                &format!("{} has changed", trade_numbers.join(", ")),
+            );
         }
         self.settle_orders(&ids).await
     }
@@ -72,7 +77,10 @@ impl ChangedTrades {
         };
 
         let Ok(settled) = self.resolver.settle(&due, &context).await else {
-            return Err(NotificationError::Later(ids[0].clone(), "the order store does not respond".to_owned()));
+            return Err(NotificationError::Later(
+                ids[0].clone(),
+                "the order store does not respond".to_owned(),
+            ));
         };
 
         for (id, outcome) in settled.outcomes {

@@ -52,7 +52,9 @@ impl NotificationOutcome {
     /// that order stayed pending: `api/src/notify.rs` handles it separately.
     pub(crate) fn of_all(results: Vec<Result<Self, NotificationError>>) -> Result<Self, NotificationError> {
         let outcomes = results.into_iter().collect::<Result<Vec<_>, _>>()?;
-        let unchanged = outcomes.iter().find(|outcome| matches!(outcome, Self::Credited(_, PaymentOutcome::Unchanged)));
+        let unchanged = outcomes
+            .iter()
+            .find(|outcome| matches!(outcome, Self::Credited(_, PaymentOutcome::Unchanged)));
 
         Ok(unchanged.or(outcomes.first()).cloned().unwrap_or(Self::Nothing))
     }

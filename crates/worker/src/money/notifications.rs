@@ -51,7 +51,13 @@ impl Notifications {
     #[must_use]
     pub fn new(gateways: Gateways, store: SharedStore, trades: Trades, refunds: Refunds) -> Self {
         let changed = ChangedTrades::new(&store, &gateways, trades.clone());
-        Self { gateways, store, trades, refunds, changed }
+        Self {
+            gateways,
+            store,
+            trades,
+            refunds,
+            changed,
+        }
     }
 
     /// Verifies the signature of a notification, decrypts it, and records the payment or refund that it reports.
@@ -67,21 +73,32 @@ impl Notifications {
         if clients.is_empty() {
             return Err(NotificationError::UnknownGateway(gateway.to_owned()));
         }
-        let parsed = parse_notification(&clients, headers, body).await.map_err(NotificationError::Refused)?;
+        let parsed = parse_notification(&clients, headers, body)
+            .await
+            .map_err(NotificationError::Refused)?;
         self.store_payments(&parsed[0]).await?;
 
         let (client, notification) = self.of_account(parsed).await?;
         let client = client.as_ref();
         match notification {
             Notification::Trade { trade_no, trade } => {
-                self.credit_trade(client, &NotifiedTrade { trade_no, other_no: None, trade }).await
+                self.credit_trade(
+                    client,
+                    &NotifiedTrade {
+                        trade_no,
+                        other_no: None,
+                        trade,
+                    },
+                )
+                .await
             }
             Notification::Trades(trades) => self.take_trades(client, &trades).await,
             Notification::Refund { refund_no, refund } => self.take_refund(client, &refund_no, Some(&refund)).await,
             Notification::RefundChanged { refund_no } => self.take_refund(client, &refund_no, None).await,
-            Notification::TradeChanged { trade_numbers, may_be_paid } => {
-                self.changed.settle(client, &trade_numbers, may_be_paid).await
-            }
+            Notification::TradeChanged {
+                trade_numbers,
+                may_be_paid,
+            } => self.changed.settle(client, &trade_numbers, may_be_paid).await,
             Notification::Other(_) => Ok(NotificationOutcome::Nothing),
         }
     }
@@ -89,13 +106,20 @@ impl Notifications {
     /// Returns the response that the gateway expects to a notification that was accepted.
     #[must_use]
     pub fn acknowledgement(&self, gateway: &str, notification: &[u8]) -> Option<Acknowledgement> {
-        self.gateways.clients_of(gateway).first().map(|client| client.gateway.acknowledgement(notification))
+        self.gateways
+            .clients_of(gateway)
+            .first()
+            .map(|client| client.gateway.acknowledgement(notification))
     }
 
     /// Stores the payments of a notification, before their orders are loaded.
     async fn store_payments(&self, (client, notification): &Parsed) -> Result<(), NotificationError> {
         let trades = match notification.clone() {
-            Notification::Trade { trade_no, trade } => vec![NotifiedTrade { trade_no, other_no: None, trade }],
+            Notification::Trade { trade_no, trade } => vec![NotifiedTrade {
+                trade_no,
+                other_no: None,
+                trade,
+            }],
             Notification::Trades(trades) => trades,
             _ => return Ok(()),
         };
@@ -107,7 +131,10 @@ impl Notifications {
                 None if self.trades.orders_are_remote().await? => REMOTE_ORDER_WAIT,
                 None => COMMIT_WAIT,
             };
-            self.store.store.receive_payments(&[received(client, id, notified)], wait).await?;
+            self.store
+                .store
+                .receive_payments(&[received(client, id, notified)], wait)
+                .await?;
         }
         Ok(())
     }
@@ -118,7 +145,9 @@ impl Notifications {
         if let [(_, Notification::Trade { trade_no, .. }), _, ..] = parsed.as_slice() {
             let trade_no = trade_no.clone();
             for (position, (client, _)) in parsed.iter().enumerate() {
-                let trade = client.call(CallKind::Query, &trade_no, client.gateway.query(&trade_no)).await;
+                let trade = client
+                    .call(CallKind::Query, &trade_no, client.gateway.query(&trade_no))
+                    .await;
                 match trade {
                     Ok(trade) if trade.state == TradeState::NotFound => {}
                     Ok(_) => return Ok(parsed.swap_remove(position)),
@@ -136,14 +165,18 @@ impl Notifications {
         refund_no: &str,
         refund: Option<&Refund>,
     ) -> Result<NotificationOutcome, NotificationError> {
-        let Some(record) = self.refunds.get(refund_no).await? else { return Ok(NotificationOutcome::Nothing) };
+        let Some(record) = self.refunds.get(refund_no).await? else {
+            return Ok(NotificationOutcome::Nothing);
+        };
         let progress = match refund {
             Some(refund) => notified_progress(client, &record, refund).await,
             None => queried_progress(client, &record)
                 .await
                 .map_err(|_| NotificationError::RefundUnclear(refund_no.to_owned()))?,
         };
-        let Some(progress) = progress else { return Ok(NotificationOutcome::Nothing) };
+        let Some(progress) = progress else {
+            return Ok(NotificationOutcome::Nothing);
+        };
 
         record_progress(&self.refunds, &self.gateways.metrics, refund_no, &progress).await?;
         Ok(NotificationOutcome::Refund)
@@ -182,7 +215,12 @@ impl Notifications {
             if let NotificationOutcome::Credited(id, _) | NotificationOutcome::Mismatch(id, _) = outcome {
                 let (trade_no, trade, outcome) =
                     (&notified.trade_no, describe_trade(&notified.trade), outcome.describe());
-                client.log_step_at(OrderStep::Notified, arrived, id, &format!("trade {trade_no}: {trade}; {outcome}"));
+                client.log_step_at(
+                    OrderStep::Notified,
+                    arrived,
+                    id,
+                    &format!("trade {trade_no}: {trade}; {outcome}"),
+                );
             }
         }
         NotificationOutcome::of_all(outcomes)
@@ -195,7 +233,11 @@ impl Notifications {
         notified: &NotifiedTrade,
     ) -> Result<NotificationOutcome, NotificationError> {
         // Given the gateway's name, `load` returns a payment at that gateway even if the shop has recorded none.
-        let loaded = self.store.store.load(std::slice::from_ref(&id), Some(&client.name)).await?;
+        let loaded = self
+            .store
+            .store
+            .load(std::slice::from_ref(&id), Some(&client.name))
+            .await?;
 
         // If the shop has given the ID to a new order, the load has moved the trade to the earlier one.
         let is_remote = matches!(loaded.items.get(&id), Some(ItemReply::Done(order)) if order.revision.is_some());
@@ -223,12 +265,18 @@ impl Notifications {
         };
 
         let payment = received(client, id.clone(), notified);
-        let unmatched = UnmatchedPayment { payment, mismatch, problem: problem.to_owned() };
+        let unmatched = UnmatchedPayment {
+            payment,
+            mismatch,
+            problem: problem.to_owned(),
+        };
         if has_money(&notified.trade) && !self.store.record_unmatched(&unmatched).await? {
             return Ok(NotificationOutcome::Nothing);
         }
 
-        Ok(id.map_or(NotificationOutcome::UnknownOrder, |id| NotificationOutcome::Mismatch(id, unmatched.problem)))
+        Ok(id.map_or(NotificationOutcome::UnknownOrder, |id| {
+            NotificationOutcome::Mismatch(id, unmatched.problem)
+        }))
     }
 
     /// Returns the orders of a trade, by the trade's number or else by its second number `other_no`.
@@ -249,7 +297,11 @@ impl Notifications {
         client: &GatewayClient,
         notified: &NotifiedTrade,
     ) -> Result<NotificationOutcome, NotificationError> {
-        let NotifiedTrade { trade_no, other_no, trade } = notified;
+        let NotifiedTrade {
+            trade_no,
+            other_no,
+            trade,
+        } = notified;
         if let Ok(id) = OrderId::new(other_no.as_ref().unwrap_or(trade_no)) {
             let loaded = self.store.store.load(std::slice::from_ref(&id), None).await?;
             let is_this = |payment: &PaymentFacts| payment.gateway == client.name && payment.trade_no == *trade_no;
@@ -290,7 +342,9 @@ impl Notifications {
         let order = match loaded.items.remove(&id) {
             Some(ItemReply::Done(loaded)) => loaded,
             Some(ItemReply::Unknown) => {
-                return self.reject(client, None, notified, Mismatch::UnknownOrder, NO_SUCH_ORDER).await;
+                return self
+                    .reject(client, None, notified, Mismatch::UnknownOrder, NO_SUCH_ORDER)
+                    .await;
             }
             Some(ItemReply::Refused(detail)) => return Err(NotificationError::Later(id, detail)),
             _ => return Err(NotificationError::Later(id, "it is in use".to_owned())),
@@ -300,7 +354,9 @@ impl Notifications {
             return Ok(NotificationOutcome::Nothing);
         }
         let has_ended = facts.status != OrderStatus::Pending;
-        let is_recorded = trades.iter().any(|trade| trade.gateway == *gateway && trade.trade_no == *trade_no);
+        let is_recorded = trades
+            .iter()
+            .any(|trade| trade.gateway == *gateway && trade.trade_no == *trade_no);
         if has_ended
             && has_money(trade)
             && let Some(mismatch) = past_payment(trade, is_recorded)
@@ -309,13 +365,20 @@ impl Notifications {
         }
         let expected = match expected_payment(&facts.payments, gateway, trade_no) {
             Ok(expected) => expected,
-            Err(detail) => return self.reject(client, Some(id), notified, Mismatch::Invalid, &detail).await,
+            Err(detail) => {
+                return self
+                    .reject(client, Some(id), notified, Mismatch::Invalid, &detail)
+                    .await;
+            }
         };
         // The payment is on record, so Overdue or the shop has made this refund, and no operator is needed.
         if trade.state == TradeState::Refunded && expected.state == PaymentState::Paid {
             return Ok(NotificationOutcome::Nothing);
         }
-        let answer = GatewayAnswer::Trade { trade, after_close: false };
+        let answer = GatewayAnswer::Trade {
+            trade,
+            after_close: false,
+        };
         let receipt = match next_step(&expected, &client.rules, &answer, OffsetDateTime::now_utc()) {
             Step::Conclude(Verdict::Paid(receipt)) => receipt,
             Step::Conclude(Verdict::Person { reason, detail, .. }) => {
@@ -326,19 +389,36 @@ impl Notifications {
                 // The trade is not paid, but it exists or has expired, which the shop may not know.
                 if expected.state == PaymentState::Open && facts.payments.contains(&expected) {
                     let is_closed = step == Step::Conclude(Verdict::Unpaid);
-                    let finding = if is_closed { TradeFinding::Gone } else { TradeFinding::Exists };
+                    let finding = if is_closed {
+                        TradeFinding::Gone
+                    } else {
+                        TradeFinding::Exists
+                    };
                     let (gateway, trade_no) = (gateway.clone(), trade_no.clone());
-                    let note = TradeNote { id, gateway, trade_no, finding, exists: true, next_query: None };
+                    let note = TradeNote {
+                        id,
+                        gateway,
+                        trade_no,
+                        finding,
+                        exists: true,
+                        next_query: None,
+                    };
                     self.store.store.record_trade_notes(&[note]).await?;
                 }
                 return Ok(NotificationOutcome::Nothing);
             }
         };
         if let Some(older) = older_payment(&id, &order, &expected, &receipt, loaded.time.now()) {
-            return self.reject(client, Some(id), notified, older.mismatch, &older.problem).await;
+            return self
+                .reject(client, Some(id), notified, older.mismatch, &older.problem)
+                .await;
         }
         let payment = payment_of(&id, gateway, trade_no, receipt);
-        let mut paid = self.store.store.pay(&[payment], &Actor::on_timeout("notification"), None).await?;
+        let mut paid = self
+            .store
+            .store
+            .pay(&[payment], &Actor::on_timeout("notification"), None)
+            .await?;
         match paid.items.remove(&id) {
             Some(ItemReply::Done(outcome)) => {
                 let metrics = &self.gateways.metrics;
@@ -349,10 +429,14 @@ impl Notifications {
                 Ok(NotificationOutcome::Credited(id, outcome))
             }
             Some(ItemReply::Unknown) => {
-                self.reject(client, None, notified, Mismatch::UnknownOrder, NO_SUCH_ORDER).await
+                self.reject(client, None, notified, Mismatch::UnknownOrder, NO_SUCH_ORDER)
+                    .await
             }
             Some(ItemReply::Refused(detail) | ItemReply::Locked(detail)) => Err(NotificationError::Later(id, detail)),
-            _ => Err(NotificationError::Later(id, "another transaction has it locked".to_owned())),
+            _ => Err(NotificationError::Later(
+                id,
+                "another transaction has it locked".to_owned(),
+            )),
         }
     }
 }

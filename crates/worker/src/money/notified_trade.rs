@@ -22,7 +22,13 @@ pub(super) fn has_money(trade: &Trade) -> bool {
 /// Returns the payment that a notification reports.
 pub(super) fn received(client: &GatewayClient, id: Option<OrderId>, notified: &NotifiedTrade) -> ReceivedPayment {
     let (gateway, trade_no) = (client.name.clone(), notified.trade_no.clone());
-    ReceivedPayment { id, gateway, trade_no, money: notified.trade.money(), other_ids: Vec::new() }
+    ReceivedPayment {
+        id,
+        gateway,
+        trade_no,
+        money: notified.trade.money(),
+        other_ids: Vec::new(),
+    }
 }
 
 /// Returns the reason why a payment is over if no order waits for it: it was refunded in full, or its trade is unknown
@@ -36,7 +42,9 @@ pub(super) fn past_payment(trade: &Trade, is_recorded: bool) -> Option<Mismatch>
 
 /// Returns true if the trade was paid so long ago that this cannot be the first notification about it.
 fn is_old(trade: &Trade) -> bool {
-    trade.paid_at.is_some_and(|at| OffsetDateTime::now_utc() - at > FIRST_NOTIFICATION_MAX)
+    trade
+        .paid_at
+        .is_some_and(|at| OffsetDateTime::now_utc() - at > FIRST_NOTIFICATION_MAX)
 }
 
 /// Returns true if the trade was recorded as paid before its account was replaced. Its payment keeps the name that the
@@ -61,11 +69,21 @@ pub(super) fn expected_payment(
         return Ok(payment.clone());
     }
     // The shop may have begun to use another account a little later than Overdue, or earlier.
-    let at_other_account = payments.iter().filter(|payment| gateway_of(&payment.gateway) == gateway_of(gateway));
-    let similar = at_gateway().chain(at_other_account).next().ok_or_else(|| match payments.first() {
-        Some(payment) => format!("the order is to be paid at {}, not at {gateway}", payment.gateway),
-        None => "the order is not to be paid at a gateway".to_owned(),
-    })?;
+    let at_other_account = payments
+        .iter()
+        .filter(|payment| gateway_of(&payment.gateway) == gateway_of(gateway));
+    let similar = at_gateway()
+        .chain(at_other_account)
+        .next()
+        .ok_or_else(|| match payments.first() {
+            Some(payment) => format!("the order is to be paid at {}, not at {gateway}", payment.gateway),
+            None => "the order is not to be paid at a gateway".to_owned(),
+        })?;
     let (gateway, trade_no) = (gateway.to_owned(), trade_no.to_owned());
-    Ok(PaymentFacts { gateway, trade_no, state: PaymentState::Open, ..similar.clone() })
+    Ok(PaymentFacts {
+        gateway,
+        trade_no,
+        state: PaymentState::Open,
+        ..similar.clone()
+    })
 }

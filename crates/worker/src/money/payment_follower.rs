@@ -46,7 +46,11 @@ impl PaymentFollower {
             };
 
             // One failing payment must not block the others.
-            let unmatched = UnmatchedPayment { payment, mismatch, problem: problem.to_owned() };
+            let unmatched = UnmatchedPayment {
+                payment,
+                mismatch,
+                problem: problem.to_owned(),
+            };
             result = result.and(self.store.record_unmatched(&unmatched).await.map(drop));
         }
         result
@@ -57,7 +61,12 @@ impl PaymentFollower {
         let ids: BTreeSet<OrderId> = due.iter().filter_map(|recheck| recheck.payment.id.clone()).collect();
         let orders = load_apart(&*self.store.store, &Vec::from_iter(ids)).await?;
 
-        for recheck @ Recheck { refund_no, payment, is_accepted } in &due {
+        for recheck @ Recheck {
+            refund_no,
+            payment,
+            is_accepted,
+        } in &due
+        {
             let Some(id) = &payment.id else { continue };
             let order = match orders.get(id) {
                 Some(ItemReply::Done(order)) => Some(&order.facts),
@@ -91,11 +100,19 @@ impl PaymentFollower {
         payment.money.amount = payment.money.amount.or_else(|| trade.map(|trade| trade.amount.clone()));
 
         let Some(receipt) = payment.receipt() else {
-            return self.follow_ups.fail_acceptance(refund_no, "its transaction ID or amount is unknown").await;
+            return self
+                .follow_ups
+                .fail_acceptance(refund_no, "its transaction ID or amount is unknown")
+                .await;
         };
         let payment = payment_of(id, &payment.gateway, &payment.trade_no, receipt);
 
-        let reply = match self.store.store.pay(&[payment], &Actor::on_timeout("worker"), None).await {
+        let reply = match self
+            .store
+            .store
+            .pay(&[payment], &Actor::on_timeout("worker"), None)
+            .await
+        {
             Err(StoreError::Refused(problem)) => Some(ItemReply::Refused(problem)),
             reply => reply?.items.remove(id),
         };

@@ -32,10 +32,18 @@ pub(super) async fn confirm_refunds(refunds: &Refunds, gateways: &Gateways) {
 }
 
 async fn confirm_due(refunds: &Refunds, gateways: &Gateways, client: &GatewayClient) -> Result<(), StoreError> {
-    let Some(reversible_for) = client.gateway.capabilities().refunds_reversible_for else { return Ok(()) };
+    let Some(reversible_for) = client.gateway.capabilities().refunds_reversible_for else {
+        return Ok(());
+    };
 
-    for refund_no in refunds.follow_ups().claim_confirmations(&client.name, reversible_for, BATCH_MAX).await? {
-        let Some(record) = refunds.get(&refund_no).await? else { continue };
+    for refund_no in refunds
+        .follow_ups()
+        .claim_confirmations(&client.name, reversible_for, BATCH_MAX)
+        .await?
+    {
+        let Some(record) = refunds.get(&refund_no).await? else {
+            continue;
+        };
 
         // The account may have been replaced since. If all queries fail, the claim has scheduled the next one.
         for account in gateways.clients_of(gateway_of(&client.name)) {

@@ -31,14 +31,22 @@ pub(super) async fn queried_progress(
     client: &GatewayClient,
     record: &RefundRecord,
 ) -> Result<Option<RefundProgress>, CallError> {
-    let (Ok(order), Some(transaction_id), Some(amount)) =
-        (OrderId::new(&record.order_id), record.transaction_id.clone(), record.amount())
-    else {
+    let (Ok(order), Some(transaction_id), Some(amount)) = (
+        OrderId::new(&record.order_id),
+        record.transaction_id.clone(),
+        record.amount(),
+    ) else {
         return Ok(None);
     };
 
     let (trade_no, refund_no) = (record.trade_no.clone(), record.refund_no.clone());
-    let request = RefundRequest { trade_no, transaction_id, refund_no, amount, reason: String::new() };
+    let request = RefundRequest {
+        trade_no,
+        transaction_id,
+        refund_no,
+        amount,
+        reason: String::new(),
+    };
     Ok(progress_of(record, &query_refund(client, &request, &order).await?))
 }
 
@@ -79,5 +87,8 @@ fn progress_of(record: &RefundRecord, refund: &Refund) -> Option<RefundProgress>
 
 /// Returns false also if the query fails.
 async fn is_success_confirmed(client: &GatewayClient, record: &RefundRecord) -> bool {
-    matches!(queried_progress(client, record).await, Ok(Some(RefundProgress::Succeeded(_))))
+    matches!(
+        queried_progress(client, record).await,
+        Ok(Some(RefundProgress::Succeeded(_)))
+    )
 }

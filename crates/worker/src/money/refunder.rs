@@ -44,7 +44,11 @@ impl Refunder {
     /// Returns a refunder that starts with [`Refunder::run`].
     #[must_use]
     pub fn new(refunds: Refunds, store: SharedStore, gateways: Gateways) -> Self {
-        Self { refunds, store, gateways }
+        Self {
+            refunds,
+            store,
+            gateways,
+        }
     }
 
     /// Follows refunds and payments until shutdown. If no gateway is configured, it only waits for the shutdown.
@@ -53,7 +57,10 @@ impl Refunder {
             return shutdown.cancelled().await;
         }
 
-        let follower = PaymentFollower { follow_ups: self.refunds.follow_ups(), store: self.store.clone() };
+        let follower = PaymentFollower {
+            follow_ups: self.refunds.follow_ups(),
+            store: self.store.clone(),
+        };
         let follow_ups = join(follower.run(), confirm_refunds(&self.refunds, &self.gateways));
         let following = (!self.gateways.settings.is_watching).then(|| shutdown.run_until_cancelled(follow_ups));
         tokio::join!(self.follow_refunds(&shutdown), OptionFuture::from(following));
@@ -83,7 +90,9 @@ impl Refunder {
 
     /// Requests one refund, or queries its state, and records the result.
     async fn take_step(&self, due: &DueRefund) {
-        let Some(client) = self.gateways.client(&due.gateway) else { return };
+        let Some(client) = self.gateways.client(&due.gateway) else {
+            return;
+        };
         let (gateway, refund_no) = (&client.gateway, &due.refund_no);
         let request = RefundRequest {
             trade_no: due.trade_no.clone(),
@@ -114,10 +123,17 @@ impl Refunder {
             RefundStep::Query => query_refund(&client, &request, &due.order_id).await,
         };
         let progress = match &answer {
-            Ok(Refund { state: RefundState::NotFound, .. }) if is_kept => RefundProgress::Kept,
+            Ok(Refund {
+                state: RefundState::NotFound,
+                ..
+            }) if is_kept => RefundProgress::Kept,
             _ => self.progress(due, answer),
         };
-        client.log_step(OrderStep::Refund, &due.order_id, &format!("{refund_no}: {}", describe(due.step, &progress)));
+        client.log_step(
+            OrderStep::Refund,
+            &due.order_id,
+            &format!("{refund_no}: {}", describe(due.step, &progress)),
+        );
         self.report(due, &progress);
         if self.record(refund_no, &progress).await && matches!(progress, RefundProgress::Succeeded(_)) {
             self.gateways.metrics.refunds_arrived.inc();
@@ -128,7 +144,12 @@ impl Refunder {
     async fn postpone(&self, due: &DueRefund, error: &StoreError) {
         let problem = Some(format!("the order cannot be loaded: {error}"));
         let wait = self.gateways.settings.unavailable_delay;
-        let progress = RefundProgress::Again { step: due.step, attempts: due.attempts, problem, wait };
+        let progress = RefundProgress::Again {
+            step: due.step,
+            attempts: due.attempts,
+            problem,
+            wait,
+        };
         self.report(due, &progress);
         self.record(&due.refund_no, &progress).await;
     }
@@ -146,7 +167,12 @@ impl Refunder {
             if is_too_old || (is_limited && attempts >= settings.attempts_max) {
                 return RefundProgress::NeedsPerson(format!("after {attempts} attempts: {problem}"));
             }
-            RefundProgress::Again { step, attempts, problem: Some(problem), wait: settings.back_off.delay(attempts) }
+            RefundProgress::Again {
+                step,
+                attempts,
+                problem: Some(problem),
+                wait: settings.back_off.delay(attempts),
+            }
         };
         match answer {
             Ok(Refund { state, succeeded_at }) => match state {
@@ -166,9 +192,11 @@ impl Refunder {
                     "the gateway cannot complete it (the customer's account may be gone); complete it there".to_owned(),
                 ),
                 RefundState::Blocked(reason) => RefundProgress::NeedsPerson(reason),
-                RefundState::Unrecognized(name) => {
-                    retry(due.step, format!("the gateway reports the unknown state {name:?}"), true)
-                }
+                RefundState::Unrecognized(name) => retry(
+                    due.step,
+                    format!("the gateway reports the unknown state {name:?}"),
+                    true,
+                ),
             },
             Err(CallError::Fault(GatewayFault::MissingCredential(advice))) => RefundProgress::NeedsPerson(advice),
             // Gateways answer `Misconfigured` not only to wrong settings, but also to a refund that breaks one of their
@@ -200,7 +228,11 @@ impl Refunder {
                 let problem = progress.operator_problem();
                 tracing::error!(%order, refund, problem, "a refund needs an operator");
             }
-            RefundProgress::Again { problem: Some(problem), wait, .. } => {
+            RefundProgress::Again {
+                problem: Some(problem),
+                wait,
+                ..
+            } => {
                 let retry_in_s = wait.as_secs();
                 tracing::warn!(%order, refund, problem, retry_in_s, "a refund is delayed");
             }
@@ -230,13 +262,22 @@ impl Refunder {
 }
 
 fn describe(step: RefundStep, progress: &RefundProgress) -> String {
-    let step = if step == RefundStep::Request { "requested" } else { "queried" };
+    let step = if step == RefundStep::Request {
+        "requested"
+    } else {
+        "queried"
+    };
     match progress {
         RefundProgress::Succeeded(_) => format!("{step}: arrived"),
         RefundProgress::NeedsPerson(_) | RefundProgress::Kept | RefundProgress::Reversed => {
-            format!("{step}: needs an operator: {}", progress.operator_problem().unwrap_or_default())
+            format!(
+                "{step}: needs an operator: {}",
+                progress.operator_problem().unwrap_or_default()
+            )
         }
-        RefundProgress::Again { problem: Some(problem), .. } => format!("{step}: {problem}"),
+        RefundProgress::Again {
+            problem: Some(problem), ..
+        } => format!("{step}: {problem}"),
         RefundProgress::Again { .. } => format!("{step}: accepted, processing"),
     }
 }

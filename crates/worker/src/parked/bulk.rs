@@ -56,7 +56,10 @@ impl BulkProgress {
     /// Creates the progress of an action that has not started. `stop` stops the action.
     #[must_use]
     pub fn new(stop: CancellationToken) -> Self {
-        Self { handled: AtomicU64::default(), stop }
+        Self {
+            handled: AtomicU64::default(),
+            stop,
+        }
     }
 
     /// Returns the number of items that were handled.
@@ -68,7 +71,11 @@ impl BulkProgress {
     /// Counts handled items, and fails if the action is to stop.
     fn add(&self, handled: u64) -> Result<(), BulkError> {
         self.handled.fetch_add(handled, Ordering::Relaxed);
-        if self.stop.is_cancelled() { Err(BulkError::Stopped) } else { Ok(()) }
+        if self.stop.is_cancelled() {
+            Err(BulkError::Stopped)
+        } else {
+            Ok(())
+        }
     }
 }
 
@@ -84,7 +91,11 @@ pub async fn requeue(
     by: &str,
     progress: &BulkProgress,
 ) -> RequeueResult {
-    let mut result = RequeueResult { count: 0, unknown: None, ended: Ok(()) };
+    let mut result = RequeueResult {
+        count: 0,
+        unknown: None,
+        ended: Ok(()),
+    };
     let mut after = 0;
     loop {
         let mut failure = None;
@@ -94,7 +105,9 @@ pub async fn requeue(
             result.count += published.len() as u64;
             published
         };
-        let chunk = table.requeue(&selection.filter, (after, selection.until), CHUNK, by, publish_chunk).await;
+        let chunk = table
+            .requeue(&selection.filter, (after, selection.until), CHUNK, by, publish_chunk)
+            .await;
         result.ended = match (chunk, failure) {
             (Err(error), _) => Err(error.into()),
             (_, Some(error)) => Err(error.into()),
@@ -128,7 +141,12 @@ async fn publish(
         }
     }
     let results = publisher.publish(&messages).await;
-    let published = ids.into_iter().zip(&results).filter(|(_, result)| result.is_ok()).map(|(id, _)| id).collect();
+    let published = ids
+        .into_iter()
+        .zip(&results)
+        .filter(|(_, result)| result.is_ok())
+        .map(|(id, _)| id)
+        .collect();
     (published, results.into_iter().find_map(Result::err))
 }
 
@@ -143,7 +161,9 @@ pub async fn move_parked(
 ) -> Result<u64, BulkError> {
     let (mut after, mut count) = (0, 0);
     loop {
-        let ids = table.ids(&selection.filter, states.0, (after, selection.until), CHUNK).await?;
+        let ids = table
+            .ids(&selection.filter, states.0, (after, selection.until), CHUNK)
+            .await?;
         let Some(last) = ids.last() else { return Ok(count) };
         after = *last;
         count += table.change(&ids, states, by).await?;

@@ -49,7 +49,15 @@ impl ParkedRecorder {
     pub fn new(broker: Broker, table: ParkedTable, confirm_timeout: Duration, shutdown: CancellationToken) -> Self {
         let publisher = Publisher::new(broker.clone(), Publisher::SHARED, confirm_timeout);
         let retry_until = RetryUntil::until_shutdown(shutdown, prometheus_client::metrics::counter::Counter::default());
-        Self { broker, table, publisher, retry_until, deleted_at: None, dropped_at: Instant::now(), drop_after: 0 }
+        Self {
+            broker,
+            table,
+            publisher,
+            retry_until,
+            deleted_at: None,
+            dropped_at: Instant::now(),
+            drop_after: 0,
+        }
     }
 
     /// Records messages until shutdown. While the database is down they stay in the queue.
@@ -57,7 +65,9 @@ impl ParkedRecorder {
         let mut delays = Policy::RECONNECT.delays();
         while !self.retry_until.shutdown().is_cancelled() {
             let ended = self.session(&mut delays).await;
-            self.retry_until.pause_after_failure(ended, &mut delays, "cannot record parked messages").await;
+            self.retry_until
+                .pause_after_failure(ended, &mut delays, "cannot record parked messages")
+                .await;
         }
         self.publisher.close().await;
     }
@@ -99,10 +109,17 @@ impl ParkedRecorder {
     /// Opens the queue, works until the queue ends, and closes it.
     async fn session(&mut self, delays: &mut Delays) -> Result<(), String> {
         // No error counts as an answer, so this waits until the table is ready or the process stops.
-        if self.retry_until.retry("parked messages cannot be stored", |_| false, || self.table.ready()).await.is_err() {
+        if self
+            .retry_until
+            .retry("parked messages cannot be stored", |_| false, || self.table.ready())
+            .await
+            .is_err()
+        {
             return Ok(());
         }
-        let mut queue = ParkedQueue::open(&self.broker).await.map_err(|error| error.to_string())?;
+        let mut queue = ParkedQueue::open(&self.broker)
+            .await
+            .map_err(|error| error.to_string())?;
         delays.reset();
         let ended = self.consume(&mut queue).await;
         queue.close().await;

@@ -85,7 +85,10 @@ impl BatchProcessor {
         let mut sorted = match self.clock {
             Some(_) => SortedMessages::sort(messages, now, limit, buffer),
             // Without the order store's time, all messages are handled as due. The handler checks each deadline anyway.
-            None => SortedMessages { due: messages, ..SortedMessages::default() },
+            None => SortedMessages {
+                due: messages,
+                ..SortedMessages::default()
+            },
         };
         forward.add(std::mem::take(&mut sorted.forward));
         sorted.forward = forward.take(matches!(limit, BufferLimit::Nothing));
@@ -122,11 +125,20 @@ impl BatchProcessor {
         retry_until: RetryUntil,
     ) -> Result<(), Interrupted> {
         let started = Instant::now();
-        let Batch { messages, due, forward, parents } = batch;
+        let Batch {
+            messages,
+            due,
+            forward,
+            parents,
+        } = batch;
         let span = tracing::info_span!(target: trace::TARGET, "settle batch", kind = %self.kind, orders = due.len());
         trace::follow(&span, &parents);
         let trace = trace::onward(&span, &parents);
-        let context = Context { trace, retry_until, ..self.context.clone() };
+        let context = Context {
+            trace,
+            retry_until,
+            ..self.context.clone()
+        };
         let settled = self.handler.handle(&due, &context).instrument(span).await?;
         if !due.is_empty() {
             if settled.is_time_exact || self.clock.is_none() {
@@ -142,7 +154,10 @@ impl BatchProcessor {
             BufferLimit::Nothing => self.limits.margin,
         };
         self.publisher.publish(&follow_ups, time, margin, &context).await?;
-        let parked = follow_ups.iter().filter(|follow_up| matches!(follow_up, FollowUp::Park { .. })).count();
+        let parked = follow_ups
+            .iter()
+            .filter(|follow_up| matches!(follow_up, FollowUp::Park { .. }))
+            .count();
         self.metrics.parked.inc_by(parked as u64);
         self.metrics.sent_on.inc_by(forwarded as u64);
         tracing::debug!(
@@ -171,8 +186,18 @@ impl<'a> Batch<'a> {
         });
         let due = due_orders(received.chain(buffered.iter().filter_map(BufferedOrder::id_and_message)));
         let messages: Vec<&TimeoutMessage> = sorted.due.iter().chain(messages_of(buffered)).collect();
-        let parents = messages.iter().copied().chain(&sorted.forward).map(TimeoutMessage::traceparent).collect();
-        Self { messages, due, forward: sorted.orders_to_forward(), parents }
+        let parents = messages
+            .iter()
+            .copied()
+            .chain(&sorted.forward)
+            .map(TimeoutMessage::traceparent)
+            .collect();
+        Self {
+            messages,
+            due,
+            forward: sorted.orders_to_forward(),
+            parents,
+        }
     }
 }
 
@@ -199,7 +224,10 @@ mod tests {
     fn an_order_in_several_messages_is_settled_once() {
         let body = br#"{"v":1,"orders":[{"id":"b"},{"id":"a"}]}"#;
         let due = [b"b".as_slice(), body, b"{", b"a"].map(|body| TimeoutMessage::for_test("30m.payment", body));
-        let sorted = SortedMessages { due: due.into(), ..SortedMessages::default() };
+        let sorted = SortedMessages {
+            due: due.into(),
+            ..SortedMessages::default()
+        };
         let batch = Batch::new(&sorted, &[]);
         assert_eq!(batch.due.keys().map(TimeoutId::as_str).collect::<Vec<_>>(), ["a", "b"]);
         assert!(batch.due.values().all(|attempts| attempts.made == 0));
@@ -211,8 +239,15 @@ mod tests {
         let after = |made| TimeoutMessage::for_test("30m.payment", b"a").after_attempts(made);
         for made in [[1, 5, 3], [5, 3, 1], [3, 1, 5]] {
             let due = made.map(after).into();
-            let sorted = SortedMessages { due, ..SortedMessages::default() };
-            let attempts: Vec<u32> = Batch::new(&sorted, &[]).due.into_values().map(|attempts| attempts.made).collect();
+            let sorted = SortedMessages {
+                due,
+                ..SortedMessages::default()
+            };
+            let attempts: Vec<u32> = Batch::new(&sorted, &[])
+                .due
+                .into_values()
+                .map(|attempts| attempts.made)
+                .collect();
             assert_eq!(attempts, [1], "{made:?}");
         }
     }

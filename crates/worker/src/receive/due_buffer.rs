@@ -91,7 +91,11 @@ const BYTES_FULL: usize = 64 << 20;
 
 impl DueBuffer {
     pub(crate) fn new(held_orders: Gauge) -> Self {
-        Self { state: Arc::default(), earlier_due: Arc::default(), held_orders }
+        Self {
+            state: Arc::default(),
+            earlier_due: Arc::default(),
+            held_orders,
+        }
     }
 
     /// Registers a new session.
@@ -100,7 +104,11 @@ impl DueBuffer {
         state.last_session += 1;
         let session = state.last_session;
         let has_settled = Arc::clone(&state.sessions.entry(session).or_default().has_settled);
-        SessionBuffer { buffer: self.clone(), session, has_settled }
+        SessionBuffer {
+            buffer: self.clone(),
+            session,
+            has_settled,
+        }
     }
 
     /// Returns true if only orders that are due within seconds may be added.
@@ -149,12 +157,18 @@ impl DueBuffer {
             let wanted = orders_max - due.len();
             // Orders are taken in the order of their arrival, because one acknowledgement can cover successive
             // messages.
-            let positions =
-                if slot.get().len() <= wanted { slot.remove() } else { slot.get_mut().drain(..wanted).collect() };
+            let positions = if slot.get().len() <= wanted {
+                slot.remove()
+            } else {
+                slot.get_mut().drain(..wanted).collect()
+            };
             for position in positions {
                 // Messages of ended sessions are gone, but their positions remain in the slots.
                 if let Some(held) = state.messages.get(&position.message) {
-                    due.push(BufferedOrder { position, message: Arc::clone(&held.message) });
+                    due.push(BufferedOrder {
+                        position,
+                        message: Arc::clone(&held.message),
+                    });
                 }
             }
         }
@@ -164,7 +178,11 @@ impl DueBuffer {
     /// Returns unsettled orders to the buffer, so that another pipeline takes them at once.
     pub(crate) fn put_back(&self, orders: Vec<BufferedOrder>) {
         let positions = orders.into_iter().map(|order| order.position);
-        self.state().slots.entry(OffsetDateTime::UNIX_EPOCH).or_default().extend(positions);
+        self.state()
+            .slots
+            .entry(OffsetDateTime::UNIX_EPOCH)
+            .or_default()
+            .extend(positions);
         self.earlier_due.notify_waiters();
     }
 
@@ -173,7 +191,9 @@ impl DueBuffer {
         let mut state = self.state();
         let before = state.orders;
         for BufferedOrder { position, .. } in orders {
-            let Some(held) = state.messages.get_mut(&position.message) else { continue };
+            let Some(held) = state.messages.get_mut(&position.message) else {
+                continue;
+            };
             held.open_orders -= 1;
             state.orders -= 1;
             state.remove_if_settled(position.message);
@@ -194,7 +214,9 @@ impl State {
     /// Hands the message over to its session for acknowledgement if all its orders are settled.
     fn remove_if_settled(&mut self, key: MessageKey) {
         let is_settled = self.messages.get(&key).is_some_and(|held| held.open_orders == 0);
-        let Some(held) = is_settled.then(|| self.messages.remove(&key)).flatten() else { return };
+        let Some(held) = is_settled.then(|| self.messages.remove(&key)).flatten() else {
+            return;
+        };
         self.bytes -= held.message.bytes();
         let (session, tag) = key;
         if let Some(session) = self.sessions.get_mut(&session) {
@@ -208,14 +230,19 @@ impl State {
 impl BufferedOrder {
     /// Returns the order's ID and the message that brought it.
     pub(crate) fn id_and_message(&self) -> Option<(&TimeoutId, &TimeoutMessage)> {
-        Some((self.message.content.as_ref().ok()?.ids.get(self.position.index)?, &self.message))
+        Some((
+            self.message.content.as_ref().ok()?.ids.get(self.position.index)?,
+            &self.message,
+        ))
     }
 }
 
 /// Returns the messages of these orders, each once.
 pub(crate) fn messages_of(orders: &[BufferedOrder]) -> Vec<&TimeoutMessage> {
-    let messages: BTreeMap<MessageKey, &TimeoutMessage> =
-        orders.iter().map(|order| (order.position.message, order.message.as_ref())).collect();
+    let messages: BTreeMap<MessageKey, &TimeoutMessage> = orders
+        .iter()
+        .map(|order| (order.position.message, order.message.as_ref()))
+        .collect();
     messages.into_values().collect()
 }
 
@@ -247,14 +274,22 @@ impl SessionBuffer {
 
     /// Returns true if the buffer holds no message of this session.
     pub(crate) fn is_empty(&self) -> bool {
-        self.buffer.state().sessions.get(&self.session).is_none_or(|session| session.messages == 0)
+        self.buffer
+            .state()
+            .sessions
+            .get(&self.session)
+            .is_none_or(|session| session.messages == 0)
     }
 
     /// Takes the tags of messages whose orders have all been settled since the last call. The session may acknowledge
     /// them.
     pub(crate) fn take_settled(&mut self) -> Vec<DeliveryTag> {
         let mut state = self.buffer.state();
-        state.sessions.get_mut(&self.session).map(|session| std::mem::take(&mut session.settled)).unwrap_or_default()
+        state
+            .sessions
+            .get_mut(&self.session)
+            .map(|session| std::mem::take(&mut session.settled))
+            .unwrap_or_default()
     }
 
     /// Waits until any pipeline has settled the last order of one of this session's messages.
@@ -268,7 +303,12 @@ impl Drop for SessionBuffer {
         let mut state = self.buffer.state();
         state.sessions.remove(&self.session);
         let before = state.orders;
-        let State { messages, orders, bytes, .. } = &mut *state;
+        let State {
+            messages,
+            orders,
+            bytes,
+            ..
+        } = &mut *state;
         for (_, held) in messages.extract_if(|(session, _), _| *session == self.session) {
             *orders -= held.open_orders;
             *bytes -= held.message.bytes();
@@ -282,5 +322,6 @@ fn end_of_slot(due: OffsetDateTime) -> OffsetDateTime {
     let over_ns = due.unix_timestamp_nanos().rem_euclid(slot_ns);
     let rest = Duration::from_nanos(u64::try_from((slot_ns - over_ns) % slot_ns).unwrap_or_default());
     // The latest representable instants cannot be rounded up.
-    due.checked_add(time::Duration::try_from(rest).unwrap_or_default()).unwrap_or(due)
+    due.checked_add(time::Duration::try_from(rest).unwrap_or_default())
+        .unwrap_or(due)
 }

@@ -37,7 +37,11 @@ struct Jitter {
 
 impl FollowUpPublisher {
     pub(crate) fn new(publisher: Publisher, lanes: Lanes, shard: Shard, step_log: StepLog) -> Self {
-        Self { publisher, route: Route { lanes, shard }, step_log }
+        Self {
+            publisher,
+            route: Route { lanes, shard },
+            step_log,
+        }
     }
 
     /// Publishes until every message is confirmed and routed. Only unconfirmed messages are published again. Messages
@@ -49,16 +53,24 @@ impl FollowUpPublisher {
         margin: Duration,
         context: &Context,
     ) -> Result<(), Interrupted> {
-        let mut jitter = Jitter { from: time.now(), varied: HashMap::new() };
-        let mut unconfirmed: Vec<(&FollowUp<'_>, OffsetDateTime)> =
-            follow_ups.iter().map(|follow_up| (follow_up, jitter.not_before(follow_up))).collect();
+        let mut jitter = Jitter {
+            from: time.now(),
+            varied: HashMap::new(),
+        };
+        let mut unconfirmed: Vec<(&FollowUp<'_>, OffsetDateTime)> = follow_ups
+            .iter()
+            .map(|follow_up| (follow_up, jitter.not_before(follow_up)))
+            .collect();
         let (mut delays, begun) = (Policy::RECONNECT.delays(), Instant::now());
         loop {
             let now = time.now();
             let message = |(follow_up, not_before): &(&FollowUp<'_>, OffsetDateTime)| {
-                self.route.message(follow_up, *not_before - now, now, margin, context.trace.as_ref())
+                self.route
+                    .message(follow_up, *not_before - now, now, margin, context.trace.as_ref())
             };
-            let Err(error) = self.publisher.publish_remaining(&mut unconfirmed, message).await else { break };
+            let Err(error) = self.publisher.publish_remaining(&mut unconfirmed, message).await else {
+                break;
+            };
             let failure = "cannot publish the follow-up messages of a batch";
             context.retry_until.pause(&mut delays, failure, &error).await?;
         }
@@ -71,22 +83,41 @@ impl FollowUpPublisher {
     /// Records in the step log, which operators read per order, where these orders have gone.
     fn record(&self, follow_up: &FollowUp<'_>, at: Instant) {
         let record = |orders: &[&TimeoutId], detail: &str| {
-            self.step_log.record(OrderStep::Forwarded, at, "worker", orders.iter().map(|id| id.as_str()), detail);
+            self.step_log.record(
+                OrderStep::Forwarded,
+                at,
+                "worker",
+                orders.iter().map(|id| id.as_str()),
+                detail,
+            );
         };
         match follow_up {
             FollowUp::Wait(orders) => {
-                let detail = orders.first().map(|(_, due)| format!("waits until {due}")).unwrap_or_default();
+                let detail = orders
+                    .first()
+                    .map(|(_, due)| format!("waits until {due}"))
+                    .unwrap_or_default();
                 record(&ids(orders), &detail);
             }
             FollowUp::HandOver(orders) => record(&ids(orders), "handed over to query the gateway"),
             FollowUp::Recheck { orders, attempts, when } => {
-                record(&ids(orders), &format!("gateway queried again {}", retry_detail(when, attempts)));
+                record(
+                    &ids(orders),
+                    &format!("gateway queried again {}", retry_detail(when, attempts)),
+                );
             }
-            FollowUp::ReloadLater { orders, attempts, when, .. } => {
+            FollowUp::ReloadLater {
+                orders, attempts, when, ..
+            } => {
                 let detail = format!("loaded again {}", retry_detail(when, attempts));
                 record(&orders.iter().collect::<Vec<_>>(), &detail);
             }
-            FollowUp::Park { message, part, reason, detail } => {
+            FollowUp::Park {
+                message,
+                part,
+                reason,
+                detail,
+            } => {
                 let detail = format!("parked ({reason}): {detail}");
                 match (part, &message.content) {
                     (ParkedPart::Orders(orders), _) => record(orders, &detail),
@@ -113,7 +144,9 @@ impl Route {
     ) -> OutgoingMessage {
         let message = match follow_up {
             FollowUp::Wait(orders) => {
-                let remaining = orders.first().map_or(Duration::ZERO, |(_, earliest)| earliest.remaining(now));
+                let remaining = orders
+                    .first()
+                    .map_or(Duration::ZERO, |(_, earliest)| earliest.remaining(now));
                 let hop = self.lanes.choose_within(remaining, margin);
                 let kind = orders.first().map_or(TimeoutKind::Payment, |(id, _)| id.due_kind());
                 OutgoingMessage::timeout(kind, orders, hop, self.shard).leaving_lane_at(now + hop.wait())
@@ -124,11 +157,21 @@ impl Route {
                 let message = OutgoingMessage::timeout(TimeoutKind::Gateway, orders, hop, self.shard);
                 message.leaving_lane_at(now + hop.wait()).with_attempts(attempts)
             }
-            FollowUp::ReloadLater { message, orders, attempts, .. } => {
+            FollowUp::ReloadLater {
+                message,
+                orders,
+                attempts,
+                ..
+            } => {
                 let hop = self.hop(wait);
                 message.delayed(orders, hop, attempts).leaving_lane_at(now + hop.wait())
             }
-            FollowUp::Park { message, part, reason, detail } => match part {
+            FollowUp::Park {
+                message,
+                part,
+                reason,
+                detail,
+            } => match part {
                 ParkedPart::Whole => message.parked(*reason, detail),
                 ParkedPart::Entries(entries) => message.parked_entries(entries, *reason, detail),
                 ParkedPart::Orders(orders) => message.parked_ids(orders, *reason, detail),
@@ -160,6 +203,14 @@ fn ids(orders: &[(TimeoutId, Deadline)]) -> Vec<&TimeoutId> {
 }
 
 fn retry_detail(when: &RetryTime, attempts: &Attempts) -> String {
-    let last = attempts.history.last().map(|line| format!(": {line}")).unwrap_or_default();
-    format!("not before {}, after {} attempts{last}", Deadline::at(when.not_before), attempts.made)
+    let last = attempts
+        .history
+        .last()
+        .map(|line| format!(": {line}"))
+        .unwrap_or_default();
+    format!(
+        "not before {}, after {} attempts{last}",
+        Deadline::at(when.not_before),
+        attempts.made
+    )
 }

@@ -22,11 +22,25 @@ pub(crate) enum FollowUp<'a> {
     /// Orders for the pipelines that query gateways.
     HandOver(Vec<(TimeoutId, Deadline)>),
     /// Orders whose gateways are queried again later.
-    Recheck { orders: Vec<(TimeoutId, Deadline)>, attempts: Attempts, when: RetryTime },
+    Recheck {
+        orders: Vec<(TimeoutId, Deadline)>,
+        attempts: Attempts,
+        when: RetryTime,
+    },
     /// Orders of a message that are loaded again later.
-    ReloadLater { message: &'a TimeoutMessage, orders: Vec<TimeoutId>, attempts: Attempts, when: RetryTime },
+    ReloadLater {
+        message: &'a TimeoutMessage,
+        orders: Vec<TimeoutId>,
+        attempts: Attempts,
+        when: RetryTime,
+    },
     /// Message, or part of one, for the parked queue.
-    Park { message: &'a TimeoutMessage, part: ParkedPart<'a>, reason: ParkReason, detail: String },
+    Park {
+        message: &'a TimeoutMessage,
+        part: ParkedPart<'a>,
+        reason: ParkReason,
+        detail: String,
+    },
 }
 
 /// Part of a message that is parked.
@@ -66,7 +80,9 @@ pub(crate) fn follow_ups<'a>(
         }
     }
     let waiting = coalesce(waiting, |(_, due)| *due, now, window, wire::ORDERS_MAX);
-    let handed_over = handed_over.chunks(GATEWAY_ORDERS_MAX).map(|orders| FollowUp::HandOver(orders.to_vec()));
+    let handed_over = handed_over
+        .chunks(GATEWAY_ORDERS_MAX)
+        .map(|orders| FollowUp::HandOver(orders.to_vec()));
     let mut follow_ups: Vec<FollowUp<'a>> = waiting.into_iter().map(FollowUp::Wait).collect();
     follow_ups.extend(handed_over);
     follow_ups.extend(recheck(rechecks, now));
@@ -79,16 +95,26 @@ pub(crate) fn follow_ups<'a>(
 fn recheck(rechecks: &[Recheck], now: OffsetDateTime) -> Vec<FollowUp<'static>> {
     let mut groups: BTreeMap<(&Attempts, Duration), Vec<&Recheck>> = BTreeMap::new();
     for recheck in rechecks {
-        groups.entry((&recheck.attempts, recheck.when.back_off)).or_default().push(recheck);
+        groups
+            .entry((&recheck.attempts, recheck.when.back_off))
+            .or_default()
+            .push(recheck);
     }
     let mut follow_ups = Vec::new();
     for ((attempts, back_off), rechecks) in groups {
         let due = |recheck: &&Recheck| Deadline::at(recheck.when.not_before);
         for group in coalesce(rechecks, due, now, RECHECK_WINDOW, GATEWAY_ORDERS_MAX) {
             let not_before = group.last().map_or(now, |latest| latest.when.not_before);
-            let orders = group.into_iter().map(|recheck| (recheck.id.clone().into(), recheck.deadline)).collect();
+            let orders = group
+                .into_iter()
+                .map(|recheck| (recheck.id.clone().into(), recheck.deadline))
+                .collect();
             let when = RetryTime { not_before, back_off };
-            follow_ups.push(FollowUp::Recheck { orders, attempts: attempts.clone(), when });
+            follow_ups.push(FollowUp::Recheck {
+                orders,
+                attempts: attempts.clone(),
+                when,
+            });
         }
     }
     follow_ups
@@ -103,7 +129,9 @@ fn reload_later<'a>(
     let mut latest: Option<(&Attempts, RetryTime)> = None;
     let mut orders = Vec::new();
     for id in &message.content.as_ref().ok()?.ids {
-        let Some((attempts, when)) = to_reload.get(id) else { continue };
+        let Some((attempts, when)) = to_reload.get(id) else {
+            continue;
+        };
         if !orders.contains(id) {
             orders.push(id.clone());
         }
@@ -112,24 +140,41 @@ fn reload_later<'a>(
             latest = Some((attempts, *when));
         }
     }
-    latest.map(|(attempts, when)| FollowUp::ReloadLater { message, orders, attempts: attempts.clone(), when })
+    latest.map(|(attempts, when)| FollowUp::ReloadLater {
+        message,
+        orders,
+        attempts: attempts.clone(),
+        when,
+    })
 }
 
 /// Returns the follow-ups that park parts of this message: entries that name no order, and orders that cannot be
 /// handled. Parts with the same reason and detail are parked together. The message is parked unchanged if it names no
 /// order, or if all of it fails in the same way, so that it can be read again after a setting was corrected.
 fn park<'a>(message: &'a TimeoutMessage, parked: &HashMap<&TimeoutId, (ParkReason, &str)>) -> Vec<FollowUp<'a>> {
-    let park_part = |part, reason, detail| FollowUp::Park { message, part, reason, detail };
+    let park_part = |part, reason, detail| FollowUp::Park {
+        message,
+        part,
+        reason,
+        detail,
+    };
     let content = match &message.content {
         Ok(content) => content,
         Err(fault) => return vec![park_part(ParkedPart::Whole, fault.reason(), fault.to_string())],
     };
     if let (true, Some(entry)) = (content.ids.is_empty(), content.bad_entries.first()) {
-        return vec![park_part(ParkedPart::Whole, entry.error.reason(), entry.error.to_string())];
+        return vec![park_part(
+            ParkedPart::Whole,
+            entry.error.reason(),
+            entry.error.to_string(),
+        )];
     }
     let mut entries: BTreeMap<(ParkReason, String), Vec<&RawValue>> = BTreeMap::new();
     for entry in &content.bad_entries {
-        entries.entry((entry.error.reason(), entry.error.to_string())).or_default().push(&entry.json);
+        entries
+            .entry((entry.error.reason(), entry.error.to_string()))
+            .or_default()
+            .push(&entry.json);
     }
     // A set, because a message may name an order twice.
     let mut orders: BTreeMap<(ParkReason, &str), BTreeSet<&TimeoutId>> = BTreeMap::new();
@@ -145,10 +190,15 @@ fn park<'a>(message: &'a TimeoutMessage, parked: &HashMap<&TimeoutId, (ParkReaso
             .map(|(reason, detail)| park_part(ParkedPart::Whole, reason, detail.to_owned()))
             .collect();
     }
-    let entries =
-        entries.into_iter().map(|((reason, detail), entries)| park_part(ParkedPart::Entries(entries), reason, detail));
+    let entries = entries
+        .into_iter()
+        .map(|((reason, detail), entries)| park_part(ParkedPart::Entries(entries), reason, detail));
     let orders = orders.into_iter().map(|((reason, detail), orders)| {
-        park_part(ParkedPart::Orders(orders.into_iter().collect()), reason, detail.to_owned())
+        park_part(
+            ParkedPart::Orders(orders.into_iter().collect()),
+            reason,
+            detail.to_owned(),
+        )
     });
     entries.chain(orders).collect()
 }

@@ -27,7 +27,11 @@ impl ForwardBatch {
 
     /// Returns the time until the batch is ready. `None` means that it is empty.
     pub(crate) fn ready_in(&self) -> Option<Duration> {
-        let wait = if self.messages.len() < MESSAGES_FULL { WAIT_MAX } else { Duration::ZERO };
+        let wait = if self.messages.len() < MESSAGES_FULL {
+            WAIT_MAX
+        } else {
+            Duration::ZERO
+        };
         self.since.map(|since| wait.saturating_sub(since.elapsed()))
     }
 
@@ -46,7 +50,9 @@ mod tests {
     use super::*;
 
     fn messages(count: usize) -> Vec<TimeoutMessage> {
-        (0..count).map(|_| TimeoutMessage::for_test("30m.payment", b"o-1")).collect()
+        (0..count)
+            .map(|_| TimeoutMessage::for_test("30m.payment", b"o-1"))
+            .collect()
     }
 
     #[test]
@@ -60,7 +66,10 @@ mod tests {
         batch.since = Instant::now().checked_sub(WAIT_MAX);
         assert_eq!(batch.take(false).len(), 3);
         batch.add(messages(MESSAGES_FULL));
-        assert_eq!((batch.ready_in(), batch.take(false).len()), (Some(Duration::ZERO), MESSAGES_FULL));
+        assert_eq!(
+            (batch.ready_in(), batch.take(false).len()),
+            (Some(Duration::ZERO), MESSAGES_FULL)
+        );
         batch.add(messages(1));
         assert_eq!(batch.take(true).len(), 1, "a session in single mode does not wait");
         assert_eq!(batch.ready_in(), None);

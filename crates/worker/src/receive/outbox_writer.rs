@@ -40,7 +40,11 @@ pub(crate) fn is_early(message: &TimeoutMessage, now: OffsetDateTime) -> bool {
 
 impl OutboxWriter {
     pub(crate) fn new(store: SharedStore, metrics: WorkerMetrics) -> Self {
-        Self { store, metrics, warnings: Throttle::default() }
+        Self {
+            store,
+            metrics,
+            warnings: Throttle::default(),
+        }
     }
 
     /// Writes the orders of early messages into the outbox and returns the order store's time. `None` means that
@@ -52,10 +56,15 @@ impl OutboxWriter {
         now: OffsetDateTime,
         retry_until: &RetryUntil,
     ) -> Result<Option<ServerTime>, Interrupted> {
-        let rows: Vec<EarlyTimeout> =
-            messages.iter().filter_map(|message| outbox_rows(message, now)).flatten().collect();
+        let rows: Vec<EarlyTimeout> = messages
+            .iter()
+            .filter_map(|message| outbox_rows(message, now))
+            .flatten()
+            .collect();
         let is_final = |error: &StoreError| !matches!(error, StoreError::Unavailable(_));
-        let written = retry_until.retry(PROBLEM, is_final, || self.store.store.return_to_outbox(&rows)).await?;
+        let written = retry_until
+            .retry(PROBLEM, is_final, || self.store.store.return_to_outbox(&rows))
+            .await?;
         let time = written.unwrap_or_else(|error| {
             if let Some(more) = self.warnings.lets_through("cannot") {
                 tracing::error!(%error, more, "{PROBLEM}");
@@ -80,9 +89,15 @@ impl OutboxWriter {
 /// Returns how much too early a message left its lane, and the time at which it should have left.
 fn early_by(message: &TimeoutMessage, now: OffsetDateTime) -> Option<(Duration, OffsetDateTime)> {
     // Messages with unreadable entries are handled at once, because those entries must be parked.
-    message.content.as_ref().ok().filter(|content| content.bad_entries.is_empty())?;
+    message
+        .content
+        .as_ref()
+        .ok()
+        .filter(|content| content.bad_entries.is_empty())?;
     let until = message.leaves_lane_at()?;
-    let early_by = Duration::try_from(until - now).ok().filter(|early_by| *early_by > EARLY_MIN)?;
+    let early_by = Duration::try_from(until - now)
+        .ok()
+        .filter(|early_by| *early_by > EARLY_MIN)?;
     Some((early_by, until))
 }
 
@@ -90,7 +105,11 @@ fn early_by(message: &TimeoutMessage, now: OffsetDateTime) -> Option<(Duration, 
 fn outbox_rows(message: &TimeoutMessage, now: OffsetDateTime) -> Option<impl Iterator<Item = EarlyTimeout> + '_> {
     let content = message.content.as_ref().ok()?;
     let (early_by, until) = early_by(message, now)?;
-    let wait = if early_by <= WAIT_WHOLE_MAX { early_by } else { (early_by / 2).min(WAIT_MAX) };
+    let wait = if early_by <= WAIT_WHOLE_MAX {
+        early_by
+    } else {
+        (early_by / 2).min(WAIT_MAX)
+    };
     // A forged time may be outside the range of the database's type.
     let due_max = now + Duration::from_hours(366 * 24);
     let (kind, trace) = (message.kind(), message.traceparent());
@@ -98,7 +117,13 @@ fn outbox_rows(message: &TimeoutMessage, now: OffsetDateTime) -> Option<impl Ite
     Some(content.ids.iter().map(move |id| {
         // An order past its deadline is waiting for a retry, so it is due when the message should have left its lane.
         let due = deadlines.next().filter(|due| *due > now).unwrap_or(until).min(due_max);
-        EarlyTimeout { id: id.clone(), kind, due, wait, trace: trace.clone() }
+        EarlyTimeout {
+            id: id.clone(),
+            kind,
+            due,
+            wait,
+            trace: trace.clone(),
+        }
     }))
 }
 
@@ -118,19 +143,31 @@ mod tests {
             let rows = outbox_rows(&message, now()).map(Iterator::collect::<Vec<_>>);
             rows.map(|rows| rows[0].wait.as_millis())
         };
-        let cases = [(0, None), (500, None), (600, Some(600)), (2_000, Some(2_000)), (10_000, Some(5_000))];
+        let cases = [
+            (0, None),
+            (500, None),
+            (600, Some(600)),
+            (2_000, Some(2_000)),
+            (10_000, Some(5_000)),
+        ];
         for (early_by_ms, expected) in cases {
             assert_eq!(wait_ms(early_by_ms), expected, "{early_by_ms}");
         }
         assert_eq!(wait_ms(30 * 60 * 1_000), Some(30_000));
         let foreign = TimeoutMessage::for_test("30m.payment", b"o-1");
-        assert!(outbox_rows(&foreign, now()).is_none(), "a foreign message states no time");
+        assert!(
+            outbox_rows(&foreign, now()).is_none(),
+            "a foreign message states no time"
+        );
     }
 
     #[test]
     fn a_forged_time_is_limited_to_a_year() {
         let far = message(Duration::from_hours(24 * 365 * 1_000));
         let rows: Vec<EarlyTimeout> = outbox_rows(&far, now()).unwrap().collect();
-        assert_eq!((rows[0].wait, rows[0].due), (WAIT_MAX, now() + Duration::from_hours(366 * 24)));
+        assert_eq!(
+            (rows[0].wait, rows[0].due),
+            (WAIT_MAX, now() + Duration::from_hours(366 * 24))
+        );
     }
 }

@@ -35,7 +35,9 @@ impl Pipeline {
             self.processor.clock = time.or(self.processor.clock);
             guard.begin_session();
             let prefetch = guard.prefetch(self.processor.limits.prefetch_max);
-            let Some(opened) = retry_until.shutdown().run_until_cancelled(self.open(prefetch)).await else { break };
+            let Some(opened) = retry_until.shutdown().run_until_cancelled(self.open(prefetch)).await else {
+                break;
+            };
             let (delays, error) = match opened {
                 Err(error) => (&mut connect_delays, error.to_string()),
                 Ok(session) => {
@@ -44,7 +46,9 @@ impl Pipeline {
                     }
                     connect_delays.reset();
                     self.processor.metrics.consumers.inc();
-                    let result = SessionLoop::new(session, &mut self.processor, &mut guard, &self.receipts).run().await;
+                    let result = SessionLoop::new(session, &mut self.processor, &mut guard, &self.receipts)
+                        .run()
+                        .await;
                     self.processor.metrics.consumers.dec();
                     is_renewal = matches!(result, SessionResult::Idle);
                     match result {
@@ -65,7 +69,11 @@ impl Pipeline {
                     }
                 }
             };
-            if retry_until.pause(delays, "cannot consume messages", &error).await.is_err() {
+            if retry_until
+                .pause(delays, "cannot consume messages", &error)
+                .await
+                .is_err()
+            {
                 break;
             }
         }

@@ -29,7 +29,9 @@ const SUSPECT_DELIVERIES: u32 = 3;
 
 /// Returns true if one of these messages was delivered so often that it may be the reason why sessions end.
 pub(crate) fn has_suspect(messages: &[TimeoutMessage]) -> bool {
-    messages.iter().any(|message| message.earlier_deliveries() >= SUSPECT_DELIVERIES)
+    messages
+        .iter()
+        .any(|message| message.earlier_deliveries() >= SUSPECT_DELIVERIES)
 }
 
 impl PoisonGuard {
@@ -57,18 +59,26 @@ impl PoisonGuard {
 
     /// Counts an acknowledged batch. Returns true if single mode is over and the next session may take full batches.
     pub(crate) fn count_batch(&mut self, has_suspect: bool) -> bool {
-        let Some(batches) = &mut self.single_batches else { return false };
+        let Some(batches) = &mut self.single_batches else {
+            return false;
+        };
         *batches = if has_suspect { 0 } else { *batches + 1 };
         let is_over = *batches >= CLEAN_BATCHES;
         if is_over {
-            *self = Self { single_batches: None, is_proven: true };
+            *self = Self {
+                single_batches: None,
+                is_proven: true,
+            };
         }
         is_over
     }
 
     /// Enters single mode after a session broke, or because its messages may break it.
     pub(crate) fn enter_single_mode(&mut self) {
-        *self = Self { single_batches: Some(0), is_proven: false };
+        *self = Self {
+            single_batches: Some(0),
+            is_proven: false,
+        };
     }
 }
 
@@ -79,13 +89,26 @@ mod tests {
     #[test]
     fn a_break_starts_single_mode_and_clean_batches_end_it() {
         let mut guard = PoisonGuard::default();
-        assert_eq!((guard.prefetch(2048), guard.count_batch(false)), (2048, false), "single mode has not begun");
-        assert!(guard.refuses_suspects(), "a message may have killed the process before this one");
+        assert_eq!(
+            (guard.prefetch(2048), guard.count_batch(false)),
+            (2048, false),
+            "single mode has not begun"
+        );
+        assert!(
+            guard.refuses_suspects(),
+            "a message may have killed the process before this one"
+        );
         guard.enter_single_mode();
         assert_eq!(guard.prefetch(2048), 1);
-        assert!((1..CLEAN_BATCHES).all(|_| !guard.count_batch(false)), "one batch is missing");
+        assert!(
+            (1..CLEAN_BATCHES).all(|_| !guard.count_batch(false)),
+            "one batch is missing"
+        );
         guard.begin_session();
-        assert!((1..CLEAN_BATCHES).all(|_| !guard.count_batch(false)), "batches of another session do not count");
+        assert!(
+            (1..CLEAN_BATCHES).all(|_| !guard.count_batch(false)),
+            "batches of another session do not count"
+        );
         assert!(!guard.count_batch(true), "a suspect restarts the count");
         assert!((1..CLEAN_BATCHES).all(|_| !guard.count_batch(false)));
         assert!(guard.count_batch(false));

@@ -19,7 +19,10 @@ const SETS_DELIVERY_TIME: &str = "a publisher sets the header x-opt-delivery-tim
 
 impl ReceiptLog {
     pub(crate) fn new(step_log: StepLog) -> Self {
-        Self { step_log, warnings: Throttle::default() }
+        Self {
+            step_log,
+            warnings: Throttle::default(),
+        }
     }
 
     pub(crate) fn record(&self, messages: &[TimeoutMessage]) {
@@ -44,8 +47,11 @@ impl ReceiptLog {
         let lane = message.lane();
         // A message has passed no lane if its routing key begins with `now`, or is the name of a due queue.
         let is_lane = lane != "now" && !lane.starts_with("overdue");
-        let mut detail =
-            if is_lane { format!("from lane {lane}") } else { "sent directly to the due queue".to_owned() };
+        let mut detail = if is_lane {
+            format!("from lane {lane}")
+        } else {
+            "sent directly to the due queue".to_owned()
+        };
         if attempts > 0 {
             detail += &format!(", after {attempts} attempts");
         }
@@ -53,6 +59,7 @@ impl ReceiptLog {
             detail += &format!(", delivered {} times before", message.earlier_deliveries());
         }
         let ids = content.ids.iter().map(TimeoutId::as_str);
-        self.step_log.record(OrderStep::Received, Instant::now(), "worker", ids, &detail);
+        self.step_log
+            .record(OrderStep::Received, Instant::now(), "worker", ids, &detail);
     }
 }

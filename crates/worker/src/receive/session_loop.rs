@@ -57,7 +57,14 @@ impl<'a> SessionLoop<'a> {
         receipts: &'a ReceiptLog,
     ) -> Self {
         let buffer = processor.buffer.join();
-        Self { session, buffer, forward: ForwardBatch::default(), processor, guard, receipts }
+        Self {
+            session,
+            buffer,
+            forward: ForwardBatch::default(),
+            processor,
+            guard,
+            receipts,
+        }
     }
 
     /// Works until the session ends. The broker then delivers all unacknowledged messages again: at once, or after its
@@ -90,9 +97,17 @@ impl<'a> SessionLoop<'a> {
             if has_suspect && self.guard.refuses_suspects() {
                 return SessionResult::Suspect;
             }
-            linger = if messages.len() >= BUSY_MESSAGES { LINGER } else { Duration::ZERO };
+            linger = if messages.len() >= BUSY_MESSAGES {
+                LINGER
+            } else {
+                Duration::ZERO
+            };
             let limit = self.buffer_limit();
-            let done = match self.processor.process(messages, &mut self.buffer, &mut self.forward, limit).await {
+            let done = match self
+                .processor
+                .process(messages, &mut self.buffer, &mut self.forward, limit)
+                .await
+            {
                 Ok(done) => done,
                 Err(Interrupted) if retry_until.shutdown().is_cancelled() => return SessionResult::Shutdown,
                 Err(Interrupted) => {
@@ -117,10 +132,21 @@ impl<'a> SessionLoop<'a> {
     /// Waits for work and returns received messages. The result is empty if there is other work: buffered orders are
     /// due, buffered messages are settled, or messages are ready to be forwarded.
     async fn receive(&mut self, linger: Duration) -> Result<Vec<TimeoutMessage>, SessionResult> {
-        let BatchProcessor { kind, buffer, limits, context, clock, .. } = &*self.processor;
+        let BatchProcessor {
+            kind,
+            buffer,
+            limits,
+            context,
+            clock,
+            ..
+        } = &*self.processor;
         let enough_orders = limits.orders_max * AHEAD_BATCHES * buffer.sessions();
         // Receiving ahead needs the buffer, which is not used in single mode or for gateway queries.
-        let ahead_max = if self.guard.is_single() || !kind.is_held() { 0 } else { enough_orders };
+        let ahead_max = if self.guard.is_single() || !kind.is_held() {
+            0
+        } else {
+            enough_orders
+        };
         let earlier_due = buffer.earlier_due();
         let now = clock.map(ServerTime::now);
         let has_enough = buffer.is_over_full() || now.is_some_and(|now| buffer.due_orders(now) >= enough_orders);
@@ -154,7 +180,11 @@ impl<'a> SessionLoop<'a> {
         let due_within = limits.margin.min(limits.hold_max);
         let is_prefetch_used = 4 * self.session.unacked() > 3 * usize::from(limits.prefetch_max);
         let is_full = self.processor.buffer.is_full() || is_prefetch_used;
-        BufferLimit::DueWithin(if is_full { due_within.min(DUE_WITHIN_WHEN_FULL) } else { due_within })
+        BufferLimit::DueWithin(if is_full {
+            due_within.min(DUE_WITHIN_WHEN_FULL)
+        } else {
+            due_within
+        })
     }
 
     /// Ends a session that broke. If the broker has a short limit for unacknowledged messages, it would deliver them

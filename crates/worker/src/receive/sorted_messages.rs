@@ -67,7 +67,11 @@ impl SortedMessages {
 /// Returns the earliest deadline of the message's orders, or `None` if the message is to be handled on arrival: its
 /// kind is `gateway`, which is never buffered, or a foreign publisher wrote it, whose deadlines are not trusted.
 fn earliest_deadline(message: &TimeoutMessage) -> Option<Deadline> {
-    message.deadlines().filter(|_| message.kind().is_held())?.map(|(_, due)| due).min()
+    message
+        .deadlines()
+        .filter(|_| message.kind().is_held())?
+        .map(|(_, due)| due)
+        .min()
 }
 
 #[cfg(test)]
@@ -81,7 +85,13 @@ mod tests {
     const LIMIT: BufferLimit = BufferLimit::DueWithin(Duration::from_secs(10));
 
     fn message(tag: u64, due_in_s: u64) -> TimeoutMessage {
-        relay_message(tag, &[(id(&format!("o-{tag}")), Deadline::at(now() + Duration::from_secs(due_in_s)))])
+        relay_message(
+            tag,
+            &[(
+                id(&format!("o-{tag}")),
+                Deadline::at(now() + Duration::from_secs(due_in_s)),
+            )],
+        )
     }
 
     fn buffer() -> (SessionBuffer, Gauge) {
@@ -91,7 +101,12 @@ mod tests {
 
     /// Counts messages that are due, to be forwarded, early and buffered.
     fn counts(sorted: &SortedMessages, held_orders: &Gauge) -> [usize; 4] {
-        [sorted.due.len(), sorted.forward.len(), sorted.early.len(), held_orders.get() as usize]
+        [
+            sorted.due.len(),
+            sorted.forward.len(),
+            sorted.early.len(),
+            held_orders.get() as usize,
+        ]
     }
 
     #[test]

@@ -60,7 +60,14 @@ impl Worker {
         gateways: Gateways,
         settings: PipelineSettings,
     ) -> Self {
-        Self { broker, store, timers, lanes, gateways, settings }
+        Self {
+            broker,
+            store,
+            timers,
+            lanes,
+            gateways,
+            settings,
+        }
     }
 
     /// Runs all pipelines until `shutdown`. Each then finishes its current batch; a batch that waits for a gateway
@@ -84,7 +91,10 @@ impl Worker {
     fn pipelines(&self, kind: TimeoutKind, retry_until: &RetryUntil) -> Vec<Pipeline> {
         let (count, handler) = match kind {
             TimeoutKind::Payment => (self.settings.pipelines, self.resolver(OrderSource::PaymentQueue)),
-            TimeoutKind::Gateway => (self.settings.gateway_pipelines, self.resolver(OrderSource::GatewayQueue)),
+            TimeoutKind::Gateway => (
+                self.settings.gateway_pipelines,
+                self.resolver(OrderSource::GatewayQueue),
+            ),
             TimeoutKind::Timer => (self.settings.timer_pipelines, Arc::new(self.timers.clone()) as _),
         };
         if count == 0 {
@@ -109,7 +119,12 @@ impl Worker {
     }
 
     fn resolver(&self, source: OrderSource) -> Arc<dyn Handler> {
-        Arc::new(Resolver::new(&self.store, &self.gateways, source, self.settings.unknown))
+        Arc::new(Resolver::new(
+            &self.store,
+            &self.gateways,
+            source,
+            self.settings.unknown,
+        ))
     }
 
     fn processor(

@@ -20,8 +20,17 @@ pub async fn send_reminders(
     gateways: Gateways,
     shutdown: CancellationToken,
 ) {
-    let sender = ReminderSender { reminders: reminders.clone(), store, gateways };
-    let work =
-        async { tokio::join!(search::ahead(&reminders, &times), search::behind(&reminders, &times), sender.run()) };
+    let sender = ReminderSender {
+        reminders: reminders.clone(),
+        store,
+        gateways,
+    };
+    let work = async {
+        tokio::join!(
+            search::ahead(&reminders, &times),
+            search::behind(&reminders, &times),
+            sender.run()
+        )
+    };
     shutdown.run_until_cancelled(Box::pin(work)).await;
 }

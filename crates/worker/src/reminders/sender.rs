@@ -64,7 +64,12 @@ impl ReminderSender {
         let loaded = match load_apart(&*self.store.store, &ids).await {
             Ok(loaded) => loaded,
             Err(error) => {
-                self.record(&due.iter().map(|reminder| (reminder, ReminderAction::Retry)).collect::<Vec<_>>()).await?;
+                self.record(
+                    &due.iter()
+                        .map(|reminder| (reminder, ReminderAction::Retry))
+                        .collect::<Vec<_>>(),
+                )
+                .await?;
                 return Err(error);
             }
         };
@@ -77,7 +82,9 @@ impl ReminderSender {
         }
         // Results are recorded as they arrive, so that no reminder waits for the gateway of another order.
         self.record(&decided).await?;
-        let mut checked = stream::iter(queries).buffer_unordered(ORDERS_IN_FLIGHT).ready_chunks(due.len().max(1));
+        let mut checked = stream::iter(queries)
+            .buffer_unordered(ORDERS_IN_FLIGHT)
+            .ready_chunks(due.len().max(1));
         while let Some(results) = checked.next().await {
             self.record(&results).await?;
         }
@@ -87,7 +94,10 @@ impl ReminderSender {
     /// Stores the action for each reminder. For `Send`, the store also writes the event `order.expiring`.
     async fn record(&self, results: &[(&DueReminder, ReminderAction)]) -> Result<(), StoreError> {
         if !results.is_empty() {
-            self.gateways.metrics().reminders.inc_by(self.reminders.record(results).await?);
+            self.gateways
+                .metrics()
+                .reminders
+                .inc_by(self.reminders.record(results).await?);
         }
         Ok(())
     }
@@ -103,7 +113,9 @@ impl ReminderSender {
         let mut action = ReminderAction::Send;
         for trade in trades {
             let client = self.gateways.client(&trade.gateway).filter(|_| Instant::now() < until);
-            let Some(client) = client else { return (reminder, action.max(ReminderAction::Retry)) };
+            let Some(client) = client else {
+                return (reminder, action.max(ReminderAction::Retry));
+            };
             // Nobody can have paid under a number that the gateway does not accept.
             if client.gateway.check_trade_no(&trade.trade_no).is_err() {
                 continue;
@@ -111,12 +123,27 @@ impl ReminderSender {
             let query = query_trade(&client, &reminder.id, &trade.trade_no, LastRequest::None);
             let answer = tokio::time::timeout_at(until, query).await;
             action = action.max(match answer {
-                Ok(Ok(TradeReport { trade: reported, other_ids, .. })) if reported.state == TradeState::Paid => {
+                Ok(Ok(TradeReport {
+                    trade: reported,
+                    other_ids,
+                    ..
+                })) if reported.state == TradeState::Paid => {
                     // The payment is decided at the deadline, unless its notification arrives before.
                     let wait = Duration::try_from(reminder.deadline.instant() - OffsetDateTime::now_utc());
-                    let payment = [ReceivedPayment { other_ids, ..received(&reminder.id, trade, reported.money()) }];
-                    let stored = self.store.store.receive_payments(&payment, wait.unwrap_or_default()).await;
-                    if stored.is_ok() { ReminderAction::Skip } else { ReminderAction::Retry }
+                    let payment = [ReceivedPayment {
+                        other_ids,
+                        ..received(&reminder.id, trade, reported.money())
+                    }];
+                    let stored = self
+                        .store
+                        .store
+                        .receive_payments(&payment, wait.unwrap_or_default())
+                        .await;
+                    if stored.is_ok() {
+                        ReminderAction::Skip
+                    } else {
+                        ReminderAction::Retry
+                    }
                 }
                 Ok(Ok(report)) => action_for(&report.trade.state, client.gateway.capabilities()),
                 Ok(Err(_)) | Err(_) => ReminderAction::Retry,
@@ -143,7 +170,11 @@ fn trades_to_query<'o>(
     }
     let has_begun = |payment: &&PaymentFacts| payment.state == PaymentState::Open && payment.prepay != Prepay::None;
     let trades: Vec<&PaymentFacts> = facts.payments.iter().filter(has_begun).collect();
-    if trades.is_empty() { Err(ReminderAction::Send) } else { Ok(trades) }
+    if trades.is_empty() {
+        Err(ReminderAction::Send)
+    } else {
+        Ok(trades)
+    }
 }
 
 fn action_for(state: &TradeState, gateway: Capabilities) -> ReminderAction {

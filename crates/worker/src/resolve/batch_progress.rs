@@ -20,11 +20,18 @@ impl<'a, I: Clone + Ord + Hash> BatchProgress<'a, I> {
     pub(crate) fn new(due: &'a BTreeMap<I, Attempts>) -> Self {
         // The clock of this machine stands in until the order store has returned its time.
         let settled = BatchOutcome::new(due.len(), ServerTime::from(OffsetDateTime::now_utc()));
-        Self { due, settled, open: due.keys().cloned().collect() }
+        Self {
+            due,
+            settled,
+            open: due.keys().cloned().collect(),
+        }
     }
 
     pub(crate) fn attempts(&self, id: &I) -> &'a Attempts {
-        static NONE: Attempts = Attempts { made: 0, history: Vec::new() };
+        static NONE: Attempts = Attempts {
+            made: 0,
+            history: Vec::new(),
+        };
         self.due.get(id).unwrap_or(&NONE)
     }
 

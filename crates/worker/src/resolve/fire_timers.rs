@@ -35,12 +35,19 @@ impl Handler for SharedTimers {
         context: &Context,
     ) -> Result<BatchOutcome<TimeoutId>, Interrupted> {
         // The queues of timers carry no other IDs.
-        let timers = due.iter().filter_map(|(id, attempts)| Some((id.timer()?.clone(), attempts.clone())));
-        Ok(BatchOutcome::of(self.fire(&timers.collect(), &context.retry_until, context.trace.as_ref()).await?))
+        let timers = due
+            .iter()
+            .filter_map(|(id, attempts)| Some((id.timer()?.clone(), attempts.clone())));
+        Ok(BatchOutcome::of(
+            self.fire(&timers.collect(), &context.retry_until, context.trace.as_ref())
+                .await?,
+        ))
     }
 
     async fn wait_until_ready(&self, retry_until: &RetryUntil) -> Result<Option<ServerTime>, Interrupted> {
-        self.writes.wait_until_ready(self, retry_until, "timers cannot be fired").await
+        self.writes
+            .wait_until_ready(self, retry_until, "timers cannot be fired")
+            .await
     }
 
     fn pause_needed(&self) -> Option<Duration> {
@@ -52,9 +59,14 @@ impl SharedTimers {
     /// Fires this timer if it is due. Waits for `wait` at most; the work then continues in the background. The caller
     /// must look up the result: a timer that was not fired here is fired by its message.
     pub async fn fire_now(&self, id: &TimerId, wait: Duration) {
-        let Ok(permit) = Arc::clone(&self.requests).try_acquire_owned() else { return };
+        let Ok(permit) = Arc::clone(&self.requests).try_acquire_owned() else {
+            return;
+        };
         let due = BTreeMap::from([(id.clone(), Attempts::default())]);
-        let (retry_until, trace) = (self.retry_until.within(REQUEST_TIME_MAX), trace::onward(&Span::current(), &[]));
+        let (retry_until, trace) = (
+            self.retry_until.within(REQUEST_TIME_MAX),
+            trace::onward(&Span::current(), &[]),
+        );
         let timers = self.clone();
         let firing = tokio::spawn(async move {
             let _ = timers.fire(&due, &retry_until, trace.as_ref()).await;
@@ -77,13 +89,22 @@ impl SharedTimers {
             }
             let open = std::mem::take(&mut batch.open);
             let loads = FailureIsolator::new(self, &self.loads, retry_until, "timers cannot be looked up");
-            let loaded = loads.call(&open, |id| id, batch.settled.time, |part| self.timers.load(part).boxed()).await?;
+            let loaded = loads
+                .call(
+                    &open,
+                    |id| id,
+                    batch.settled.time,
+                    |part| self.timers.load(part).boxed(),
+                )
+                .await?;
             batch.settled.time = loaded.time;
             let now = loaded.time.now();
             let requests = self.decide(loaded, now, &mut batch);
             let writes = FailureIsolator::new(self, &self.writes, retry_until, "timers cannot be fired");
             let fire = |part| self.timers.fire(part, trace).boxed();
-            let fired = writes.call(&requests, |request| &request.id, batch.settled.time, fire).await?;
+            let fired = writes
+                .call(&requests, |request| &request.id, batch.settled.time, fire)
+                .await?;
             for (id, reply) in fired.items {
                 if let ItemReply::Done(FiredTimer { lateness }) = &reply {
                     self.metrics.timer_lateness.observe(id.kind(), *lateness);
@@ -131,7 +152,13 @@ impl SharedTimers {
             match (decide_timer(facts.as_ref(), now), facts) {
                 (TimerDecision::Fire, Some(_)) if !self.is_expected(&id) => {
                     let detail = format!("timers of the kind {} are not expected here", id.kind());
-                    batch.end(id, Outcome::Parked { reason: ParkReason::UnexpectedTimer, detail });
+                    batch.end(
+                        id,
+                        Outcome::Parked {
+                            reason: ParkReason::UnexpectedTimer,
+                            detail,
+                        },
+                    );
                 }
                 (TimerDecision::Fire, Some(TimerFacts { due, revision, .. })) => {
                     requests.push(FireRequest { id, due, revision });
@@ -169,20 +196,42 @@ mod tests {
     async fn a_due_timer_of_an_unexpected_kind_is_parked() {
         // The client needs an address, but does not connect.
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let url = format!("postgres://overdue@{}/shop?sslmode=disable", listener.local_addr().unwrap());
-        let settings =
-            PoolSettings { connections_max: 1, statement_timeout: REQUEST_TIME_MAX, purpose: Purpose::Settle };
+        let url = format!(
+            "postgres://overdue@{}/shop?sslmode=disable",
+            listener.local_addr().unwrap()
+        );
+        let settings = PoolSettings {
+            connections_max: 1,
+            statement_timeout: REQUEST_TIME_MAX,
+            purpose: Purpose::Settle,
+        };
         let client = Client::new(&DatabaseUrl::parse(&url.into()).unwrap(), &settings).unwrap();
         let (kinds, metrics) = (Some(["receipt".to_owned()].into()), Gateways::none().metrics());
         let timers = SharedTimers::new(Timers::new(client), kinds, metrics, CancellationToken::new());
 
         let [expected, unexpected] = ["receipt", "review"].map(|kind| TimerId::new(kind, "1").unwrap());
-        let armed = || ItemReply::Done(TimerFacts { state: TimerState::Armed, due: deadline(), revision: 1 });
+        let armed = || {
+            ItemReply::Done(TimerFacts {
+                state: TimerState::Armed,
+                due: deadline(),
+                revision: 1,
+            })
+        };
         let items = [(expected.clone(), armed()), (unexpected.clone(), armed())].into();
         let due = BTreeMap::new();
         let mut batch = BatchProgress::new(&due);
-        let requests = timers.decide(Reply { time: ServerTime::from(now()), items }, now(), &mut batch);
-        assert_eq!(requests.into_iter().map(|request| request.id).collect::<Vec<_>>(), [expected]);
+        let requests = timers.decide(
+            Reply {
+                time: ServerTime::from(now()),
+                items,
+            },
+            now(),
+            &mut batch,
+        );
+        assert_eq!(
+            requests.into_iter().map(|request| request.id).collect::<Vec<_>>(),
+            [expected]
+        );
         assert_eq!(batch.parked()[&ParkReason::UnexpectedTimer][0].0, &unexpected);
     }
 }

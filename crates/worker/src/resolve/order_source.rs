@@ -21,7 +21,10 @@ pub(crate) enum OrderSource {
 
 impl OrderSource {
     pub(crate) fn queries_gateways(self) -> bool {
-        matches!(self, Self::GatewayQueue | Self::SweepGateway | Self::Request | Self::Read | Self::Notification)
+        matches!(
+            self,
+            Self::GatewayQueue | Self::SweepGateway | Self::Request | Self::Read | Self::Notification
+        )
     }
 
     /// Returns true if orders come with messages. Only then can a message schedule the next query of a trade.

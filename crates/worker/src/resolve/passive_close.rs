@@ -62,7 +62,10 @@ impl PassiveClose {
             retry_until: RetryUntil::until_shutdown(shutdown, metrics.waits.clone()),
             metrics,
             in_progress: Arc::default(),
-            failed: Cache::builder().max_capacity(FAILED_MAX).time_to_live(FAILED_FOR).build(),
+            failed: Cache::builder()
+                .max_capacity(FAILED_MAX)
+                .time_to_live(FAILED_FOR)
+                .build(),
         }
     }
 
@@ -92,7 +95,11 @@ impl PassiveClose {
         in_progress.insert(id.clone(), ended.clone());
         drop(in_progress);
 
-        let resolver = Arc::clone(if by.is_some() { &self.for_operators } else { &self.for_reads });
+        let resolver = Arc::clone(if by.is_some() {
+            &self.for_operators
+        } else {
+            &self.for_reads
+        });
         let context = Context {
             // "passive" is the actor that the order log shows for a close that a read has caused.
             by: by.unwrap_or_else(|| Actor::on_timeout("passive")),
@@ -100,7 +107,11 @@ impl PassiveClose {
             retry_until: self.retry_until.within(RETRY_TIME_MAX),
             gateway_time_max: GATEWAY_TIME_MAX,
         };
-        let guard = InProgress { passive: self.clone(), id: id.clone(), _end: end };
+        let guard = InProgress {
+            passive: self.clone(),
+            id: id.clone(),
+            _end: end,
+        };
         tokio::spawn(self.clone().settle(resolver, id.clone(), context, guard));
         Some(ended)
     }
@@ -163,6 +174,10 @@ mod tests {
         let passive = passive();
         let _ = passive.start(&id("unknown"), None).unwrap().changed().await;
         assert!(passive.start(&id("unknown"), None).is_none());
-        assert!(passive.start(&id("unknown"), Some(Actor::on_timeout("operator"))).is_some());
+        assert!(
+            passive
+                .start(&id("unknown"), Some(Actor::on_timeout("operator")))
+                .is_some()
+        );
     }
 }

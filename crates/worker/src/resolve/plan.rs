@@ -64,8 +64,17 @@ pub(crate) struct PlanRules {
 impl PlanRules {
     pub(crate) fn new(source: OrderSource, gateways: &GatewaySettings, unknown: UnknownOrders) -> Self {
         let (look_again_after, payable_for) = (gateways.look_again_after, gateways.rules.payable_for);
-        let trades = TradeRules { source, look_again_after, payable_for };
-        Self { source, unknown, gateways: gateways.clone(), trades }
+        let trades = TradeRules {
+            source,
+            look_again_after,
+            payable_for,
+        };
+        Self {
+            source,
+            unknown,
+            gateways: gateways.clone(),
+            trades,
+        }
     }
 
     /// Plans the next steps for these orders, given the answers of gateways and the order store's time.
@@ -76,9 +85,10 @@ impl PlanRules {
                 ItemReply::Done(loaded) => self.plan_order(order, Some(loaded), answers, now, &mut plan),
                 ItemReply::Unknown => self.plan_order(order, None, answers, now, &mut plan),
                 ItemReply::Refused(detail) => plan.end(order.id, parked(ParkReason::UnreadableOrder, detail.clone())),
-                ItemReply::Locked(why) => {
-                    plan.end(order.id, Outcome::reload_when_unlocked(order.attempts, why.clone(), now))
-                }
+                ItemReply::Locked(why) => plan.end(
+                    order.id,
+                    Outcome::reload_when_unlocked(order.attempts, why.clone(), now),
+                ),
                 ItemReply::Later(wait) => plan.end(order.id, Outcome::reload_at(order.attempts, now + *wait)),
                 ItemReply::Changed => plan.reload.push(order.id.clone()),
             }
@@ -110,8 +120,10 @@ impl PlanRules {
         };
         let answers: Vec<&TradeAnswer> = all_answers.iter().filter(applies).collect();
         let reports: Vec<GatewayReport<'_>> = answers.iter().map(|answer| answer.report()).collect();
-        plan.unmatched.extend(answers.iter().filter_map(|answer| answer.unmatched_payment(facts)));
-        plan.unmatched.extend(all_answers.iter().filter_map(TradeAnswer::cancelled_authorization));
+        plan.unmatched
+            .extend(answers.iter().filter_map(|answer| answer.unmatched_payment(facts)));
+        plan.unmatched
+            .extend(all_answers.iter().filter_map(TradeAnswer::cancelled_authorization));
         let notes = answers.iter().filter_map(|answer| answer.note());
         match (decide(facts, &reports, now), loaded) {
             (Decision::Unknown, _) | (_, None) => plan.end(id, self.unknown_order(order, &reports, now)),
@@ -125,14 +137,18 @@ impl PlanRules {
                     plan.end(id, parked(ParkReason::PaymentMismatch, older.problem.clone()));
                     plan.unmatched.push(older);
                 }
-                None => plan.pay.push(payment_of(id, &paid.gateway, &paid.trade_no, receipt.clone())),
+                None => plan
+                    .pay
+                    .push(payment_of(id, &paid.gateway, &paid.trade_no, receipt.clone())),
             },
             // A client may poll its order for weeks.
             (Decision::Ask(_), Some(loaded)) if self.source == OrderSource::Read && loaded.has_payment_under_way() => {
                 plan.end(id, Outcome::UnderWay);
             }
             (Decision::Ask(payments), Some(loaded)) if self.source.queries_gateways() => {
-                let queries = payments.into_iter().map(|payment| trade_query(id, loaded, payment, now));
+                let queries = payments
+                    .into_iter()
+                    .map(|payment| trade_query(id, loaded, payment, now));
                 plan.queries.push((id.clone(), queries.collect()));
             }
             (Decision::Ask(_), Some(loaded)) => plan.end(id, Outcome::HandedOver(loaded.facts.deadline)),
@@ -146,8 +162,16 @@ impl PlanRules {
             }
             (Decision::Hold(why), Some(LoadedOrder { facts, .. })) => {
                 plan.notes.extend(notes);
-                let (when, attempts) = (RetryTime::at(now + self.gateways.unavailable_delay), order.attempts.clone());
-                plan.rechecks.push(Recheck { id: id.clone(), deadline: facts.deadline, attempts, when });
+                let (when, attempts) = (
+                    RetryTime::at(now + self.gateways.unavailable_delay),
+                    order.attempts.clone(),
+                );
+                plan.rechecks.push(Recheck {
+                    id: id.clone(),
+                    deadline: facts.deadline,
+                    attempts,
+                    when,
+                });
                 plan.end(id, Outcome::Held(why.to_owned()));
             }
             (Decision::Nothing(_), Some(loaded)) => {
@@ -157,11 +181,19 @@ impl PlanRules {
                 plan.end(id, Outcome::Unchanged);
             }
             (Decision::Wait(_), Some(loaded)) if self.queries_before_deadline(loaded, all_answers) => {
-                let query = |payment| TradeQuery { closes: false, ..trade_query(id, loaded, payment, now) };
-                plan.queries.push((id.clone(), loaded.facts.payable().map(query).collect()));
+                let query = |payment| TradeQuery {
+                    closes: false,
+                    ..trade_query(id, loaded, payment, now)
+                };
+                plan.queries
+                    .push((id.clone(), loaded.facts.payable().map(query).collect()));
             }
             (Decision::Wait(deadline), Some(loaded)) => {
-                plan.notes.extend(all_answers.iter().filter_map(|answer| answer.note_after_extension(&loaded.facts)));
+                plan.notes.extend(
+                    all_answers
+                        .iter()
+                        .filter_map(|answer| answer.note_after_extension(&loaded.facts)),
+                );
                 plan.end(id, self.outcome_before_deadline(deadline, all_answers));
             }
             (Decision::Park { reason, detail }, _) => {
@@ -206,11 +238,18 @@ impl PlanRules {
     ) {
         let (after_close, recheck) = self.trades.after_close(id, deadline, answers, now);
         plan.after_close.extend(after_close);
-        plan.late_by_design.extend(loaded.has_payment_under_way().then(|| id.clone()));
+        plan.late_by_design
+            .extend(loaded.has_payment_under_way().then(|| id.clone()));
 
         let payments = answers.iter().map(|answer| answer.query.payment.clone()).collect();
         let revision = loaded.revision.clone();
-        plan.close.push(CloseRequest { id: id.clone(), deadline, revision, payments, recheck });
+        plan.close.push(CloseRequest {
+            id: id.clone(),
+            deadline,
+            revision,
+            payments,
+            recheck,
+        });
     }
 
     /// Leaves an order to the sweep while its payment is under way. The sweep skips held orders, so these keep their
@@ -219,7 +258,12 @@ impl PlanRules {
         if loaded.hold.is_some() {
             let when = RetryTime::at(now + self.gateways.back_off.max);
             let deadline = loaded.facts.deadline;
-            plan.rechecks.push(Recheck { id: id.clone(), deadline, attempts: Attempts::default(), when });
+            plan.rechecks.push(Recheck {
+                id: id.clone(),
+                deadline,
+                attempts: Attempts::default(),
+                when,
+            });
         }
         plan.end(id, Outcome::UnderWay);
     }
@@ -231,23 +275,40 @@ impl PlanRules {
         // Waiting for a customer costs no attempts, up to a limit.
         let waited = now - deadline.instant();
         let counts = counts || waited > self.gateways.later_max;
-        let attempts = if counts { order.attempts.clone().plus(now, &why) } else { order.attempts.clone() };
+        let attempts = if counts {
+            order.attempts.clone().plus(now, &why)
+        } else {
+            order.attempts.clone()
+        };
         if attempts.made >= self.gateways.attempts_max {
-            let detail = format!("{} attempts to clarify its payment had no result; the last: {why}", attempts.made);
+            let detail = format!(
+                "{} attempts to clarify its payment had no result; the last: {why}",
+                attempts.made
+            );
             plan.end(order.id, parked(ParkReason::PaymentUnknown, detail));
             return;
         }
         let when = match at {
             // The longer a customer takes to pay, the less often the trade is queried.
             Some(at) if !counts && matches!(why, RetryReason::UserPaying | RetryReason::Authorized) => {
-                let pause = Duration::try_from(waited / 10).unwrap_or_default().min(self.gateways.back_off.max);
+                let pause = Duration::try_from(waited / 10)
+                    .unwrap_or_default()
+                    .min(self.gateways.back_off.max);
                 RetryTime::at(at.max(now + pause))
             }
             Some(at) if !counts => RetryTime::at(at),
             // The order waits for the given time and for its back-off, whichever ends later.
-            at => RetryTime { not_before: at.unwrap_or(now), back_off: self.gateways.back_off.nominal(attempts.made) },
+            at => RetryTime {
+                not_before: at.unwrap_or(now),
+                back_off: self.gateways.back_off.nominal(attempts.made),
+            },
         };
-        plan.rechecks.push(Recheck { id: order.id.clone(), deadline, attempts, when });
+        plan.rechecks.push(Recheck {
+            id: order.id.clone(),
+            deadline,
+            attempts,
+            when,
+        });
         plan.end(order.id, Outcome::Retried(why));
     }
 
@@ -261,7 +322,8 @@ impl PlanRules {
             return parked(ParkReason::UnknownOrder, detail);
         }
         let parking = (ParkReason::UnknownOrder, "there is no such order");
-        self.unknown.outcome(order.attempts, now, &RetryReason::UnknownOrder, parking)
+        self.unknown
+            .outcome(order.attempts, now, &RetryReason::UnknownOrder, parking)
     }
 }
 
@@ -273,9 +335,15 @@ impl Plan {
 
 /// Returns true if every trade that needs another query has a payment under way.
 fn only_waits_for_payments(answers: &[&TradeAnswer]) -> bool {
-    let is_final =
-        |verdict: &Verdict| matches!(verdict, Verdict::Unpaid | Verdict::Absent { .. } | Verdict::Person { .. });
-    answers.iter().all(|answer| answer.observed.is_under_way || is_final(&answer.verdict))
+    let is_final = |verdict: &Verdict| {
+        matches!(
+            verdict,
+            Verdict::Unpaid | Verdict::Absent { .. } | Verdict::Person { .. }
+        )
+    };
+    answers
+        .iter()
+        .all(|answer| answer.observed.is_under_way || is_final(&answer.verdict))
 }
 
 fn is_due_before_creation(order: &LoadedOrder) -> bool {
@@ -283,16 +351,26 @@ fn is_due_before_creation(order: &LoadedOrder) -> bool {
 }
 
 fn trade_query(id: &OrderId, loaded: &LoadedOrder, payment: &PaymentFacts, now: OffsetDateTime) -> TradeQuery {
-    let seen = loaded.trades.iter().filter(|trade| trade.is_seen && trade.gateway == payment.gateway);
+    let seen = loaded
+        .trades
+        .iter()
+        .filter(|trade| trade.is_seen && trade.gateway == payment.gateway);
     let (own, others): (Vec<_>, Vec<_>) = seen.partition(|trade| trade.trade_no == payment.trade_no);
 
     // The recorded trades of a remote order may be older than its status.
     let has_ended = matches!(loaded.facts.status, OrderStatus::Closed | OrderStatus::Cancelled);
-    let recorded =
-        loaded.trades.iter().find(|trade| trade.gateway == payment.gateway && trade.trade_no == payment.trade_no);
+    let recorded = loaded
+        .trades
+        .iter()
+        .find(|trade| trade.gateway == payment.gateway && trade.trade_no == payment.trade_no);
 
     TradeQuery {
-        received: loaded.trades.iter().filter(|trade| trade.transaction_id.is_some()).cloned().collect(),
+        received: loaded
+            .trades
+            .iter()
+            .filter(|trade| trade.transaction_id.is_some())
+            .cloned()
+            .collect(),
         is_abandoned: has_ended && recorded.is_some_and(|trade| trade.is_abandoned),
         creation: loaded.creation,
         is_seen: !own.is_empty(),

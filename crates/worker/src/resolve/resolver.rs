@@ -53,16 +53,26 @@ impl Handler for Resolver {
         context: &Context,
     ) -> Result<BatchOutcome<TimeoutId>, Interrupted> {
         // The queues of orders carry no other IDs.
-        let orders = due.iter().filter_map(|(id, attempts)| Some((id.order()?.clone(), attempts.clone())));
+        let orders = due
+            .iter()
+            .filter_map(|(id, attempts)| Some((id.order()?.clone(), attempts.clone())));
         Ok(BatchOutcome::of(self.settle(&orders.collect(), context).await?))
     }
 
     async fn wait_until_ready(&self, retry_until: &RetryUntil) -> Result<Option<ServerTime>, Interrupted> {
-        self.store.writes.wait_until_ready(&self.store, retry_until, "orders cannot be settled").await
+        self.store
+            .writes
+            .wait_until_ready(&self.store, retry_until, "orders cannot be settled")
+            .await
     }
 
     fn pause_needed(&self) -> Option<Duration> {
-        let gateways = self.rules.source.queries_gateways().then(|| self.gateways.unavailable_for()).flatten();
+        let gateways = self
+            .rules
+            .source
+            .queries_gateways()
+            .then(|| self.gateways.unavailable_for())
+            .flatten();
         gateways.max(self.store.writes.pause_needed())
     }
 }
@@ -94,10 +104,14 @@ impl Resolver {
             let ids = std::mem::take(&mut progress.batch.open);
             let loads = FailureIsolator::new(&self.store, &self.store.loads, retry_until, "orders cannot be loaded");
             let last_time = progress.batch.settled.time;
-            let loaded = loads.call(&ids, |id| id, last_time, |part| self.store.store.load(part, None)).await?;
+            let loaded = loads
+                .call(&ids, |id| id, last_time, |part| self.store.store.load(part, None))
+                .await?;
             (progress.batch.settled.time, progress.batch.settled.is_time_exact) = (loaded.time, true);
             self.log_locked(&loaded);
-            let mut plan = self.rules.plan(&progress.due_orders(&loaded), &progress.answers, loaded.time.now());
+            let mut plan = self
+                .rules
+                .plan(&progress.due_orders(&loaded), &progress.answers, loaded.time.now());
             for (id, queries) in plan.queries.drain(..) {
                 progress.queries.start(id, queries, loaded.time);
             }
@@ -116,7 +130,12 @@ impl Resolver {
         }
         let obstacles = progress.batch.settled.obstacles();
         let record = || self.store.store.record_obstacles(&obstacles);
-        record_or_log(retry_until, "the reasons why orders stay open cannot be recorded", record).await?;
+        record_or_log(
+            retry_until,
+            "the reasons why orders stay open cannot be recorded",
+            record,
+        )
+        .await?;
         self.update_skips_load(&progress.batch);
         self.log_outcomes(&progress.batch);
         self.gateways.metrics.count(progress.batch.settled.outcomes.values());
@@ -129,9 +148,15 @@ impl Resolver {
     async fn close_due(&self, progress: &mut OrderProgress<'_>, context: &Context) -> Result<(), Interrupted> {
         let (by, trace, time) = (&context.by, context.trace.as_ref(), progress.batch.settled.time);
         let ids = std::mem::take(&mut progress.batch.open);
-        let closes =
-            FailureIsolator::new(&self.store, &self.store.writes, &context.retry_until, "orders cannot be closed");
-        let closed = closes.call(&ids, |id| id, time, |part| self.store.store.close_due(part, by, trace)).await?;
+        let closes = FailureIsolator::new(
+            &self.store,
+            &self.store.writes,
+            &context.retry_until,
+            "orders cannot be closed",
+        );
+        let closed = closes
+            .call(&ids, |id| id, time, |part| self.store.store.close_due(part, by, trace))
+            .await?;
         if closed.items.values().any(|item| matches!(item, ItemReply::Done(_))) {
             (progress.batch.settled.time, progress.batch.settled.is_time_exact) = (closed.time, false);
             self.take_closes(closed, &[], progress);
@@ -214,7 +239,9 @@ impl Resolver {
 
         let received: Vec<_> = answers.iter().filter_map(TradeAnswer::received_payment).collect();
         let store = || self.store.store.receive_payments(&received, Duration::ZERO);
-        let Err(error) = retry_until.retry(PROBLEM, is_about_orders, store).await? else { return Ok(answers) };
+        let Err(error) = retry_until.retry(PROBLEM, is_about_orders, store).await? else {
+            return Ok(answers);
+        };
         tracing::error!(%error, "{PROBLEM}");
 
         let with_other_ids = received.into_iter().filter(|payment| !payment.other_ids.is_empty());
@@ -233,13 +260,19 @@ impl Resolver {
     /// it is at fault, and is loaded again later if the order store is.
     fn give_up(&self, progress: &mut OrderProgress<'_>) {
         let now = progress.batch.settled.time.now();
-        let (history, detail) = (&self.store.writes, format!("{ROUNDS_MAX} attempts to close it changed nothing"));
+        let (history, detail) = (
+            &self.store.writes,
+            format!("{ROUNDS_MAX} attempts to close it changed nothing"),
+        );
         if !progress.start.after_successes {
             history.record_failing(progress.batch.open.iter());
         }
         for id in std::mem::take(&mut progress.batch.open) {
             let outcome = match history.judge(&id, progress.start, true) {
-                Fault::Order => Outcome::Parked { reason: ParkReason::NotClosed, detail: detail.clone() },
+                Fault::Order => Outcome::Parked {
+                    reason: ParkReason::NotClosed,
+                    detail: detail.clone(),
+                },
                 Fault::Store(delay) => {
                     if history.is_every_order_failing() {
                         history.hold_back(&format!("all orders stay unchanged: {detail}"));
@@ -261,11 +294,17 @@ impl Resolver {
         let mut unrecorded = Vec::new();
         for payment in unmatched {
             let (id, problem) = (&payment.payment.id, &payment.problem);
-            let recorded = retry_until.retry(PROBLEM, is_about_orders, || self.store.record_unmatched(payment)).await?;
+            let recorded = retry_until
+                .retry(PROBLEM, is_about_orders, || self.store.record_unmatched(payment))
+                .await?;
             if let (Err(error), Some(id)) = (recorded, id) {
                 let detail = format!("{problem}; and that cannot be recorded: {error}");
                 let is_temporary = matches!(error, StoreError::Busy(_) | StoreError::Slow(_));
-                let reply = if is_temporary { ItemReply::Locked(detail) } else { ItemReply::Refused(detail) };
+                let reply = if is_temporary {
+                    ItemReply::Locked(detail)
+                } else {
+                    ItemReply::Refused(detail)
+                };
                 unrecorded.push((id.clone(), reply));
             }
         }
@@ -277,15 +316,36 @@ impl Resolver {
         let (by, trace, retry_until) = (&context.by, context.trace.as_ref(), &context.retry_until);
         let (store, time) = (&self.store.store, progress.batch.settled.time);
         let closes = FailureIsolator::new(&self.store, &self.store.writes, retry_until, "orders cannot be closed");
-        let closed = closes.call(&plan.close, |close| &close.id, time, |part| store.settle(part, by, trace)).await?;
-        let payments =
-            FailureIsolator::new(&self.store, &self.store.writes, retry_until, "payments cannot be recorded");
-        let paid = payments.call(&plan.pay, |payment| &payment.id, time, |part| store.pay(part, by, trace)).await?;
+        let closed = closes
+            .call(
+                &plan.close,
+                |close| &close.id,
+                time,
+                |part| store.settle(part, by, trace),
+            )
+            .await?;
+        let payments = FailureIsolator::new(
+            &self.store,
+            &self.store.writes,
+            retry_until,
+            "payments cannot be recorded",
+        );
+        let paid = payments
+            .call(
+                &plan.pay,
+                |payment| &payment.id,
+                time,
+                |part| store.pay(part, by, trace),
+            )
+            .await?;
         self.take_closes(Reply { time, ..closed }, &plan.late_by_design, progress);
         self.log_locked(&paid);
         let now = time.now();
         for (id, reply) in paid.items {
-            self.gateways.metrics.revived.inc_by((reply == ItemReply::Done(PaymentOutcome::Revived)).into());
+            self.gateways
+                .metrics
+                .revived
+                .inc_by((reply == ItemReply::Done(PaymentOutcome::Revived)).into());
             progress.take_payment_reply(id, reply, &plan.pay, now);
         }
         Ok(())
@@ -328,7 +388,13 @@ impl Resolver {
 
     /// Records why an order stays open, for `overdue order show` and the console.
     fn log_blocked(&self, id: &OrderId, why: &str) {
-        self.gateways.step_log().record(OrderStep::Blocked, Instant::now(), "worker", [id.as_str()].into_iter(), why);
+        self.gateways.step_log().record(
+            OrderStep::Blocked,
+            Instant::now(),
+            "worker",
+            [id.as_str()].into_iter(),
+            why,
+        );
     }
 
     /// Logs the outcomes that an operator may have to act on.
@@ -366,9 +432,17 @@ impl Resolver {
                 "orders are parked; an operator must review them"
             );
         }
-        for (why, orders) in held.into_iter().filter(|(why, _)| self.warnings.lets_through(why).is_some()) {
+        for (why, orders) in held
+            .into_iter()
+            .filter(|(why, _)| self.warnings.lets_through(why).is_some())
+        {
             let (example, orders) = (orders[0].as_str(), orders.len());
-            tracing::warn!(orders, example, why, "orders wait because their payment gateway is unavailable");
+            tracing::warn!(
+                orders,
+                example,
+                why,
+                "orders wait because their payment gateway is unavailable"
+            );
         }
     }
 }

@@ -19,7 +19,11 @@ impl SharedStore {
     /// Returns a shared store without a history.
     #[must_use]
     pub fn new(store: Arc<dyn OrderStore>) -> Self {
-        Self { store, loads: FailureHistory::default(), writes: FailureHistory::default() }
+        Self {
+            store,
+            loads: FailureHistory::default(),
+            writes: FailureHistory::default(),
+        }
     }
 
     /// Returns a copy that shares the history, but makes its calls through `store`, which has connections of its own.

@@ -69,13 +69,17 @@ impl SharedTimers {
     /// Returns true if timers of this kind may fire.
     #[must_use]
     pub fn is_expected(&self, id: &TimerId) -> bool {
-        self.expected_kinds.as_ref().is_none_or(|kinds| kinds.contains(id.kind()))
+        self.expected_kinds
+            .as_ref()
+            .is_none_or(|kinds| kinds.contains(id.kind()))
     }
 
     /// Returns the problem that keeps every timer from being fired or armed, if there is one, and its duration.
     #[must_use]
     pub fn problem(&self) -> Option<(String, Duration)> {
-        let problem = [&self.writes, &self.loads, &self.commands].into_iter().find_map(FailureHistory::problem);
+        let problem = [&self.writes, &self.loads, &self.commands]
+            .into_iter()
+            .find_map(FailureHistory::problem);
         problem.map(|problem| (problem.text, problem.since.elapsed()))
     }
 
@@ -88,7 +92,14 @@ impl SharedTimers {
     ) -> Result<Reply<(), TimerId>, Interrupted> {
         let isolator = FailureIsolator::new(self, &self.commands, retry_until, COMMANDS_PROBLEM);
         let now = ServerTime::from(OffsetDateTime::now_utc());
-        isolator.call(commands, |command| &command.id, now, |part| self.timers.command(part, trace).boxed()).await
+        isolator
+            .call(
+                commands,
+                |command| &command.id,
+                now,
+                |part| self.timers.command(part, trace).boxed(),
+            )
+            .await
     }
 }
 

@@ -18,8 +18,14 @@ pub struct UnknownOrders {
 
 impl Default for UnknownOrders {
     fn default() -> Self {
-        let back_off = Policy { initial: Duration::from_secs(1), max: Duration::from_secs(30) };
-        Self { attempts_max: 5, back_off }
+        let back_off = Policy {
+            initial: Duration::from_secs(1),
+            max: Duration::from_secs(30),
+        };
+        Self {
+            attempts_max: 5,
+            back_off,
+        }
     }
 }
 
@@ -34,9 +40,15 @@ impl UnknownOrders {
     ) -> Outcome {
         let attempts = attempts.clone().plus(now, retry_reason);
         if attempts.made >= self.attempts_max {
-            return Outcome::Parked { reason, detail: detail.to_owned() };
+            return Outcome::Parked {
+                reason,
+                detail: detail.to_owned(),
+            };
         }
-        let when = RetryTime { not_before: now, back_off: self.back_off.nominal(attempts.made) };
+        let when = RetryTime {
+            not_before: now,
+            back_off: self.back_off.nominal(attempts.made),
+        };
         Outcome::ReloadLater { attempts, when }
     }
 }

@@ -37,7 +37,12 @@ const ENDED_LOADS_MAX: usize = 100;
 
 impl GatewaySweep {
     pub(crate) fn new(resolver: Resolver, context: Context) -> Self {
-        Self { resolver: Arc::new(resolver), context, overdue: None, ended: None }
+        Self {
+            resolver: Arc::new(resolver),
+            context,
+            overdue: None,
+            ended: None,
+        }
     }
 
     /// Starts to settle these orders. If the previous task is still running, they are skipped, and a later round finds
@@ -69,7 +74,9 @@ impl GatewaySweep {
                 }
                 let retry_until = context.retry_until.within(SERVER_WAIT_MAX);
                 let load = || store.store.ended_with_open_payments(ENDED_ORDERS_MAX);
-                let loaded = retry_until.retry("payments of ended orders cannot be looked up", |_| false, load).await;
+                let loaded = retry_until
+                    .retry("payments of ended orders cannot be looked up", |_| false, load)
+                    .await;
                 // `retry` has logged the errors. After an interruption, the empty list ends the task.
                 let ids = loaded.ok().and_then(Result::ok).unwrap_or_default();
                 if ids.is_empty() || settle_batches(&resolver, &ids, &context, &mut outcomes).await.is_err() {
@@ -112,7 +119,10 @@ pub(crate) async fn settle(
     context: &Context,
     wait_max: Duration,
 ) -> Result<HashMap<OrderId, Outcome>, Interrupted> {
-    let context = Context { retry_until: context.retry_until.within(wait_max), ..context.clone() };
+    let context = Context {
+        retry_until: context.retry_until.within(wait_max),
+        ..context.clone()
+    };
     let due: BTreeMap<OrderId, Attempts> = ids.into_iter().map(|id| (id, Attempts::default())).collect();
     Ok(resolver.settle(&due, &context).await?.outcomes)
 }

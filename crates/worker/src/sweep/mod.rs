@@ -52,7 +52,15 @@ impl Sweep {
         let metrics = gateways.metrics();
         let orders = OrderSweep::new(store, gateways, shutdown.clone());
         let timers = TimerSweep::new(timers, settings.keep_timers);
-        Self { client, orders, timers, settings, metrics, warnings: Throttle::default(), shutdown }
+        Self {
+            client,
+            orders,
+            timers,
+            settings,
+            metrics,
+            warnings: Throttle::default(),
+            shutdown,
+        }
     }
 
     /// Runs until shutdown. While another process leads, this one tries to take over.
@@ -106,6 +114,8 @@ impl Sweep {
     }
 
     async fn pause(&self) {
-        self.shutdown.run_until_cancelled(tokio::time::sleep(retry::varied(self.settings.every))).await;
+        self.shutdown
+            .run_until_cancelled(tokio::time::sleep(retry::varied(self.settings.every)))
+            .await;
     }
 }

@@ -40,7 +40,12 @@ impl OrderSweep {
         let resolver = |source| Resolver::new(&store, gateways, source, UnknownOrders::default());
         let retry_until = RetryUntil::until_shutdown(shutdown, metrics.waits.clone());
         let (by, gateway_time_max) = (Actor::on_timeout("sweep"), GATEWAY_TIME_MAX);
-        let context = Context { by, trace: None, retry_until, gateway_time_max };
+        let context = Context {
+            by,
+            trace: None,
+            retry_until,
+            gateway_time_max,
+        };
         Self {
             resolver: resolver(OrderSource::Sweep),
             gateways: GatewaySweep::new(resolver(OrderSource::SweepGateway), context.clone()),
@@ -70,7 +75,14 @@ impl OrderSweep {
         let mut settle_wait_max = self.page_wait_max;
         let paging_result = loop {
             check_lock().await.map_err(IncompleteRound::LockLost)?;
-            let page = match self.load_page(&PageRequest { grace, after, orders_max }).await {
+            let page = match self
+                .load_page(&PageRequest {
+                    grace,
+                    after,
+                    orders_max,
+                })
+                .await
+            {
                 Ok(page) => page,
                 // The round does not return here, because ended orders are checked below even if no page can be loaded.
                 Err(incomplete) => break Err(incomplete),
@@ -103,7 +115,10 @@ impl OrderSweep {
     async fn load_page(&self, request: &PageRequest) -> Result<OverduePage, IncompleteRound> {
         let retry_until = self.context.retry_until.within(self.page_wait_max);
         let load = || self.store.store.overdue(request);
-        match retry_until.retry("overdue orders cannot be looked up", |_| false, load).await? {
+        match retry_until
+            .retry("overdue orders cannot be looked up", |_| false, load)
+            .await?
+        {
             Ok(Some(page)) => Ok(page),
             // Only `Ok(None)` is left, because `|_| false` makes `retry` repeat every error.
             _ => Err(IncompleteRound::NoPages),
@@ -139,10 +154,20 @@ impl OrderSweep {
     /// Has the orders parked whose rows are invalid, because they may have no message that would bring them to an
     /// operator. After an error, a later round tries again.
     async fn park_unreadable(&self, outcomes: &HashMap<OrderId, Outcome>) {
-        let is_unreadable =
-            |outcome: &Outcome| matches!(outcome, Outcome::Parked { reason: ParkReason::UnreadableOrder, .. });
-        let ids: Vec<OrderId> =
-            outcomes.iter().filter(|(_, outcome)| is_unreadable(outcome)).map(|(id, _)| id.clone()).collect();
+        let is_unreadable = |outcome: &Outcome| {
+            matches!(
+                outcome,
+                Outcome::Parked {
+                    reason: ParkReason::UnreadableOrder,
+                    ..
+                }
+            )
+        };
+        let ids: Vec<OrderId> = outcomes
+            .iter()
+            .filter(|(_, outcome)| is_unreadable(outcome))
+            .map(|(id, _)| id.clone())
+            .collect();
 
         if let Err(error) = self.store.store.request_parking(&ids).await {
             tracing::warn!(%error, "orders with invalid rows cannot be parked");
@@ -175,11 +200,17 @@ impl OrderSweep {
         // If the order store cannot report which deadlines were moved into the past, every order counts as one whose
         // message was lost. An order whose message still waits in a lane for a retry is also counted as `rescued`.
         let backdated = self.store.store.backdated(&settled).await.unwrap_or_default();
-        let (moved, rescued) = (backdated.len() as u64, settled.len().saturating_sub(backdated.len()) as u64);
+        let (moved, rescued) = (
+            backdated.len() as u64,
+            settled.len().saturating_sub(backdated.len()) as u64,
+        );
         self.metrics.rescued.inc_by(rescued);
         self.metrics.moved.inc_by(moved);
         if rescued > 0 {
-            tracing::warn!(orders = rescued, "the sweep has settled orders whose messages did not arrive in time");
+            tracing::warn!(
+                orders = rescued,
+                "the sweep has settled orders whose messages did not arrive in time"
+            );
         }
         if moved > 0 {
             tracing::info!(
@@ -191,7 +222,9 @@ impl OrderSweep {
 
     fn report_delayed(&self) {
         let orders = self.back_off.len();
-        self.metrics.sweep_stuck_orders.set(i64::try_from(orders).unwrap_or(i64::MAX));
+        self.metrics
+            .sweep_stuck_orders
+            .set(i64::try_from(orders).unwrap_or(i64::MAX));
         if let Some(example) = self.back_off.example() {
             tracing::warn!(
                 orders,

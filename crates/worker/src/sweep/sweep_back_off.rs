@@ -22,14 +22,19 @@ struct Delayed {
     is_overdue: bool,
 }
 
-const BACK_OFF: Policy = Policy { initial: Duration::from_secs(20), max: Duration::from_mins(10) };
+const BACK_OFF: Policy = Policy {
+    initial: Duration::from_secs(20),
+    max: Duration::from_mins(10),
+};
 
 /// Maximum number of delayed orders. Others are tried in each round.
 pub(super) const DELAYED_MAX: usize = 100_000;
 
 impl<I> Default for SweepBackOff<I> {
     fn default() -> Self {
-        Self { delayed: HashMap::new() }
+        Self {
+            delayed: HashMap::new(),
+        }
     }
 }
 
@@ -40,10 +45,20 @@ impl<I: Clone + Eq + Hash> SweepBackOff<I> {
 
     /// Delays an order that could not be settled, each time for longer.
     pub(crate) fn delay(&mut self, id: &I, now: Instant) {
-        let rounds = self.delayed.get(id).map_or(1, |delayed| delayed.rounds.saturating_add(1));
+        let rounds = self
+            .delayed
+            .get(id)
+            .map_or(1, |delayed| delayed.rounds.saturating_add(1));
         if rounds > 1 || self.delayed.len() < DELAYED_MAX {
             let until = now + BACK_OFF.delay(rounds);
-            self.delayed.insert(id.clone(), Delayed { rounds, until, is_overdue: false });
+            self.delayed.insert(
+                id.clone(),
+                Delayed {
+                    rounds,
+                    until,
+                    is_overdue: false,
+                },
+            );
         }
     }
 
@@ -94,12 +109,22 @@ mod tests {
         let (mut back_off, now) = (SweepBackOff::default(), Instant::now());
         assert!(back_off.is_due(&id(1), now));
         for (round, longest_s) in [(1, 30), (2, 60), (3, 120), (20, 900)] {
-            while back_off.delayed.get(&id(1)).is_none_or(|delayed| delayed.rounds < round) {
+            while back_off
+                .delayed
+                .get(&id(1))
+                .is_none_or(|delayed| delayed.rounds < round)
+            {
                 back_off.delay(&id(1), now);
             }
             // Delays are varied by half: 20 s become 10 to 30 s.
-            assert!(!back_off.is_due(&id(1), now + Duration::from_secs(longest_s / 3 - 1)), "round {round}");
-            assert!(back_off.is_due(&id(1), now + Duration::from_secs(longest_s)), "round {round}");
+            assert!(
+                !back_off.is_due(&id(1), now + Duration::from_secs(longest_s / 3 - 1)),
+                "round {round}"
+            );
+            assert!(
+                back_off.is_due(&id(1), now + Duration::from_secs(longest_s)),
+                "round {round}"
+            );
         }
         assert_eq!((back_off.len(), back_off.example()), (1, Some(&id(1))));
         back_off.remove(&id(1));
@@ -111,7 +136,10 @@ mod tests {
         let (mut back_off, now) = (SweepBackOff::default(), Instant::now());
         (0..DELAYED_MAX + 10).for_each(|number| back_off.delay(&id(number), now));
         assert_eq!(back_off.len(), DELAYED_MAX);
-        assert!(back_off.is_due(&id(DELAYED_MAX + 1), now), "orders above the limit are tried in each round");
+        assert!(
+            back_off.is_due(&id(DELAYED_MAX + 1), now),
+            "orders above the limit are tried in each round"
+        );
     }
 
     #[test]
@@ -125,6 +153,9 @@ mod tests {
         back_off.found_overdue(&[id(2), id(4)]);
         back_off.found_overdue(&[id(3)]);
         back_off.remove_others();
-        assert_eq!([1, 2, 3, 4].map(|number| back_off.is_due(&id(number), now)), [true, false, false, true]);
+        assert_eq!(
+            [1, 2, 3, 4].map(|number| back_off.is_due(&id(number), now)),
+            [true, false, false, true]
+        );
     }
 }

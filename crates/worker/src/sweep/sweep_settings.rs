@@ -17,6 +17,11 @@ pub struct SweepSettings {
 impl Default for SweepSettings {
     fn default() -> Self {
         let (every, grace) = (Duration::from_secs(30), Duration::from_secs(60));
-        Self { every, grace, page_orders: 1024, keep_timers: Duration::from_hours(30 * 24) }
+        Self {
+            every,
+            grace,
+            page_orders: 1024,
+            keep_timers: Duration::from_hours(30 * 24),
+        }
     }
 }

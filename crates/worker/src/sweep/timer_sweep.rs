@@ -23,7 +23,11 @@ const DELETED_TIMERS_MAX: usize = 100_000;
 
 impl TimerSweep {
     pub(crate) fn new(timers: SharedTimers, keep_ended: Duration) -> Self {
-        Self { timers, back_off: SweepBackOff::default(), keep_ended }
+        Self {
+            timers,
+            back_off: SweepBackOff::default(),
+            keep_ended,
+        }
     }
 
     /// Fires all timers that fell due longer ago than `grace`, and deletes old ones. Before each page, `check_lock`
@@ -38,10 +42,16 @@ impl TimerSweep {
         self.back_off.start_round();
         loop {
             check_lock().await.map_err(IncompleteRound::LockLost)?;
-            let request = PageRequest { grace, after, orders_max: timers_max };
+            let request = PageRequest {
+                grace,
+                after,
+                orders_max: timers_max,
+            };
             let retry_until = self.timers.retry_until.within(SERVER_WAIT_MAX);
             let load = || self.timers.timers.overdue(&request);
-            let page = retry_until.retry("timers past their time cannot be looked up", |_| false, load).await?;
+            let page = retry_until
+                .retry("timers past their time cannot be looked up", |_| false, load)
+                .await?;
             // The `else` cannot happen, because `|_| false` makes `retry` repeat every error.
             let Ok(page) = page else { return Ok(()) };
             let now = Instant::now();
@@ -75,13 +85,19 @@ impl TimerSweep {
         }
         self.timers.metrics.timers_rescued.inc_by(rescued);
         if rescued > 0 {
-            tracing::warn!(timers = rescued, "the sweep has fired timers whose messages did not arrive in time");
+            tracing::warn!(
+                timers = rescued,
+                "the sweep has fired timers whose messages did not arrive in time"
+            );
         }
     }
 
     fn report_delayed(&self) {
         let timers = self.back_off.len();
-        self.timers.metrics.sweep_stuck_timers.set(i64::try_from(timers).unwrap_or(i64::MAX));
+        self.timers
+            .metrics
+            .sweep_stuck_timers
+            .set(i64::try_from(timers).unwrap_or(i64::MAX));
         if let Some(example) = self.back_off.example() {
             tracing::warn!(
                 timers,
@@ -99,7 +115,10 @@ impl TimerSweep {
             let retry_until = self.timers.retry_until.within(SERVER_WAIT_MAX);
             let delete = || self.timers.timers.delete_ended(self.keep_ended, DELETE_BATCH_TIMERS);
             let is_answer = |error: &StoreError| !matches!(error, StoreError::Unavailable(_));
-            match retry_until.retry("old timers cannot be deleted", is_answer, delete).await? {
+            match retry_until
+                .retry("old timers cannot be deleted", is_answer, delete)
+                .await?
+            {
                 Ok(DELETE_BATCH_TIMERS) => check_lock().await.map_err(IncompleteRound::LockLost)?,
                 Ok(_) => break,
                 Err(error) => {

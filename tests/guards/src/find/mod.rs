@@ -29,10 +29,15 @@ pub fn with_switches(file: &str, source: &str) -> Result<Option<(Vec<Guard>, Str
     } else {
         source.to_owned()
     };
-    let is_root = file.strip_suffix("lib.rs").is_some_and(|src| DECIDING.iter().any(|folder| folder.starts_with(src)));
+    let is_root = file
+        .strip_suffix("lib.rs")
+        .is_some_and(|src| DECIDING.iter().any(|folder| folder.starts_with(src)));
     if is_root {
         let switch = include_str!("../switch/switch.rs");
-        return Ok(Some((found.guards, format!("{text}\n#[allow(dead_code)]\nmod guards {{\n{switch}}}\n"))));
+        return Ok(Some((
+            found.guards,
+            format!("{text}\n#[allow(dead_code)]\nmod guards {{\n{switch}}}\n"),
+        )));
     }
     Ok((!found.guards.is_empty()).then_some((found.guards, text)))
 }

@@ -12,7 +12,10 @@ use crate::guard::Found;
 /// Returns the text of the file with switches.
 pub fn with_switches(found: &mut Found) -> syn::Result<String> {
     let mut text = found.source.to_owned();
-    let mut rewrite = Rewrite { found, insertions: Vec::new() };
+    let mut rewrite = Rewrite {
+        found,
+        insertions: Vec::new(),
+    };
     rewrite.visit_file(&syn::parse_file(&text)?);
     rewrite.insertions.sort_by_key(|(at, _)| *at);
     for (at, insertion) in rewrite.insertions.iter().rev() {
@@ -37,7 +40,8 @@ impl Rewrite<'_, '_> {
             _ => {
                 let bytes = condition.span().byte_range();
                 let id = self.found.add(bytes.clone());
-                self.insertions.push((bytes.start, format!("crate::guards::holds({id}, {without}, ")));
+                self.insertions
+                    .push((bytes.start, format!("crate::guards::holds({id}, {without}, ")));
                 visit::visit_expr(self, condition);
                 self.insertions.push((bytes.end, ")".to_owned()));
             }
@@ -52,13 +56,16 @@ impl Rewrite<'_, '_> {
         }
         let bytes = condition.span().byte_range();
         let id = self.found.add_as("the branch of ", bytes.clone());
-        self.insertions.push((bytes.end, format!(" && crate::guards::holds({id}, false, true)")));
+        self.insertions
+            .push((bytes.end, format!(" && crate::guards::holds({id}, false, true)")));
     }
 }
 
 impl<'ast> Visit<'ast> for Rewrite<'_, '_> {
     fn visit_expr(&mut self, expression: &'ast Expr) {
-        let Expr::Binary(both) = expression else { return visit::visit_expr(self, expression) };
+        let Expr::Binary(both) = expression else {
+            return visit::visit_expr(self, expression);
+        };
         match both.op {
             BinOp::And(_) | BinOp::Or(_) => {
                 let without = matches!(both.op, BinOp::And(_));
@@ -125,12 +132,19 @@ impl<'ast> Visit<'ast> for Rewrite<'_, '_> {
 
 /// Returns true if the block ends with `return`, `continue` or `break`.
 fn leaves(block: &Block) -> bool {
-    matches!(block.stmts.last(), Some(Stmt::Expr(Expr::Return(_) | Expr::Continue(_) | Expr::Break(_), _)))
+    matches!(
+        block.stmts.last(),
+        Some(Stmt::Expr(Expr::Return(_) | Expr::Continue(_) | Expr::Break(_), _))
+    )
 }
 
 fn is_for_tests(attributes: &[Attribute]) -> bool {
-    let conditions = attributes.iter().filter_map(|attribute| attribute.meta.require_list().ok());
-    conditions.into_iter().any(|list| list.path.is_ident("cfg") && list.tokens.to_string() == "test")
+    let conditions = attributes
+        .iter()
+        .filter_map(|attribute| attribute.meta.require_list().ok());
+    conditions
+        .into_iter()
+        .any(|list| list.path.is_ident("cfg") && list.tokens.to_string() == "test")
 }
 
 #[cfg(test)]
@@ -142,13 +156,21 @@ mod tests {
         let mut found = Found::new("a.rs", source);
         let text = with_switches(&mut found).unwrap();
         syn::parse_file(&text).unwrap();
-        found.guards.iter().fold(text, |text, guard| text.replace(&format!("crate::guards::holds({}, ", guard.id), "["))
+        found.guards.iter().fold(text, |text, guard| {
+            text.replace(&format!("crate::guards::holds({}, ", guard.id), "[")
+        })
     }
 
     #[test]
     fn each_condition_can_lose_its_effect() {
-        assert_eq!(switched("fn f() { a && (b || c) }"), "fn f() { [true, a) && ([false, b) || [false, c)) }");
-        assert_eq!(switched("fn f() { a && g(|é| é == 1) }"), "fn f() { [true, a) && [true, g(|é| [true, é == 1))) }");
+        assert_eq!(
+            switched("fn f() { a && (b || c) }"),
+            "fn f() { [true, a) && ([false, b) || [false, c)) }"
+        );
+        assert_eq!(
+            switched("fn f() { a && g(|é| é == 1) }"),
+            "fn f() { [true, a) && [true, g(|é| [true, é == 1))) }"
+        );
     }
 
     #[test]
@@ -156,12 +178,21 @@ mod tests {
         for (code, expected) in [
             ("if a < b { return; }", "if a < b && [false, true) { return; }"),
             ("if let A = a { break }", "if let A = a && [false, true) { break }"),
-            ("if a && b { continue }", "if [true, a) && [true, b) && [false, true) { continue }"),
+            (
+                "if a && b { continue }",
+                "if [true, a) && [true, b) && [false, true) { continue }",
+            ),
             ("if a || b { return }", "if [false, a) || [false, b) { return }"),
             ("if a == b { c() }", "if [true, a == b) && [false, true) { c() }"),
-            ("match a { _ if b => c }", "match a { _ if [true, b) && [false, true) => c }"),
+            (
+                "match a { _ if b => c }",
+                "match a { _ if [true, b) && [false, true) => c }",
+            ),
         ] {
-            assert_eq!(switched(&format!("fn f() {{ {code} }}")), format!("fn f() {{ {expected} }}"));
+            assert_eq!(
+                switched(&format!("fn f() {{ {code} }}")),
+                format!("fn f() {{ {expected} }}")
+            );
         }
     }
 

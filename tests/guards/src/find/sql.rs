@@ -12,7 +12,11 @@ const ENDS: &str = ") ] , ; and or then else when end as into loop using do on w
 /// Returns the text of the file with switches.
 pub fn with_switches(found: &mut Found) -> String {
     let whole = 0..found.source.len();
-    Rewrite { found, is_in_string: false }.part(whole)
+    Rewrite {
+        found,
+        is_in_string: false,
+    }
+    .part(whole)
 }
 
 struct Rewrite<'a, 'b> {
@@ -47,7 +51,14 @@ impl Rewrite<'_, '_> {
                 replacement = Some(self.conditions(conditions));
             } else if !self.is_in_string && is_statement_in_string(token) {
                 let inside = token.bytes.start + 1..token.bytes.end - 1;
-                replacement = Some(format!("'{}'", Rewrite { found: self.found, is_in_string: true }.part(inside)));
+                replacement = Some(format!(
+                    "'{}'",
+                    Rewrite {
+                        found: self.found,
+                        is_in_string: true
+                    }
+                    .part(inside)
+                ));
             }
             if let Some(replacement) = replacement {
                 text += &source[copied..token.bytes.start];
@@ -61,10 +72,16 @@ impl Rewrite<'_, '_> {
 
     /// Returns the replacement of `and a and b …`.
     fn conditions(&mut self, conditions: Vec<Range<usize>>) -> String {
-        let numbered = conditions.into_iter().map(|bytes| (self.found.add(bytes.clone()), self.part(bytes)));
+        let numbered = conditions
+            .into_iter()
+            .map(|bytes| (self.found.add(bytes.clone()), self.part(bytes)));
         let numbered: Vec<_> = numbered.collect();
         let each = |separator, form: fn(u32, &str) -> String| {
-            numbered.iter().map(|(id, condition)| form(*id, condition)).collect::<Vec<_>>().join(separator)
+            numbered
+                .iter()
+                .map(|(id, condition)| form(*id, condition))
+                .collect::<Vec<_>>()
+                .join(separator)
         };
         if self.is_in_string {
             // `format` counts its placeholders, so a condition must not stand twice.
@@ -105,7 +122,9 @@ fn condition_end(tokens: &[Token], first: usize) -> usize {
 
 /// Returns true for a string that begins like a statement, or is a part of one with a parameter.
 fn is_statement_in_string(token: &Token) -> bool {
-    let Some(text) = token.text.strip_prefix('\'') else { return false };
+    let Some(text) = token.text.strip_prefix('\'') else {
+        return false;
+    };
     let starts = ["select ", "with ", "insert into ", "update ", "delete from "];
     starts.iter().any(|start| text.starts_with(start)) || text.contains("$1")
 }
@@ -126,9 +145,15 @@ mod tests {
             conditions("select from a where a and b = 1 and not c or d AND e order by f"),
             ["b = 1", "not c", "e"]
         );
-        assert_eq!(conditions("from a join b on c and left(d, 1) = e left join f on g and h"), ["left(d, 1) = e", "h"]);
+        assert_eq!(
+            conditions("from a join b on c and left(d, 1) = e left join f on g and h"),
+            ["left(d, 1) = e", "h"]
+        );
         assert_eq!(conditions("f($a$b and c = $1$a$) and d$$"), ["c = $1", "d"]);
-        assert_eq!(conditions("select a and b is distinct from c from d"), ["b is distinct from c"]);
+        assert_eq!(
+            conditions("select a and b is distinct from c from d"),
+            ["b is distinct from c"]
+        );
         assert_eq!(
             conditions("if a and case when b then c else d end then e; end if"),
             ["case when b then c else d end"]
@@ -137,16 +162,25 @@ mod tests {
 
     #[test]
     fn a_range_a_comment_and_a_text_have_no_guard() {
-        assert_eq!(conditions("where a between b and c and d between e and f -- and g\n"), ["d between e and f"]);
+        assert_eq!(
+            conditions("where a between b and c and d between e and f -- and g\n"),
+            ["d between e and f"]
+        );
         assert_eq!(conditions("where a between (select where b and c) and d"), ["c"]);
         assert_eq!(conditions("raise 'it''s this and that'; select \"a and b\""), [""; 0]);
     }
 
     #[test]
     fn subqueries_and_statements_in_strings_have_guards_of_their_own() {
-        assert_eq!(conditions("where a and exists (select where b and c)"), ["exists (select where b and c)", "c"]);
+        assert_eq!(
+            conditions("where a and exists (select where b and c)"),
+            ["exists (select where b and c)", "c"]
+        );
         assert_eq!(conditions("format('a = $1 and b')"), ["b"]);
-        assert_eq!(conditions("execute 'select where a and b = ''x and y'' and c' into d"), ["b = ''x and y''", "c"]);
+        assert_eq!(
+            conditions("execute 'select where a and b = ''x and y'' and c' into d"),
+            ["b = ''x and y''", "c"]
+        );
     }
 
     #[test]

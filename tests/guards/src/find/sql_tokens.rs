@@ -43,7 +43,10 @@ pub fn tokens<'a>(source: &'a str, part: Range<usize>, quote: &str) -> Vec<Token
             first.len_utf8()
         };
         if !first.is_whitespace() && !rest.starts_with("--") {
-            tokens.push(Token { text: &rest[..length], bytes: at..at + length });
+            tokens.push(Token {
+                text: &rest[..length],
+                bytes: at..at + length,
+            });
         }
         at += length;
     }
@@ -52,7 +55,8 @@ pub fn tokens<'a>(source: &'a str, part: Range<usize>, quote: &str) -> Vec<Token
 
 /// A name with dots is one word, so that a column named `end` or `order` is not taken for a keyword.
 fn word_length(text: &str) -> usize {
-    text.find(|next: char| !next.is_alphanumeric() && !matches!(next, '_' | '.')).unwrap_or(text.len())
+    text.find(|next: char| !next.is_alphanumeric() && !matches!(next, '_' | '.'))
+        .unwrap_or(text.len())
 }
 
 /// Returns the length of the quoted text at the start, in which a doubled quote stands for itself.
@@ -60,7 +64,9 @@ fn quoted_length(text: &str, quote: &str) -> usize {
     let mut length = 0;
     while text[length..].starts_with(quote) {
         let inside = length + quote.len();
-        length = text[inside..].find(quote).map_or(text.len(), |end| inside + end + quote.len());
+        length = text[inside..]
+            .find(quote)
+            .map_or(text.len(), |end| inside + end + quote.len());
     }
     length
 }

@@ -24,7 +24,12 @@ case $2 in
 esac"#;
 
 fn guard(id: GuardId) -> Guard {
-    Guard { id, file: "a.rs".to_owned(), line: id as usize, text: "a < b".to_owned() }
+    Guard {
+        id,
+        file: "a.rs".to_owned(),
+        line: id as usize,
+        text: "a < b".to_owned(),
+    }
 }
 
 impl Scene {
@@ -34,14 +39,24 @@ impl Scene {
         // Another thread may start a process while the file is open for writing, and then it could not be executed.
         fs::write(folder.join("text"), format!("#!/bin/sh{PROGRAM}")).unwrap();
         assert!(
-            std::process::Command::new("cp").args(["text", "tests"]).current_dir(&folder).status().unwrap().success()
+            std::process::Command::new("cp")
+                .args(["text", "tests"])
+                .current_dir(&folder)
+                .status()
+                .unwrap()
+                .success()
         );
         fs::set_permissions(folder.join("tests"), Permissions::from_mode(0o755)).unwrap();
         Self { folder }
     }
 
     fn test(&self, name: &str) -> Test {
-        Test { name: name.to_owned(), program: self.folder.join("tests"), folder: self.folder.clone(), checksum: 0 }
+        Test {
+            name: name.to_owned(),
+            program: self.folder.join("tests"),
+            folder: self.folder.clone(),
+            checksum: 0,
+        }
     }
 
     /// Searches in code with this checksum. Returns the summary, and the trials of this run.
@@ -52,10 +67,20 @@ impl Scene {
         fs::write(folder.join("runs"), "").unwrap();
         let mut known = Knowledge::load(&file, &guards, checksum);
         known.forget_old_probes(&tests);
-        let search = Search { guards: &guards, tests: &tests, slots: folder, file: &file, known: Mutex::new(known) };
+        let search = Search {
+            guards: &guards,
+            tests: &tests,
+            slots: folder,
+            file: &file,
+            known: Mutex::new(known),
+        };
         search.run(&guards).unwrap();
         let runs = fs::read_to_string(folder.join("runs")).unwrap();
-        let mut trials: Vec<String> = runs.lines().filter(|run| !run.ends_with(' ')).map(str::to_owned).collect();
+        let mut trials: Vec<String> = runs
+            .lines()
+            .filter(|run| !run.ends_with(' '))
+            .map(str::to_owned)
+            .collect();
         trials.sort();
         trials.dedup();
         let known = search.known();
@@ -75,7 +100,10 @@ impl Drop for Scene {
 fn a_guard_is_tried_only_where_it_decides_and_noticed_only_by_a_test_that_passes_with_it() {
     let (summary, trials) = Scene::new("first").search(1);
     assert_eq!(trials, ["strict 1", "strict 2"]);
-    assert!(summary.contains("not noticed: a.rs:2") && summary.contains("not noticed: a.rs:3"), "{summary}");
+    assert!(
+        summary.contains("not noticed: a.rs:2") && summary.contains("not noticed: a.rs:3"),
+        "{summary}"
+    );
     assert!(summary.ends_with("1 of 3 guards noticed: 33 of 100\n"), "{summary}");
 }
 
@@ -91,18 +119,32 @@ fn a_run_goes_on_where_the_last_one_stopped_and_checks_again_after_a_change() {
 fn unit_tests_are_still_tried_after_the_most_tests_with_servers() {
     let scene = Scene::new("limit");
     let (guards, folder) = ([guard(1)], &scene.folder);
-    let mut tests: Vec<Test> = (0..=TRIALS_MAX).map(|n| scene.test(&format!("statements/{n}::blind"))).collect();
+    let mut tests: Vec<Test> = (0..=TRIALS_MAX)
+        .map(|n| scene.test(&format!("statements/{n}::blind")))
+        .collect();
     tests.push(scene.test("a/strict"));
     let file = folder.join("knowledge.json");
     let mut known = Knowledge::load(&file, &guards, 0);
     for test in &tests {
         // The unit test is the slowest, so that it comes last.
         let seconds = Some(if test.needs_database() { 0.0 } else { 60.0 });
-        let probe =
-            Probe { checksum: 0, run: 1, seconds, is_sensitive: false, reached: [1].into(), decided: [1].into() };
+        let probe = Probe {
+            checksum: 0,
+            run: 1,
+            seconds,
+            is_sensitive: false,
+            reached: [1].into(),
+            decided: [1].into(),
+        };
         known.probes.insert(test.name.clone(), probe);
     }
-    let search = Search { guards: &guards, tests: &tests, slots: folder, file: &file, known: Mutex::new(known) };
+    let search = Search {
+        guards: &guards,
+        tests: &tests,
+        slots: folder,
+        file: &file,
+        known: Mutex::new(known),
+    };
     search.run(&guards).unwrap();
     assert_eq!(search.known().trials[&1].passed.len(), TRIALS_MAX);
     assert_eq!(search.known().noticed_by(&guards[0]), Some("a/strict"));

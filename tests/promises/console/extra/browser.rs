@@ -21,16 +21,27 @@ pub(crate) fn all() -> bool {
 async fn browse(stage: &Stage, (name, password): (&str, &str), scenarios: &[&str], more: &[(&str, String)]) {
     let script = repository("tests/promises/console/extra/browser.mjs");
     let mut command = Command::new("node");
-    command.arg(script).args(scenarios).env("CONSOLE_URL", &stage.base).kill_on_drop(true);
+    command
+        .arg(script)
+        .args(scenarios)
+        .env("CONSOLE_URL", &stage.base)
+        .kill_on_drop(true);
     command.env("CONSOLE_USER", name).env("CONSOLE_PASSWORD", password);
-    command.env("NODE_PATH", env("NODE_PATH")).env("OVERDUE_TEST_CHROMIUM", env("OVERDUE_TEST_CHROMIUM"));
+    command
+        .env("NODE_PATH", env("NODE_PATH"))
+        .env("OVERDUE_TEST_CHROMIUM", env("OVERDUE_TEST_CHROMIUM"));
     command
         .envs(more.iter().map(|(name, value)| (*name, value.as_str())))
         .stdout(Stdio::piped())
         .stderr(Stdio::piped());
-    let output =
-        timeout(Duration::from_mins(15), command.output()).await.expect("the browser ends").expect("node runs");
-    let (said, complained) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    let output = timeout(Duration::from_mins(15), command.output())
+        .await
+        .expect("the browser ends")
+        .expect("node runs");
+    let (said, complained) = (
+        String::from_utf8_lossy(&output.stdout),
+        String::from_utf8_lossy(&output.stderr),
+    );
     println!("{said}");
     assert!(output.status.success(), "{said}\n{complained}");
 }
@@ -51,28 +62,47 @@ const PAST_MINUTES: &str = "
 async fn furnished(world: &World) -> (Stage, Simulator) {
     let simulator = simulator().await;
     let environment = tests::wechat_environment(&simulator);
-    let environment: Vec<(&str, &str)> = environment.iter().map(|(name, value)| (*name, value.as_str())).collect();
+    let environment: Vec<(&str, &str)> = environment
+        .iter()
+        .map(|(name, value)| (*name, value.as_str()))
+        .collect();
     world.stock("tea", 500).await;
     world.execute(PAST_MINUTES).await;
     park(world, 12, "x").await;
     let stage = Stage::with(world, &["run"], &environment).await;
     for number in 0..60 {
-        let order = world.order("tea", Duration::from_millis([200, 1_800_000][number % 10 / 9])).await;
+        let order = world
+            .order("tea", Duration::from_millis([200, 1_800_000][number % 10 / 9]))
+            .await;
         if number % 20 == 9 {
             world.pay(&order.id, None).await.unwrap();
         }
     }
     let order = world.order_at_gateway(&simulator, &[]).await;
-    stage.done("order-close", &[("order", order.id.as_str()), ("why", "asked by phone")]).await;
+    stage
+        .done(
+            "order-close",
+            &[("order", order.id.as_str()), ("why", "asked by phone")],
+        )
+        .await;
     world.becomes(&order.id, "closed").await;
     simulator.ledger().pay_closed(order.id.as_str());
     let (headers, body) = simulator.notification(order.id.as_str());
-    let notify = stage.client.post(format!("{}/payments/wechat/notify", stage.base)).headers(headers).body(body);
+    let notify = stage
+        .client
+        .post(format!("{}/payments/wechat/notify", stage.base))
+        .headers(headers)
+        .body(body);
     assert!(notify.send().await.unwrap().status().is_success());
     let waiting = world.new_order(&[("tea", 2)], Duration::from_secs(1800));
-    let waiting = shop::NewOrder { id: order::OrderId::new("A-1").unwrap(), ..waiting };
+    let waiting = shop::NewOrder {
+        id: order::OrderId::new("A-1").unwrap(),
+        ..waiting
+    };
     world.create(&waiting).await.unwrap();
-    world.execute("select overdue_arm('receipt', 'A-1', now() + interval '2 hours', '{\"sms\":true}')").await;
+    world
+        .execute("select overdue_arm('receipt', 'A-1', now() + interval '2 hours', '{\"sms\":true}')")
+        .await;
     world
         .execute("insert into refunds (refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason, state, problem, created_at)
                   values ('overdue-7', 'A-0', 'wechat', 'A-0', '4200001234202611301234567890', 129900, 'CNY', 'the order was closed before', 'needs_person',
@@ -80,13 +110,18 @@ async fn furnished(world: &World) -> (Stage, Simulator) {
         .await;
     stage.done("doctor-run", &[]).await;
     stage.done("audit-run", &[]).await;
-    stage.done("endpoint-stop", &[("name", "warehouse"), ("note", "it is being moved")]).await;
+    stage
+        .done("endpoint-stop", &[("name", "warehouse"), ("note", "it is being moved")])
+        .await;
     (stage, simulator)
 }
 
 /// The page of a parked message.
 async fn message(world: &World) -> String {
-    format!("/console/parked/{}", world.number("select min(id) from parked where state = 'held'").await)
+    format!(
+        "/console/parked/{}",
+        world.number("select min(id) from parked where state = 'held'").await
+    )
 }
 
 /// Returns the page of the order that was paid too late.
@@ -104,8 +139,18 @@ async fn in_a_browser_it_is_whole_readable_and_within_its_policy() {
     let refunded = refunded_order(&world).await;
     let pages: Vec<&str> = PAGES
         .into_iter()
-        .chain([message.as_str(), "/console/parked/list", "/console/nowhere", "/console/timers?subject=A-1"])
-        .chain([refunded.as_str(), "/console?period=day", "/console?period=month", "/console/orders?show=parked"])
+        .chain([
+            message.as_str(),
+            "/console/parked/list",
+            "/console/nowhere",
+            "/console/timers?subject=A-1",
+        ])
+        .chain([
+            refunded.as_str(),
+            "/console?period=day",
+            "/console?period=month",
+            "/console/orders?show=parked",
+        ])
         .collect();
     let pages = json!(pages).to_string();
     browse(&stage, ACTS, &["look", "renew", "away"], &[("CONSOLE_PAGES", pages)]).await;
@@ -137,7 +182,10 @@ async fn buttons_work_without_users_and_over_plain_http_under_a_host_name() {
         let stage = Stage::with(&world, &["run"], environment).await;
         park(&world, 3, "x").await;
         let order = world.order("tea", Duration::from_secs(3600)).await;
-        let more = [("CONSOLE_ORDER", order.id.to_string()), ("CONSOLE_URL", stage.base.replace("127.0.0.1", host))];
+        let more = [
+            ("CONSOLE_ORDER", order.id.to_string()),
+            ("CONSOLE_URL", stage.base.replace("127.0.0.1", host)),
+        ];
         browse(&stage, user, &["plain"], &more).await;
         stage.end().await;
         world.close().await;
@@ -153,7 +201,10 @@ async fn sixty_tabs_cost_the_database_no_more_than_one() {
     let world = World::new().await;
     furnish(&world).await;
     let stage = Stage::with(&world, &["run", "--only", "console"], &[]).await;
-    let commits = format!("select xact_commit from pg_stat_database where datname = '{}'", world.vhost);
+    let commits = format!(
+        "select xact_commit from pg_stat_database where datname = '{}'",
+        world.vhost
+    );
     let before = world.number(&commits).await;
     browse(&stage, ACTS, &["tabs"], &[]).await;
     let cost = world.number(&commits).await - before;
@@ -176,7 +227,10 @@ async fn the_manual_has_its_pictures() {
     eventually("the orders are counted", async || world.number(paid).await == 3).await;
     let shots = json!({ "order": refunded_order(&world).await, "overview": "/console", "orders": "/console/orders" });
     let folder = repository("docs/console");
-    let more = [("CONSOLE_SHOTS", shots.to_string()), ("CONSOLE_PICTURES", folder.to_str().unwrap().to_owned())];
+    let more = [
+        ("CONSOLE_SHOTS", shots.to_string()),
+        ("CONSOLE_PICTURES", folder.to_str().unwrap().to_owned()),
+    ];
     browse(&stage, ACTS, &["pictures"], &more).await;
     stage.end().await;
     world.close().await;

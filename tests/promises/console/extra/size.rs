@@ -16,8 +16,16 @@ fn sizes() -> (i64, i64) {
 }
 
 /// What there is much of.
-const FURNISHED: [&str; 8] =
-    ["orders", "parked", "processes", "minute_totals", "order_trail", "operator_actions", "refunds", "payments"];
+const FURNISHED: [&str; 8] = [
+    "orders",
+    "parked",
+    "processes",
+    "minute_totals",
+    "order_trail",
+    "operator_actions",
+    "refunds",
+    "payments",
+];
 
 pub(super) async fn furnish(world: &World) {
     let (orders, parked) = sizes();
@@ -68,7 +76,10 @@ async fn no_page_counts_to_the_end_or_reads_a_table_as_a_whole() {
     };
     let before = read_without_index().await;
     let stage = Stage::with(&world, &["run", "--only", "console"], &[]).await;
-    assert!(stage.page("/console").await.contains("10,000 or more"), "it says that it has not counted to the end");
+    assert!(
+        stage.page("/console").await.contains("10,000 or more"),
+        "it says that it has not counted to the end"
+    );
     let pages = [
         "/console",
         "/console?period=day",
@@ -100,7 +111,11 @@ async fn no_page_counts_to_the_end_or_reads_a_table_as_a_whole() {
             took.push(begun.elapsed());
         }
         took.sort();
-        println!("{path:<70} {:>8.1} ms median {:>8.1} ms worst", ms(took[5]), ms(took[9]));
+        println!(
+            "{path:<70} {:>8.1} ms median {:>8.1} ms worst",
+            ms(took[5]),
+            ms(took[9])
+        );
     }
     stage.end().await;
     assert_eq!(read_without_index().await, before);
@@ -108,9 +123,15 @@ async fn no_page_counts_to_the_end_or_reads_a_table_as_a_whole() {
     assert_pages_read_little(&world, "orders").await;
     let parked = ParkedTable::new(client.clone());
     let (rows, entries) = read_by(&client, "parked", parked.groups_up_to(1_000)).await;
-    assert!(rows == 0 && (5_000..6_000).contains(&entries), "five reasons, each to its bound: {entries}");
+    assert!(
+        rows == 0 && (5_000..6_000).contains(&entries),
+        "five reasons, each to its bound: {entries}"
+    );
     let (rows, entries) = read_by(&client, "orders", store::overview(&client)).await;
-    assert!(rows == 0 && (10_001..30_100).contains(&entries), "three counts, each to its bound: {entries}");
+    assert!(
+        rows == 0 && (10_001..30_100).contains(&entries),
+        "three counts, each to its bound: {entries}"
+    );
     // What the sweep asks gateways about is found by its time. These are all in the future.
     let settle = world.client(1, Purpose::Settle);
     let store = PostgresStore::new(settle.clone());
@@ -166,7 +187,10 @@ async fn snapshot(world: &World) {
         total += took[10];
         println!("snapshot: {name:<12} {:>6.2} ms", ms(took[10]));
     }
-    println!("snapshot: all          {:>6.2} ms, every two seconds while somebody looks", ms(total));
+    println!(
+        "snapshot: all          {:>6.2} ms, every two seconds while somebody looks",
+        ms(total)
+    );
 }
 
 fn ms(duration: Duration) -> f64 {

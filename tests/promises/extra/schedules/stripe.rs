@@ -25,7 +25,10 @@ pub(super) struct Checkout {
 impl Checkout {
     /// Draws the checkout for an order's attempt number `place`, and adapts the attempt's mishaps to Stripe.
     pub(super) fn draw(random: &mut Random, order_id: &str, place: usize, plan: &mut Vec<(Call, Mishap)>) -> Self {
-        for (_, mishap) in plan.iter_mut().filter(|(_, mishap)| matches!(mishap, Mishap::Error(202, _))) {
+        for (_, mishap) in plan
+            .iter_mut()
+            .filter(|(_, mishap)| matches!(mishap, Mishap::Error(202, _)))
+        {
             *mishap = Mishap::Error(429, "lock_timeout".to_owned());
         }
 
@@ -34,7 +37,10 @@ impl Checkout {
         plan.retain(|(_, mishap)| *mishap != Mishap::NotExist || !std::mem::replace(&mut is_denied, true));
 
         if random.in_hundred(20) {
-            plan.push((random.pick(&[Query(2), Close(1), Close(1), Close(2)]), Mishap::AuthorizeBefore));
+            plan.push((
+                random.pick(&[Query(2), Close(1), Close(1), Close(2)]),
+                Mishap::AuthorizeBefore,
+            ));
         }
         if random.in_hundred(50) {
             plan.push((Call::Refund(2), Mishap::ForgetRefund));
@@ -48,7 +54,11 @@ impl Checkout {
             _ => StripeStage::New,
         };
         let is_session = random.in_hundred(50);
-        let trade_no = format!("{}_{}_{place}", if is_session { "cs" } else { "pi" }, order_id.replace('-', "_"));
+        let trade_no = format!(
+            "{}_{}_{place}",
+            if is_session { "cs" } else { "pi" },
+            order_id.replace('-', "_")
+        );
         let has_both_ids = is_session && stage != StripeStage::New && random.in_hundred(50);
 
         Self {
@@ -81,10 +91,22 @@ pub(super) async fn finish_payments(world: &World, ledger: &Ledger, checkouts: &
         tokio::time::sleep(Duration::from_secs(1)).await;
         let statuses = statuses(world).await;
 
-        for Checkout { trade_no, order_id, succeeds, .. } in queried {
-            let Some(trade) = ledger.trade(trade_no).filter(is_under_way) else { continue };
+        for Checkout {
+            trade_no,
+            order_id,
+            succeeds,
+            ..
+        } in queried
+        {
+            let Some(trade) = ledger.trade(trade_no).filter(is_under_way) else {
+                continue;
+            };
             let status = statuses.get(order_id).map(String::as_str);
-            assert_ne!(status, Some("closed"), "{order_id} has closed during its payment: {trade:?}");
+            assert_ne!(
+                status,
+                Some("closed"),
+                "{order_id} has closed during its payment: {trade:?}"
+            );
 
             match trade.stripe.stage {
                 StripeStage::Hold if status == Some("cancelled") => {}
@@ -103,8 +125,16 @@ pub(super) async fn check_holds(world: &World, ledger: &Ledger, checkouts: &[&Ch
     let notices: Vec<String> = notices.fetch_all(&world.pool).await.unwrap();
 
     let mut ended = Vec::new();
-    for Checkout { trade_no, order_id, stage, .. } in checkouts {
-        let Some(trade) = ledger.trade(trade_no).filter(is_ended_hold) else { continue };
+    for Checkout {
+        trade_no,
+        order_id,
+        stage,
+        ..
+    } in checkouts
+    {
+        let Some(trade) = ledger.trade(trade_no).filter(is_ended_hold) else {
+            continue;
+        };
         let has_lapsed = trade.stripe.cancellation_reason.as_deref() == Some("automatic");
         if has_lapsed {
             continue;
@@ -112,26 +142,46 @@ pub(super) async fn check_holds(world: &World, ledger: &Ledger, checkouts: &[&Ch
 
         ended.push(order_id);
         if statuses.get(order_id).is_some_and(|status| status == "closed") {
-            assert_ne!(*stage, StripeStage::Hold, "the hold of pending order {order_id} was cancelled: {trade:?}");
-            assert!(notices.contains(order_id), "{order_id} has no notice of its cancelled hold: {trade:?}");
+            assert_ne!(
+                *stage,
+                StripeStage::Hold,
+                "the hold of pending order {order_id} was cancelled: {trade:?}"
+            );
+            assert!(
+                notices.contains(order_id),
+                "{order_id} has no notice of its cancelled hold: {trade:?}"
+            );
         }
     }
 
-    println!("Stripe: {} trades, {} holds cancelled, {} notices", checkouts.len(), ended.len(), notices.len());
+    println!(
+        "Stripe: {} trades, {} holds cancelled, {} notices",
+        checkouts.len(),
+        ended.len(),
+        notices.len()
+    );
 
     for order_id in &notices {
-        assert!(ended.contains(&order_id), "{order_id} has a notice, but none of its holds was cancelled");
+        assert!(
+            ended.contains(&order_id),
+            "{order_id} has a notice, but none of its holds was cancelled"
+        );
     }
 }
 
 async fn statuses(world: &World) -> HashMap<String, String> {
-    let orders = sqlx::query_as("select id, status from orders").fetch_all(&world.pool).await;
+    let orders = sqlx::query_as("select id, status from orders")
+        .fetch_all(&world.pool)
+        .await;
     orders.unwrap().into_iter().collect()
 }
 
 fn is_under_way(trade: &TradeEntry) -> bool {
     trade.state == State::NotPaid
-        && matches!(trade.stripe.stage, StripeStage::Debit | StripeStage::Voucher | StripeStage::Hold)
+        && matches!(
+            trade.stripe.stage,
+            StripeStage::Debit | StripeStage::Voucher | StripeStage::Hold
+        )
 }
 
 fn is_ended_hold(trade: &TradeEntry) -> bool {

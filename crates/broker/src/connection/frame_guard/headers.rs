@@ -24,10 +24,16 @@ pub(super) fn without_largest_headers(properties: &[u8], bytes_max: usize) -> Op
     by_size.sort_by_key(|&index| entries[index].len());
     let mut is_kept = vec![false; entries.len()];
     for index in by_size {
-        let Some(rest) = room.checked_sub(entries[index].len()) else { break };
+        let Some(rest) = room.checked_sub(entries[index].len()) else {
+            break;
+        };
         (room, is_kept[index]) = (rest, true);
     }
-    let kept = entries.iter().zip(is_kept).filter(|(_, is_kept)| *is_kept).flat_map(|(entry, _)| *entry);
+    let kept = entries
+        .iter()
+        .zip(is_kept)
+        .filter(|(_, is_kept)| *is_kept)
+        .flat_map(|(entry, _)| *entry);
     let table: Vec<u8> = kept.copied().chain(note).collect();
     Some([before, &length(&table), &table, after].concat())
 }
@@ -56,6 +62,10 @@ impl<'a> Headers<'a> {
             table.value(DEPTH_MAX)?;
             entries.push(&begins[..begins.len() - table.0.len()]);
         }
-        Some(Self { before, entries, after: rest.0 })
+        Some(Self {
+            before,
+            entries,
+            after: rest.0,
+        })
     }
 }

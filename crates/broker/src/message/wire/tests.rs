@@ -89,7 +89,11 @@ fn a_bad_entry_does_not_spoil_its_neighbours() {
         br#"{"v":1,"orders":[{"id":"a"},{"id":"b\nb"},{"id":7.0},true,{"id":"c","due":"soon"},{"id":"d"},null]}"#;
     let decoded = read(body).unwrap();
     assert_eq!(decoded.ids, [id("a"), id("c"), id("d")]);
-    let bad: Vec<_> = decoded.bad_entries.iter().map(|bad| (bad.json.get(), bad.error.reason().code())).collect();
+    let bad: Vec<_> = decoded
+        .bad_entries
+        .iter()
+        .map(|bad| (bad.json.get(), bad.error.reason().code()))
+        .collect();
     assert_eq!(
         bad,
         [
@@ -105,7 +109,9 @@ fn a_bad_entry_does_not_spoil_its_neighbours() {
 fn an_object_of_the_shops_own_is_read_by_the_field_that_names_its_order() {
     let read = |fields: &str, body: &str| {
         let decoded = decode(TimeoutKind::Payment, body.as_bytes(), &fields.parse().unwrap());
-        decoded.map(|decoded| decoded.ids[0].to_string()).map_err(|error| error.reason().code())
+        decoded
+            .map(|decoded| decoded.ids[0].to_string())
+            .map_err(|error| error.reason().code())
     };
     let nested = r#"{"event":"created","data":{"order/no":12345678901234567890123,"lines":[]}}"#;
     for (fields, body, id) in [
@@ -150,7 +156,13 @@ fn the_largest_message_can_be_read() {
     assert_eq!(read(&encode(&orders)).unwrap().ids.len(), ORDERS_MAX);
     let timer = TimerId::new(&"k".repeat(TimerId::KIND_LENGTH_MAX), &"\"".repeat(OrderId::LENGTH_MAX)).unwrap();
     let timers = vec![(TimeoutId::Timer(timer), due); ORDERS_MAX];
-    assert_eq!(decode(TimeoutKind::Timer, &encode(&timers), &IdFields::default()).unwrap().ids.len(), ORDERS_MAX);
+    assert_eq!(
+        decode(TimeoutKind::Timer, &encode(&timers), &IdFields::default())
+            .unwrap()
+            .ids
+            .len(),
+        ORDERS_MAX
+    );
 }
 
 proptest! {

@@ -22,7 +22,19 @@ pub(super) struct Axis {
 }
 
 /// Possible ticks for delays: from a millisecond to a year.
-const SECONDS: [f64; 11] = [0.001, 0.01, 0.1, 1.0, 10.0, 60.0, 600.0, 7_200.0, 172_800.0, 2_592_000.0, 31_536_000.0];
+const SECONDS: [f64; 11] = [
+    0.001,
+    0.01,
+    0.1,
+    1.0,
+    10.0,
+    60.0,
+    600.0,
+    7_200.0,
+    172_800.0,
+    2_592_000.0,
+    31_536_000.0,
+];
 
 /// Maximum number of labels on an axis.
 const TICKS_MAX: usize = 6;
@@ -40,7 +52,9 @@ impl Unit {
 
 impl Axis {
     pub(super) fn new(unit: Unit, values: impl Iterator<Item = f64>) -> Self {
-        let range = values.map(|value| (value, value)).reduce(|(low, high), (a, b)| (low.min(a), high.max(b)));
+        let range = values
+            .map(|value| (value, value))
+            .reduce(|(low, high), (a, b)| (low.min(a), high.max(b)));
         let ticks = match unit {
             Unit::Number => linear(range.map_or(0.0, |(_, high)| high)),
             Unit::Seconds => logarithmic(range.unwrap_or((0.01, 0.01))),
@@ -68,8 +82,16 @@ fn linear(high: f64) -> Vec<f64> {
 
 /// Returns the ticks from below `low` to above `high`. Of too many, every second one is left out.
 fn logarithmic((low, high): (f64, f64)) -> Vec<f64> {
-    let last = SECONDS.iter().position(|tick| *tick > high).unwrap_or(SECONDS.len() - 1).max(2);
+    let last = SECONDS
+        .iter()
+        .position(|tick| *tick > high)
+        .unwrap_or(SECONDS.len() - 1)
+        .max(2);
     let first = SECONDS.iter().rposition(|tick| *tick < low).unwrap_or(0).min(last - 2);
     let step = if last - first < TICKS_MAX { 1 } else { 2 };
-    (first..last - (step - 1)).step_by(step).chain([last]).map(|place| SECONDS[place]).collect()
+    (first..last - (step - 1))
+        .step_by(step)
+        .chain([last])
+        .map(|place| SECONDS[place])
+        .collect()
 }

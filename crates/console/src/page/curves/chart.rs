@@ -47,26 +47,43 @@ impl Chart {
         unit: Unit,
         series: &[Series],
     ) -> Self {
-        let axis = Axis::new(unit, series.iter().flat_map(|(_, value)| points.iter().filter_map(value)));
+        let axis = Axis::new(
+            unit,
+            series.iter().flat_map(|(_, value)| points.iter().filter_map(value)),
+        );
         let format = |value| unit.format(value, l.language());
         let time_tick =
             |(place, point): (usize, &Point)| Some((per_cent(place as f64, points), period.tick(point.at)?));
         let tip = |(place, point): (usize, &Point)| {
             let named = |(name, value): &Series| Some(format!("{name}: {}", format(value(point)?)));
             let values: Vec<String> = series.iter().filter_map(named).collect();
-            (!values.is_empty()).then(|| (place, format!("{} UTC\n{}", period.short_time(point.at), values.join("\n"))))
+            (!values.is_empty()).then(|| {
+                (
+                    place,
+                    format!("{} UTC\n{}", period.short_time(point.at), values.join("\n")),
+                )
+            })
         };
         let highest = |(name, value): &Series| {
             let valued = points.iter().filter_map(|point| Some((value(point)?, point.at)));
             let (value, at) = valued.max_by(|one, other| one.0.total_cmp(&other.0))?;
-            Some(fill(curves::texts(l.language()).highest, &[name, &format(value), &period.short_time(at)]))
+            Some(fill(
+                curves::texts(l.language()).highest,
+                &[name, &format(value), &period.short_time(at)],
+            ))
         };
-        let summary: Vec<String> = std::iter::once(title.to_owned()).chain(series.iter().filter_map(highest)).collect();
+        let summary: Vec<String> = std::iter::once(title.to_owned())
+            .chain(series.iter().filter_map(highest))
+            .collect();
         Self {
             title,
             summary: summary.join(". "),
             curves: series.iter().map(|series| Curve::new(series, points, &axis)).collect(),
-            value_ticks: axis.ticks.iter().map(|tick| (height(&axis, *tick), format(*tick))).collect(),
+            value_ticks: axis
+                .ticks
+                .iter()
+                .map(|tick| (height(&axis, *tick), format(*tick)))
+                .collect(),
             time_ticks: points.iter().enumerate().filter_map(time_tick).collect(),
             gaps: gaps(points),
             tips: points.iter().enumerate().filter_map(tip).collect(),
@@ -91,7 +108,12 @@ impl Curve {
                 path += &format!("{}{x} {y}", if step == 0 { 'M' } else { 'L' });
             }
         }
-        Self { name, path, dots, current }
+        Self {
+            name,
+            path,
+            dots,
+            current,
+        }
     }
 }
 

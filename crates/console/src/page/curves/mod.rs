@@ -48,9 +48,15 @@ impl<'a> Curves<'a> {
         }
         // A database that does not respond is not queried, so that the page does not wait for it.
         let client = database.outage.is_none().then_some(&console.context.client);
-        let loaded = console.totals.get(client, (period.interval(), period.intervals()), l.now).await;
+        let loaded = console
+            .totals
+            .get(client, (period.interval(), period.intervals()), l.now)
+            .await;
         let (totals, read_at) = loaded.last.unwrap_or((Arc::default(), l.now));
-        Self { error: loaded.error, ..Self::new(l, period, &totals, read_at) }
+        Self {
+            error: loaded.error,
+            ..Self::new(l, period, &totals, read_at)
+        }
     }
 
     /// Draws the totals that were read at `read_at`.
@@ -58,12 +64,35 @@ impl<'a> Curves<'a> {
         let (texts, points) = (curves::texts(l.language()), point::points(period, totals, read_at));
         let chart = |title, unit, series: &[Series]| Chart::new(l, period, &points, title, unit, series);
         let charts = vec![
-            chart(texts.orders, Unit::Number, &[(l.t.closed, |it| it.closed), (texts.paid, |it| it.paid)]),
-            chart(texts.delay, Unit::Seconds, &[(l.t.p50, |it| seconds(it.p50)), (l.t.p99, |it| seconds(it.p99))]),
-            chart(texts.parked, Unit::Number, &[(texts.parked, |it| counted(it.parked_messages))]),
-            chart(texts.outbox, Unit::Number, &[(texts.outbox, |it| counted(it.outbox_rows))]),
+            chart(
+                texts.orders,
+                Unit::Number,
+                &[(l.t.closed, |it| it.closed), (texts.paid, |it| it.paid)],
+            ),
+            chart(
+                texts.delay,
+                Unit::Seconds,
+                &[(l.t.p50, |it| seconds(it.p50)), (l.t.p99, |it| seconds(it.p99))],
+            ),
+            chart(
+                texts.parked,
+                Unit::Number,
+                &[(texts.parked, |it| counted(it.parked_messages))],
+            ),
+            chart(
+                texts.outbox,
+                Unit::Number,
+                &[(texts.outbox, |it| counted(it.outbox_rows))],
+            ),
         ];
-        Self { l, texts, period, charts, points, error: None }
+        Self {
+            l,
+            texts,
+            period,
+            charts,
+            points,
+            error: None,
+        }
     }
 
     fn periods(&self) -> Vec<MenuEntry> {
@@ -78,7 +107,10 @@ impl<'a> Curves<'a> {
     fn help(&self) -> String {
         match self.period {
             Period::Hour => self.texts.help_of_minutes.to_owned(),
-            period => fill(self.texts.help_of_intervals, &[&duration_in(period.interval(), self.l.language())]),
+            period => fill(
+                self.texts.help_of_intervals,
+                &[&duration_in(period.interval(), self.l.language())],
+            ),
         }
     }
 
@@ -87,9 +119,26 @@ impl<'a> Curves<'a> {
         let rate = |value: Option<f64>| value.map(|value| Unit::Number.format(value, self.l.language()));
         let delay = |value: Option<Duration>| value.map(|value| duration_in(value, self.l.language()));
         let backlog = |value: Option<Count>| value.map(|value| count(value, self.l.t));
-        let Point { closed, paid, p50, p99, max, parked_messages, outbox_rows, .. } = *point;
-        [rate(closed), rate(paid), delay(p50), delay(p99), delay(max), backlog(parked_messages), backlog(outbox_rows)]
-            .map(|cell| cell.unwrap_or_else(|| "–".to_owned()))
+        let Point {
+            closed,
+            paid,
+            p50,
+            p99,
+            max,
+            parked_messages,
+            outbox_rows,
+            ..
+        } = *point;
+        [
+            rate(closed),
+            rate(paid),
+            delay(p50),
+            delay(p99),
+            delay(max),
+            backlog(parked_messages),
+            backlog(outbox_rows),
+        ]
+        .map(|cell| cell.unwrap_or_else(|| "–".to_owned()))
     }
 }
 

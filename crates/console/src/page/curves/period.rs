@@ -20,7 +20,10 @@ impl Period {
 
     /// Returns the period with this name, or the hour.
     pub(super) fn parse(name: &str) -> Self {
-        Self::ALL.into_iter().find(|period| period.name().eq_ignore_ascii_case(name)).unwrap_or(Self::Hour)
+        Self::ALL
+            .into_iter()
+            .find(|period| period.name().eq_ignore_ascii_case(name))
+            .unwrap_or(Self::Hour)
     }
 
     /// Returns the value of the query parameter `period`.
@@ -72,7 +75,11 @@ impl Period {
 
     /// Returns the start of an interval in as few characters as identify it within the period.
     pub(super) fn short_time(self, at: OffsetDateTime) -> String {
-        if self == Self::Hour { clock(at) } else { format!("{} {}", date(at), clock(at)) }
+        if self == Self::Hour {
+            clock(at)
+        } else {
+            format!("{} {}", date(at), clock(at))
+        }
     }
 }
 

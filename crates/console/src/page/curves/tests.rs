@@ -13,9 +13,15 @@ use crate::text::Language;
 fn totals(minutes_ago: u64, closed: u64) -> Totals {
     Totals {
         at: now() - Duration::from_secs(30 + 60 * minutes_ago),
-        lateness: Lateness { counts: vec![0, closed], max: Duration::from_millis(30) },
+        lateness: Lateness {
+            counts: vec![0, closed],
+            max: Duration::from_millis(30),
+        },
         paid: Some(3),
-        parked_messages: Some(Count { number: 100_000, is_more: true }),
+        parked_messages: Some(Count {
+            number: 100_000,
+            is_more: true,
+        }),
         outbox_rows: None,
     }
 }
@@ -23,21 +29,45 @@ fn totals(minutes_ago: u64, closed: u64) -> Totals {
 #[test]
 fn a_curve_falls_to_zero_where_closes_stop_and_ends_where_data_is_missing() {
     let l = layout(Language::English, responding(database()), responding(queues()));
-    let totals = [totals(60, 30), totals(59, 20), totals(58, 0), totals(30, 10), totals(0, 5)];
+    let totals = [
+        totals(60, 30),
+        totals(59, 20),
+        totals(58, 0),
+        totals(30, 10),
+        totals(0, 5),
+    ];
     let curves = Curves::new(&l, Period::Hour, &totals, now());
-    let [orders, delay, parked, outbox] = curves.charts.as_slice() else { panic!("four charts") };
-    assert_eq!(orders.value_ticks, [(120.0, "0"), (60.0, "20"), (0.0, "40")].map(|(y, text)| (y, text.to_owned())));
+    let [orders, delay, parked, outbox] = curves.charts.as_slice() else {
+        panic!("four charts")
+    };
+    assert_eq!(
+        orders.value_ticks,
+        [(120.0, "0"), (60.0, "20"), (0.0, "40")].map(|(y, text)| (y, text.to_owned()))
+    );
     let closed = &orders.curves[0];
     assert_eq!(closed.path, "M0.5 30L1.5 60L2.5 120");
-    assert_eq!((closed.dots.as_slice(), closed.current), (&[(50.0, 90.0)][..], Some((99.18, 105.0))));
+    assert_eq!(
+        (closed.dots.as_slice(), closed.current),
+        (&[(50.0, 90.0)][..], Some((99.18, 105.0)))
+    );
     assert_eq!(orders.gaps, [(3, 27), (31, 29)]);
-    assert_eq!(orders.summary, "Orders per minute. Closed: at most 30, at 05:00 UTC. Paid: at most 3, at 06:00 UTC");
+    assert_eq!(
+        orders.summary,
+        "Orders per minute. Closed: at most 30, at 05:00 UTC. Paid: at most 3, at 06:00 UTC"
+    );
     let times: Vec<&str> = orders.time_ticks.iter().map(|(_, text)| text.as_str()).collect();
     assert_eq!(times, ["05:00", "05:15", "05:30", "05:45", "06:00"]);
-    assert_eq!(delay.curves[1].path.matches(['M', 'L']).count(), 2, "a minute without closes has no delay");
+    assert_eq!(
+        delay.curves[1].path.matches(['M', 'L']).count(),
+        2,
+        "a minute without closes has no delay"
+    );
     assert_eq!(delay.tips[0], (0, "05:00 UTC\np50: 25 ms\np99: 25 ms".to_owned()));
     assert!(!parked.curves[0].path.is_empty() && outbox.curves[0].path.is_empty());
-    assert_eq!(curves.cells(&curves.points[0]), ["30", "3", "25 ms", "25 ms", "30 ms", "100,000 or more", "–"]);
+    assert_eq!(
+        curves.cells(&curves.points[0]),
+        ["30", "3", "25 ms", "25 ms", "30 ms", "100,000 or more", "–"]
+    );
     assert_eq!(curves.cells(&curves.points[2])[..3], ["0", "3", "–"]);
 }
 
@@ -47,12 +77,18 @@ fn longer_intervals_show_orders_per_minute() {
     let (totals, later) = ([totals(10, 25), totals(0, 90)], now() + Duration::from_secs(150));
     let curves = Curves::new(&l, Period::Day, &totals, later);
     let closed: Vec<Option<f64>> = curves.points.iter().map(|point| point.closed).collect();
-    assert_eq!((closed.len(), &closed[142..]), (145, &[None, Some(2.5), Some(30.0)][..]));
+    assert_eq!(
+        (closed.len(), &closed[142..]),
+        (145, &[None, Some(2.5), Some(30.0)][..])
+    );
 }
 
 #[test]
 fn every_period_is_drawn_in_both_languages_with_and_without_data() {
-    for (language, period) in Language::ALL.into_iter().flat_map(|language| Period::ALL.map(|it| (language, it))) {
+    for (language, period) in Language::ALL
+        .into_iter()
+        .flat_map(|language| Period::ALL.map(|it| (language, it)))
+    {
         let l = layout(language, responding(database()), responding(queues()));
         for totals in [vec![], vec![totals(0, u64::MAX)]] {
             let curves = Curves::new(&l, period, &totals, now());
@@ -79,8 +115,15 @@ fn an_axis_has_round_labels_and_room_for_every_value() {
     ];
     for (unit, values, expected) in cases {
         let axis = Axis::new(unit, values.iter().copied());
-        let labels: Vec<String> = axis.ticks.iter().map(|tick| unit.format(*tick, Language::English)).collect();
+        let labels: Vec<String> = axis
+            .ticks
+            .iter()
+            .map(|tick| unit.format(*tick, Language::English))
+            .collect();
         assert_eq!(labels.join(", "), expected, "{values:?}");
-        assert!(values.iter().all(|value| (0.0..=1.0).contains(&axis.share(*value))), "{values:?}");
+        assert!(
+            values.iter().all(|value| (0.0..=1.0).contains(&axis.share(*value))),
+            "{values:?}"
+        );
     }
 }

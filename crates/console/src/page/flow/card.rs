@@ -57,8 +57,20 @@ pub(crate) struct FlowFacts {
 /// Returns the cards in the order in which an order passes them: outbox, lanes, the workers' memory, and then the three
 /// ends: closed, paid and parked.
 pub(super) fn cards(l: &Layout, problems: &[Problem], facts: &FlowFacts) -> [Card; 6] {
-    let builder = CardBuilder { l, texts: flow::texts(l.language()), problems, facts };
-    [builder.outbox(), builder.lanes(), builder.memory(), builder.closed(), builder.paid(), builder.parked()]
+    let builder = CardBuilder {
+        l,
+        texts: flow::texts(l.language()),
+        problems,
+        facts,
+    };
+    [
+        builder.outbox(),
+        builder.lanes(),
+        builder.memory(),
+        builder.closed(),
+        builder.paid(),
+        builder.parked(),
+    ]
 }
 
 struct CardBuilder<'a> {
@@ -77,7 +89,8 @@ impl CardBuilder<'_> {
         let (timeouts, events) = (database.overview.timeouts, database.overview.events);
         let rows = sum([timeouts.count, events.count]);
         let mut card = if self.facts.has_remote_orders {
-            card.without_figure(self.texts.in_shop).noted(fill(self.texts.in_shop_rows, &[&count(rows, self.l.t)]))
+            card.without_figure(self.texts.in_shop)
+                .noted(fill(self.texts.in_shop_rows, &[&count(rows, self.l.t)]))
         } else {
             let kinds = [timeouts.count, events.count].map(|kind| count(kind, self.l.t));
             card.with_figure(self.counted(rows))
@@ -97,9 +110,13 @@ impl CardBuilder<'_> {
         if !self.facts.has_broker {
             return card.without_figure(texts.no_broker);
         }
-        let Some(states) = queues.value() else { return card.without_figure(self.l.t.outage_broker) };
-        let lanes: Vec<(u64, Option<u64>)> =
-            states.iter().filter_map(|queue| Some((ttl_by_name(&queue.name)?, queue.messages))).collect();
+        let Some(states) = queues.value() else {
+            return card.without_figure(self.l.t.outage_broker);
+        };
+        let lanes: Vec<(u64, Option<u64>)> = states
+            .iter()
+            .filter_map(|queue| Some((ttl_by_name(&queue.name)?, queue.messages)))
+            .collect();
         if lanes.is_empty() {
             return card.without_figure(texts.no_lanes);
         }
@@ -116,12 +133,21 @@ impl CardBuilder<'_> {
         ];
         let mut previous_max = 0;
         let bars = spans.map(|(name, ttl_max)| {
-            let inside = lanes.iter().filter(|(ttl, _)| (previous_max + 1..=ttl_max).contains(ttl));
+            let inside = lanes
+                .iter()
+                .filter(|(ttl, _)| (previous_max + 1..=ttl_max).contains(ttl));
             let messages = inside.filter_map(|(_, messages)| *messages).sum();
             previous_max = ttl_max;
-            Bar { name, messages, short: self.short(messages) }
+            Bar {
+                name,
+                messages,
+                short: self.short(messages),
+            }
         });
-        let card = Card { bars: bars.into(), ..card.with_figure(self.exact(total)).noted(texts.lanes_unit.to_owned()) };
+        let card = Card {
+            bars: bars.into(),
+            ..card.with_figure(self.exact(total)).noted(texts.lanes_unit.to_owned())
+        };
         self.note_outage(card, queues.outage.is_some())
     }
 
@@ -136,11 +162,14 @@ impl CardBuilder<'_> {
             card.without_figure(self.texts.no_worker)
         } else {
             let held = u64::try_from(workers.iter().sum::<i64>()).unwrap_or_default();
-            card.with_figure(self.exact(held)).noted(self.texts.memory_unit.to_owned())
+            card.with_figure(self.exact(held))
+                .noted(self.texts.memory_unit.to_owned())
         };
         if let Some(queues) = self.l.snapshot.queues.value() {
-            let due =
-                queues.iter().filter(|queue| queue.name.starts_with(DUE_QUEUES)).map(|queue| queue.messages_ready);
+            let due = queues
+                .iter()
+                .filter(|queue| queue.name.starts_with(DUE_QUEUES))
+                .map(|queue| queue.messages_ready);
             card = card.noted(fill(self.texts.due, &[&self.short(due.sum())]));
         }
         self.note_outage(card, self.l.snapshot.database.outage.is_some())
@@ -172,28 +201,41 @@ impl CardBuilder<'_> {
             return card.without_figure(self.l.t.outage_database);
         };
         let messages = sum(database.groups.iter().map(|group| group_size(group.messages)));
-        let card = card.with_figure(self.counted(messages)).noted(self.texts.parked_unit.to_owned());
+        let card = card
+            .with_figure(self.counted(messages))
+            .noted(self.texts.parked_unit.to_owned());
         self.note_outage(card, self.l.snapshot.database.outage.is_some())
     }
 
     /// Returns a card that has no figure yet.
     fn card(&self, part: Part, name: &'static str, page: &str) -> Card {
         let (href, unknown) = (self.l.link(page), self.texts.unknown);
-        Card { name, href, figure: None, unknown, notes: Vec::new(), bars: Vec::new(), marks: self.marks(part) }
+        Card {
+            name,
+            href,
+            figure: None,
+            unknown,
+            notes: Vec::new(),
+            bars: Vec::new(),
+            marks: self.marks(part),
+        }
     }
 
     /// Returns the problems of a part, each text once.
     fn marks(&self, part: Part) -> Vec<(Severity, String)> {
         let mut marks: Vec<(Severity, String)> = Vec::new();
-        for (role, of, text) in
-            [("relay", Part::Outbox, self.texts.mark_no_relay), ("worker", Part::Memory, self.texts.mark_no_worker)]
-        {
+        for (role, of, text) in [
+            ("relay", Part::Outbox, self.texts.mark_no_relay),
+            ("worker", Part::Memory, self.texts.mark_no_worker),
+        ] {
             if of == part && self.l.has_role(role) == Some(false) {
                 marks.push((Severity::Critical, text.to_owned()));
             }
         }
         for problem in self.problems {
-            let Some(mark) = problem.mark.as_ref().filter(|mark| mark.part == part) else { continue };
+            let Some(mark) = problem.mark.as_ref().filter(|mark| mark.part == part) else {
+                continue;
+            };
             if !marks.iter().any(|(_, text)| *text == mark.text) {
                 marks.push((problem.severity, mark.text.clone()));
             }
@@ -203,7 +245,11 @@ impl CardBuilder<'_> {
 
     /// Adds a note that the figure is old, if the server that it comes from does not respond now.
     fn note_outage(&self, card: Card, has_outage: bool) -> Card {
-        if has_outage { card.noted(self.texts.outdated.to_owned()) } else { card }
+        if has_outage {
+            card.noted(self.texts.outdated.to_owned())
+        } else {
+            card
+        }
     }
 
     fn short(&self, value: u64) -> String {
@@ -211,17 +257,28 @@ impl CardBuilder<'_> {
     }
 
     fn exact(&self, value: u64) -> Figure {
-        Figure { short: self.short(value), full: number(value) }
+        Figure {
+            short: self.short(value),
+            full: number(value),
+        }
     }
 
     fn counted(&self, value: Count) -> Figure {
         let more = if value.is_more { "+" } else { "" };
-        Figure { short: format!("{}{more}", self.short(value.number)), full: count(value, self.l.t) }
+        Figure {
+            short: format!("{}{more}", self.short(value.number)),
+            full: count(value, self.l.t),
+        }
     }
 
     fn with_rate(&self, card: Card, per_second: f64) -> Card {
         let short = rate(per_second, self.l.language());
-        let card = card.with_figure(Figure { full: short.clone(), short }).noted(self.texts.per_second.to_owned());
+        let card = card
+            .with_figure(Figure {
+                full: short.clone(),
+                short,
+            })
+            .noted(self.texts.per_second.to_owned());
         self.note_outage(card, self.l.snapshot.database.outage.is_some())
     }
 }
@@ -234,14 +291,20 @@ impl Card {
     /// Returns everything that the card shows as one text.
     pub(super) fn label(&self) -> String {
         let figure = self.figure.as_ref().map_or(self.unknown, |figure| &figure.full);
-        let bars = self.bars.iter().map(|bar| format!("{}: {}", bar.name, number(bar.messages)));
+        let bars = self
+            .bars
+            .iter()
+            .map(|bar| format!("{}: {}", bar.name, number(bar.messages)));
         let marks = self.marks.iter().map(|(_, text)| text.clone());
         let facts: Vec<String> = self.notes.iter().cloned().chain(bars).chain(marks).collect();
         format!("{}: {figure} {}", self.name, facts.join("; "))
     }
 
     fn with_figure(self, figure: Figure) -> Self {
-        Self { figure: Some(figure), ..self }
+        Self {
+            figure: Some(figure),
+            ..self
+        }
     }
 
     /// Adds the reason why the card has no figure as a note.
@@ -256,7 +319,9 @@ impl Card {
 }
 
 fn sum(counts: impl IntoIterator<Item = Count>) -> Count {
-    let add =
-        |sum: Count, count: Count| Count { number: sum.number + count.number, is_more: sum.is_more || count.is_more };
+    let add = |sum: Count, count: Count| Count {
+        number: sum.number + count.number,
+        is_more: sum.is_more || count.is_more,
+    };
     counts.into_iter().fold(Count::default(), add)
 }

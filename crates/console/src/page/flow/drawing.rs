@@ -106,11 +106,22 @@ pub(super) fn wide(cards: &[Card; 6]) -> Drawing {
     for card in &mut ends {
         (card.x, card.y) = (x + branch_gap, y);
         let target = y + card.height / 2;
-        arrows.push(format!("M{} {middle}H{}V{target}H{}{ARROW_RIGHT}", x + 3, x + 18, card.x - 4));
+        arrows.push(format!(
+            "M{} {middle}H{}V{target}H{}{ARROW_RIGHT}",
+            x + 3,
+            x + 18,
+            card.x - 4
+        ));
         y += card.height + end_gap;
     }
     let width = x + branch_gap + ends[0].width + MARGIN;
-    Drawing { class: "wide", width, height, arrows, cards: columns.into_iter().chain(ends).collect() }
+    Drawing {
+        class: "wide",
+        width,
+        height,
+        arrows,
+        cards: columns.into_iter().chain(ends).collect(),
+    }
 }
 
 /// Draws the cards below each other, for phones.
@@ -123,7 +134,11 @@ pub(super) fn narrow(cards: &[Card; 6]) -> Drawing {
             arrows.push(format!("M{} {}V{}{ARROW_DOWN}", width / 2, y + 3, y + gap - 4));
             y += gap;
         }
-        let card = PlacedCard { x: MARGIN, y, ..placed(card, width - 2 * MARGIN, Style::Flat) };
+        let card = PlacedCard {
+            x: MARGIN,
+            y,
+            ..placed(card, width - 2 * MARGIN, Style::Flat)
+        };
         y += card.height;
         drawn.push(card);
     }
@@ -131,12 +146,26 @@ pub(super) fn narrow(cards: &[Card; 6]) -> Drawing {
     let branch = y + 3;
     for card in &cards[way.len()..] {
         y += 14;
-        let card = PlacedCard { x: MARGIN + indent, y, ..placed(card, width - 2 * MARGIN - indent, Style::Flat) };
-        arrows.push(format!("M16 {branch}V{}H{}{ARROW_RIGHT}", y + card.height / 2, card.x - 4));
+        let card = PlacedCard {
+            x: MARGIN + indent,
+            y,
+            ..placed(card, width - 2 * MARGIN - indent, Style::Flat)
+        };
+        arrows.push(format!(
+            "M16 {branch}V{}H{}{ARROW_RIGHT}",
+            y + card.height / 2,
+            card.x - 4
+        ));
         y += card.height;
         drawn.push(card);
     }
-    Drawing { class: "narrow", width, height: y + MARGIN, arrows, cards: drawn }
+    Drawing {
+        class: "narrow",
+        width,
+        height: y + MARGIN,
+        arrows,
+        cards: drawn,
+    }
 }
 
 /// Arrowheads, relative to the end of a line.
@@ -145,8 +174,19 @@ const ARROW_DOWN: &str = "m-5-7 5 7 5-7";
 
 /// Lays out the content of a card and so finds its height. Its corner stays at the origin.
 fn placed(card: &Card, width: i32, style: Style) -> PlacedCard {
-    let mut content = Content { width, y: 28, texts: Vec::new(), bars: Vec::new(), signs: Vec::new() };
-    content.texts.push(Text { class: "name", x: PADDING, y: content.y, text: card.name.to_owned() });
+    let mut content = Content {
+        width,
+        y: 28,
+        texts: Vec::new(),
+        bars: Vec::new(),
+        signs: Vec::new(),
+    };
+    content.texts.push(Text {
+        class: "name",
+        x: PADDING,
+        y: content.y,
+        text: card.name.to_owned(),
+    });
     content.figure(card, style);
     for note in &card.notes {
         content.lines("note", PADDING, note, NOTE_SIZE);
@@ -158,8 +198,16 @@ fn placed(card: &Card, width: i32, style: Style) -> PlacedCard {
     }
     for (severity, mark) in &card.marks {
         content.y += 4;
-        let (sign, text) = if *severity == Severity::Critical { ("bad", "mark bad") } else { ("warn", "mark warn") };
-        content.signs.push(Sign { class: sign, x: PADDING, y: content.y + LINE_HEIGHT - 12 });
+        let (sign, text) = if *severity == Severity::Critical {
+            ("bad", "mark bad")
+        } else {
+            ("warn", "mark warn")
+        };
+        content.signs.push(Sign {
+            class: sign,
+            x: PADDING,
+            y: content.y + LINE_HEIGHT - 12,
+        });
         content.lines(text, PADDING + SIGN_WIDTH, mark, MARK_SIZE);
     }
     let class = match card.severity() {
@@ -210,20 +258,45 @@ impl Content {
     fn lines(&mut self, class: &'static str, x: i32, text: &str, font_size: i32) {
         for line in lines(text, font_size, self.width - x - PADDING) {
             self.y += LINE_HEIGHT;
-            self.texts.push(Text { class, x, y: self.y, text: line });
+            self.texts.push(Text {
+                class,
+                x,
+                y: self.y,
+                text: line,
+            });
         }
     }
 
     /// Adds a line with label, bar and number. `most` is the largest number of the card's bars, which fills the track.
     fn bar(&mut self, bar: &Bar, most: u64) {
         self.y += LINE_HEIGHT;
-        self.texts.push(Text { class: "note", x: PADDING, y: self.y, text: bar.name.to_owned() });
-        self.texts.push(Text { class: "count end", x: self.width - PADDING, y: self.y, text: bar.short.clone() });
+        self.texts.push(Text {
+            class: "note",
+            x: PADDING,
+            y: self.y,
+            text: bar.name.to_owned(),
+        });
+        self.texts.push(Text {
+            class: "count end",
+            x: self.width - PADDING,
+            y: self.y,
+            text: bar.short.clone(),
+        });
         let x = PADDING + BAR_LABEL_WIDTH;
         // The track leaves room for the widest number, `9,999,999`. `width_of` returns hundredths of the font size.
         let track = self.width - x - PADDING - width_of("9,999,999") * NOTE_SIZE / 100 - 6;
         let share = bar.messages as f64 / most.max(1) as f64;
-        let width = if bar.messages == 0 { 0 } else { ((f64::from(track) * share).round() as i32).max(2) };
-        self.bars.push(PlacedBar { x, y: self.y - BAR_HEIGHT, track, width, height: BAR_HEIGHT });
+        let width = if bar.messages == 0 {
+            0
+        } else {
+            ((f64::from(track) * share).round() as i32).max(2)
+        };
+        self.bars.push(PlacedBar {
+            x,
+            y: self.y - BAR_HEIGHT,
+            track,
+            width,
+            height: BAR_HEIGHT,
+        });
     }
 }

@@ -90,7 +90,10 @@ mod tests {
         assert!(gateway[2].ends_with('…') || gateway[2].len() < 60, "{gateway:?}");
         for text in ["x".repeat(5_000), "漢".repeat(5_000), String::new()] {
             let lines = lines(&text, 13, 150);
-            assert!(lines.len() <= LINES_MAX && lines.iter().all(|line| width_of(line) * 13 / 100 <= 150), "{lines:?}");
+            assert!(
+                lines.len() <= LINES_MAX && lines.iter().all(|line| width_of(line) * 13 / 100 <= 150),
+                "{lines:?}"
+            );
         }
     }
 }

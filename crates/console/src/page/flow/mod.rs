@@ -26,7 +26,10 @@ impl FlowPicture {
     pub(crate) fn new(l: &Layout, problems: &[Problem], facts: &FlowFacts) -> Self {
         let cards = card::cards(l, problems, facts);
         let drawings = [drawing::wide(&cards), drawing::narrow(&cards)];
-        Self { title: flow::texts(l.language()).title, drawings }
+        Self {
+            title: flow::texts(l.language()).title,
+            drawings,
+        }
     }
 }
 

@@ -25,8 +25,10 @@ pub(super) fn history(records: &OrderRecords, l: &Layout) -> Vec<HistoryEntry> {
     let t = l.t;
     let mut entries = Vec::new();
     for entry in &records.timeline {
-        let actor =
-            entry.operator.as_ref().map_or_else(|| entry.actor.clone(), |name| format!("{} · {name}", entry.actor));
+        let actor = entry
+            .operator
+            .as_ref()
+            .map_or_else(|| entry.actor.clone(), |name| format!("{} · {name}", entry.actor));
         let (title, tone) = timeline_title(&entry.what, t);
         let detail = if entry.detail == entry.what { "" } else { &entry.detail };
         entries.push(HistoryEntry::new(entry.at, title, detail, &actor, tone));
@@ -35,7 +37,13 @@ pub(super) fn history(records: &OrderRecords, l: &Layout) -> Vec<HistoryEntry> {
     let payments = records.order.iter().flat_map(|order| &order.payments);
     for payment in payments.filter(|payment| payment.prepay != "none") {
         let title = t.history_payment_begun;
-        entries.push(HistoryEntry::new(payment.begun_at, title, &payment.trade_no, &payment.gateway, "plain"));
+        entries.push(HistoryEntry::new(
+            payment.begun_at,
+            title,
+            &payment.trade_no,
+            &payment.gateway,
+            "plain",
+        ));
     }
     for row in &records.steps {
         let (title, tone) = trail_title(&row.step, t);
@@ -50,14 +58,30 @@ pub(super) fn history(records: &OrderRecords, l: &Layout) -> Vec<HistoryEntry> {
 
 impl HistoryEntry {
     fn new(at: OffsetDateTime, title: &str, detail: &str, actor: &str, tone: &'static str) -> Self {
-        Self { at, title: title.to_owned(), detail: plain(detail), actor: plain(actor), tone, href: None }
+        Self {
+            at,
+            title: title.to_owned(),
+            detail: plain(detail),
+            actor: plain(actor),
+            tone,
+            href: None,
+        }
     }
 }
 
 fn action_entry(row: &ActionRow, l: &Layout) -> HistoryEntry {
     let (tone, state) = l.action_state(row);
-    let after = row.after.as_deref().map(|after| format!(": {after}")).unwrap_or_default();
-    let note = row.action.note.as_deref().map(|note| format!(" ({note})")).unwrap_or_default();
+    let after = row
+        .after
+        .as_deref()
+        .map(|after| format!(": {after}"))
+        .unwrap_or_default();
+    let note = row
+        .action
+        .note
+        .as_deref()
+        .map(|note| format!(" ({note})"))
+        .unwrap_or_default();
     let detail = format!("{} {state}{after}{note}", row.action.action);
     HistoryEntry::new(row.at, l.t.history_operator, &detail, &row.action.operator, tone)
 }
@@ -65,17 +89,34 @@ fn action_entry(row: &ActionRow, l: &Layout) -> HistoryEntry {
 /// Returns when a message was parked and, if an operator has handled it, when and how.
 fn parked_entries(row: &ParkedEntry, l: &Layout) -> Vec<HistoryEntry> {
     let href = Some(l.link(&format!("/console/parked/{}", row.id)));
-    let detail = row.detail.as_deref().map(|detail| format!(": {detail}")).unwrap_or_default();
+    let detail = row
+        .detail
+        .as_deref()
+        .map(|detail| format!(": {detail}"))
+        .unwrap_or_default();
     // `first_at` is the timestamp of the message, which has only whole seconds, and so may precede the steps that led
     // to it. `last_at` is exact, but moves if the message is parked again.
     let at = row.last_at.min(row.first_at.saturating_add(time::Duration::SECOND));
     let parked = HistoryEntry::new(at, l.t.history_parked, &format!("{}{detail}", row.reason), "", "bad");
-    let mut entries = vec![HistoryEntry { href: href.clone(), ..parked }];
+    let mut entries = vec![HistoryEntry {
+        href: href.clone(),
+        ..parked
+    }];
     // A message in the state `held` is still waiting for an operator.
     if let Some(at) = row.changed_at.filter(|_| row.state != "held") {
-        let title = if row.state == "dropped" { l.t.history_dropped } else { l.t.history_requeued };
-        let (note, operator) = (row.note.as_deref().unwrap_or_default(), row.changed_by.as_deref().unwrap_or_default());
-        entries.push(HistoryEntry { href, ..HistoryEntry::new(at, title, note, operator, "plain") });
+        let title = if row.state == "dropped" {
+            l.t.history_dropped
+        } else {
+            l.t.history_requeued
+        };
+        let (note, operator) = (
+            row.note.as_deref().unwrap_or_default(),
+            row.changed_by.as_deref().unwrap_or_default(),
+        );
+        entries.push(HistoryEntry {
+            href,
+            ..HistoryEntry::new(at, title, note, operator, "plain")
+        });
     }
     entries
 }

@@ -22,20 +22,45 @@ pub(super) struct PaymentRow {
 
 /// Returns the order's trades, then money that belongs to none of them.
 pub(super) fn payments(records: &OrderRecords, t: &Texts) -> Vec<PaymentRow> {
-    let mut refunds: Vec<&RefundRecord> = records.refunds.iter().filter(|it| !is_superseded(it, records)).collect();
+    let mut refunds: Vec<&RefundRecord> = records
+        .refunds
+        .iter()
+        .filter(|it| !is_superseded(it, records))
+        .collect();
     let mut rows = Vec::new();
-    for (order, payment) in records.order.iter().flat_map(|order| order.payments.iter().map(move |it| (order, it))) {
-        let refund = refunds.iter().position(|refund| is_of(refund, payment)).map(|place| refunds.remove(place));
+    for (order, payment) in records
+        .order
+        .iter()
+        .flat_map(|order| order.payments.iter().map(move |it| (order, it)))
+    {
+        let refund = refunds
+            .iter()
+            .position(|refund| is_of(refund, payment))
+            .map(|place| refunds.remove(place));
         rows.push(refund.map_or_else(|| of_payment(order, payment, t), |refund| of_refund(refund, t)));
     }
     rows.extend(refunds.into_iter().map(|refund| of_refund(refund, t)));
     // A payment that the shop has recorded itself may have no trade.
-    if let Some(order @ OrderView { transaction_id: Some(_), .. }) = &records.order
+    if let Some(
+        order @ OrderView {
+            transaction_id: Some(_),
+            ..
+        },
+    ) = &records.order
         && !rows.iter().any(|row| row.transaction_id == order.transaction_id)
     {
-        let since = order.paid_at.map_or((order.created_at, t.history_created), |at| (at, t.history_paid));
+        let since = order
+            .paid_at
+            .map_or((order.created_at, t.history_created), |at| (at, t.history_paid));
         let transaction_id = order.transaction_id.clone();
-        rows.push(PaymentRow { gateway: None, trade_no: None, transaction_id, state: t.paid, tone: "good", since });
+        rows.push(PaymentRow {
+            gateway: None,
+            trade_no: None,
+            transaction_id,
+            state: t.paid,
+            tone: "good",
+            since,
+        });
     }
     rows
 }
@@ -44,8 +69,14 @@ pub(super) fn payments(records: &OrderRecords, t: &Texts) -> Vec<PaymentRow> {
 fn is_superseded(refund: &RefundRecord, records: &OrderRecords) -> bool {
     let is_same =
         |transaction_id: &Option<String>| transaction_id.is_some() && *transaction_id == refund.transaction_id;
-    let pays_order = records.order.as_ref().is_some_and(|order| is_same(&order.transaction_id));
-    let is_refunded = records.refunds.iter().any(|other| !is_resolved(other) && is_same(&other.transaction_id));
+    let pays_order = records
+        .order
+        .as_ref()
+        .is_some_and(|order| is_same(&order.transaction_id));
+    let is_refunded = records
+        .refunds
+        .iter()
+        .any(|other| !is_resolved(other) && is_same(&other.transaction_id));
     is_resolved(refund) && (pays_order || is_refunded)
 }
 
@@ -93,6 +124,8 @@ fn of_refund(refund: &RefundRecord, t: &Texts) -> PaymentRow {
         tone,
         since: refund
             .succeeded_at
-            .map_or((refund.created_at, t.payment_recorded), |at| (at.max(refund.created_at), state)),
+            .map_or((refund.created_at, t.payment_recorded), |at| {
+                (at.max(refund.created_at), state)
+            }),
     }
 }

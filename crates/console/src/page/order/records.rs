@@ -45,7 +45,10 @@ pub(super) async fn load(console: &Console, id: &str) -> anyhow::Result<OrderRec
         Err(OrderError::Unknown(_)) => Vec::new(),
         Err(error) => return Err(error.into()),
     };
-    let filter = TimerFilter { subject: Some(id.to_owned()), ..TimerFilter::default() };
+    let filter = TimerFilter {
+        subject: Some(id.to_owned()),
+        ..TimerFilter::default()
+    };
     let timers = outbox::timers(&mut connection, &filter, ROWS_MAX as usize).await?;
     drop(connection);
     Ok(OrderRecords {

@@ -41,27 +41,57 @@ const ROWS_ON_TOP: usize = 10;
 
 pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
     // `?order=` opens the page of an order whose ID cannot be part of a path (see `order_path`).
-    if let Some(id) = l.request.query.exact("order").filter(|id| !id.is_empty()).map(str::to_owned) {
+    if let Some(id) = l
+        .request
+        .query
+        .exact("order")
+        .filter(|id| !id.is_empty())
+        .map(str::to_owned)
+    {
         return order_page(&console, l, &id).await;
     }
     // Copied IDs often have blanks around them.
     let search_text = l.request.query.exact("id").unwrap_or_default().trim().to_owned();
-    let found = if search_text.is_empty() { Ok(Vec::new()) } else { search(&console, &search_text).await };
-    if found.as_ref().is_ok_and(|found| found.iter().any(|line| line.id == search_text)) {
+    let found = if search_text.is_empty() {
+        Ok(Vec::new())
+    } else {
+        search(&console, &search_text).await
+    };
+    if found
+        .as_ref()
+        .is_ok_and(|found| found.iter().any(|line| line.id == search_text))
+    {
         return Redirect::to(&l.request.link(&order_path(&search_text))).into_response();
     }
     let is_empty = !search_text.is_empty() && found.as_ref().is_ok_and(Vec::is_empty);
-    let unknown = if console.has_remote_orders() { l.t.remote_order } else { l.t.found_none };
+    let unknown = if console.has_remote_orders() {
+        l.t.remote_order
+    } else {
+        l.t.found_none
+    };
     let nothing = is_empty.then(|| fill(unknown, &[&plain(&search_text)]));
     let selection = Selection::parse(&l.request.query);
     let overdue = async {
         let is_listed = selection.filter == OrderFilter::Overdue;
-        if is_listed { None } else { Some(source::load(&console, &Selection::OVERDUE, ROWS_ON_TOP).await) }
+        if is_listed {
+            None
+        } else {
+            Some(source::load(&console, &Selection::OVERDUE, ROWS_ON_TOP).await)
+        }
     };
     let (overdue, list) = tokio::join!(overdue, source::load(&console, &selection, ROWS as usize));
     let limit = limit(&console, &l, selection.filter, &list);
     // A refresh would move the rows away under the pointer.
-    render(&OrdersPage { l: l.without_refresh(), search_text, found, nothing, overdue, selection, list, limit })
+    render(&OrdersPage {
+        l: l.without_refresh(),
+        search_text,
+        found,
+        nothing,
+        overdue,
+        selection,
+        list,
+        limit,
+    })
 }
 
 async fn search(console: &Console, search_text: &str) -> Result<Vec<ListedOrder>> {
@@ -72,13 +102,26 @@ async fn search(console: &Console, search_text: &str) -> Result<Vec<ListedOrder>
         OrderId::new(search_text)?;
         bail!("not a valid order ID");
     }
-    let listed = |OrderLine { id, status, payment_deadline, amount_minor, currency }| ListedOrder {
+    let listed = |OrderLine {
+                      id,
+                      status,
+                      payment_deadline,
+                      amount_minor,
+                      currency,
+                  }| ListedOrder {
         id,
         status: Some(status),
         deadline: Some(payment_deadline).filter(|at| !Deadline::at(*at).is_never()),
-        amount: Some(Money { minor: amount_minor, currency }),
+        amount: Some(Money {
+            minor: amount_minor,
+            currency,
+        }),
     };
-    Ok(shop::orders_like(&mut connection, search_text, ROWS).await?.into_iter().map(listed).collect())
+    Ok(shop::orders_like(&mut connection, search_text, ROWS)
+        .await?
+        .into_iter()
+        .map(listed)
+        .collect())
 }
 
 fn limit(console: &Console, l: &Layout, filter: OrderFilter, list: &Result<LoadedList>) -> Option<String> {
@@ -109,22 +152,44 @@ impl OrdersPage {
     /// Returns the links that sort the list. A shop's service offers only one direction.
     fn directions(&self, list: &LoadedList) -> Vec<MenuEntry> {
         let entry = |(is_latest_first, text)| MenuEntry {
-            href: self.l.link(&Selection { is_latest_first, after: None, ..self.selection.clone() }.path()),
+            href: self.l.link(
+                &Selection {
+                    is_latest_first,
+                    after: None,
+                    ..self.selection.clone()
+                }
+                .path(),
+            ),
             text,
             is_current: is_latest_first == self.selection.is_latest_first,
         };
         let directions = [(true, self.l.t.latest_first), (false, self.l.t.earliest_first)];
-        if list.is_from_service { Vec::new() } else { directions.map(entry).into() }
+        if list.is_from_service {
+            Vec::new()
+        } else {
+            directions.map(entry).into()
+        }
     }
 
     /// Returns the link to the first page, unless this is the first page.
     fn first_page(&self) -> Option<String> {
-        let first = Selection { after: None, ..self.selection.clone() };
+        let first = Selection {
+            after: None,
+            ..self.selection.clone()
+        };
         self.selection.after.is_some().then(|| self.l.link(&first.path()))
     }
 
     fn next_page(&self) -> Option<String> {
         let after = Some(self.list.as_ref().ok()?.page.next.clone()?);
-        Some(self.l.link(&Selection { after, ..self.selection.clone() }.path()))
+        Some(
+            self.l.link(
+                &Selection {
+                    after,
+                    ..self.selection.clone()
+                }
+                .path(),
+            ),
+        )
     }
 }

@@ -30,7 +30,11 @@ struct ConfirmPage {
 
 /// Asks for confirmation before messages are changed. It is a page, not a dialog, because browsers may block scripts.
 pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
-    let l = Layout { title: l.t.confirm_title.to_owned(), ..l }.without_refresh();
+    let l = Layout {
+        title: l.t.confirm_title.to_owned(),
+        ..l
+    }
+    .without_refresh();
     let t = l.t;
     let (action, state, question, yes) = match l.request.query.get("action") {
         "drop" => ("parked-drop", ParkedState::Held, t.confirm_drop, t.drop),
@@ -40,7 +44,11 @@ pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
     let table = ParkedTable::new(console.client());
     let count = match selected_messages(&l.request.query) {
         // The count goes one beyond `GROUP_MAX`, so that the page can show "or more".
-        Some(selection) => table.count_up_to(&selection.filter, state, selection.until, GROUP_MAX + 1).await,
+        Some(selection) => {
+            table
+                .count_up_to(&selection.filter, state, selection.until, GROUP_MAX + 1)
+                .await
+        }
         None => Ok(0),
     };
     let why_not = match count {
@@ -56,5 +64,14 @@ pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
     };
     let target = l.link(&format!("/console/act/{action}"));
     let (ids, back) = (l.request.query.numbers("id"), l.link(&back_path(&l.request.query)));
-    render(&ConfirmPage { target, question, yes, ids, back, is_drop: action == "parked-drop", why_not, l })
+    render(&ConfirmPage {
+        target,
+        question,
+        yes,
+        ids,
+        back,
+        is_drop: action == "parked-drop",
+        why_not,
+        l,
+    })
 }

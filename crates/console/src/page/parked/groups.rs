@@ -21,8 +21,16 @@ pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
     let database = l.snapshot.database.value();
     let groups = database.map_or_else(Vec::new, |database| database.groups.clone());
     let actions = database.into_iter().flat_map(|database| &database.under_way);
-    let running = actions.filter(|row| row.action.action.starts_with("parked.")).map(|row| l.notice(row)).collect();
-    render(&GroupsPage { groups, running, has_broker: console.context.broker.is_some(), l })
+    let running = actions
+        .filter(|row| row.action.action.starts_with("parked."))
+        .map(|row| l.notice(row))
+        .collect();
+    render(&GroupsPage {
+        groups,
+        running,
+        has_broker: console.context.broker.is_some(),
+        l,
+    })
 }
 
 impl GroupsPage {
@@ -31,13 +39,17 @@ impl GroupsPage {
     }
 
     fn list_link(&self, group: &ParkedGroup) -> String {
-        self.l.link(&format!("/console/parked/list?reason={}", encode(&group.reason)))
+        self.l
+            .link(&format!("/console/parked/list?reason={}", encode(&group.reason)))
     }
 
     /// Returns the link to the confirmation of an action on a whole group. `until` is the ID of the group's newest
     /// message, so that the action leaves out messages that are parked after the operator has seen the page.
     fn confirm_link(&self, action: &str, group: &ParkedGroup) -> String {
         let reason = encode(&group.reason);
-        self.l.link(&format!("/console/parked/confirm?action={action}&reason={reason}&until={}", group.last_id))
+        self.l.link(&format!(
+            "/console/parked/confirm?action={action}&reason={reason}&until={}",
+            group.last_id
+        ))
     }
 }

@@ -28,11 +28,26 @@ const ORDERS_SHOWN_MAX: usize = 3;
 
 pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
     let table = ParkedTable::new(console.client());
-    let (reason, order) = (l.request.query.get("reason").to_owned(), l.request.query.get("order").to_owned());
+    let (reason, order) = (
+        l.request.query.get("reason").to_owned(),
+        l.request.query.get("order").to_owned(),
+    );
     let is_dropped = l.request.query.get("state") == "dropped";
-    let state = if is_dropped { ParkedState::Dropped } else { ParkedState::Held };
-    let filter = ParkedFilter { reason: (!reason.is_empty()).then(|| reason.clone()), ..ParkedFilter::default() };
-    let after = l.request.query.optional("after").and_then(|after| after.parse().ok()).unwrap_or(0);
+    let state = if is_dropped {
+        ParkedState::Dropped
+    } else {
+        ParkedState::Held
+    };
+    let filter = ParkedFilter {
+        reason: (!reason.is_empty()).then(|| reason.clone()),
+        ..ParkedFilter::default()
+    };
+    let after = l
+        .request
+        .query
+        .optional("after")
+        .and_then(|after| after.parse().ok())
+        .unwrap_or(0);
     let l = l.without_refresh();
     let rows = match order.as_str() {
         "" => table.entries(&filter, state, (after, i64::MAX), ROWS).await,
@@ -44,5 +59,13 @@ pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
     };
     let last = last_of_full_page(&rows).filter(|_| order.is_empty());
     let next = last.map(|last| l.request.here_with("after", &last.id.to_string()));
-    render(&ListPage { reason, order, is_dropped, rows, next, has_broker: console.context.broker.is_some(), l })
+    render(&ListPage {
+        reason,
+        order,
+        is_dropped,
+        rows,
+        next,
+        has_broker: console.context.broker.is_some(),
+        l,
+    })
 }

@@ -27,12 +27,21 @@ const BYTES_SHOWN_MAX: usize = 8 * 1024;
 const ORDERS_SHOWN_MAX: usize = 100;
 
 pub(crate) async fn show(console: ConsoleState, l: Layout, Path(id): Path<String>) -> Response {
-    let l = Layout { title: format!("{} {}", l.t.message, plain(&id)), ..l }.without_refresh();
+    let l = Layout {
+        title: format!("{} {}", l.t.message, plain(&id)),
+        ..l
+    }
+    .without_refresh();
     let message = match id.parse() {
         Ok(id) => ParkedTable::new(console.client()).get(id).await,
         Err(_) => Ok(None),
     };
-    render(&MessagePage { message, id, has_broker: console.context.broker.is_some(), l })
+    render(&MessagePage {
+        message,
+        id,
+        has_broker: console.context.broker.is_some(),
+        l,
+    })
 }
 
 /// Beginning of a message's body.
@@ -55,9 +64,17 @@ impl MessagePage {
 
     fn body(&self, body: &[u8]) -> ShownBody {
         let shown = &body[..body.len().min(BYTES_SHOWN_MAX)];
-        let left_out = (shown.len() < body.len())
-            .then(|| fill(self.l.t.bytes_left_out, &[&number(shown.len() as u64), &number(body.len() as u64)]));
-        ShownBody { text: plain(&String::from_utf8_lossy(shown)), hex: hex_dump(shown), left_out }
+        let left_out = (shown.len() < body.len()).then(|| {
+            fill(
+                self.l.t.bytes_left_out,
+                &[&number(shown.len() as u64), &number(body.len() as u64)],
+            )
+        });
+        ShownBody {
+            text: plain(&String::from_utf8_lossy(shown)),
+            hex: hex_dump(shown),
+            left_out,
+        }
     }
 
     /// Formats the value of a header or property: a string without its quotes, and any other value as JSON.

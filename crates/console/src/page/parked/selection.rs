@@ -10,10 +10,22 @@ use crate::parameters::Parameters;
 pub(crate) fn selected_messages(parameters: &Parameters) -> Option<ParkedSelection> {
     let ids = parameters.numbers("id");
     if !ids.is_empty() {
-        return Some(ParkedSelection { filter: ParkedFilter { ids, ..ParkedFilter::default() }, until: i64::MAX });
+        return Some(ParkedSelection {
+            filter: ParkedFilter {
+                ids,
+                ..ParkedFilter::default()
+            },
+            until: i64::MAX,
+        });
     }
-    let (reason, until) = (parameters.optional("reason")?, parameters.optional("until")?.parse().ok()?);
-    let filter = ParkedFilter { reason: Some(reason.to_owned()), ..ParkedFilter::default() };
+    let (reason, until) = (
+        parameters.optional("reason")?,
+        parameters.optional("until")?.parse().ok()?,
+    );
+    let filter = ParkedFilter {
+        reason: Some(reason.to_owned()),
+        ..ParkedFilter::default()
+    };
     Some(ParkedSelection { filter, until })
 }
 
@@ -31,12 +43,26 @@ mod tests {
 
     #[test]
     fn an_incomplete_form_selects_no_messages() {
-        for incomplete in ["", "id=", "reason=unknown_order", "until=7", "reason=&until=7", "reason=a&until=x"] {
-            assert!(selected_messages(&Parameters::parse(incomplete.as_bytes())).is_none(), "{incomplete}");
+        for incomplete in [
+            "",
+            "id=",
+            "reason=unknown_order",
+            "until=7",
+            "reason=&until=7",
+            "reason=a&until=x",
+        ] {
+            assert!(
+                selected_messages(&Parameters::parse(incomplete.as_bytes())).is_none(),
+                "{incomplete}"
+            );
         }
         let group = selected_messages(&Parameters::parse(b"reason=a&until=7")).unwrap();
         assert_eq!((group.filter.reason.as_deref(), group.until), (Some("a"), 7));
         let by_id = selected_messages(&Parameters::parse(b"reason=a&until=7&id=3&id=4")).unwrap();
-        assert_eq!((by_id.filter.ids, by_id.filter.reason), (vec![3, 4], None), "IDs take precedence over the reason");
+        assert_eq!(
+            (by_id.filter.ids, by_id.filter.reason),
+            (vec![3, 4], None),
+            "IDs take precedence over the reason"
+        );
     }
 }

@@ -44,10 +44,16 @@ impl<'a> Caller<'a> {
 
     /// Adds the common fields to a result and signs it, with the planned defects.
     pub(super) fn signed(&self, result: &Value, mishaps: &[Mishap]) -> Fields {
-        let mut fields = envelope(self.appid).with(&json!({ "result_code": "SUCCESS" })).with(result);
+        let mut fields = envelope(self.appid)
+            .with(&json!({ "result_code": "SUCCESS" }))
+            .with(result);
 
         let is_wrong = |mishap| matches!(mishap, &Mishap::BadSignature | &Mishap::UnknownKey | &Mishap::Probe);
-        let key = if mishaps.iter().any(is_wrong) { "another key" } else { API_V2_KEY };
+        let key = if mishaps.iter().any(is_wrong) {
+            "another key"
+        } else {
+            API_V2_KEY
+        };
         if !mishaps.contains(&Mishap::Unsigned) {
             fields.set("sign", &fields.signature(self.sign_type, key));
         }
@@ -64,7 +70,14 @@ impl Api for Caller<'_> {
     }
 
     fn not_found(call: Call) -> Done {
-        Done::Error(200, if matches!(call, Call::RefundQuery(_)) { "REFUNDNOTEXIST" } else { "ORDERNOTEXIST" })
+        Done::Error(
+            200,
+            if matches!(call, Call::RefundQuery(_)) {
+                "REFUNDNOTEXIST"
+            } else {
+                "ORDERNOTEXIST"
+            },
+        )
     }
 
     fn success(&self, _: &Shared, _status: u16, body: Option<Value>, mishaps: &[Mishap]) -> Reply {

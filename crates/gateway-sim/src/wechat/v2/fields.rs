@@ -57,7 +57,10 @@ impl Fields {
 
     /// Computes the value of `sign`.
     pub(super) fn signature(&self, sign_type: SignType, key: &str) -> String {
-        let signed = self.0.iter().filter(|(name, value)| *name != "sign" && !value.is_empty());
+        let signed = self
+            .0
+            .iter()
+            .filter(|(name, value)| *name != "sign" && !value.is_empty());
         let pairs: Vec<String> = signed.map(|(name, value)| format!("{name}={value}")).collect();
         let text = format!("{}&key={key}", pairs.join("&"));
 
@@ -76,7 +79,10 @@ impl Fields {
             if name.contains("_fee") && value.parse::<i64>().is_ok() {
                 format!("<{name}>{value}</{name}>\n")
             } else {
-                format!("<{name}><![CDATA[{}]]></{name}>\n", value.replace("]]>", "]]]]><![CDATA[>"))
+                format!(
+                    "<{name}><![CDATA[{}]]></{name}>\n",
+                    value.replace("]]>", "]]]]><![CDATA[>")
+                )
             }
         };
         let elements: String = self.0.iter().map(element).collect();

@@ -58,31 +58,50 @@ pub(super) fn signed(state: &Shared, status: u16, body: Option<Value>, mishaps: 
 
 /// Returns an error. The gateway signs errors as well.
 pub(super) fn refused(state: &Shared, status: u16, code: &str, message: &str, mishaps: &[Mishap]) -> Reply {
-    signed(state, status, Some(json!({ "code": code, "message": message })), mishaps)
+    signed(
+        state,
+        status,
+        Some(json!({ "code": code, "message": message })),
+        mishaps,
+    )
 }
 
 /// Checks the header `Authorization: WECHATPAY2-SHA256-RSA2048
 /// mchid="…",nonce_str="…",timestamp="…",serial_no="…",signature="…"`.
 pub(super) fn check_signature(state: &Shared, request: &SimRequest) -> Result<(), &'static str> {
     let header = request.header("authorization").ok_or("not signed")?;
-    let fields = header.strip_prefix("WECHATPAY2-SHA256-RSA2048 ").ok_or("another scheme")?;
+    let fields = header
+        .strip_prefix("WECHATPAY2-SHA256-RSA2048 ")
+        .ok_or("another scheme")?;
     let field = |name: &str| {
         let mut fields = fields.split("\",");
         let value = fields.find_map(|field| field.strip_prefix(name)?.strip_prefix("=\""));
-        value.map(|value| value.trim_end_matches('"')).ok_or("a field is missing")
+        value
+            .map(|value| value.trim_end_matches('"'))
+            .ok_or("a field is missing")
     };
     if field("mchid")? != MCHID || field("serial_no")? != MERCHANT_SERIAL {
         return Err("another merchant");
     }
     let timestamp = field("timestamp")?;
-    let age = timestamp.parse::<i64>().map_or(u64::MAX, |at| OffsetDateTime::now_utc().unix_timestamp().abs_diff(at));
+    let age = timestamp
+        .parse::<i64>()
+        .map_or(u64::MAX, |at| OffsetDateTime::now_utc().unix_timestamp().abs_diff(at));
     if age > 300 {
         return Err("stale");
     }
     let path_and_query = request.uri.path_and_query().map_or("/", |path| path.as_str());
-    let mut message =
-        format!("{}\n{path_and_query}\n{timestamp}\n{}\n", request.method, field("nonce_str")?).into_bytes();
+    let mut message = format!(
+        "{}\n{path_and_query}\n{timestamp}\n{}\n",
+        request.method,
+        field("nonce_str")?
+    )
+    .into_bytes();
     message.extend_from_slice(&request.body);
     message.push(b'\n');
-    if is_signed_by(&state.merchant_public_key, &message, field("signature")?) { Ok(()) } else { Err("wrong") }
+    if is_signed_by(&state.merchant_public_key, &message, field("signature")?) {
+        Ok(())
+    } else {
+        Err("wrong")
+    }
 }

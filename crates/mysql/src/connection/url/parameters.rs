@@ -35,20 +35,26 @@ impl<'a> Parameters<'a> {
     pub(super) fn of(url: &'a Url) -> Self {
         let pairs = url.query().unwrap_or_default().split('&');
         // A URL from an XML file has `&amp;` between its parameters.
-        let pairs = pairs.map(|pair| pair.trim_start_matches("amp;")).filter(|pair| !pair.is_empty());
+        let pairs = pairs
+            .map(|pair| pair.trim_start_matches("amp;"))
+            .filter(|pair| !pair.is_empty());
 
         Self(pairs.map(|pair| pair.split_once('=').unwrap_or((pair, ""))).collect())
     }
 
     /// Removes the parameters with any of these names, and returns the last value without decoding it.
     pub(super) fn take_raw(&mut self, names: &[&str]) -> Option<&'a str> {
-        let matching = self.0.extract_if(.., |(name, _)| names.iter().any(|wanted| is_same_name(name, wanted)));
+        let matching = self
+            .0
+            .extract_if(.., |(name, _)| names.iter().any(|wanted| is_same_name(name, wanted)));
         matching.last().map(|(_, value)| value)
     }
 
     /// Removes a parameter, and returns its decoded value.
     pub(super) fn take(&mut self, names: &[&str]) -> Result<Option<String>, String> {
-        self.take_raw(names).map(|value| decode(&value.replace('+', " "))).transpose()
+        self.take_raw(names)
+            .map(|value| decode(&value.replace('+', " ")))
+            .transpose()
     }
 
     /// Removes a parameter that is true or false.
@@ -71,7 +77,8 @@ impl<'a> Parameters<'a> {
         }
 
         let zone = TimeZone::parse(&decode(zone)?);
-        zone.map(Some).map_err(|rule| format!("the URL's time zone (serverTimezone) {rule}"))
+        zone.map(Some)
+            .map_err(|rule| format!("the URL's time zone (serverTimezone) {rule}"))
     }
 
     /// Fails if a parameter is left that may matter.
@@ -93,9 +100,12 @@ impl<'a> Parameters<'a> {
 /// Decodes the percent escapes of a part of the URL.
 pub(super) fn decode(text: &str) -> Result<String, String> {
     let decoded = percent_decode_str(text).decode_utf8();
-    decoded.map(|text| text.into_owned()).map_err(|_| format!("the URL is not UTF-8; {ENCODING}"))
+    decoded
+        .map(|text| text.into_owned())
+        .map_err(|_| format!("the URL is not UTF-8; {ENCODING}"))
 }
 
 fn is_same_name(one: &str, other: &str) -> bool {
-    one.replace(['-', '_'], "").eq_ignore_ascii_case(&other.replace(['-', '_'], ""))
+    one.replace(['-', '_'], "")
+        .eq_ignore_ascii_case(&other.replace(['-', '_'], ""))
 }

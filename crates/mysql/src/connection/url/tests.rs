@@ -13,13 +13,23 @@ fn a_url_names_user_host_and_database() {
     assert!(matches!(url.options.get_ssl_mode(), MySqlSslMode::Required));
     let system = parsed("mysql://u@db.internal/mall?sslrootcert=system").unwrap();
     assert!(matches!(system.options.get_ssl_mode(), MySqlSslMode::VerifyIdentity));
-    assert_eq!(parsed("mariadb://u@[::1]:3307/mall\n").unwrap().address(), "[::1]:3307/mall");
-    assert_eq!(parsed("mysql://u@localhost/mall?socket=/run/s.sock").unwrap().address(), "/run/s.sock/mall");
+    assert_eq!(
+        parsed("mariadb://u@[::1]:3307/mall\n").unwrap().address(),
+        "[::1]:3307/mall"
+    );
+    assert_eq!(
+        parsed("mysql://u@localhost/mall?socket=/run/s.sock").unwrap().address(),
+        "/run/s.sock/mall"
+    );
 }
 
 #[test]
 fn a_server_is_local_by_its_address_or_socket() {
-    for url in ["mysql://u@localhost/mall", "mysql://u@[::1]:3307/mall", "mysql://u@db/mall?socket=/run/s.sock"] {
+    for url in [
+        "mysql://u@localhost/mall",
+        "mysql://u@[::1]:3307/mall",
+        "mysql://u@db/mall?socket=/run/s.sock",
+    ] {
         assert!(parsed(url).unwrap().is_local(), "{url}");
     }
     assert!(!parsed("mysql://u@db.internal/mall").unwrap().is_local());
@@ -37,23 +47,47 @@ fn mistakes_are_named_without_the_password() {
         ("mysql://u:secret@db/mall?slmode=require", "slmode"),
         ("mysql://u:secret@db/mall?useSSL=maybe", "true or false"),
         ("mysql://u:secret@db/mall?useSSL=false&requireSSL=true", "contradict"),
-        ("mysql://u:secret@db/mall?useSSL=true&verifyServerCertificate=true", "sslrootcert"),
-        ("mysql://u:secret@db/mall?trustCertificateKeyStorePassword=secret", "PEM"),
-        ("mysql://u:secret@db/mall?allowPublicKeyRetrieval=false", "sslmode=require"),
+        (
+            "mysql://u:secret@db/mall?useSSL=true&verifyServerCertificate=true",
+            "sslrootcert",
+        ),
+        (
+            "mysql://u:secret@db/mall?trustCertificateKeyStorePassword=secret",
+            "PEM",
+        ),
+        (
+            "mysql://u:secret@db/mall?allowPublicKeyRetrieval=false",
+            "sslmode=require",
+        ),
         ("mysql://u:secret@db/mall?serverTimezone=a'b", "serverTimezone"),
         ("jdbc:mysql://db/mall?user=u&password=a&secret", "%26"),
         ("jdbc:mysql://a:3306,b:3306/mall?user=u&password=secret", "one host"),
         ("jdbc:mysql:replication://a/mall?user=u&password=secret", "mysql://"),
         ("mysql://u:secret@db/mall?sslmode=yes", "verify-full"),
         ("mysql://u:secret@db/mall?sslmode=VERIFY_CA", "sslrootcert"),
-        ("mysql://u:secret@db/mall?sslmode=verify-ca&sslrootcert=system", "needs sslmode=verify-full"),
-        ("mysql://u:secret@db/mall?sslmode=require&sslrootcert=system", "needs sslmode=verify-full"),
-        ("mysql://u:secret@db/mall?sslmode=prefer&sslrootcert=system", "needs sslmode=verify-full"),
+        (
+            "mysql://u:secret@db/mall?sslmode=verify-ca&sslrootcert=system",
+            "needs sslmode=verify-full",
+        ),
+        (
+            "mysql://u:secret@db/mall?sslmode=require&sslrootcert=system",
+            "needs sslmode=verify-full",
+        ),
+        (
+            "mysql://u:secret@db/mall?sslmode=prefer&sslrootcert=system",
+            "needs sslmode=verify-full",
+        ),
         ("mysql://u:secret@db/mall?sslcert=a.pem", "sslkey"),
-        ("mysql://u:secret@db/mall?sslrootcert=/nowhere/ca.pem", "/nowhere/ca.pem"),
+        (
+            "mysql://u:secret@db/mall?sslrootcert=/nowhere/ca.pem",
+            "/nowhere/ca.pem",
+        ),
     ] {
         let mistake = parsed(url).unwrap_err();
-        assert!(mistake.contains(word) && !mistake.contains("secret"), "{url}: {mistake}");
+        assert!(
+            mistake.contains(word) && !mistake.contains("secret"),
+            "{url}: {mistake}"
+        );
     }
 }
 
@@ -64,15 +98,28 @@ fn urls_of_other_drivers_are_accepted() {
             "jdbc:mysql://db:3306/mall?useUnicode=true&characterEncoding=utf-8&serverTimezone=Asia/Shanghai&user=u",
             Some("Asia/Shanghai"),
         ),
-        ("jdbc:mysql://u@db/mall?allowPublicKeyRetrieval=true&amp;serverTimezone=GMT%2B8&", Some("+08:00")),
+        (
+            "jdbc:mysql://u@db/mall?allowPublicKeyRetrieval=true&amp;serverTimezone=GMT%2B8&",
+            Some("+08:00"),
+        ),
         ("JDBC:MariaDB://u@db/mall?connectionTimeZone=GMT+8", Some("+08:00")),
-        ("jdbc:mysql://u@db/mall?connectionTimeZone=SERVER&rewriteBatchedStatements=true", None),
+        (
+            "jdbc:mysql://u@db/mall?connectionTimeZone=SERVER&rewriteBatchedStatements=true",
+            None,
+        ),
         ("mysql+pymysql://u@db/mall?charset=utf8", None),
         ("mysql2://u@db/mall?pool=5&encoding=utf8mb4&reconnect=true", None),
-        ("mysql://u@db/mall?serverVersion=8.0.32&connection_limit=5&timezone=Z", Some("+00:00")),
+        (
+            "mysql://u@db/mall?serverVersion=8.0.32&connection_limit=5&timezone=Z",
+            Some("+00:00"),
+        ),
     ] {
         let parsed = parsed(url).unwrap_or_else(|error| panic!("{url}: {error}"));
-        assert_eq!((parsed.address().as_str(), parsed.options.get_username()), ("db:3306/mall", "u"), "{url}");
+        assert_eq!(
+            (parsed.address().as_str(), parsed.options.get_username()),
+            ("db:3306/mall", "u"),
+            "{url}"
+        );
         assert_eq!(parsed.time_zone.as_ref().map(TimeZone::as_str), zone, "{url}");
     }
 }
@@ -87,7 +134,11 @@ fn tls_options_of_other_drivers_are_never_weakened() {
         ("jdbc:mysql", "useSSL=true", "Required"),
         ("jdbc:mysql", "useSSL=false&sslMode=VERIFY_IDENTITY", "VerifyIdentity"),
         ("jdbc:mysql", "useSSL=true&sslmode=prefer", "Preferred"),
-        ("jdbc:mysql", "verifyServerCertificate=true&useSSL=true&sslrootcert=CA", "VerifyCa"),
+        (
+            "jdbc:mysql",
+            "verifyServerCertificate=true&useSSL=true&sslrootcert=CA",
+            "VerifyCa",
+        ),
         ("jdbc:mariadb", "useSsl=true", "VerifyIdentity"),
         ("jdbc:mariadb", "useSsl=true&trustServerCertificate=true", "Required"),
         ("mysql+pymysql", "ssl_ca=CA", "VerifyIdentity"),
@@ -101,6 +152,10 @@ fn tls_options_of_other_drivers_are_never_weakened() {
         ("mysql", "sslaccept=strict", "VerifyIdentity"),
     ] {
         let url = format!("{scheme}://u@db/mall?{}", parameters.replace("CA", ca));
-        assert_eq!(format!("{:?}", parsed(&url).unwrap().options.get_ssl_mode()), mode, "{url}");
+        assert_eq!(
+            format!("{:?}", parsed(&url).unwrap().options.get_ssl_mode()),
+            mode,
+            "{url}"
+        );
     }
 }

@@ -60,14 +60,20 @@ impl TlsSettings {
             None => strictest(&requested)?,
         };
         // As in PostgreSQL, `require` verifies the certificate if the URL names a CA.
-        let mode = if mode == TlsMode::Require && root.is_some() { TlsMode::VerifyCa } else { mode };
+        let mode = if mode == TlsMode::Require && root.is_some() {
+            TlsMode::VerifyCa
+        } else {
+            mode
+        };
 
         if is_system && mode != TlsMode::VerifyFull {
             return Err("sslrootcert=system needs sslmode=verify-full".to_owned());
         }
         if mode == TlsMode::VerifyCa && root.is_none() {
             let reason = "because the system's authorities sign certificates for any host";
-            return Err(format!("verifying only the CA (sslmode=verify-ca) needs sslrootcert, {reason}"));
+            return Err(format!(
+                "verifying only the CA (sslmode=verify-ca) needs sslrootcert, {reason}"
+            ));
         }
         if parameters.take_flag("allowPublicKeyRetrieval")? == Some(false) && mode < TlsMode::Require {
             return Err("allowPublicKeyRetrieval=false needs TLS: add sslmode=require, or remove it".to_owned());
@@ -111,7 +117,9 @@ impl TlsMode {
             "require" | "required" | "trust" | "skip-verify" | "accept-invalid-certs" => Ok(Self::Require),
             "verify-ca" => Ok(Self::VerifyCa),
             "verify-full" | "verify-identity" | "strict" | "true" => Ok(Self::VerifyFull),
-            _ => Err(format!("sslmode={name} is not one of disable, prefer, require, verify-ca, verify-full")),
+            _ => Err(format!(
+                "sslmode={name} is not one of disable, prefer, require, verify-ca, verify-full"
+            )),
         }
     }
 }
@@ -120,14 +128,20 @@ impl TlsMode {
 fn modes_of_other_drivers(parameters: &mut Parameters<'_>, scheme: &str, has_ca: bool) -> Result<Vec<TlsMode>, String> {
     let mut modes = Vec::new();
     for (name, if_true, if_false) in FLAGS {
-        modes.extend(parameters.take_flag(name)?.and_then(|is_on| if is_on { Some(if_true) } else { if_false }));
+        modes.extend(
+            parameters
+                .take_flag(name)?
+                .and_then(|is_on| if is_on { Some(if_true) } else { if_false }),
+        );
     }
     if let Some(name) = parameters.take(&["tls", "sslaccept"])? {
         modes.push(TlsMode::parse(&name)?);
     }
 
     // MariaDB's JDBC driver verifies the server by default, and MySQL's does not.
-    let trusts_any = parameters.take_flag("trustServerCertificate")?.unwrap_or(scheme != "mariadb");
+    let trusts_any = parameters
+        .take_flag("trustServerCertificate")?
+        .unwrap_or(scheme != "mariadb");
     match parameters.take_flag("useSSL")? {
         Some(true) if trusts_any => modes.push(TlsMode::Require),
         Some(true) => modes.push(TlsMode::VerifyFull),
@@ -136,7 +150,9 @@ fn modes_of_other_drivers(parameters: &mut Parameters<'_>, scheme: &str, has_ca:
     }
 
     // `ssl-ca` turns verification on, as in the `mysql` client. PyMySQL then also verifies the host name.
-    let checks_host = parameters.take_flag("ssl_check_hostname")?.unwrap_or(has_ca && scheme.ends_with("+pymysql"));
+    let checks_host = parameters
+        .take_flag("ssl_check_hostname")?
+        .unwrap_or(has_ca && scheme.ends_with("+pymysql"));
     modes.extend(has_ca.then_some(TlsMode::VerifyCa));
     modes.extend(checks_host.then_some(TlsMode::VerifyFull));
 

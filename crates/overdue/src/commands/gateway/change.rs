@@ -42,7 +42,9 @@ pub(super) async fn set_default(client: &Client, name: GatewayName, keeps_trades
 
     let name = name.as_str();
     let registered = store::registered_gateways(client).await?;
-    let previous = registered.iter().find(|gateway| gateway.is_default && gateway.name != name);
+    let previous = registered
+        .iter()
+        .find(|gateway| gateway.is_default && gateway.name != name);
     if let Some(previous) = previous {
         if let Some(owner) = previous.foreign_owner(&store::table_places(client).await?) {
             return Err(copied_database_error(&previous.name, &owner));
@@ -95,7 +97,13 @@ pub(super) async fn forget(client: &Client, name: &str, Trades { gone, copy }: T
     match (gateway.foreign_owner(&places), copy) {
         // A snapshot of a whole server has the identity of the original, so `--copy` is also accepted for a database
         // that seems to be the original, unless processes are running on it.
-        (None, true) if Processes::new(client.clone()).all().await?.iter().any(|process| !process.is_silent()) => {
+        (None, true)
+            if Processes::new(client.clone())
+                .all()
+                .await?
+                .iter()
+                .any(|process| !process.is_silent()) =>
+        {
             let advice = "processes are using this database, so it does not seem to be a copy for tests. If it is, \
                           stop them, and try again after a minute";
             return Err(Failure::negative(advice));

@@ -13,7 +13,9 @@ use crate::settings::GatewaySettings;
 pub(super) async fn run(settings: &GatewaySettings, paid_trades: &[String]) -> Result<(), Failure> {
     let gateways = gateways(settings)?;
     if gateways.names().is_empty() {
-        return Err(Failure::settings("no gateway is configured; see docs/payments.md#credentials"));
+        return Err(Failure::settings(
+            "no gateway is configured; see docs/payments.md#credentials",
+        ));
     }
 
     let (accounts, mut evidence) = Accounts::probe(&gateways).await;
@@ -37,21 +39,31 @@ async fn check_payments(accounts: &Accounts, trade_numbers: &[String]) -> Eviden
     for trade_no in trade_numbers {
         match find_payment(accounts, trade_no).await {
             Ok((gateway, payment)) => {
-                let amount = payment.amount.map_or_else(|| "no amount".to_owned(), |amount| amount.readable());
-                evidence.verified.push(format!("{gateway} has the payment of trade {trade_no}: {amount}"));
+                let amount = payment
+                    .amount
+                    .map_or_else(|| "no amount".to_owned(), |amount| amount.readable());
+                evidence
+                    .verified
+                    .push(format!("{gateway} has the payment of trade {trade_no}: {amount}"));
                 untested.retain(|name| *name != gateway);
             }
             Err(problem) => {
                 let advice = "use the trade number of a paid order, and configure the account, application ID and \
                               API version with which the shop created it";
-                evidence.failed.push(Finding::new(format!("trade {trade_no}"), problem, advice));
+                evidence
+                    .failed
+                    .push(Finding::new(format!("trade {trade_no}"), problem, advice));
             }
         }
     }
 
     evidence.not_verified.extend(untested.into_iter().map(|gateway| {
         let advice = "add `--paid TRADE_NO` for a paid order of each application";
-        Finding::new(gateway, "the shop's trades may belong to another account or application", advice)
+        Finding::new(
+            gateway,
+            "the shop's trades may belong to another account or application",
+            advice,
+        )
     }));
     evidence
 }
@@ -61,9 +73,16 @@ async fn find_payment(accounts: &Accounts, trade_no: &str) -> Result<(String, Tr
     let mut problem = "no working account has a payment for it".to_owned();
 
     for gateway in accounts.gateways() {
-        let trade = connector::Trade { gateway, trade_no: trade_no.to_owned() };
+        let trade = connector::Trade {
+            gateway,
+            trade_no: trade_no.to_owned(),
+        };
         match accounts.payment(&trade).await {
-            Ok(Some(Trade { discrepancy: Some(cause), .. })) | Err(cause) => problem = cause,
+            Ok(Some(Trade {
+                discrepancy: Some(cause),
+                ..
+            }))
+            | Err(cause) => problem = cause,
             Ok(Some(payment)) => return Ok((trade.gateway, payment)),
             Ok(None) => {}
         }

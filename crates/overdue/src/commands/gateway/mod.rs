@@ -92,16 +92,30 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
             let table = table(&["gateway", "account", "default", "since"], gateways.iter().map(row));
             print_list(&gateways, json, if_empty, table)?;
         }
-        Args::Default { database, name, keep_trades } => {
+        Args::Default {
+            database,
+            name,
+            keep_trades,
+        } => {
             change::set_default(&migrated_client(&database).await?, name, keep_trades).await?;
         }
         Args::Check { paid, gateways } => check::run(&gateways, &paid).await?,
-        Args::Verify { gateway, unpaid, paid, refund, json } => {
+        Args::Verify {
+            gateway,
+            unpaid,
+            paid,
+            refund,
+            json,
+        } => {
             let environment = Environment::system(CALL_TIMEOUT).map_err(Failure::settings)?;
             let needed =
                 "this command needs --http-gateway-url (OVERDUE_HTTP_GATEWAY_URL) and OVERDUE_HTTP_GATEWAY_SECRET";
             let settings = signed_http_settings(&gateway)?.ok_or_else(|| Failure::settings(needed))?;
-            let trades = ProbeTrades { unpaid: unpaid.as_deref(), paid: paid.as_deref(), refund: refund.as_deref() };
+            let trades = ProbeTrades {
+                unpaid: unpaid.as_deref(),
+                paid: paid.as_deref(),
+                refund: refund.as_deref(),
+            };
             let checks = payment::verify(&settings, &environment, &trades).await;
             report(&checks, json)?;
         }

@@ -42,18 +42,27 @@ pub(crate) async fn run(args: &Args, invocation: &Invocation) -> Result<(), Fail
     }
 
     send(&args.command, &report.message()).await.map_err(|error| {
-        Failure::other(format!("{}: {error:#}; the next run tries again", args.command[0].display()))
+        Failure::other(format!(
+            "{}: {error:#}; the next run tries again",
+            args.command[0].display()
+        ))
     })?;
     print(format_args!("sent: {}", report.summary()));
 
     // The state is stored last, so that a crash repeats a message instead of losing it.
     let folder = args.state_file.parent().map_or(Ok(()), std::fs::create_dir_all);
-    let stored = folder.map_err(Into::into).and_then(|()| local::write_private(&args.state_file, state));
+    let stored = folder
+        .map_err(Into::into)
+        .and_then(|()| local::write_private(&args.state_file, state));
     stored.map_err(|error| Failure::other(format!("{error:#}; name a writable file with --state-file")))
 }
 
 async fn send(command: &[OsString], message: &str) -> anyhow::Result<()> {
-    let started = Command::new(&command[0]).args(&command[1..]).stdin(Stdio::piped()).kill_on_drop(true).spawn();
+    let started = Command::new(&command[0])
+        .args(&command[1..])
+        .stdin(Stdio::piped())
+        .kill_on_drop(true)
+        .spawn();
     let mut child = started.context("cannot run it (a script must be executable, and begin with #!/bin/sh)")?;
 
     let finished = async {
@@ -64,7 +73,9 @@ async fn send(command: &[OsString], message: &str) -> anyhow::Result<()> {
         child.wait().await
     };
 
-    let status = tokio::time::timeout(SEND_TIMEOUT, finished).await.context("it did not finish")??;
+    let status = tokio::time::timeout(SEND_TIMEOUT, finished)
+        .await
+        .context("it did not finish")??;
     ensure!(status.success(), "it ended with {status}");
     Ok(())
 }

@@ -70,15 +70,21 @@ impl Report {
     async fn add_records(&mut self, settings: &Variables) -> Result<(), Finding> {
         let list = ["refunds", "list", "--state=needs_person", "--limit=100000"];
         let refunds: Vec<Refund> = query(&list, settings).await?;
-        self.waiting.extend(refunds.iter().map(|refund| format!("refund {}", refund.refund_no)));
+        self.waiting
+            .extend(refunds.iter().map(|refund| format!("refund {}", refund.refund_no)));
 
         let parked: Vec<ParkedGroup> = query(&["parked", "groups"], settings).await?;
-        self.waiting.extend(parked.iter().map(|group| format!("{} parked as {}", group.messages, group.reason)));
+        self.waiting.extend(
+            parked
+                .iter()
+                .map(|group| format!("{} parked as {}", group.messages, group.reason)),
+        );
 
         let audit: Audit = query(&["audit"], settings).await?;
         for Rule { rule, violations } in audit.checks.iter().filter(|check| check.violations > 0) {
             let problem = format!("the rule \"{rule}\" is broken by {violations} rows");
-            self.findings.push(Finding::new("audit", problem, "`overdue audit` lists examples"));
+            self.findings
+                .push(Finding::new("audit", problem, "`overdue audit` lists examples"));
         }
         Ok(())
     }
@@ -95,7 +101,12 @@ impl Report {
             format!("{object}: {}", words.join(" "))
         };
 
-        let mut lines: Vec<String> = self.findings.iter().map(without_figures).chain(self.waiting.clone()).collect();
+        let mut lines: Vec<String> = self
+            .findings
+            .iter()
+            .map(without_figures)
+            .chain(self.waiting.clone())
+            .collect();
         lines.sort();
         lines.join("\n")
     }
@@ -116,7 +127,11 @@ impl Report {
 
         if !self.waiting.is_empty() {
             let named = self.waiting[..self.waiting.len().min(NAMED_MAX)].join(", ");
-            let others = if self.waiting.len() > NAMED_MAX { ", and others" } else { "" };
+            let others = if self.waiting.len() > NAMED_MAX {
+                ", and others"
+            } else {
+                ""
+            };
             paragraphs.push(format!("Waiting for an operator: {}{others}", escape(&named)));
         }
         paragraphs.join("\n\n") + "\n"
@@ -127,17 +142,31 @@ impl Report {
 async fn query<T: DeserializeOwned>(arguments: &[&str], settings: &Variables) -> Result<T, Finding> {
     let result = async {
         let mut command = Command::new(std::env::current_exe()?);
-        command.args(arguments).args(["--json", "--log=off", "--log-format=text"]).envs(settings).kill_on_drop(true);
+        command
+            .args(arguments)
+            .args(["--json", "--log=off", "--log-format=text"])
+            .envs(settings)
+            .kill_on_drop(true);
 
-        let output = tokio::time::timeout(CHECK_TIMEOUT, command.output()).await.context("it did not finish")??;
+        let output = tokio::time::timeout(CHECK_TIMEOUT, command.output())
+            .await
+            .context("it did not finish")??;
         serde_json::from_slice(&output.stdout).map_err(|_| {
             let errors = String::from_utf8_lossy(&output.stderr);
-            anyhow!("{} ({})", errors.split_whitespace().collect::<Vec<_>>().join(" "), output.status)
+            anyhow!(
+                "{} ({})",
+                errors.split_whitespace().collect::<Vec<_>>().join(" "),
+                output.status
+            )
         })
     };
 
     result.await.map_err(|error| {
-        Finding::new(format!("overdue {}", arguments[0]), error.to_string(), "fix this, so that the checks can run")
+        Finding::new(
+            format!("overdue {}", arguments[0]),
+            error.to_string(),
+            "fix this, so that the checks can run",
+        )
     })
 }
 
@@ -148,7 +177,11 @@ mod tests {
     #[test]
     fn a_fault_that_only_grows_older_is_no_change() {
         let state = |object: &str, problem: &str| {
-            Report { findings: vec![Finding::new(object, problem, "")], waiting: Vec::new() }.state()
+            Report {
+                findings: vec![Finding::new(object, problem, "")],
+                waiting: Vec::new(),
+            }
+            .state()
         };
 
         let first = state("outbox", "holds 3 timeouts, the oldest for 90 s");

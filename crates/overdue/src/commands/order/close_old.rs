@@ -54,7 +54,9 @@ async fn release(client: &Client, stock: &OldStock) -> Result<i64, Failure> {
             if held.is_some() && stock.without_stock {
                 return Err(refuse_flag("the shop's service decides about the stock"));
             }
-            Ok(store::close_held_orders(client, true).await?.max(held.unwrap_or_default()))
+            Ok(store::close_held_orders(client, true)
+                .await?
+                .max(held.unwrap_or_default()))
         }
         Some(OrderLocation::ShopTables(_)) if stock.without_stock => {
             Err(refuse_flag("the shop file defines what a close changes"))

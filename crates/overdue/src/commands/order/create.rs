@@ -39,16 +39,38 @@ pub(crate) struct CreateArgs {
 }
 
 pub(super) async fn create(args: CreateArgs) -> Result<(), Failure> {
-    let CreateArgs { orders, id, items, amount_minor, currency, gateway, payment_timeout, .. } = args;
+    let CreateArgs {
+        orders,
+        id,
+        items,
+        amount_minor,
+        currency,
+        gateway,
+        payment_timeout,
+        ..
+    } = args;
     if let Some(gateway) = gateway {
         let refusal = |why| Failure::negative(format!("order {id} cannot be paid at {}: {why}", gateway.as_str()));
         check_trade_no(gateway, id.as_str()).map_err(refusal)?;
     }
     let gateway = gateway.map(|gateway| gateway.as_str().to_owned());
-    let new = NewOrder { id, amount_minor, currency, items, gateway, payment_timeout: payment_timeout.0 };
-    let options = OrderOptions { remind_before: args.remind_before, late_payments: args.late_payments };
+    let new = NewOrder {
+        id,
+        amount_minor,
+        currency,
+        items,
+        gateway,
+        payment_timeout: payment_timeout.0,
+    };
+    let options = OrderOptions {
+        remind_before: args.remind_before,
+        late_payments: args.late_payments,
+    };
     let order = shop::create_with(&mut *orders.connect().await?, &new, &options).await?;
-    print(format_args!("order {} must be paid by {} (in {payment_timeout})", order.id, order.deadline));
+    print(format_args!(
+        "order {} must be paid by {} (in {payment_timeout})",
+        order.id, order.deadline
+    ));
     Ok(())
 }
 
@@ -56,5 +78,12 @@ fn item(text: &str) -> Result<Item, String> {
     let form = || format!("{text:?} does not have the form SKU=QUANTITY, such as tea-250g=2");
     let (sku, quantity) = text.rsplit_once('=').ok_or_else(form)?;
     let quantity = quantity.parse().map_err(|_| form())?;
-    if sku.is_empty() { Err(form()) } else { Ok(Item { sku: sku.to_owned(), quantity }) }
+    if sku.is_empty() {
+        Err(form())
+    } else {
+        Ok(Item {
+            sku: sku.to_owned(),
+            quantity,
+        })
+    }
 }

@@ -33,8 +33,18 @@ pub(crate) struct DecideArgs {
 }
 
 pub(super) async fn accept_payment(args: DecideArgs, rest_minor: Option<i64>) -> Result<(), Failure> {
-    let DecideArgs { orders, id, payment, reason, operator } = args;
-    let decision = PaymentDecision { payment, reason, operator };
+    let DecideArgs {
+        orders,
+        id,
+        payment,
+        reason,
+        operator,
+    } = args;
+    let decision = PaymentDecision {
+        payment,
+        reason,
+        operator,
+    };
     let mut connection = servers::migrated_database(&orders.database).await?;
     let id = shop::stored_id(&mut connection, &id).await?;
 
@@ -42,7 +52,9 @@ pub(super) async fn accept_payment(args: DecideArgs, rest_minor: Option<i64>) ->
         let refund_no = shop::keep_payment(&mut connection, &id, &decision, rest_minor).await?;
         let refunds = Refunds::new(servers::migrated_client(&orders.database).await?);
         if !wait_for_worker(&refunds, &refund_no).await? {
-            print(format_args!("the payment of order {id} is accepted; a worker will pass it to the shop"));
+            print(format_args!(
+                "the payment of order {id} is accepted; a worker will pass it to the shop"
+            ));
             return Ok(());
         }
     } else {
@@ -51,18 +63,37 @@ pub(super) async fn accept_payment(args: DecideArgs, rest_minor: Option<i64>) ->
 
     match is_paid(&mut connection, &id).await? {
         true => print(format_args!("order {id} is paid")),
-        false => print(format_args!("the payment is left to the shop; order {id} was not changed there")),
+        false => print(format_args!(
+            "the payment is left to the shop; order {id} was not changed there"
+        )),
     }
     Ok(())
 }
 
 pub(super) async fn return_payment(args: DecideArgs) -> Result<(), Failure> {
-    let DecideArgs { orders, id, payment, reason, operator } = args;
+    let DecideArgs {
+        orders,
+        id,
+        payment,
+        reason,
+        operator,
+    } = args;
     let mut connection = servers::migrated_database(&orders.database).await?;
     let id = shop::stored_id(&mut connection, &id).await?;
 
-    shop::return_payment(&mut connection, &id, &PaymentDecision { payment, reason, operator }).await?;
-    print(format_args!("the payment of order {id} will be refunded; `overdue refunds list` shows the progress"));
+    shop::return_payment(
+        &mut connection,
+        &id,
+        &PaymentDecision {
+            payment,
+            reason,
+            operator,
+        },
+    )
+    .await?;
+    print(format_args!(
+        "the payment of order {id} will be refunded; `overdue refunds list` shows the progress"
+    ));
     Ok(())
 }
 
@@ -86,7 +117,9 @@ async fn wait_for_worker(refunds: &Refunds, refund_no: &str) -> Result<bool, Fai
     match refunds.get(refund_no).await? {
         Some(entry) if entry.resolution.is_none() => {
             let problem = escape(&entry.problem.unwrap_or_default());
-            Err(Failure::negative(format!("the payment still needs an operator: {problem}")))
+            Err(Failure::negative(format!(
+                "the payment still needs an operator: {problem}"
+            )))
         }
         _ => Ok(true),
     }
@@ -95,9 +128,12 @@ async fn wait_for_worker(refunds: &Refunds, refund_no: &str) -> Result<bool, Fai
 /// Parses the value of `--operator`.
 pub(super) fn operator(text: &str) -> Result<Operator, String> {
     match text.split_once(':') {
-        Some((kind, name)) if !kind.trim().is_empty() && !name.trim().is_empty() => {
-            Ok(Operator { kind: kind.to_owned(), name: name.to_owned() })
-        }
-        _ => Err(format!("{text:?} does not have the form ROLE:NAME, such as support:alice")),
+        Some((kind, name)) if !kind.trim().is_empty() && !name.trim().is_empty() => Ok(Operator {
+            kind: kind.to_owned(),
+            name: name.to_owned(),
+        }),
+        _ => Err(format!(
+            "{text:?} does not have the form ROLE:NAME, such as support:alice"
+        )),
     }
 }

@@ -90,7 +90,11 @@ pub(crate) enum Args {
 pub(crate) async fn run(args: Args) -> Result<(), Failure> {
     match args {
         Args::Create(args) => create(args).await?,
-        Args::Pay { orders, id, transaction_id } => {
+        Args::Pay {
+            orders,
+            id,
+            transaction_id,
+        } => {
             let (mut connection, id) = orders.connect_for(&id).await?;
             shop::pay(&mut connection, &id, transaction_id.as_deref()).await?;
             print(format_args!("order {id} is paid"));
@@ -102,7 +106,13 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
         }
         Args::AcceptPayment { decision, amount_minor } => accept_payment(decision, amount_minor).await?,
         Args::ReturnPayment(decision) => return_payment(decision).await?,
-        Args::Reopen { orders, id, reason, payment_timeout, operator } => {
+        Args::Reopen {
+            orders,
+            id,
+            reason,
+            payment_timeout,
+            operator,
+        } => {
             let (mut connection, id) = orders.connect_for(&id).await?;
             let order = shop::reopen(&mut connection, &id, payment_timeout.0, &reason, operator.as_ref()).await?;
             print(format_args!(

@@ -11,14 +11,20 @@ const ROWS_MAX: i64 = 50;
 pub(super) async fn open_reasons(client: &Client, id: &OrderId) -> Result<Vec<String>, StoreError> {
     let mut reasons = Vec::new();
 
-    let loaded = PostgresStore::new(client.clone()).load(std::slice::from_ref(id), None).await;
+    let loaded = PostgresStore::new(client.clone())
+        .load(std::slice::from_ref(id), None)
+        .await;
     if loaded.is_ok_and(|loaded| matches!(loaded.items.get(id), Some(ItemReply::Done(order)) if order.hold.is_some())) {
         reasons.push("it was overdue before Overdue started, and waits for `overdue order close-old`".to_owned());
     }
 
     let parked = ParkedTable::new(client.clone()).of_order(id.as_str(), ROWS_MAX).await?;
     for message in parked.into_iter().filter(|message| message.state == "held") {
-        reasons.push(format!("parked as {}: {}", message.reason, message.detail.unwrap_or_default()));
+        reasons.push(format!(
+            "parked as {}: {}",
+            message.reason,
+            message.detail.unwrap_or_default()
+        ));
     }
     reasons.dedup();
 
@@ -26,10 +32,12 @@ pub(super) async fn open_reasons(client: &Client, id: &OrderId) -> Result<Vec<St
         let steps = store::order_steps(client, id.as_str(), ROWS_MAX).await?;
         let attempts = [OrderStep::Blocked, OrderStep::GatewayQueried].map(OrderStep::as_str);
 
-        reasons.push(match steps.iter().rfind(|step| attempts.contains(&step.step.as_str())) {
-            Some(step) => format!("{} ({}, {})", step.detail, step.actor, Deadline::at(step.at)),
-            None => "no attempt is recorded yet; if it stays open for two minutes, run `overdue doctor`".to_owned(),
-        });
+        reasons.push(
+            match steps.iter().rfind(|step| attempts.contains(&step.step.as_str())) {
+                Some(step) => format!("{} ({}, {})", step.detail, step.actor, Deadline::at(step.at)),
+                None => "no attempt is recorded yet; if it stays open for two minutes, run `overdue doctor`".to_owned(),
+            },
+        );
     }
     Ok(reasons)
 }

@@ -23,7 +23,9 @@ impl Orders {
         let connection = servers::migrated_database(&self.database).await?;
 
         match self.remote_place().await? {
-            Some(place) => Err(Failure::settings(format!("orders are in {place}: create and change them there"))),
+            Some(place) => Err(Failure::settings(format!(
+                "orders are in {place}: create and change them there"
+            ))),
             None => Ok(connection),
         }
     }

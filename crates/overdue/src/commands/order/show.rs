@@ -39,7 +39,12 @@ pub(super) async fn show(database: &DatabaseSettings, id: &OrderId, json: bool) 
         let client = servers::migrated_client(database).await?;
         let mut notes = payment_lines(&client, &id).await?;
         if order.order.overdue {
-            notes.extend(open_reasons(&client, &id).await?.iter().map(|reason| format!("open      {reason}")));
+            notes.extend(
+                open_reasons(&client, &id)
+                    .await?
+                    .iter()
+                    .map(|reason| format!("open      {reason}")),
+            );
         }
         print_lines(&order, &notes);
     }
@@ -50,12 +55,20 @@ pub(super) async fn show(database: &DatabaseSettings, id: &OrderId, json: bool) 
 async fn payment_lines(client: &Client, id: &OrderId) -> Result<Vec<String>, Failure> {
     let (mut lines, mut reasons) = (Vec::new(), Vec::<OperatorReason>::new());
     for payment in store::payments_of_order(client, id).await? {
-        let amount = payment.amount().map_or_else(|| "an unknown amount".to_owned(), |amount| amount.readable());
+        let amount = payment
+            .amount()
+            .map_or_else(|| "an unknown amount".to_owned(), |amount| amount.readable());
         let number = payment.transaction_id.as_ref().unwrap_or(&payment.trade_no);
         let outcome = payment.outcome.as_deref().unwrap_or("no outcome");
-        let reason = payment.reason.as_ref().map_or(String::new(), |reason| format!(" ({reason})"));
+        let reason = payment
+            .reason
+            .as_ref()
+            .map_or(String::new(), |reason| format!(" ({reason})"));
 
-        lines.push(format!("received  {amount} at {} as {number}: {outcome}{reason}", payment.gateway));
+        lines.push(format!(
+            "received  {amount} at {} as {number}: {outcome}{reason}",
+            payment.gateway
+        ));
         reasons.extend(payment.reason.and_then(|reason| reason.parse::<OperatorReason>().ok()));
     }
 
@@ -73,16 +86,25 @@ fn print_lines(OrderWithTimeline { order, timeline }: &OrderWithTimeline, notes:
     print(format_args!("order     {}", order.id));
     let overdue = if order.overdue { " (past its deadline)" } else { "" };
     print(format_args!("status    {}{overdue}", order.status));
-    let amount = Money { minor: order.amount_minor, currency: order.currency.clone() };
+    let amount = Money {
+        minor: order.amount_minor,
+        currency: order.currency.clone(),
+    };
     print(format_args!("amount    {}", amount.readable()));
-    let deadline =
-        if order.has_deadline { Deadline::at(order.payment_deadline).to_string() } else { "none".to_owned() };
+    let deadline = if order.has_deadline {
+        Deadline::at(order.payment_deadline).to_string()
+    } else {
+        "none".to_owned()
+    };
     print(format_args!("deadline  {deadline}"));
     if let Some(transaction) = &order.transaction_id {
         print(format_args!("payment   {transaction}"));
     }
     for payment in &order.payments {
-        let refund = payment.refund.as_ref().map_or(String::new(), |refund| format!(", refund {refund}"));
+        let refund = payment
+            .refund
+            .as_ref()
+            .map_or(String::new(), |refund| format!(", refund {refund}"));
         print(format_args!(
             "trade     {} at {}, prepay {}, {}{refund}",
             payment.trade_no, payment.gateway, payment.prepay, payment.state
@@ -95,8 +117,14 @@ fn print_lines(OrderWithTimeline { order, timeline }: &OrderWithTimeline, notes:
         print(format_args!("item      {} x {}", item.quantity, item.sku));
     }
     for entry in timeline {
-        let operator = entry.operator.as_ref().map_or(String::new(), |operator| format!(" for {operator}"));
+        let operator = entry
+            .operator
+            .as_ref()
+            .map_or(String::new(), |operator| format!(" for {operator}"));
         let at = Deadline::at(entry.at);
-        print(format_args!("log       {at}  {} ({}, by {}{operator})", entry.what, entry.detail, entry.actor));
+        print(format_args!(
+            "log       {at}  {} ({}, by {}{operator})",
+            entry.what, entry.detail, entry.actor
+        ));
     }
 }

@@ -92,7 +92,13 @@ pub(crate) struct Servers {
 
 pub(crate) async fn run(args: Args) -> Result<(), Failure> {
     match args {
-        Args::List { servers, selection, limit, dropped, json } => {
+        Args::List {
+            servers,
+            selection,
+            limit,
+            dropped,
+            json,
+        } => {
             let (table, filter) = (servers.table().await?, selection.filter());
             // `Held` is the state of a message that is parked and not dropped.
             let (state, if_empty) = match dropped {
@@ -100,7 +106,11 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
                 false => (ParkedState::Held, "nothing is parked"),
             };
             let all_ids = (0, i64::MAX);
-            view::list(&table.page(&filter, state, all_ids, limit.into()).await?, json, if_empty)?;
+            view::list(
+                &table.page(&filter, state, all_ids, limit.into()).await?,
+                json,
+                if_empty,
+            )?;
             let (count, _) = table.count(&filter, state).await?;
             if count > limit.into() {
                 let advice = "--limit prints more, `overdue parked groups` counts them by reason";
@@ -111,7 +121,10 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
         Args::Groups { servers, json } => view::groups(&servers.table().await?.groups().await?, json),
         Args::Show { servers, id, json } => {
             let row = servers.table().await?.get(id).await?;
-            view::show(&row.ok_or_else(|| Failure::negative(format!("no message {id} is parked")))?, json)
+            view::show(
+                &row.ok_or_else(|| Failure::negative(format!("no message {id} is parked")))?,
+                json,
+            )
         }
         Args::Requeue { servers, selection } => {
             selection.check()?;
@@ -120,14 +133,22 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
             let publisher = Publisher::new(broker, "parked", servers.broker.confirm_timeout());
             requeue(&table, publisher, &selection).await
         }
-        Args::Drop { servers, selection, yes } => {
+        Args::Drop {
+            servers,
+            selection,
+            yes,
+        } => {
             selection.check()?;
             drop_selected(&servers.table().await?, &selection, yes).await
         }
         Args::Restore { servers, selection } => {
             selection.check()?;
             let move_back = (ParkedState::Dropped, ParkedState::Held);
-            report(change(&servers.table().await?, &selection, move_back).await?, "restored", "was dropped")
+            report(
+                change(&servers.table().await?, &selection, move_back).await?,
+                "restored",
+                "was dropped",
+            )
         }
     }
 }
@@ -162,7 +183,10 @@ fn report(count: u64, verb: &str, state_before: &str) -> Result<(), Failure> {
     if count == 0 {
         return Err(Failure::negative(format!("no such message {state_before}")));
     }
-    print(format_args!("{count} message{} {verb}", if count == 1 { "" } else { "s" }));
+    print(format_args!(
+        "{count} message{} {verb}",
+        if count == 1 { "" } else { "s" }
+    ));
     Ok(())
 }
 
@@ -178,9 +202,15 @@ async fn requeue(table: &ParkedTable, mut publisher: Publisher, selection: &Sele
     ended?;
     if let Some(kind) = unknown {
         let advice = ParkReason::UnknownKind.advice();
-        return Err(Failure::negative(format!("some messages stay parked, because {kind}. {advice}")));
+        return Err(Failure::negative(format!(
+            "some messages stay parked, because {kind}. {advice}"
+        )));
     }
-    if count == 0 { Err(Failure::negative("no such message is parked")) } else { Ok(()) }
+    if count == 0 {
+        Err(Failure::negative("no such message is parked"))
+    } else {
+        Ok(())
+    }
 }
 
 async fn drop_selected(table: &ParkedTable, selection: &Selection, yes: bool) -> Result<(), Failure> {
@@ -189,7 +219,11 @@ async fn drop_selected(table: &ParkedTable, selection: &Selection, yes: bool) ->
         print("nothing was dropped");
         return Ok(());
     }
-    report(change(table, selection, (ParkedState::Held, ParkedState::Dropped)).await?, "dropped", "is parked")
+    report(
+        change(table, selection, (ParkedState::Held, ParkedState::Dropped)).await?,
+        "dropped",
+        "is parked",
+    )
 }
 
 /// Moves the selected messages from the first state to the second.
@@ -214,8 +248,13 @@ fn is_confirmed(count: i64) -> Result<bool, Failure> {
         )));
     }
     let hours = PARKED_RETENTION.as_secs() / 3600;
-    let _ = write!(stderr(), "{count} messages will be dropped, and deleted in {hours} hours. Drop them? [y/N] ");
+    let _ = write!(
+        stderr(),
+        "{count} messages will be dropped, and deleted in {hours} hours. Drop them? [y/N] "
+    );
     let mut answer = String::new();
-    stdin().read_line(&mut answer).map_err(|error| anyhow::anyhow!("cannot read the answer: {error}"))?;
+    stdin()
+        .read_line(&mut answer)
+        .map_err(|error| anyhow::anyhow!("cannot read the answer: {error}"))?;
     Ok(matches!(answer.trim(), "y" | "Y" | "yes"))
 }

@@ -39,7 +39,16 @@ pub(crate) struct Selection {
 impl Selection {
     /// Fails without a condition, so that nobody changes all messages by mistake.
     pub(super) fn check(&self) -> Result<(), Failure> {
-        let Self { ids, reason, order, endpoint, event, newer_than, older_than, all } = self;
+        let Self {
+            ids,
+            reason,
+            order,
+            endpoint,
+            event,
+            newer_than,
+            older_than,
+            all,
+        } = self;
         let texts = [reason, order, endpoint, event];
         let has_age = newer_than.is_some() || older_than.is_some();
         let has_condition = !ids.is_empty() || texts.iter().any(|text| text.is_some()) || has_age;

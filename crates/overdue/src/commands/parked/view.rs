@@ -12,31 +12,76 @@ use crate::output::{escape, print, print_json, print_list, table};
 
 /// Prints the number of parked messages for each reason.
 pub(super) fn groups(groups: &[ParkedGroup], json: bool) -> Result<(), Failure> {
-    let as_json = |ParkedGroup { reason, messages, first_at, last_at, detail, .. }: &ParkedGroup| {
+    let as_json = |ParkedGroup {
+                       reason,
+                       messages,
+                       first_at,
+                       last_at,
+                       detail,
+                       ..
+                   }: &ParkedGroup| {
         json!({
             "reason": reason, "messages": messages, "first_at": format_time(*first_at),
             "last_at": format_time(*last_at), "detail": detail, "advice": advice(reason),
         })
     };
-    let cells = |ParkedGroup { reason, messages, first_at, last_at, .. }: &ParkedGroup| {
+    let cells = |ParkedGroup {
+                     reason,
+                     messages,
+                     first_at,
+                     last_at,
+                     ..
+                 }: &ParkedGroup| {
         let advice = advice(reason).unwrap_or_default().to_owned();
-        [escape(reason), messages.to_string(), format_time(*first_at), format_time(*last_at), advice]
+        [
+            escape(reason),
+            messages.to_string(),
+            format_time(*first_at),
+            format_time(*last_at),
+            advice,
+        ]
     };
-    let table = table(&["reason", "messages", "first", "last", "advice"], groups.iter().map(cells));
-    Ok(print_list(&groups.iter().map(as_json).collect::<Vec<_>>(), json, "nothing is parked", table)?)
+    let table = table(
+        &["reason", "messages", "first", "last", "advice"],
+        groups.iter().map(cells),
+    );
+    Ok(print_list(
+        &groups.iter().map(as_json).collect::<Vec<_>>(),
+        json,
+        "nothing is parked",
+        table,
+    )?)
 }
 
 /// Prints a list of messages.
 pub(super) fn list(rows: &[ParkedRow], json: bool, if_empty: &str) -> Result<(), Failure> {
     let cells = |row: &ParkedRow| {
         let ParkedRow { id, record, times, .. } = row;
-        let (reason, detail) = (escape(&record.reason), escape(record.detail.as_deref().unwrap_or_default()));
+        let (reason, detail) = (
+            escape(&record.reason),
+            escape(record.detail.as_deref().unwrap_or_default()),
+        );
         let attempts = record.attempts.to_string();
-        [id.to_string(), format_time(record.at), times.to_string(), reason, orders(row), attempts, detail]
+        [
+            id.to_string(),
+            format_time(record.at),
+            times.to_string(),
+            reason,
+            orders(row),
+            attempts,
+            detail,
+        ]
     };
-    let table =
-        table(&["message", "parked", "times", "reason", "orders", "attempts", "detail"], rows.iter().map(cells));
-    Ok(print_list(&rows.iter().map(row_as_json).collect::<Vec<_>>(), json, if_empty, table)?)
+    let table = table(
+        &["message", "parked", "times", "reason", "orders", "attempts", "detail"],
+        rows.iter().map(cells),
+    );
+    Ok(print_list(
+        &rows.iter().map(row_as_json).collect::<Vec<_>>(),
+        json,
+        if_empty,
+        table,
+    )?)
 }
 
 /// Prints a message with all its data.
@@ -44,7 +89,15 @@ pub(super) fn show(row: &ParkedRow, json: bool) -> Result<(), Failure> {
     if json {
         return Ok(print_json(&row_as_json(row))?);
     }
-    let ParkedRow { id, record, times, last_at, state, note, .. } = row;
+    let ParkedRow {
+        id,
+        record,
+        times,
+        last_at,
+        state,
+        note,
+        ..
+    } = row;
     print(format_args!("message      {id}"));
     print(format_args!("state        {state}"));
     print(format_args!("reason       {}", escape(&record.reason)));
@@ -59,7 +112,10 @@ pub(super) fn show(row: &ParkedRow, json: bool) -> Result<(), Failure> {
     }
     print(format_args!("parked       {}", format_time(record.at)));
     if *times > 1 {
-        print(format_args!("delivered    {times} times, last at {}", format_time(*last_at)));
+        print(format_args!(
+            "delivered    {times} times, last at {}",
+            format_time(*last_at)
+        ));
     }
     print(format_args!("routing key  {}", escape(&record.routing_key)));
     print(format_args!("orders       {}", orders(row)));
@@ -86,7 +142,9 @@ fn advice(reason: &str) -> Option<&'static str> {
 }
 
 fn format_time(at: OffsetDateTime) -> String {
-    at.truncate_to_second().format(&Rfc3339).unwrap_or_else(|_| "-".to_owned())
+    at.truncate_to_second()
+        .format(&Rfc3339)
+        .unwrap_or_else(|_| "-".to_owned())
 }
 
 fn escape_value(value: &Value) -> String {
@@ -97,14 +155,32 @@ fn escape_value(value: &Value) -> String {
 fn orders(row: &ParkedRow) -> String {
     const SHOWN_MAX: usize = 3;
     let orders = &row.record.orders;
-    let shown = orders.iter().take(SHOWN_MAX).map(|id| escape(id)).collect::<Vec<_>>().join(" ");
+    let shown = orders
+        .iter()
+        .take(SHOWN_MAX)
+        .map(|id| escape(id))
+        .collect::<Vec<_>>()
+        .join(" ");
     let more = orders.len().saturating_sub(SHOWN_MAX);
-    if more > 0 { format!("{shown} and {more} more") } else { shown }
+    if more > 0 {
+        format!("{shown} and {more} more")
+    } else {
+        shown
+    }
 }
 
 /// Converts a message to JSON.
 fn row_as_json(row: &ParkedRow) -> Value {
-    let ParkedRow { id, record, times, last_at, state, note, changed_at, changed_by } = row;
+    let ParkedRow {
+        id,
+        record,
+        times,
+        last_at,
+        state,
+        note,
+        changed_at,
+        changed_by,
+    } = row;
     json!({
         "id": id.to_string(),
         "state": state,

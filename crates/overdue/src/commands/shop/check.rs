@@ -25,7 +25,10 @@ pub(super) async fn run(
 
     let profile = shop.profile();
     print(format_args!("{} at {}", escape(&report.server), profile.address));
-    report.trials.iter().for_each(|trial| print_trial(&report, trial, &profile.unqueried_gateways));
+    report
+        .trials
+        .iter()
+        .for_each(|trial| print_trial(&report, trial, &profile.unqueried_gateways));
     print_plan(&report.plan);
     print_notes(&report, profile.own_timeout.as_deref());
 
@@ -52,7 +55,16 @@ pub(super) async fn run(
 
 /// Prints a trial: the rows that a close or a payment changed in a transaction that was rolled back. `unqueried` names
 /// the gateways that are not queried before a close.
-fn print_trial(report: &Report, Trial { ids, order, is_payment, changes }: &Trial, unqueried: &[String]) {
+fn print_trial(
+    report: &Report,
+    Trial {
+        ids,
+        order,
+        is_payment,
+        changes,
+    }: &Trial,
+    unqueried: &[String],
+) {
     let ids: Vec<String> = ids.iter().map(|id| escape(id.as_str())).collect();
     let is_due = report.now.is_some_and(|now| order.deadline.is_past(now));
     let due = if is_due { "due since" } else { "not due before" };
@@ -63,9 +75,15 @@ fn print_trial(report: &Report, Trial { ids, order, is_payment, changes }: &Tria
         order.deadline,
         if *is_payment { "is recorded as paid" } else { "closes" }
     ));
-    for trade in order.trades.iter().filter(|trade| !is_payment && !unqueried.contains(&trade.gateway)) {
+    for trade in order
+        .trades
+        .iter()
+        .filter(|trade| !is_payment && !unqueried.contains(&trade.gateway))
+    {
         let (trade_no, gateway) = (escape(&trade.trade_no), escape(&trade.gateway));
-        print(format_args!("   (first, {gateway} is queried for the payment {trade_no})"));
+        print(format_args!(
+            "   (first, {gateway} is queried for the payment {trade_no})"
+        ));
     }
 
     print(row_table(changes));
@@ -81,7 +99,12 @@ fn print_plan(plan: &[PlannedStatement]) {
     }
 
     print("\nWhen several orders close together:");
-    for PlannedStatement { line, key, unbatched_because } in plan {
+    for PlannedStatement {
+        line,
+        key,
+        unbatched_because,
+    } in plan
+    {
         let mode = match unbatched_because {
             Some(reason) => format!("order by order: {}", escape(reason)),
             None => "batched".to_owned(),
@@ -92,8 +115,10 @@ fn print_plan(plan: &[PlannedStatement]) {
 }
 
 fn print_notes(report: &Report, own_timeout: Option<&str>) {
-    for (_, Finding { problem, advice, .. }) in
-        report.findings.iter().filter(|(severity, _)| *severity == Severity::Note)
+    for (_, Finding { problem, advice, .. }) in report
+        .findings
+        .iter()
+        .filter(|(severity, _)| *severity == Severity::Note)
     {
         print(format_args!("- note: {}\n  -> {advice}", escape(problem)));
     }

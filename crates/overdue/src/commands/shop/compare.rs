@@ -32,7 +32,12 @@ pub(crate) struct Options {
 }
 
 pub(super) async fn run(shop: &dyn Connector, options: &Options) -> Result<(), Failure> {
-    let Options { ids, timeout, grace, json } = options;
+    let Options {
+        ids,
+        timeout,
+        grace,
+        json,
+    } = options;
 
     let next_line_s = AtomicU64::new(0);
     let on_wait = |remaining: &[OrderId], waited: Duration| {
@@ -47,8 +52,14 @@ pub(super) async fn run(shop: &dyn Connector, options: &Options) -> Result<(), F
         }
     };
 
-    let comparison =
-        shop.compare(CompareRequest { ids, timeout: timeout.0, grace: grace.0, on_wait: &on_wait }).await?;
+    let comparison = shop
+        .compare(CompareRequest {
+            ids,
+            timeout: timeout.0,
+            grace: grace.0,
+            on_wait: &on_wait,
+        })
+        .await?;
     if *json {
         print_json(&comparison)?;
     } else {
@@ -57,12 +68,21 @@ pub(super) async fn run(shop: &dyn Connector, options: &Options) -> Result<(), F
 
     match comparison.result {
         Agreement::Same => Ok(()),
-        Agreement::Different => Err(Failure::negative("the file does not close these orders as the shop does")),
+        Agreement::Different => Err(Failure::negative(
+            "the file does not close these orders as the shop does",
+        )),
         Agreement::NotVerified => Err(Failure::new(Kind::Unfinished, "the close is not verified")),
     }
 }
 
-fn print_text(CloseComparison { result, orders, diff, evidence }: &CloseComparison) {
+fn print_text(
+    CloseComparison {
+        result,
+        orders,
+        diff,
+        evidence,
+    }: &CloseComparison,
+) {
     if !orders.is_empty() {
         print(format_args!("Orders: {}", escape(&orders.join(", "))));
     }
@@ -79,7 +99,9 @@ fn print_text(CloseComparison { result, orders, diff, evidence }: &CloseComparis
 
     if !diff.hints.is_empty() {
         print("\nHints, for these orders only; take keys, quantities and conditions from the shop's code:");
-        diff.hints.iter().for_each(|hint| print(format_args!("   {}", escape(hint))));
+        diff.hints
+            .iter()
+            .for_each(|hint| print(format_args!("   {}", escape(hint))));
     }
 
     evidence_text::lines(evidence).iter().for_each(print);

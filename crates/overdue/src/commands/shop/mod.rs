@@ -53,10 +53,17 @@ pub(crate) enum Args {
 pub(crate) async fn run(args: Args) -> Result<(), Failure> {
     match args {
         Args::Init { url, database } => init(url.as_ref(), &database).await,
-        Args::Check { file, ids, database, gateways } => {
-            check::run(&*database.connector(&file)?, &file, &ids, &gateways).await
-        }
-        Args::Compare { file, options, database } => compare::run(&*database.connector(&file)?, &options).await,
+        Args::Check {
+            file,
+            ids,
+            database,
+            gateways,
+        } => check::run(&*database.connector(&file)?, &file, &ids, &gateways).await,
+        Args::Compare {
+            file,
+            options,
+            database,
+        } => compare::run(&*database.connector(&file)?, &options).await,
         Args::Service(args) => shop_service::run(args).await,
     }
 }

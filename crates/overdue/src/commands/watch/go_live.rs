@@ -31,7 +31,10 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     let client = servers::migrated_client(&args.scope.database).await?;
-    let extent = Extent { within: args.since.map(|since| since.0), ..Extent::default() };
+    let extent = Extent {
+        within: args.since.map(|since| since.0),
+        ..Extent::default()
+    };
 
     let report = watch_report::make(&args.scope, extent).await?;
     let Some(mut report) = report.filter(|report| report.period.mode() == Mode::Watching) else {
@@ -43,7 +46,9 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     print(text::decision(&report).join("\n").trim_start());
 
     if !report.obstacles.is_empty() && !args.force {
-        return Err(Failure::negative("Overdue keeps watching: fix the findings above, or accept them with --force"));
+        return Err(Failure::negative(
+            "Overdue keeps watching: fix the findings above, or accept them with --force",
+        ));
     }
     if !args.yes && !is_confirmed() {
         return Err(Failure::negative("Overdue keeps watching"));

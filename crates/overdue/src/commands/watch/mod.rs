@@ -47,7 +47,11 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     }
 
     servers::migrated_database(&args.scope.database).await?;
-    let extent = Extent { number: args.number, within: args.since.map(|since| since.0), orders_max: args.limit };
+    let extent = Extent {
+        number: args.number,
+        within: args.since.map(|since| since.0),
+        orders_max: args.limit,
+    };
     let Some(report) = watch_report::make(&args.scope, extent).await? else {
         return Err(Failure::negative(match args.number {
             Some(number) => format!("there is no watch {number}: `overdue watch` shows the latest one"),
@@ -63,6 +67,8 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     match report.obstacles.len() {
         0 => Ok(()),
         1 => Err(Failure::negative("1 finding speaks against switching over")),
-        count => Err(Failure::negative(format!("{count} findings speak against switching over"))),
+        count => Err(Failure::negative(format!(
+            "{count} findings speak against switching over"
+        ))),
     }
 }

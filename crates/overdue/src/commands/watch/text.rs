@@ -15,25 +15,44 @@ use crate::output::{escape, plain_table};
 
 /// Returns the lines of a report.
 pub(crate) fn lines(report: &Report) -> Vec<String> {
-    let Report { period, since, comparison, .. } = report;
+    let Report {
+        period,
+        since,
+        comparison,
+        ..
+    } = report;
     let mut lines = vec![match period.ended_at {
         None => format!("Overdue has been watching since {}.", time(period.begun_at)),
         Some(ended_at) => format!("Overdue watched from {} to {}.", time(period.begun_at), time(ended_at)),
     }];
     lines.extend(since.map(|since| format!("Orders from before {} are left out.", time(since))));
     if period.number > 1 {
-        lines.push(format!("`overdue watch --number {}` reports the watch before this one.", period.number - 1));
+        lines.push(format!(
+            "`overdue watch --number {}` reports the watch before this one.",
+            period.number - 1
+        ));
     }
 
     lines.push(section("Does it find all orders?", &search(report)));
     lines.push(section("What would it close, and when?", &closes(comparison)));
     lines.push(section("Where do the two differ?", &differences(comparison)));
-    lines.extend(report.stock.iter().map(|sample| section("Would the stock be right?", &[stock(sample)])));
+    lines.extend(
+        report
+            .stock
+            .iter()
+            .map(|sample| section("Would the stock be right?", &[stock(sample)])),
+    );
 
     if period.ended_at.is_some() {
-        let (at_once, held) = (period.closed_at_once.unwrap_or_default(), period.held.unwrap_or_default());
-        let answer =
-            format!("{} closed at once; {} older ones waited for your decision", orders(at_once), number(held));
+        let (at_once, held) = (
+            period.closed_at_once.unwrap_or_default(),
+            period.held.unwrap_or_default(),
+        );
+        let answer = format!(
+            "{} closed at once; {} older ones waited for your decision",
+            orders(at_once),
+            number(held)
+        );
         lines.push(section("What happened at the switch?", &[answer]));
     } else {
         lines.push(section("What would stop it?", &obstacles(report)));
@@ -50,7 +69,11 @@ pub(super) fn decision(report: &Report) -> Vec<String> {
     ];
 
     let (verified, not_verified) = (report.verified.clone(), report.not_verified.clone());
-    lines.extend(evidence_text::lines(&Evidence { verified, not_verified, failed: Vec::new() }));
+    lines.extend(evidence_text::lines(&Evidence {
+        verified,
+        not_verified,
+        failed: Vec::new(),
+    }));
 
     lines.push(match report.obstacles.is_empty() {
         true => "\nnothing speaks against switching over".to_owned(),
@@ -61,19 +84,38 @@ pub(super) fn decision(report: &Report) -> Vec<String> {
 }
 
 fn section(question: &str, answers: &[String]) -> String {
-    let lines: Vec<_> = answers.iter().flat_map(|answer| answer.lines()).map(str::trim_end).collect();
+    let lines: Vec<_> = answers
+        .iter()
+        .flat_map(|answer| answer.lines())
+        .map(str::trim_end)
+        .collect();
     format!("\n{question}\n  {}", lines.join("\n  "))
 }
 
 /// Returns the answers to "Does it find all orders?": Overdue's count of pending orders beside the shop's own.
-fn search(Report { pending, comparison, period, .. }: &Report) -> Vec<String> {
+fn search(
+    Report {
+        pending,
+        comparison,
+        period,
+        ..
+    }: &Report,
+) -> Vec<String> {
     let mut answers = Vec::new();
     match pending {
-        Some(PendingOrders { seen, in_shop, with_timeout, .. }) => {
+        Some(PendingOrders {
+            seen,
+            in_shop,
+            with_timeout,
+            ..
+        }) => {
             let in_shop = in_shop.map(|count| format!("{} in the table", number(count)));
             let in_shop = in_shop.unwrap_or_else(|| "but your service cannot list all".to_owned());
             answers.push(format!("{} pending orders seen, {in_shop}", number(*seen)));
-            answers.push(format!("{} of them have had a row in the outbox or a message", number(*with_timeout)));
+            answers.push(format!(
+                "{} of them have had a row in the outbox or a message",
+                number(*with_timeout)
+            ));
         }
         None if period.ended_at.is_none() => answers.push("the pending orders cannot be listed".to_owned()),
         None => {}
@@ -85,7 +127,14 @@ fn search(Report { pending, comparison, period, .. }: &Report) -> Vec<String> {
 
 /// Returns how many orders Overdue would have closed and how late, beside the same figures for the shop's own job.
 fn closes(comparison: &Comparison) -> Vec<String> {
-    let Comparison { would_close, close_delays, also_closed, job_delays, closed_first, .. } = comparison;
+    let Comparison {
+        would_close,
+        close_delays,
+        also_closed,
+        job_delays,
+        closed_first,
+        ..
+    } = comparison;
     let delays = close_delays.map(|Delays { p50_s, p99_s, .. }| {
         format!(", p50 {} and p99 {} after the deadline", seconds(p50_s), seconds(p99_s))
     });
@@ -93,9 +142,16 @@ fn closes(comparison: &Comparison) -> Vec<String> {
     let delays = job_delays.map(|Delays { p50_s, max_s, .. }| {
         format!(", {} (p50) to {} after the deadline", seconds(p50_s), seconds(max_s))
     });
-    answers.push(format!("your own job closed {} of them{}", number(also_closed.count), delays.unwrap_or_default()));
+    answers.push(format!(
+        "your own job closed {} of them{}",
+        number(also_closed.count),
+        delays.unwrap_or_default()
+    ));
     if closed_first.count > 0 {
-        answers.push(format!("your own job closed {} more before Overdue had decided", number(closed_first.count)));
+        answers.push(format!(
+            "your own job closed {} more before Overdue had decided",
+            number(closed_first.count)
+        ));
     }
     answers
 }
@@ -104,12 +160,20 @@ fn closes(comparison: &Comparison) -> Vec<String> {
 fn refunds(comparison: &Comparison) -> Vec<String> {
     let mut answers = vec!["none that were made before the switch, because you may have compensated them".to_owned()];
 
-    let Comparison { closed_although_paid, paid_after_close, cancelled_with_payment, paid_around_close, .. } =
-        comparison;
+    let Comparison {
+        closed_although_paid,
+        paid_after_close,
+        cancelled_with_payment,
+        paid_around_close,
+        ..
+    } = comparison;
     let count =
         closed_although_paid.count + paid_after_close.count + cancelled_with_payment.count + paid_around_close.count;
     if count > 0 {
-        answers.push(format!("decide yourself about {} with a payment that your shop has ended", orders(count)));
+        answers.push(format!(
+            "decide yourself about {} with a payment that your shop has ended",
+            orders(count)
+        ));
     }
 
     answers.push("from then on, late and double payments (docs/payments.md)".to_owned());
@@ -120,15 +184,30 @@ fn refunds(comparison: &Comparison) -> Vec<String> {
 fn differences(comparison: &Comparison) -> Vec<String> {
     let groups = [
         (&comparison.never_closed, "that your job never closed"),
-        (&comparison.closed_although_paid, "that your job closed although the customer had paid"),
-        (&comparison.paid_after_close, "that were paid after your job had closed them"),
+        (
+            &comparison.closed_although_paid,
+            "that your job closed although the customer had paid",
+        ),
+        (
+            &comparison.paid_after_close,
+            "that were paid after your job had closed them",
+        ),
         (
             &comparison.cancelled_with_payment,
             "with a payment that had ended by their deadline, usually cancelled by the customer",
         ),
-        (&comparison.paid_around_close, "that were closed and paid in an unknown sequence"),
-        (&comparison.paid_afterwards, "that Overdue would have closed and that were paid afterwards"),
-        (&comparison.missed_payments, "that are paid at the gateway and still pending in your shop"),
+        (
+            &comparison.paid_around_close,
+            "that were closed and paid in an unknown sequence",
+        ),
+        (
+            &comparison.paid_afterwards,
+            "that Overdue would have closed and that were paid afterwards",
+        ),
+        (
+            &comparison.missed_payments,
+            "that are paid at the gateway and still pending in your shop",
+        ),
     ];
     let line = |(orders, fate): (&OrderGroup, &str)| group(orders, fate).unwrap_or_else(|| format!("0 {fate}"));
     groups.map(line).into()
@@ -138,9 +217,13 @@ fn stock(sample: &StockSample) -> String {
     match sample {
         StockSample::Changes(changes) if changes.is_empty() => "the sampled orders have no items".to_owned(),
         StockSample::Changes(changes) => {
-            let rows =
-                changes.iter().map(|one| [&one.order, &one.row, &one.column, &one.change].map(|text| escape(text)));
-            format!("closes would make these changes:\n{}", plain_table(&["order", "row", "column", "change"], rows))
+            let rows = changes
+                .iter()
+                .map(|one| [&one.order, &one.row, &one.column, &one.change].map(|text| escape(text)));
+            format!(
+                "closes would make these changes:\n{}",
+                plain_table(&["order", "row", "column", "change"], rows)
+            )
         }
         StockSample::NoOrders => "no sampled order would close".to_owned(),
         StockSample::InService => "your service changes the stock: test it with `overdue shop verify`".to_owned(),
@@ -150,41 +233,83 @@ fn stock(sample: &StockSample) -> String {
 
 /// Returns what a switch now would do with the overdue orders. Held orders stay pending until an operator releases
 /// them.
-fn switch(Report { pending, own_timeout, .. }: &Report) -> Vec<String> {
-    let Some(PendingOrders { close_at_once, closing_ids, not_closing, held, .. }) = pending else {
+fn switch(
+    Report {
+        pending, own_timeout, ..
+    }: &Report,
+) -> Vec<String> {
+    let Some(PendingOrders {
+        close_at_once,
+        closing_ids,
+        not_closing,
+        held,
+        ..
+    }) = pending
+    else {
         return vec!["unknown, because the pending orders cannot be listed".to_owned()];
     };
 
-    let mut answers = vec![format!("{} that came due in the last hour would close at once", orders(*close_at_once))];
+    let mut answers = vec![format!(
+        "{} that came due in the last hour would close at once",
+        orders(*close_at_once)
+    )];
     if !closing_ids.is_empty() {
-        let more = if (closing_ids.len() as u64) < *close_at_once { ", …" } else { "" };
+        let more = if (closing_ids.len() as u64) < *close_at_once {
+            ", …"
+        } else {
+            ""
+        };
         answers.push(format!("  {}{more}", escape(&closing_ids.join(", "))));
     }
     if *not_closing > 0 {
-        answers
-            .push(format!("{} more would not: paid at the gateway, or in need of an operator", number(*not_closing)));
+        answers.push(format!(
+            "{} more would not: paid at the gateway, or in need of an operator",
+            number(*not_closing)
+        ));
     }
     answers.push(format!("{} older ones would wait for your decision", number(*held)));
 
     answers.push(
         "stop your own job; avoid raising its timeout, which shops show to customers and send to gateways".to_owned(),
     );
-    answers.extend(own_timeout.iter().map(|advice| format!("to turn off your own timeout: {}", escape(advice))));
+    answers.extend(
+        own_timeout
+            .iter()
+            .map(|advice| format!("to turn off your own timeout: {}", escape(advice))),
+    );
     answers
 }
 
 /// Returns the answers to "What would stop it?": the orders that Overdue could not have settled, and how many trades of
 /// paid orders each gateway has.
-fn obstacles(Report { comparison, obstacles, .. }: &Report) -> Vec<String> {
+fn obstacles(
+    Report {
+        comparison, obstacles, ..
+    }: &Report,
+) -> Vec<String> {
     let groups = [
         (&comparison.would_park, "would be parked, or need an operator"),
         (&comparison.unanswered, "got no usable answer from their gateway"),
         (&comparison.undecided, "have no decision"),
     ];
-    let mut answers: Vec<String> = groups.into_iter().filter_map(|(orders, fate)| group(orders, fate)).collect();
-    answers.extend(comparison.gateways.iter().map(|KnownTrades { gateway, paid_orders, known }| {
-        format!("{} has the trades of {} of {} that are paid", escape(gateway), number(*known), orders(*paid_orders))
-    }));
+    let mut answers: Vec<String> = groups
+        .into_iter()
+        .filter_map(|(orders, fate)| group(orders, fate))
+        .collect();
+    answers.extend(comparison.gateways.iter().map(
+        |KnownTrades {
+             gateway,
+             paid_orders,
+             known,
+         }| {
+            format!(
+                "{} has the trades of {} of {} that are paid",
+                escape(gateway),
+                number(*known),
+                orders(*paid_orders)
+            )
+        },
+    ));
     answers.push(match obstacles.is_empty() {
         true => "no missing right, slow statement, parked order or unreachable gateway was found".to_owned(),
         false => "see the findings below".to_owned(),
@@ -198,7 +323,12 @@ fn group(group: &OrderGroup, fate: &str) -> Option<String> {
     let rows = group.orders.iter().map(|order| {
         let at = |at: Option<OffsetDateTime>| at.map(time).unwrap_or_default();
         let ended = format!("{} {}", order.status.as_deref().unwrap_or("unread"), at(order.ended_at));
-        [escape(&order.id), at(order.payment_deadline), ended, escape(&details(order))]
+        [
+            escape(&order.id),
+            at(order.payment_deadline),
+            ended,
+            escape(&details(order)),
+        ]
     });
     let mut text = format!("{} {fate}", number(group.count));
     if !group.orders.is_empty() {
@@ -213,10 +343,15 @@ fn group(group: &OrderGroup, fate: &str) -> Option<String> {
 /// Returns the payment of an order, and its problem.
 fn details(order: &WatchedOrder) -> String {
     let paid_at = order.paid_at.map(|at| format!("paid {}", time(at)));
-    let late = order.paid_late_by().map(|late| format!("{} after the deadline", duration(late)));
+    let late = order
+        .paid_late_by()
+        .map(|late| format!("{} after the deadline", duration(late)));
     let amount = order.amount().map(|amount| amount.in_main_unit(number));
-    let trade =
-        order.gateway.as_ref().zip(order.trade_no.as_ref()).map(|(gateway, no)| format!("{gateway} trade {no}"));
+    let trade = order
+        .gateway
+        .as_ref()
+        .zip(order.trade_no.as_ref())
+        .map(|(gateway, no)| format!("{gateway} trade {no}"));
     let transaction = order.transaction_id.as_ref().map(|id| format!("transaction {id}"));
     let details = [paid_at, late, amount, trade, transaction, order.problem.clone()];
     details.into_iter().flatten().collect::<Vec<_>>().join(", ")

@@ -60,7 +60,9 @@ impl Customer {
     }
 
     fn open_trade(&self) {
-        self.gateway.ledger().open(&self.order.number, self.order.amount_minor, "CNY");
+        self.gateway
+            .ledger()
+            .open(&self.order.number, self.order.amount_minor, "CNY");
     }
 
     /// Opens the trade, and pays it some time later. Returns false if it was closed before.

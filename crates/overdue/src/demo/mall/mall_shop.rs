@@ -39,8 +39,19 @@ impl DemoShop for MallShop {
     }
 
     async fn counts(&self) -> Result<Counts, Failure> {
-        let mall_sim::Counts { waiting, paid, cancelled, closed } = self.mall.counts().await?;
-        Ok(Counts { pending: waiting, paid, cancelled, closed, refunded: 0 })
+        let mall_sim::Counts {
+            waiting,
+            paid,
+            cancelled,
+            closed,
+        } = self.mall.counts().await?;
+        Ok(Counts {
+            pending: waiting,
+            paid,
+            cancelled,
+            closed,
+            refunded: 0,
+        })
     }
 
     /// Returns true if no order is pending, neither in the shop's tables nor in Overdue's copy of them, no trade can be
@@ -73,7 +84,10 @@ impl MallShop {
     /// same way in every run.
     pub(super) fn order(&self, number: u32) -> NewOrder {
         let mut lines: Vec<Line> = (0..=number % 3)
-            .map(|line| Line { sku: (number + line * 31) % self.opening.skus + 1, quantity: 1 + (number + line) % 3 })
+            .map(|line| Line {
+                sku: (number + line * 31) % self.opening.skus + 1,
+                quantity: 1 + (number + line) % 3,
+            })
             .collect();
         // The lines are sorted so that all transactions lock the SKUs in the same sequence, which prevents deadlocks.
         lines.sort_unstable_by_key(|line| line.sku);

@@ -65,10 +65,17 @@ impl PrivateMariaDb {
         std::fs::write(folder.join("init.sql"), "create database mall;\n").map_err(failed)?;
         let is_root = std::fs::metadata(&folder).map_err(failed)?.uid() == 0;
         let mut command = Command::new("sh");
-        command.args(["-c", SCRIPT, "mariadb"]).arg(&folder).arg(if is_root { "--user=root" } else { "" });
+        command
+            .args(["-c", SCRIPT, "mariadb"])
+            .arg(&folder)
+            .arg(if is_root { "--user=root" } else { "" });
         // The server gets a process group of its own, so that Ctrl-C does not stop it: the demo needs the server until
         // the last orders are settled.
-        command.process_group(0).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
+        command
+            .process_group(0)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::null())
+            .stderr(Stdio::null());
         let shell = command.spawn().map_err(failed)?;
         let server = Self { folder, shell };
         server.wait_until_ready().await?;
@@ -77,7 +84,10 @@ impl PrivateMariaDb {
 
     /// Returns the URL of the database.
     pub(super) fn url(&self) -> String {
-        format!("mysql://root@localhost/mall?sslmode=disable&socket={}", self.socket().display())
+        format!(
+            "mysql://root@localhost/mall?sslmode=disable&socket={}",
+            self.socket().display()
+        )
     }
 
     /// Stops the server and deletes its folder.
@@ -107,7 +117,10 @@ impl PrivateMariaDb {
 
 /// Returns a program that is neither in the folders of `path` nor in /usr/sbin.
 fn missing_program(path: &str) -> Option<&'static str> {
-    let is_installed =
-        |program: &str| path.split(':').chain(["/usr/sbin"]).any(|folder| Path::new(folder).join(program).exists());
+    let is_installed = |program: &str| {
+        path.split(':')
+            .chain(["/usr/sbin"])
+            .any(|folder| Path::new(folder).join(program).exists())
+    };
     PROGRAMS.into_iter().find(|program| !is_installed(program))
 }

@@ -69,8 +69,15 @@ pub(super) async fn play(args: &Args) -> Result<Report, Failure> {
 
 /// Connects to the shop's database, which must be empty, runs the demo there, and deletes the shop's tables at the end.
 async fn play_at(args: &Args, server: &Broker, database: ShopDatabaseSettings) -> Result<Report, Failure> {
-    let url = database.mysql_url()?.ok_or_else(|| anyhow::anyhow!("the database of the shop has no URL"))?;
-    let unreachable = |error| Failure::new(Kind::Unreachable, format!("cannot connect to {}: {error}", url.address()));
+    let url = database
+        .mysql_url()?
+        .ok_or_else(|| anyhow::anyhow!("the database of the shop has no URL"))?;
+    let unreachable = |error| {
+        Failure::new(
+            Kind::Unreachable,
+            format!("cannot connect to {}: {error}", url.address()),
+        )
+    };
     let mall = Mall::connect(url.options()).await.map_err(unreachable)?;
     if !mall.is_empty().await? {
         return Err(Failure::settings(format!(
@@ -104,7 +111,12 @@ async fn sell(args: &Args, server: &Broker, database: ShopDatabaseSettings, mall
     let deployment = Deployment::start(args, server, &gateway, settings).await?;
     wait_for_search(&args.database).await?;
     let overdue = servers::pool(&args.database, 1, Purpose::Shop)?;
-    let shop = MallShop { mall: mall.clone(), gateway, overdue, opening };
+    let shop = MallShop {
+        mall: mall.clone(),
+        gateway,
+        overdue,
+        opening,
+    };
     let report = match args.watch {
         false => serve(shop, arrivals, deployment).await?,
         true => watch::play(shop, arrivals, deployment).await?,
@@ -117,7 +129,9 @@ async fn sell(args: &Args, server: &Broker, database: ShopDatabaseSettings, mall
 /// Serves the customers while Overdue closes their orders, and checks the shop's tables at the end.
 async fn serve(shop: MallShop, arrivals: Arrivals, deployment: Deployment) -> Result<Report, Failure> {
     print("Overdue warns of payments that the shop has missed, and of trades that Alipay cannot find yet.");
-    let MallShop { mall, gateway, opening, .. } = &shop;
+    let MallShop {
+        mall, gateway, opening, ..
+    } = &shop;
     let visits = tokio::select! {
         visits = visits::serve(&shop, arrivals, &deployment.closing) => visits?,
         Err(failure) = shop.record_reported_payments(gateway.events()) => return Err(failure),
@@ -132,7 +146,10 @@ async fn serve(shop: MallShop, arrivals: Arrivals, deployment: Deployment) -> Re
         hooks: gateway.hooks(),
         audit,
     };
-    Ok(Report { lines: outcome.summary(), faults: outcome.faults() })
+    Ok(Report {
+        lines: outcome.summary(),
+        faults: outcome.faults(),
+    })
 }
 
 /// Fails if this database of Overdue has the orders of another shop.

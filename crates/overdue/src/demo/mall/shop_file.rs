@@ -5,7 +5,10 @@ use mall_sim::Timeouts;
 
 /// Time that customers have to pay. The shop has two, because the demo shows that a short timeout does not wait for a
 /// long one.
-pub(super) const TIMEOUTS: Timeouts = Timeouts { normal_s: 5, flash_sale_s: 2 };
+pub(super) const TIMEOUTS: Timeouts = Timeouts {
+    normal_s: 5,
+    flash_sale_s: 2,
+};
 
 /// Line of the file that the demo replaces.
 const MINUTES: &str = "\nminutes = 120\n";
@@ -14,7 +17,10 @@ const MINUTES: &str = "\nminutes = 120\n";
 pub(super) fn text() -> String {
     let Timeouts { normal_s, flash_sale_s } = TIMEOUTS;
     // The value is an SQL expression in minutes. `order_type = 1` is a flash sale.
-    mysql::MALL.replace(MINUTES, &format!("\nminutes = \"if(order_type = 1, {flash_sale_s}, {normal_s}) / 60e0\"\n"))
+    mysql::MALL.replace(
+        MINUTES,
+        &format!("\nminutes = \"if(order_type = 1, {flash_sale_s}, {normal_s}) / 60e0\"\n"),
+    )
 }
 
 #[cfg(test)]
@@ -35,7 +41,10 @@ mod tests {
             .filter(|(ours, theirs)| ours != theirs)
             .map(|(ours, _)| ours)
             .collect();
-        assert!(matches!(changed[..], [line] if line.starts_with("minutes = ")), "{changed:?}");
+        assert!(
+            matches!(changed[..], [line] if line.starts_with("minutes = ")),
+            "{changed:?}"
+        );
         ShopFile::parse("mall.toml", &text).unwrap();
     }
 

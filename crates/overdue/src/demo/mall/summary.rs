@@ -27,8 +27,22 @@ pub(super) struct Outcome {
 impl Outcome {
     /// Formats a summary of at most twenty lines.
     pub(super) fn summary(&self) -> Vec<String> {
-        let Self { visits, tables, hooks, audit, .. } = self;
-        let (Counts { waiting, paid, cancelled, closed }, missed) = (tables.counts, hooks.events);
+        let Self {
+            visits,
+            tables,
+            hooks,
+            audit,
+            ..
+        } = self;
+        let (
+            Counts {
+                waiting,
+                paid,
+                cancelled,
+                closed,
+            },
+            missed,
+        ) = (tables.counts, hooks.events);
         let latest = tables.closed_after_s.map_or(0, |(_, latest)| latest);
         let mut lines = vec![
             format!("{} orders", waiting + paid + cancelled + closed),
@@ -38,19 +52,34 @@ impl Outcome {
         ];
         lines.extend(exceptions(waiting, visits.too_late));
         let (money, refunded) = (verdict(self.is_money_exact()), self.trades_in(State::Refunded).count());
-        lines.push(format!("Money: {money}; {refunded} payments of closed orders were refunded"));
+        lines.push(format!(
+            "Money: {money}; {refunded} payments of closed orders were refunded"
+        ));
         let (exact, before) = (verdict(self.is_stock_exact()), self.stock_before());
-        let Reconciliation { stock, sold, reserved, .. } = tables;
-        lines.push(format!("Stock: {exact}; {before} before = {stock} now + {sold} sold; {reserved} reserved"));
+        let Reconciliation {
+            stock, sold, reserved, ..
+        } = tables;
+        lines.push(format!(
+            "Stock: {exact}; {before} before = {stock} now + {sold} sold; {reserved} reserved"
+        ));
         let are_returned = tables.wrong_points == 0 && tables.wrong_coupons == 0;
-        lines.push(format!("Points and coupons: {}; those of unpaid orders are returned", verdict(are_returned)));
+        lines.push(format!(
+            "Points and coupons: {}; those of unpaid orders are returned",
+            verdict(are_returned)
+        ));
         lines.extend(audit_lines(audit));
         lines
     }
 
     /// Returns a sentence for each fault.
     pub(super) fn faults(&self) -> Vec<String> {
-        let Self { visits, tables, hooks, audit, .. } = self;
+        let Self {
+            visits,
+            tables,
+            hooks,
+            audit,
+            ..
+        } = self;
         let counts = tables.counts;
         let (earliest, latest) = tables.closed_after_s.unwrap_or_default();
         // Each payment whose notification the shop has missed must have been reported by an event.
@@ -58,16 +87,37 @@ impl Outcome {
         let HookCounts { events, refused, .. } = *hooks;
         found([
             (counts.waiting > 0, format!("{} orders still wait", counts.waiting)),
-            (!self.is_money_exact(), "the trades at Alipay do not match the paid orders".to_owned()),
+            (
+                !self.is_money_exact(),
+                "the trades at Alipay do not match the paid orders".to_owned(),
+            ),
             (
                 counts.cancelled != visits.cancelled,
-                format!("customers have cancelled {} orders, and the shop has {}", visits.cancelled, counts.cancelled),
+                format!(
+                    "customers have cancelled {} orders, and the shop has {}",
+                    visits.cancelled, counts.cancelled
+                ),
             ),
-            (!self.is_stock_exact(), format!("the stock of {} SKUs does not match the orders", tables.wrong_skus)),
-            (tables.wrong_points > 0, format!("{} members have too many or too few points", tables.wrong_points)),
-            (tables.wrong_coupons > 0, format!("{} members have too many or too few coupons", tables.wrong_coupons)),
-            (earliest < 0, format!("an order was closed {} s before its deadline", -earliest)),
-            (latest > CLOSED_WITHIN_S, format!("an order was closed {latest} s after its deadline")),
+            (
+                !self.is_stock_exact(),
+                format!("the stock of {} SKUs does not match the orders", tables.wrong_skus),
+            ),
+            (
+                tables.wrong_points > 0,
+                format!("{} members have too many or too few points", tables.wrong_points),
+            ),
+            (
+                tables.wrong_coupons > 0,
+                format!("{} members have too many or too few coupons", tables.wrong_coupons),
+            ),
+            (
+                earliest < 0,
+                format!("an order was closed {} s before its deadline", -earliest),
+            ),
+            (
+                latest > CLOSED_WITHIN_S,
+                format!("an order was closed {latest} s after its deadline"),
+            ),
             (
                 (events as i64) < missed || refused > 0,
                 format!(
@@ -85,7 +135,13 @@ impl Outcome {
     }
 
     fn is_stock_exact(&self) -> bool {
-        let Reconciliation { stock, reserved, sold, wrong_skus, .. } = self.tables;
+        let Reconciliation {
+            stock,
+            reserved,
+            sold,
+            wrong_skus,
+            ..
+        } = self.tables;
         wrong_skus == 0 && reserved == 0 && self.stock_before() == stock + sold
     }
 
@@ -94,7 +150,10 @@ impl Outcome {
     }
 
     fn trades_in(&self, state: State) -> impl Iterator<Item = &str> {
-        self.trades.iter().filter(move |(_, other)| **other == state).map(|(number, _)| number.as_str())
+        self.trades
+            .iter()
+            .filter(move |(_, other)| **other == state)
+            .map(|(number, _)| number.as_str())
     }
 }
 
@@ -106,21 +165,53 @@ mod tests {
     /// Returns the data of a demo without faults. Of six orders one is paid, another one is paid while the shop gets no
     /// notification, one is cancelled, one is paid after its close, and the others close.
     fn faultless() -> Outcome {
-        let trades = [("1", State::Paid), ("2", State::Paid), ("3", State::Refunded), ("4", State::Closed)];
+        let trades = [
+            ("1", State::Paid),
+            ("2", State::Paid),
+            ("3", State::Refunded),
+            ("4", State::Closed),
+        ];
         Outcome {
-            visits: VisitCounts { paid_in_shop: 1, cancelled: 1, ..VisitCounts::default() },
-            opening: Opening { skus: 2, pieces: 10, coupons: 1, last_id: 0 },
+            visits: VisitCounts {
+                paid_in_shop: 1,
+                cancelled: 1,
+                ..VisitCounts::default()
+            },
+            opening: Opening {
+                skus: 2,
+                pieces: 10,
+                coupons: 1,
+                last_id: 0,
+            },
             tables: Reconciliation {
-                counts: Counts { waiting: 0, paid: 2, cancelled: 1, closed: 3 },
+                counts: Counts {
+                    waiting: 0,
+                    paid: 2,
+                    cancelled: 1,
+                    closed: 3,
+                },
                 paid: vec!["1".to_owned(), "2".to_owned()],
                 closed_after_s: Some((0, 1)),
                 stock: 17,
                 sold: 3,
                 ..Reconciliation::default()
             },
-            trades: trades.into_iter().map(|(number, state)| (number.to_owned(), state)).collect(),
-            hooks: HookCounts { received: 1, events: 1, refused: 0 },
-            audit: Audit { clean: true, orders: 6, is_stock_remote: true, checks: Vec::new(), balances: Vec::new() },
+            trades: trades
+                .into_iter()
+                .map(|(number, state)| (number.to_owned(), state))
+                .collect(),
+            hooks: HookCounts {
+                received: 1,
+                events: 1,
+                refused: 0,
+            },
+            audit: Audit {
+                clean: true,
+                orders: 6,
+                is_stock_remote: true,
+                checks: Vec::new(),
+                balances: Vec::new(),
+            },
         }
     }
 
@@ -137,15 +228,21 @@ mod tests {
         let cases: [report::tests::Fault<Outcome>; 12] = [
             ("still wait", |outcome| outcome.tables.counts.waiting = 1),
             ("Alipay", |outcome| outcome.tables.paid[0] = "3".to_owned()),
-            ("Alipay", |outcome| *outcome.trades.get_mut("4").unwrap() = State::NotPaid),
+            ("Alipay", |outcome| {
+                *outcome.trades.get_mut("4").unwrap() = State::NotPaid
+            }),
             ("Alipay", |outcome| *outcome.trades.get_mut("3").unwrap() = State::Paid),
             ("cancelled", |outcome| outcome.tables.counts.cancelled = 2),
             ("stock", |outcome| outcome.tables.stock = 18),
             ("stock", |outcome| outcome.tables.reserved = 1),
             ("points", |outcome| outcome.tables.wrong_points = 1),
             ("coupons", |outcome| outcome.tables.wrong_coupons = 1),
-            ("before its deadline", |outcome| outcome.tables.closed_after_s = Some((-1, 1))),
-            ("after its deadline", |outcome| outcome.tables.closed_after_s = Some((0, 60))),
+            ("before its deadline", |outcome| {
+                outcome.tables.closed_after_s = Some((-1, 1))
+            }),
+            ("after its deadline", |outcome| {
+                outcome.tables.closed_after_s = Some((0, 60))
+            }),
             ("missed", |outcome| outcome.hooks.events = 0),
         ];
         report::tests::each_fault_is_named(faultless, Outcome::faults, &cases);

@@ -28,10 +28,22 @@ pub(super) fn trades(id: &OrderId, number: u32, behaviour: Behaviour) -> Vec<Tra
     // The trade numbers of Alipay and Stripe cannot contain hyphens.
     let name = id.as_str().replace('-', "_");
     let trade = |turn: u32| match turn % 4 {
-        0 => Trade { gateway: "wechat", trade_no: id.to_string() },
-        1 => Trade { gateway: STRIPE, trade_no: format!("pi_{name}") },
-        2 => Trade { gateway: "alipay", trade_no: name.clone() },
-        _ => Trade { gateway: STRIPE, trade_no: format!("cs_{name}") },
+        0 => Trade {
+            gateway: "wechat",
+            trade_no: id.to_string(),
+        },
+        1 => Trade {
+            gateway: STRIPE,
+            trade_no: format!("pi_{name}"),
+        },
+        2 => Trade {
+            gateway: "alipay",
+            trade_no: name.clone(),
+        },
+        _ => Trade {
+            gateway: STRIPE,
+            trade_no: format!("cs_{name}"),
+        },
     };
 
     // Behaviours repeat every 30 customers. The extra turn per round lets each behaviour meet each kind of trade.
@@ -71,8 +83,14 @@ impl Customer {
         if matches!(self.delay, Delay::UntilClosed) {
             // The order names its gateway, so that Overdue finds the late payment there, and accepts that payment,
             // which revives the order.
-            let order = NewOrder { gateway: Some("wechat".to_owned()), ..order.clone() };
-            let options = OrderOptions { late_payments: Some(LatePayments::Accept), ..OrderOptions::default() };
+            let order = NewOrder {
+                gateway: Some("wechat".to_owned()),
+                ..order.clone()
+            };
+            let options = OrderOptions {
+                late_payments: Some(LatePayments::Accept),
+                ..OrderOptions::default()
+            };
             shop::create_with(&mut connection, &order, &options).await?;
             return Ok(());
         }
@@ -118,7 +136,10 @@ impl Customer {
             Delay::Thinking(time) => tokio::time::sleep(*time).await,
             Delay::UntilReminder(reminded) => {
                 let reminder = reminded.wait_for(|ids| ids.contains(self.order.id.as_str()));
-                if !matches!(tokio::time::timeout(self.order.payment_timeout, reminder).await, Ok(Ok(_))) {
+                if !matches!(
+                    tokio::time::timeout(self.order.payment_timeout, reminder).await,
+                    Ok(Ok(_))
+                ) {
                     return Ok(VisitOutcome::TooLate);
                 }
                 outcome_if_paid = VisitOutcome::PaidAfterReminder;
@@ -135,7 +156,10 @@ impl Customer {
         }
         let (id, mut connection) = (&self.order.id, self.pool.get().await?);
         let (changed, visit) = if self.behaviour == Behaviour::Pay {
-            (shop::pay(&mut connection, id, Some(&format!("demo-payment-{id}"))).await, outcome_if_paid)
+            (
+                shop::pay(&mut connection, id, Some(&format!("demo-payment-{id}"))).await,
+                outcome_if_paid,
+            )
         } else {
             (shop::cancel(&mut connection, id).await, VisitOutcome::Cancelled)
         };
@@ -148,7 +172,12 @@ impl Customer {
 
     async fn pay_after_close(&self) -> Result<VisitOutcome, Failure> {
         tokio::time::sleep(self.order.payment_timeout).await;
-        let NewOrder { id, amount_minor, currency, .. } = &self.order;
+        let NewOrder {
+            id,
+            amount_minor,
+            currency,
+            ..
+        } = &self.order;
         while shop::show(&mut *self.pool.get().await?, id).await?.status == OrderStatus::Pending.as_str() {
             tokio::time::sleep(POLL_EVERY).await;
         }
@@ -169,10 +198,15 @@ mod tests {
 
         for wanted in (0..30).map(behaviour).filter(|behaviour| behaviour.has_trade()) {
             let customers = (0..120).filter(|number| behaviour(*number) == wanted);
-            let first: HashSet<String> =
-                customers.map(|number| trades(&id, number, wanted).remove(0).trade_no).collect();
+            let first: HashSet<String> = customers
+                .map(|number| trades(&id, number, wanted).remove(0).trade_no)
+                .collect();
 
-            assert_eq!(first, ["a-1", "a_1", "pi_a_1", "cs_a_1"].map(str::to_owned).into(), "{wanted:?}");
+            assert_eq!(
+                first,
+                ["a-1", "a_1", "pi_a_1", "cs_a_1"].map(str::to_owned).into(),
+                "{wanted:?}"
+            );
         }
     }
 }

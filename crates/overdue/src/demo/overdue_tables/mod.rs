@@ -20,8 +20,10 @@ use crate::settings::defaults;
 
 /// The shop's own service receives the reminders and passes them on to customers. The flags shorten the time of the
 /// reminder, and the wait before Overdue queries a missing trade again, because orders last only seconds.
-const NEEDS: Needs =
-    Needs { event: "order.expiring", flags: &["--remind-before", "3s", "--gateway-look-again-after", "2s"] };
+const NEEDS: Needs = Needs {
+    event: "order.expiring",
+    flags: &["--remind-before", "3s", "--gateway-look-again-after", "2s"],
+};
 
 /// Opens the shop, and reports what has become of its orders.
 pub(super) async fn play(args: &Args) -> Result<Report, Failure> {
@@ -47,5 +49,8 @@ pub(super) async fn play(args: &Args) -> Result<Report, Failure> {
         hooks: demo_shop.gateway.hooks(),
         audit,
     };
-    Ok(Report { lines: outcome.summary(), faults: outcome.faults() })
+    Ok(Report {
+        lines: outcome.summary(),
+        faults: outcome.faults(),
+    })
 }

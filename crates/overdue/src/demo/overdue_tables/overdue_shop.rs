@@ -70,7 +70,13 @@ impl OverdueShop {
     ) -> Result<Self, Failure> {
         let id = uuid::Uuid::now_v7().simple().to_string();
         let (prefix, reminded) = (format!("demo-{}-", &id[..12]), collect_reminders(&gateway));
-        let shop = Self { pool, gateway: Arc::new(gateway), prefix, skus, reminded };
+        let shop = Self {
+            pool,
+            gateway: Arc::new(gateway),
+            prefix,
+            skus,
+            reminded,
+        };
         let quantity = i64::from(arrivals.orders_max() / skus + 1) * 10;
         let mut connection = shop.pool.get().await?;
         for number in 0..skus {
@@ -101,15 +107,21 @@ impl OverdueShop {
                 Behaviour::PayAtGateway if number % 3 == 1 => Delay::UntilClosed,
                 _ => Delay::Thinking(THINKING_TIME_MAX * (1 + number % 10) / 10),
             },
-            trades: if behaviour.has_trade() { trades(&order.id, number, behaviour) } else { Vec::new() },
+            trades: if behaviour.has_trade() {
+                trades(&order.id, number, behaviour)
+            } else {
+                Vec::new()
+            },
             order,
         }
     }
 
     /// Returns the order of customer `number`. The arithmetic only varies SKUs, quantities and amounts.
     fn order(&self, number: u32, behaviour: Behaviour) -> NewOrder {
-        let items = (0..=number % 3)
-            .map(|line| Item { sku: self.sku(number + line * 31), quantity: i64::from(1 + (number + line) % 3) });
+        let items = (0..=number % 3).map(|line| Item {
+            sku: self.sku(number + line * 31),
+            quantity: i64::from(1 + (number + line) % 3),
+        });
         NewOrder {
             // The ID has only ASCII letters, digits and hyphens, and so is valid.
             id: OrderId::new(&format!("{}{number}", self.prefix)).unwrap_or_else(|error| unreachable!("{error}")),

@@ -25,8 +25,26 @@ pub(super) struct Outcome {
 impl Outcome {
     /// Formats a summary of at most twenty lines.
     pub(super) fn summary(&self) -> Vec<String> {
-        let Self { visits, orders, ledger, stock_before, stock_after, revived, hooks, audit } = self;
-        let (Counts { pending, paid, cancelled, closed, .. }, sold) = (orders.counts, orders.sold);
+        let Self {
+            visits,
+            orders,
+            ledger,
+            stock_before,
+            stock_after,
+            revived,
+            hooks,
+            audit,
+        } = self;
+        let (
+            Counts {
+                pending,
+                paid,
+                cancelled,
+                closed,
+                ..
+            },
+            sold,
+        ) = (orders.counts, orders.sold);
         let (p50, p99) = (orders.lateness.p50.as_millis(), orders.lateness.p99.as_millis());
         let mut lines = vec![
             format!("{} orders", pending + paid + cancelled + closed),
@@ -42,7 +60,10 @@ impl Outcome {
         let (before, Stock { available, reserved }) = (stock_before.available, stock_after);
         let (hooks, after, late) = (hooks.events, visits.paid_after_reminder, visits.paid_late);
         lines.extend([
-            format!("Money: {money}; {} payments of cancelled or twice-paid orders were refunded", ledger.refunded),
+            format!(
+                "Money: {money}; {} payments of cancelled or twice-paid orders were refunded",
+                ledger.refunded
+            ),
             format!("Stock: {stock}; {before} before = {available} available + {reserved} reserved + {sold} sold"),
             format!("Reminders: {hooks} received by webhook before the deadline; {after} customers paid after theirs"),
             format!("Late payments: {late} customers paid after the close; {revived} of their orders were revived"),
@@ -53,13 +74,33 @@ impl Outcome {
 
     /// Returns a sentence for each fault.
     pub(super) fn faults(&self) -> Vec<String> {
-        let Self { visits, orders, ledger, revived, hooks, audit, .. } = self;
+        let Self {
+            visits,
+            orders,
+            ledger,
+            revived,
+            hooks,
+            audit,
+            ..
+        } = self;
         found([
-            (orders.counts.pending > 0, format!("{} orders are still pending", orders.counts.pending)),
-            (!self.is_money_exact(), format!("the gateways' ledger does not match the paid orders: {ledger:?}")),
+            (
+                orders.counts.pending > 0,
+                format!("{} orders are still pending", orders.counts.pending),
+            ),
+            (
+                !self.is_money_exact(),
+                format!("the gateways' ledger does not match the paid orders: {ledger:?}"),
+            ),
             (!self.is_stock_exact(), "the stock does not match the orders".to_owned()),
-            (*revived != visits.paid_late, format!("{} late payments revived {revived} orders", visits.paid_late)),
-            (hooks.refused > 0, format!("{} reminders had a wrong signature", hooks.refused)),
+            (
+                *revived != visits.paid_late,
+                format!("{} late payments revived {revived} orders", visits.paid_late),
+            ),
+            (
+                hooks.refused > 0,
+                format!("{} reminders had a wrong signature", hooks.refused),
+            ),
             audit_fault(audit),
         ])
     }
@@ -84,19 +125,48 @@ mod tests {
     /// Returns the data of a demo without faults. Of ten orders two are paid in the shop, one is paid at a gateway, one
     /// is cancelled but paid, and the others close.
     fn faultless() -> Outcome {
-        let check = |rule| Check { name: "rule", rule, violations: 0, examples: Vec::new() };
+        let check = |rule| Check {
+            name: "rule",
+            rule,
+            violations: 0,
+            examples: Vec::new(),
+        };
         Outcome {
-            visits: VisitCounts { paid_in_shop: 2, ..VisitCounts::default() },
+            visits: VisitCounts {
+                paid_in_shop: 2,
+                ..VisitCounts::default()
+            },
             orders: Summary {
-                counts: Counts { pending: 0, paid: 3, cancelled: 1, closed: 6, refunded: 1 },
+                counts: Counts {
+                    pending: 0,
+                    paid: 3,
+                    cancelled: 1,
+                    closed: 6,
+                    refunded: 1,
+                },
                 sold: 5,
                 ..Summary::default()
             },
-            ledger: LedgerCounts { paid: 1, refunded: 1, open: 0, refunds: 1 },
-            stock_before: Stock { available: 20, reserved: 0 },
-            stock_after: Stock { available: 15, reserved: 0 },
+            ledger: LedgerCounts {
+                paid: 1,
+                refunded: 1,
+                open: 0,
+                refunds: 1,
+            },
+            stock_before: Stock {
+                available: 20,
+                reserved: 0,
+            },
+            stock_after: Stock {
+                available: 15,
+                reserved: 0,
+            },
             revived: 0,
-            hooks: HookCounts { received: 7, events: 7, refused: 0 },
+            hooks: HookCounts {
+                received: 7,
+                events: 7,
+                refused: 0,
+            },
             audit: Audit {
                 balances: Vec::new(),
                 clean: true,
@@ -135,7 +205,14 @@ mod tests {
         let mut outcome = faultless();
         outcome.audit.clean = false;
         outcome.audit.checks[0].violations = 1;
-        assert_eq!(outcome.summary().iter().filter(|line| line.contains("no order is late")).count(), 1);
+        assert_eq!(
+            outcome
+                .summary()
+                .iter()
+                .filter(|line| line.contains("no order is late"))
+                .count(),
+            1
+        );
         outcome.audit.checks.iter_mut().for_each(|check| check.violations = 1);
         outcome.orders.counts.pending = 1;
         outcome.visits.too_late = 1;

@@ -17,7 +17,11 @@ const INTERVAL: Duration = Duration::from_secs(5);
 /// change while it runs.
 pub(super) async fn follow(client: Client, gateways: Gateways, shutdown: CancellationToken) {
     let (warnings, mut places) = (Throttle::default(), None);
-    while shutdown.run_until_cancelled(tokio::time::sleep(INTERVAL)).await.is_some() {
+    while shutdown
+        .run_until_cancelled(tokio::time::sleep(INTERVAL))
+        .await
+        .is_some()
+    {
         if let Err(error) = assign(&client, &gateways, &mut places).await
             && let Some(more) = warnings.lets_through("accounts")
         {

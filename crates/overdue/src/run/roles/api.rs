@@ -23,7 +23,10 @@ pub(super) fn service(context: &mut Context<'_>, stores: &Stores, port: &Port) -
     let counted = pool.clone();
     context.samples.add_pool("orders", move || counted.state());
     let replica_settings = database.pool(CONNECTIONS, Purpose::Replica);
-    let replica = port.read_database.as_ref().map(|url| SqlxPool::new(url, &replica_settings));
+    let replica = port
+        .read_database
+        .as_ref()
+        .map(|url| SqlxPool::new(url, &replica_settings));
     let Stores { client, orders, timers } = stores.clone();
     let gateways = context.gateways.clone();
     Ok(OrderService {
@@ -31,7 +34,12 @@ pub(super) fn service(context: &mut Context<'_>, stores: &Stores, port: &Port) -
         replica: replica.transpose()?.map(|pool| Arc::new(Replica::of(pool))),
         passive: PassiveClose::new(&orders, &gateways, context.shutdown.clone()),
         timers,
-        notifications: Notifications::new(gateways.clone(), orders, Trades::new(client.clone()), Refunds::new(client)),
+        notifications: Notifications::new(
+            gateways.clone(),
+            orders,
+            Trades::new(client.clone()),
+            Refunds::new(client),
+        ),
         gateways,
         remote_shop: context.orders.shop(),
         mode: context.mode(),

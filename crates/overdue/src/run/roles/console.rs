@@ -39,7 +39,11 @@ pub(super) fn pages(
         broker => broker,
     };
     let bounded = settings.database.within(STATEMENT_TIMEOUT);
-    let management = context.http.management.management()?.zip(broker.as_ref().map(|broker| broker.vhost().to_owned()));
+    let management = context
+        .http
+        .management
+        .management()?
+        .zip(broker.as_ref().map(|broker| broker.vhost().to_owned()));
     Ok(console::router(console::Context {
         client: servers::client(&bounded, CONNECTIONS, Purpose::Shop)?,
         pool: servers::pool(&bounded, CONNECTIONS, Purpose::Clients)?,
@@ -51,7 +55,11 @@ pub(super) fn pages(
         shop: context.orders.shop(),
         service: context.orders.service(),
         lanes: context.lanes.clone(),
-        checks: Arc::new(Checks(Scope::of(settings, context.lane_settings, &context.http.management))),
+        checks: Arc::new(Checks(Scope::of(
+            settings,
+            context.lane_settings,
+            &context.http.management,
+        ))),
         access,
         tasks: actions,
         shutdown: context.shutdown.clone(),
@@ -64,7 +72,9 @@ struct Checks(Scope);
 #[async_trait]
 impl CheckRunner for Checks {
     async fn doctor(&self) -> Result<String, String> {
-        let report = doctor::examine(&self.0, false).await.map_err(|failure| failure.to_string())?;
+        let report = doctor::examine(&self.0, false)
+            .await
+            .map_err(|failure| failure.to_string())?;
         serde_json::to_string(&report).map_err(|error| error.to_string())
     }
 
@@ -75,6 +85,8 @@ impl CheckRunner for Checks {
     }
 
     async fn watch(&self) -> Result<Option<watch::Report>, String> {
-        watch_report::make(&self.0, Extent::default()).await.map_err(|failure| failure.to_string())
+        watch_report::make(&self.0, Extent::default())
+            .await
+            .map_err(|failure| failure.to_string())
     }
 }

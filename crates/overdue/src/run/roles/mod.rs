@@ -85,15 +85,22 @@ impl Roles {
         let stores = Stores::of_worker(&mut context)?;
         let (mut tasks, mut endpoints, mut tidying) = (Tasks::new(&context), EndpointStates::default(), None);
         let worker = context.settles().then(|| context.gateways.metrics());
-        let mut metrics =
-            RoleMetrics { worker, is_watching: context.mode() == Mode::Watching, ..RoleMetrics::default() };
+        let mut metrics = RoleMetrics {
+            worker,
+            is_watching: context.mode() == Mode::Watching,
+            ..RoleMetrics::default()
+        };
         let steps = servers::client(&settings.database, STEP_LOG_CONNECTIONS, Purpose::Settle)?;
         let vitals = servers::client(&settings.database, VITAL_CONNECTIONS, Purpose::Shop)?;
         tasks.spawn(context.process_mode.follow(vitals.clone(), shutdown.clone()));
         if context.settles() {
             tasks.spawn(warn_of_findings(servers::client(&settings.database, 1, Purpose::Settle)?).map(Ok));
             tasks.spawn(accounts::follow(vitals.clone(), context.gateways.clone(), shutdown.clone()).map(Ok));
-            tasks.spawn(late_payments::follow(vitals.clone(), settings.late_payments, shutdown.clone()));
+            tasks.spawn(late_payments::follow(
+                vitals.clone(),
+                settings.late_payments,
+                shutdown.clone(),
+            ));
         }
         if let (Mode::Closing, Some(Stores { orders, .. })) = (context.mode(), stores.clone()) {
             let (times, gateways) = (settings.reminders.times()?, context.gateways.clone());
@@ -103,7 +110,11 @@ impl Roles {
         }
         // Cancelling `is_broker_checked` is the signal that lets the tasks which need the broker begin.
         match unchecked_broker {
-            Some(unchecked) => tasks.spawn(admit_later(unchecked, context.is_broker_checked.clone(), shutdown.clone())),
+            Some(unchecked) => tasks.spawn(admit_later(
+                unchecked,
+                context.is_broker_checked.clone(),
+                shutdown.clone(),
+            )),
             None => context.is_broker_checked.cancel(),
         }
         if let Some(broker) = context.broker.clone() {
@@ -125,9 +136,17 @@ impl Roles {
         if let Some(port) = port {
             tasks.spawn(serve(&mut context, port, stores, &metrics, vitals.clone())?.map(Ok));
         }
-        let Context { roles, gateways, process_mode, .. } = context;
+        let Context {
+            roles,
+            gateways,
+            process_mode,
+            ..
+        } = context;
         let names: Vec<&'static str> = roles.into_iter().map(Role::name).collect();
-        let step_log = gateways.step_log().writer(steps).map(|writer| BackgroundTask::spawn(|stop| writer.run(stop)));
+        let step_log = gateways
+            .step_log()
+            .writer(steps)
+            .map(|writer| BackgroundTask::spawn(|stop| writer.run(stop)));
         let roles = names.iter().map(|&name| name.to_owned()).collect();
         let source = HeartbeatSource {
             roles,
@@ -221,5 +240,16 @@ fn serve(
     let (actions, passive) = (TaskTracker::new(), orders.as_ref().map(|orders| orders.passive.clone()));
     let pages = |shown| console::pages(context, shown, passive, actions.clone());
     let console = port.console.take().map(pages).transpose()?;
-    http::serve(context, port, Pages { orders, console, actions }, stores, metrics, vitals)
+    http::serve(
+        context,
+        port,
+        Pages {
+            orders,
+            console,
+            actions,
+        },
+        stores,
+        metrics,
+        vitals,
+    )
 }

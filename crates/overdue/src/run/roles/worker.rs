@@ -21,7 +21,12 @@ pub(super) fn start(context: &Context<'_>, broker: &Broker, stores: &Stores, tas
     let worker = Worker::new(broker.clone(), orders, timers, lanes, gateways.clone(), pipelines);
     let crashed = |error| Failure::other(format!("the worker crashed: {error}"));
     tasks.spawn_with_broker(worker.run(shutdown.clone()).map_err(crashed));
-    let parked = ParkedRecorder::new(broker.clone(), ParkedTable::new(client), confirm_timeout, shutdown.clone());
+    let parked = ParkedRecorder::new(
+        broker.clone(),
+        ParkedTable::new(client),
+        confirm_timeout,
+        shutdown.clone(),
+    );
     tasks.spawn_with_broker(parked.run().map(Ok));
     // Refunds need no broker.
     tasks.spawn(refunder.run(shutdown.clone()).map(Ok));

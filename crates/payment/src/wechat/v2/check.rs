@@ -9,22 +9,35 @@ impl Client {
     /// Makes the only call that uses the certificate: a refund. Its trade number is random, so no money can move.
     pub(crate) async fn check_certificate(&self) -> Evidence {
         let number = self.environment.nonce.next();
-        let fields =
-            [("out_trade_no", number.as_str()), ("out_refund_no", &number), ("total_fee", "1"), ("refund_fee", "1")];
+        let fields = [
+            ("out_trade_no", number.as_str()),
+            ("out_refund_no", &number),
+            ("total_fee", "1"),
+            ("refund_fee", "1"),
+        ];
 
         let finding = |problem: &str, advice| Finding::new("WeChat Pay's merchant certificate", problem, advice);
         let mut evidence = Evidence::default();
 
         match self.call_refund(&fields).await {
             Ok(_) if self.merchant.base_url.scheme() != "https" => {
-                evidence.not_verified.push(finding("was not presented", "use an https:// URL"));
+                evidence
+                    .not_verified
+                    .push(finding("was not presented", "use an https:// URL"));
             }
-            Ok(_) => evidence.verified.push("WeChat Pay v2 accepts the merchant's certificate for refunds".to_owned()),
+            Ok(_) => evidence
+                .verified
+                .push("WeChat Pay v2 accepts the merchant's certificate for refunds".to_owned()),
             Err(GatewayFault::MissingCredential(problem)) => {
-                evidence.not_verified.push(finding(&problem, "until then, refunds wait in `overdue refunds list`"));
+                evidence
+                    .not_verified
+                    .push(finding(&problem, "until then, refunds wait in `overdue refunds list`"));
             }
             Err(fault @ GatewayFault::Unauthenticated(_)) => {
-                evidence.failed.push(finding(&fault.to_string(), "use the certificate with which the shop refunds"));
+                evidence.failed.push(finding(
+                    &fault.to_string(),
+                    "use the certificate with which the shop refunds",
+                ));
             }
             Err(fault) => {
                 let advice = "follow the first refund in `overdue refunds list`";

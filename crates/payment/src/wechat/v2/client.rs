@@ -72,17 +72,25 @@ impl Client {
 
         // The gateway's web server rejects a certificate with an HTML page.
         if let status @ (400 | 403) = response.status().as_u16() {
-            return Err(GatewayFault::Unauthenticated(format!("HTTP {status}: check the merchant's certificate")));
+            return Err(GatewayFault::Unauthenticated(format!(
+                "HTTP {status}: check the merchant's certificate"
+            )));
         }
         self.read(response).map_err(|fault| self.annotate(fault))
     }
 
     fn request(&self, path: &str, fields: &[(&str, &str)]) -> Result<Request<Vec<u8>>, http::Error> {
         let nonce = self.environment.nonce.next();
-        let common = [("appid", self.appid.as_str()), ("mch_id", &self.merchant.mchid), ("nonce_str", &nonce)];
+        let common = [
+            ("appid", self.appid.as_str()),
+            ("mch_id", &self.merchant.mchid),
+            ("nonce_str", &nonce),
+        ];
         let xml = Message::new(&[&common, fields].concat()).into_signed_xml(self.key(), self.credentials.sign_type);
 
-        Request::post(self.merchant.url(path)).header(CONTENT_TYPE, "text/xml; charset=utf-8").body(xml.into_bytes())
+        Request::post(self.merchant.url(path))
+            .header(CONTENT_TYPE, "text/xml; charset=utf-8")
+            .body(xml.into_bytes())
     }
 
     /// Verifies a response. `return_code` shows whether the request was understood, and `result_code` whether the call
@@ -95,12 +103,17 @@ impl Client {
         // A rejected request has neither a signature nor a code. The usual causes are a wrong key or ID.
         let message = Message::parse(response.body())?;
         if message.require("return_code")? != "SUCCESS" {
-            return Err(GatewayFault::Misconfigured(shortened(message.get("return_msg").unwrap_or("FAIL"))));
+            return Err(GatewayFault::Misconfigured(shortened(
+                message.get("return_msg").unwrap_or("FAIL"),
+            )));
         }
 
         // The signature covers the gateway's nonce, so it identifies the response.
         message.verify(self.key())?;
-        if !self.replays.is_new(message.require("sign")?, self.environment.clock.now()) {
+        if !self
+            .replays
+            .is_new(message.require("sign")?, self.environment.clock.now())
+        {
             return Err(invalid("the response was sent before"));
         }
         if message.require("result_code")? == "SUCCESS" {
@@ -111,7 +124,11 @@ impl Client {
             check_number(message.get(field).unwrap_or(own), own, field)?;
         }
         let code = shortened(message.require("err_code")?);
-        match refusal(200, Some(&code), &shortened(message.get("err_code_des").unwrap_or_default())) {
+        match refusal(
+            200,
+            Some(&code),
+            &shortened(message.get("err_code_des").unwrap_or_default()),
+        ) {
             Refusal::Fault(fault) => Err(fault),
             refusal => Ok(Err(refusal)),
         }

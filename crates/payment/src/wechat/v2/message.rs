@@ -32,7 +32,12 @@ pub(crate) struct Message(BTreeMap<String, String>);
 
 impl Message {
     pub(crate) fn new(fields: &[(&str, &str)]) -> Self {
-        Self(fields.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect())
+        Self(
+            fields
+                .iter()
+                .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
+                .collect(),
+        )
     }
 
     /// Parses a message without verifying it. Errors quote none of its content.
@@ -42,7 +47,11 @@ impl Message {
         }
 
         let text = std::str::from_utf8(body).map_err(|_| invalid("the XML is not UTF-8"))?;
-        let options = ParsingOptions { allow_dtd: false, nodes_limit: NODES_MAX, ..ParsingOptions::default() };
+        let options = ParsingOptions {
+            allow_dtd: false,
+            nodes_limit: NODES_MAX,
+            ..ParsingOptions::default()
+        };
         let document = Document::parse_with_options(text.trim_start(), options).map_err(|error| match error {
             roxmltree::Error::DtdDetected => invalid("the XML has a DTD"),
             roxmltree::Error::NodesLimitReached => invalid(&format!("the XML has more than {NODES_MAX} nodes")),
@@ -78,7 +87,11 @@ impl Message {
         self.0.insert("sign".to_owned(), self.signature(key, sign_type));
 
         let escape = |value: &str| value.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
-        let fields: String = self.0.iter().map(|(name, value)| format!("<{name}>{}</{name}>", escape(value))).collect();
+        let fields: String = self
+            .0
+            .iter()
+            .map(|(name, value)| format!("<{name}>{}</{name}>", escape(value)))
+            .collect();
         format!("<xml>{fields}</xml>")
     }
 
@@ -86,14 +99,25 @@ impl Message {
     /// signs a notification in the way that the shop chose for the trade.
     pub(super) fn verify(&self, key: &str) -> Result<(), GatewayFault> {
         let signature = self.get("sign").ok_or_else(|| invalid("the signature is missing"))?;
-        let sign_type = if signature.len() == 32 { SignType::Md5 } else { SignType::HmacSha256 };
+        let sign_type = if signature.len() == 32 {
+            SignType::Md5
+        } else {
+            SignType::HmacSha256
+        };
 
         let is_valid = self.signature(key, sign_type).as_bytes().ct_eq(signature.as_bytes());
-        if is_valid.into() { Ok(()) } else { Err(invalid("the signature is wrong")) }
+        if is_valid.into() {
+            Ok(())
+        } else {
+            Err(invalid("the signature is wrong"))
+        }
     }
 
     fn signature(&self, key: &str, sign_type: SignType) -> String {
-        let signed = self.0.iter().filter(|(name, value)| *name != "sign" && !value.is_empty());
+        let signed = self
+            .0
+            .iter()
+            .filter(|(name, value)| *name != "sign" && !value.is_empty());
         let fields: String = signed.map(|(name, value)| format!("{name}={value}&")).collect();
         let text = format!("{fields}key={key}");
 
@@ -109,7 +133,10 @@ impl Message {
 
 /// Returns true if a body begins like XML, with or without a byte-order mark.
 pub(crate) fn is_xml(body: &[u8]) -> bool {
-    body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body).trim_ascii_start().starts_with(b"<")
+    body.strip_prefix("\u{feff}".as_bytes())
+        .unwrap_or(body)
+        .trim_ascii_start()
+        .starts_with(b"<")
 }
 
 #[cfg(test)]
@@ -120,12 +147,20 @@ mod tests {
 
     #[test]
     fn signatures_equal_those_of_other_implementations() {
-        let fields =
-            [("out_trade_no", "842317"), ("appid", "wx1"), ("mch_id", "1900000001"), ("nonce_str", "abc"), ("a", "")];
+        let fields = [
+            ("out_trade_no", "842317"),
+            ("appid", "wx1"),
+            ("mch_id", "1900000001"),
+            ("nonce_str", "abc"),
+            ("a", ""),
+        ];
 
         for (sign_type, expected) in [
             (SignType::Md5, "069BDD060870DA2935FEE3818DC8AF72"),
-            (SignType::HmacSha256, "2BF4254D9724BBC0E878D0A3ACD3787A65E87B749CC254CD08A2C71E0E598040"),
+            (
+                SignType::HmacSha256,
+                "2BF4254D9724BBC0E878D0A3ACD3787A65E87B749CC254CD08A2C71E0E598040",
+            ),
         ] {
             let message = Message::parse(Message::new(&fields).into_signed_xml(KEY, sign_type).as_bytes()).unwrap();
             assert_eq!(message.get("sign"), Some(expected));

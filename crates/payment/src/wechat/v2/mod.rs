@@ -28,7 +28,8 @@ impl Route for Client {
         };
 
         check_number(message.require("out_trade_no")?, trade_no, "trade")?;
-        self.trade(&message, trade_state(message.require("trade_state")?), &body).map(Some)
+        self.trade(&message, trade_state(message.require("trade_state")?), &body)
+            .map(Some)
     }
 
     async fn close(&self, trade_no: &str) -> Lookup<CloseOutcome> {
@@ -53,11 +54,17 @@ impl Route for Client {
 
         // The response only confirms that the refund was accepted.
         check_number(message.require("out_refund_no")?, &request.refund_no, "refund")?;
-        Ok(Some(Refund { state: RefundState::Processing, succeeded_at: None }))
+        Ok(Some(Refund {
+            state: RefundState::Processing,
+            succeeded_at: None,
+        }))
     }
 
     async fn query_refund(&self, request: &RefundRequest) -> Lookup<Refund> {
-        let (message, _) = match self.call("/pay/refundquery", &[("out_refund_no", &request.refund_no)]).await? {
+        let (message, _) = match self
+            .call("/pay/refundquery", &[("out_refund_no", &request.refund_no)])
+            .await?
+        {
             Ok(response) => response,
             Err(refusal) => return refusal.of_refund(),
         };
@@ -66,7 +73,10 @@ impl Route for Client {
         let mut numbers = (0..).map_while(|index| message.get(&format!("out_refund_no_{index}")));
         let index = numbers.position(|number| number == request.refund_no);
         let index = index.ok_or_else(|| invalid("it describes another refund"))?;
-        if message.get("transaction_id").is_some_and(|id| id != request.transaction_id) {
+        if message
+            .get("transaction_id")
+            .is_some_and(|id| id != request.transaction_id)
+        {
             return Ok(None);
         }
 
@@ -87,7 +97,9 @@ impl Client {
             transaction_id: message.get("transaction_id").map(str::to_owned),
             paid_at: beijing_time::parse(message.get("time_end"))?,
             amount: minor.map(|minor| Money { minor, currency }),
-            discrepancy: self.merchant.discrepancy(message.require("mch_id")?, message.get("appid"), &state),
+            discrepancy: self
+                .merchant
+                .discrepancy(message.require("mch_id")?, message.get("appid"), &state),
             said: signed_body.to_vec(),
             ..Trade::in_state(state)
         })

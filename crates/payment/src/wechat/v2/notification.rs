@@ -35,7 +35,10 @@ impl Client {
         let state = message.get("trade_state").map_or(TradeState::Paid, trade_state);
 
         let trade_no = message.require("out_trade_no")?.to_owned();
-        Ok(Notification::Trade { trade_no, trade: self.trade(&message, state, body)? })
+        Ok(Notification::Trade {
+            trade_no,
+            trade: self.trade(&message, state, body)?,
+        })
     }
 }
 
@@ -43,8 +46,14 @@ fn read_refund(encrypted: &str, key: &str) -> Result<Notification, GatewayFault>
     let content = decrypt(encrypted, key).ok_or_else(|| invalid("req_info is damaged, or the APIv2 key is wrong"))?;
 
     let state = refund_state(content.require("refund_status")?);
-    let refund = Refund { state, succeeded_at: beijing_time::parse(content.get("success_time"))? };
-    Ok(Notification::Refund { refund_no: content.require("out_refund_no")?.to_owned(), refund })
+    let refund = Refund {
+        state,
+        succeeded_at: beijing_time::parse(content.get("success_time"))?,
+    };
+    Ok(Notification::Refund {
+        refund_no: content.require("out_refund_no")?.to_owned(),
+        refund,
+    })
 }
 
 /// Decrypts AES-256-ECB. Its key is the MD5 of the APIv2 key in hexadecimal digits.
@@ -52,7 +61,9 @@ fn decrypt(encrypted: &str, key: &str) -> Option<Message> {
     let cipher = Aes256::new_from_slice(HEXLOWER.encode(&Md5::digest(key)).as_bytes()).ok()?;
     let mut data = BASE64_MIME.decode(encrypted.as_bytes()).ok()?;
 
-    let (blocks, []) = aes::Block::slice_as_chunks_mut(&mut data) else { return None };
+    let (blocks, []) = aes::Block::slice_as_chunks_mut(&mut data) else {
+        return None;
+    };
     cipher.decrypt_blocks(blocks);
 
     // The last byte is the length of the PKCS#7 padding.

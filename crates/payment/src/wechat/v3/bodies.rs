@@ -73,7 +73,10 @@ impl ErrorBody {
 impl Transaction {
     /// Adds the application of the combined payment that the trade is part of.
     pub(super) fn of_application(self, appid: &str) -> Self {
-        Self { appid: Some(appid.to_owned()), ..self }
+        Self {
+            appid: Some(appid.to_owned()),
+            ..self
+        }
     }
 
     /// Converts the trade. `signed_body` is the gateway's message, which the trade keeps.
@@ -85,7 +88,10 @@ impl Transaction {
             state,
             transaction_id: self.transaction_id.filter(|id| !id.is_empty()),
             paid_at: instant(self.success_time.as_deref())?,
-            amount: self.amount.map(|amount| Money { minor: amount.total, currency: amount.currency }),
+            amount: self.amount.map(|amount| Money {
+                minor: amount.total,
+                currency: amount.currency,
+            }),
             combined: false,
             // No amount is needed, because the state is `REFUND` as soon as any part was refunded.
             refunded_minor: 0,
@@ -101,17 +107,29 @@ impl RefundBody {
     pub(super) fn read(body: &[u8], request: &RefundRequest) -> Result<Refund, GatewayFault> {
         let body: Self = parse_json(body)?;
         check_number(&body.out_refund_no, &request.refund_no, "refund")?;
-        if body.transaction_id.is_some_and(|transaction_id| transaction_id != request.transaction_id) {
-            return Ok(Refund { state: RefundState::NotFound, succeeded_at: None });
+        if body
+            .transaction_id
+            .is_some_and(|transaction_id| transaction_id != request.transaction_id)
+        {
+            return Ok(Refund {
+                state: RefundState::NotFound,
+                succeeded_at: None,
+            });
         }
-        Ok(Refund { state: refund_state(&body.status), succeeded_at: instant(body.success_time.as_deref())? })
+        Ok(Refund {
+            state: refund_state(&body.status),
+            succeeded_at: instant(body.success_time.as_deref())?,
+        })
     }
 }
 
 impl RefundNotice {
     pub(super) fn refund(&self) -> Result<Refund, GatewayFault> {
         let succeeded_at = instant(self.success_time.as_deref())?;
-        Ok(Refund { state: refund_state(&self.refund_status), succeeded_at })
+        Ok(Refund {
+            state: refund_state(&self.refund_status),
+            succeeded_at,
+        })
     }
 }
 
@@ -121,7 +139,9 @@ fn cny() -> String {
 
 /// Parses an optional time, which may also be empty.
 fn instant(text: Option<&str>) -> Result<Option<OffsetDateTime>, GatewayFault> {
-    let Some(text) = text.filter(|text| !text.is_empty()) else { return Ok(None) };
+    let Some(text) = text.filter(|text| !text.is_empty()) else {
+        return Ok(None);
+    };
     let instant = OffsetDateTime::parse(text, &Rfc3339);
     instant.map(Some).map_err(|_| invalid("a time is not in RFC 3339 form"))
 }

@@ -12,15 +12,21 @@ impl Client {
         let mut evidence = Evidence::default();
 
         match self.download_certificates().await {
-            Ok(Some(_)) => evidence.verified.push("the APIv3 key decrypts WeChat Pay's certificates".to_owned()),
+            Ok(Some(_)) => evidence
+                .verified
+                .push("the APIv3 key decrypts WeChat Pay's certificates".to_owned()),
             Ok(None) => evidence.not_verified.push(finding(
                 "the merchant has no platform certificates to test it on",
                 "after the first notification, search the log for `a notification was refused`",
             )),
             Err(GatewayFault::MissingCredential(problem)) => {
-                evidence.not_verified.push(finding(&problem, "set it if you use either"));
+                evidence
+                    .not_verified
+                    .push(finding(&problem, "set it if you use either"));
             }
-            Err(fault) => evidence.failed.push(finding(&fault.to_string(), "compare it with the shop's configuration")),
+            Err(fault) => evidence
+                .failed
+                .push(finding(&fault.to_string(), "compare it with the shop's configuration")),
         }
         evidence
     }
@@ -28,11 +34,19 @@ impl Client {
     /// Returns a finding if a public key is configured, but the gateway does not sign with it.
     pub(crate) async fn untested_public_key(&self) -> Option<Finding> {
         let id = self.public_key_id.as_ref()?;
-        if self.signer_of(&self.query_path("overdue-check")).await.is_ok_and(|signer| signer == *id) {
+        if self
+            .signer_of(&self.query_path("overdue-check"))
+            .await
+            .is_ok_and(|signer| signer == *id)
+        {
             return None;
         }
 
         let advice = "compare its file and ID with the merchant platform";
-        Some(Finding::new("WeChat Pay's public key", "did not sign the response to a test query", advice))
+        Some(Finding::new(
+            "WeChat Pay's public key",
+            "did not sign the response to a test query",
+            advice,
+        ))
     }
 }

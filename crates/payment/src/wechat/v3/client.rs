@@ -54,8 +54,17 @@ const PUBLIC_KEY_ADVICE: &str = "download the public key of WeChat Pay from the 
 impl Client {
     /// Creates a client. It sends nothing yet.
     pub(crate) fn new(merchant: Merchant, credentials: V3Credentials, environment: Environment) -> Self {
-        let V3Credentials { serial_no, private_key, api_v3_key, keys } = credentials;
-        let public_key_id = keys.iter().map(|key| &key.serial).find(|serial| serial.starts_with(PUBLIC_KEY)).cloned();
+        let V3Credentials {
+            serial_no,
+            private_key,
+            api_v3_key,
+            keys,
+        } = credentials;
+        let public_key_id = keys
+            .iter()
+            .map(|key| &key.serial)
+            .find(|serial| serial.starts_with(PUBLIC_KEY))
+            .cloned();
 
         Self {
             merchant,
@@ -83,7 +92,8 @@ impl Client {
         let response = self.send(method, path_and_query, body).await?;
         let status = response.status();
         if status == StatusCode::OK || status == StatusCode::NO_CONTENT {
-            self.verify(response.headers(), response.body(), Replays::Refused).await?;
+            self.verify(response.headers(), response.body(), Replays::Refused)
+                .await?;
             return Ok(Ok(response.into_body()));
         }
         let refusal = ErrorBody::refusal(&response);
@@ -93,7 +103,8 @@ impl Client {
             if !response.headers().contains_key(SIGNATURE) {
                 return Err(unsigned(&refusal));
             }
-            self.verify(response.headers(), response.body(), Replays::Refused).await?;
+            self.verify(response.headers(), response.body(), Replays::Refused)
+                .await?;
         }
         Ok(Err(refusal.with_clock(response.headers(), self.environment.clock.now())))
     }
@@ -101,7 +112,8 @@ impl Client {
     /// Returns the ID of the key with which the gateway signs its response to this request.
     pub(super) async fn signer_of(&self, path_and_query: &str) -> Result<String, GatewayFault> {
         let response = self.send(Method::GET, path_and_query, Vec::new()).await?;
-        self.verify(response.headers(), response.body(), Replays::Refused).await?;
+        self.verify(response.headers(), response.body(), Replays::Refused)
+            .await?;
         Ok(Signed::read(response.headers())?.serial.to_owned())
     }
 
@@ -157,9 +169,17 @@ impl Client {
             Some(key) => key,
             None => {
                 self.fetch_certificates(signed.serial).await?;
-                let advice = signed.serial.starts_with(PUBLIC_KEY).then(|| format!(": {PUBLIC_KEY_ADVICE}"));
-                let unknown =
-                    || invalid(&format!("the key {:?} is unknown{}", signed.serial, advice.unwrap_or_default()));
+                let advice = signed
+                    .serial
+                    .starts_with(PUBLIC_KEY)
+                    .then(|| format!(": {PUBLIC_KEY_ADVICE}"));
+                let unknown = || {
+                    invalid(&format!(
+                        "the key {:?} is unknown{}",
+                        signed.serial,
+                        advice.unwrap_or_default()
+                    ))
+                };
                 self.keys.find(signed.serial, now).ok_or_else(unknown)?
             }
         };
@@ -180,7 +200,9 @@ impl Client {
         // A missing key is a setting to fix here, so that orders wait and changed certificate files are read.
         self.api_v3_key()
             .map_err(|fault| GatewayFault::Misconfigured(format!("the key {serial} is unknown; {fault}")))?;
-        let Some(_download) = self.downloads.admit(self.environment.clock.now()).await else { return Ok(()) };
+        let Some(_download) = self.downloads.admit(self.environment.clock.now()).await else {
+            return Ok(());
+        };
 
         let Some(fetched) = self.download_certificates().await? else {
             let detail = format!("WeChat Pay has no platform certificates for this merchant: {PUBLIC_KEY_ADVICE}");
@@ -213,7 +235,9 @@ impl Client {
         // The list is signed with one of the keys that it contains, or with a known one.
         let signed = Signed::read(response.headers())?;
         let candidates = KeyRing::new(fetched.clone());
-        let signer = candidates.find(signed.serial, now).or_else(|| self.keys.find(signed.serial, now));
+        let signer = candidates
+            .find(signed.serial, now)
+            .or_else(|| self.keys.find(signed.serial, now));
         let signer = signer.ok_or_else(|| invalid("the list of certificates is not signed by any of them"))?;
         signed.verify(&signer, response.body())?;
         Ok(Some(fetched))
@@ -222,7 +246,10 @@ impl Client {
     fn api_v3_key(&self) -> Result<&[u8], GatewayFault> {
         let missing = "OVERDUE_WECHAT_API_V3_KEY is not set, so notifications and new platform certificates cannot be \
                        decrypted";
-        let key = self.api_v3_key.as_ref().ok_or_else(|| GatewayFault::MissingCredential(missing.to_owned()))?;
+        let key = self
+            .api_v3_key
+            .as_ref()
+            .ok_or_else(|| GatewayFault::MissingCredential(missing.to_owned()))?;
         Ok(key.expose_secret().as_bytes())
     }
 }

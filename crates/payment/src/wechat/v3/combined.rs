@@ -24,11 +24,19 @@ pub(super) struct Combined {
 impl Combined {
     /// Returns all trades of the payment, for a notification.
     pub(super) fn into_trades(self, client: &Client, signed_body: &[u8]) -> Result<Vec<NotifiedTrade>, GatewayFault> {
-        let Self { combine_appid, combine_out_trade_no, sub_orders } = self;
+        let Self {
+            combine_appid,
+            combine_out_trade_no,
+            sub_orders,
+        } = self;
         let trade = |part: Transaction| {
             let own = part.out_trade_no.clone();
             let trade = client.trade(part.of_application(&combine_appid), signed_body)?;
-            Ok(NotifiedTrade { trade_no: of_combined(&combine_out_trade_no, &own), other_no: Some(own), trade })
+            Ok(NotifiedTrade {
+                trade_no: of_combined(&combine_out_trade_no, &own),
+                other_no: Some(own),
+                trade,
+            })
         };
         sub_orders.into_iter().map(trade).collect()
     }
@@ -36,7 +44,14 @@ impl Combined {
 
 /// Queries the trade with the number `own` in the combined payment with the number `combined`.
 pub(super) async fn query_part(client: &Client, combined: &str, own: &str) -> Result<Trade, GatewayFault> {
-    let (Combined { combine_appid, sub_orders, .. }, signed_body) = match query(client, combined).await? {
+    let (
+        Combined {
+            combine_appid,
+            sub_orders,
+            ..
+        },
+        signed_body,
+    ) = match query(client, combined).await? {
         Ok(payment) => payment,
         Err(state) => return Ok(Trade::in_state(state)),
     };
@@ -50,7 +65,14 @@ pub(super) async fn query_part(client: &Client, combined: &str, own: &str) -> Re
 
 /// Closes a combined payment with all its trades, because the gateway cannot close a single one.
 pub(super) async fn close(client: &Client, combined: &str) -> Lookup<CloseOutcome> {
-    let (Combined { combine_appid, sub_orders, .. }, _) = match query(client, combined).await? {
+    let (
+        Combined {
+            combine_appid,
+            sub_orders,
+            ..
+        },
+        _,
+    ) = match query(client, combined).await? {
         Ok(payment) => payment,
         Err(TradeState::UserPaying) => return Ok(Some(CloseOutcome::InProgress)),
         Err(TradeState::Closed) => return Ok(Some(CloseOutcome::AlreadyClosed)),
@@ -59,14 +81,19 @@ pub(super) async fn close(client: &Client, combined: &str) -> Lookup<CloseOutcom
     let part = |part: &Transaction| json!({ "mchid": part.mchid, "out_trade_no": part.out_trade_no });
     let parts: Vec<_> = sub_orders.iter().map(part).collect();
     let path = format!("/v3/combine-transactions/out-trade-no/{}/close", escape(combined));
-    let answer = client.post(&path, &json!({ "combine_appid": combine_appid, "sub_orders": parts })).await?;
+    let answer = client
+        .post(&path, &json!({ "combine_appid": combine_appid, "sub_orders": parts }))
+        .await?;
     answer.map_or_else(Refusal::of_close, |_| Ok(Some(CloseOutcome::Accepted)))
 }
 
 /// Queries a combined payment, and returns it with the signed body of the response. The inner `Err` is the state that
 /// applies to all its trades if the gateway responds with an error code instead, such as "not found".
 async fn query(client: &Client, combined: &str) -> Result<Result<(Combined, Vec<u8>), TradeState>, GatewayFault> {
-    match client.get(&format!("/v3/combine-transactions/out-trade-no/{}", escape(combined))).await? {
+    match client
+        .get(&format!("/v3/combine-transactions/out-trade-no/{}", escape(combined)))
+        .await?
+    {
         Ok(body) => {
             let payment: Combined = parse_json(&body)?;
             check_number(&payment.combine_out_trade_no, combined, "combined payment")?;

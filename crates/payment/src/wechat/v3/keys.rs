@@ -27,16 +27,31 @@ impl VerificationKey {
     /// Returns the key of a platform certificate.
     #[must_use]
     pub fn from_certificate(certificate: &Certificate) -> Self {
-        let Certificate { serial_hex, public_key, validity, .. } = certificate.clone();
-        Self { serial: serial_hex, public_key, validity: Some(validity) }
+        let Certificate {
+            serial_hex,
+            public_key,
+            validity,
+            ..
+        } = certificate.clone();
+        Self {
+            serial: serial_hex,
+            public_key,
+            validity: Some(validity),
+        }
     }
 
     /// Returns a public key with its ID `PUB_KEY_ID_…`.
     pub fn from_public_key(id: &str, public_key: &PublicKey) -> Result<Self, BadKey> {
         if !id.starts_with("PUB_KEY_ID_") {
-            return Err(BadKey(format!("the ID of a public key must begin with PUB_KEY_ID_, but is {id:?}")));
+            return Err(BadKey(format!(
+                "the ID of a public key must begin with PUB_KEY_ID_, but is {id:?}"
+            )));
         }
-        Ok(Self { serial: id.to_owned(), public_key: public_key.clone(), validity: None })
+        Ok(Self {
+            serial: id.to_owned(),
+            public_key: public_key.clone(),
+            validity: None,
+        })
     }
 
     fn is_valid(&self, now: OffsetDateTime) -> bool {
@@ -52,13 +67,17 @@ pub(super) struct KeyRing {
 
 impl KeyRing {
     pub(super) fn new(keys: Vec<VerificationKey>) -> Self {
-        Self { keys: RwLock::new(keys.into_iter().map(|key| (key.serial.clone(), key)).collect()) }
+        Self {
+            keys: RwLock::new(keys.into_iter().map(|key| (key.serial.clone(), key)).collect()),
+        }
     }
 
     /// Returns the public key with this serial number, or `None` if there is none that is valid now.
     pub(super) fn find(&self, serial: &str, now: OffsetDateTime) -> Option<PublicKey> {
         let keys = self.keys.read().unwrap_or_else(PoisonError::into_inner);
-        keys.get(serial).filter(|key| key.is_valid(now)).map(|key| key.public_key.clone())
+        keys.get(serial)
+            .filter(|key| key.is_valid(now))
+            .map(|key| key.public_key.clone())
     }
 
     pub(super) fn add(&self, new: Vec<VerificationKey>) {
@@ -84,7 +103,9 @@ impl Encrypted {
         let bad = |what: &str| GatewayFault::Protocol(format!("the resource cannot be decrypted: {what}"));
         let nonce = Nonce::try_assume_unique_for_key(self.nonce.as_bytes())
             .map_err(|_| bad("the nonce must have 12 characters"))?;
-        let mut data = BASE64.decode(self.ciphertext.as_bytes()).map_err(|_| bad("the data is not base64"))?;
+        let mut data = BASE64
+            .decode(self.ciphertext.as_bytes())
+            .map_err(|_| bad("the data is not base64"))?;
         let key = UnboundKey::new(&AES_256_GCM, api_v3_key).map_err(|_| bad("the APIv3 key must have 32 bytes"))?;
         let plain = LessSafeKey::new(key)
             .open_in_place(nonce, Aad::from(self.associated_data.as_bytes()), &mut data)
@@ -133,7 +154,11 @@ mod tests {
         let key = VerificationKey::from_certificate(&fakes::certificate());
         let keys = KeyRing::new(vec![key.clone()]);
         for (year, is_valid) in [(2019, false), (2020, true), (2119, true), (2120, false)] {
-            assert_eq!(keys.find(&key.serial, fakes::NOW.replace_year(year).unwrap()).is_some(), is_valid, "{year}");
+            assert_eq!(
+                keys.find(&key.serial, fakes::NOW.replace_year(year).unwrap()).is_some(),
+                is_valid,
+                "{year}"
+            );
         }
     }
 }

@@ -65,14 +65,20 @@ impl Route for Client {
 
     async fn query_refund(&self, request: &RefundRequest) -> Lookup<Refund> {
         let refund_no = &request.refund_no;
-        let answer = self.get(&format!("/v3/refund/domestic/refunds/{}", escape(refund_no))).await?;
+        let answer = self
+            .get(&format!("/v3/refund/domestic/refunds/{}", escape(refund_no)))
+            .await?;
         answer.map_or_else(Refusal::of_refund, |body| RefundBody::read(&body, request).map(Some))
     }
 }
 
 impl Client {
     fn query_path(&self, trade_no: &str) -> String {
-        format!("/v3/pay/transactions/out-trade-no/{}?mchid={}", escape(trade_no), escape(&self.merchant.mchid))
+        format!(
+            "/v3/pay/transactions/out-trade-no/{}?mchid={}",
+            escape(trade_no),
+            escape(&self.merchant.mchid)
+        )
     }
 
     pub(super) async fn parse_notification(
@@ -97,7 +103,10 @@ impl Client {
             Some("REFUND") => {
                 let notice: RefundNotice = parse(&resource)?;
                 let refund = notice.refund()?;
-                Ok(Notification::Refund { refund_no: notice.out_refund_no, refund })
+                Ok(Notification::Refund {
+                    refund_no: notice.out_refund_no,
+                    refund,
+                })
             }
             _ => Ok(Notification::Other(notification.event_type)),
         }

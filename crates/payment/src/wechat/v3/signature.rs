@@ -9,7 +9,12 @@ use crate::{GatewayFault, PublicKey};
 
 /// Returns the signed text of a request. It ends with a line for the body, even if that is empty.
 pub(super) fn request_message(method: &str, path_and_query: &str, timestamp: i64, nonce: &str, body: &[u8]) -> Vec<u8> {
-    [format!("{method}\n{path_and_query}\n{timestamp}\n{nonce}\n").as_bytes(), body, b"\n"].concat()
+    [
+        format!("{method}\n{path_and_query}\n{timestamp}\n{nonce}\n").as_bytes(),
+        body,
+        b"\n",
+    ]
+    .concat()
 }
 
 /// Signature of a response or notification, from its headers.
@@ -30,18 +35,25 @@ const PROBE: &str = "WECHATPAY/SIGNTEST/";
 impl<'a> Signed<'a> {
     pub(super) fn read(headers: &'a HeaderMap) -> Result<Self, GatewayFault> {
         let header = |name: &str| {
-            let value = headers.get(name).and_then(|value| value.to_str().ok()).filter(|value| !value.is_empty());
+            let value = headers
+                .get(name)
+                .and_then(|value| value.to_str().ok())
+                .filter(|value| !value.is_empty());
             value.ok_or_else(|| invalid(&format!("the signature is missing: there is no header {name}")))
         };
         let signature = header(SIGNATURE)?;
         if signature.starts_with(PROBE) {
-            return Err(invalid("the signature is a deliberately wrong one, which the gateway sends as a test"));
+            return Err(invalid(
+                "the signature is a deliberately wrong one, which the gateway sends as a test",
+            ));
         }
         Ok(Self {
             timestamp: header("wechatpay-timestamp")?,
             nonce: header("wechatpay-nonce")?,
             serial: header("wechatpay-serial")?,
-            signature: BASE64.decode(signature.as_bytes()).map_err(|_| invalid("the signature is not base64"))?,
+            signature: BASE64
+                .decode(signature.as_bytes())
+                .map_err(|_| invalid("the signature is not base64"))?,
         })
     }
 

@@ -42,7 +42,10 @@ pub(crate) fn signed(status: u16, body: &str) -> Response<Vec<u8>> {
     let (timestamp, nonce) = (NOW.unix_timestamp(), nonce());
     let response = Response::builder()
         .status(status)
-        .header("wechatpay-signature", rsa_signature(&format!("{timestamp}\n{nonce}\n{body}\n")))
+        .header(
+            "wechatpay-signature",
+            rsa_signature(&format!("{timestamp}\n{nonce}\n{body}\n")),
+        )
         .header("wechatpay-timestamp", timestamp)
         .header("wechatpay-nonce", nonce)
         .header("wechatpay-serial", KEY_ID);
@@ -57,9 +60,13 @@ fn with_header(mut response: Response<Vec<u8>>, name: &'static str, value: &str)
 fn notification(resource: &Value) -> Response<Vec<u8>> {
     let key = LessSafeKey::new(UnboundKey::new(&AES_256_GCM, API_V3_KEY.as_bytes()).unwrap());
     let mut data = resource.to_string().into_bytes();
-    key.seal_in_place_append_tag(Nonce::assume_unique_for_key(*b"0123456789ab"), Aad::empty(), &mut data).unwrap();
+    key.seal_in_place_append_tag(Nonce::assume_unique_for_key(*b"0123456789ab"), Aad::empty(), &mut data)
+        .unwrap();
     let resource = json!({ "nonce": "0123456789ab", "ciphertext": BASE64.encode(&data) });
-    signed(200, &json!({ "event_type": "TRANSACTION.SUCCESS", "resource": resource }).to_string())
+    signed(
+        200,
+        &json!({ "event_type": "TRANSACTION.SUCCESS", "resource": resource }).to_string(),
+    )
 }
 
 fn transaction(trade_no: &str, state: &str) -> Value {
@@ -87,11 +94,16 @@ async fn a_trade_of_another_merchant_or_paid_through_another_application_has_a_d
 
 #[tokio::test]
 async fn the_refund_of_another_transaction_does_not_count() {
-    for (transaction_id, state) in
-        [(Some("4200"), RefundState::Succeeded), (None, RefundState::Succeeded), (Some("4201"), RefundState::NotFound)]
-    {
+    for (transaction_id, state) in [
+        (Some("4200"), RefundState::Succeeded),
+        (None, RefundState::Succeeded),
+        (Some("4201"), RefundState::NotFound),
+    ] {
         let body = json!({ "out_refund_no": "overdue-842317", "transaction_id": transaction_id, "status": "SUCCESS" });
-        let refund = returning(signed(200, &body.to_string())).query_refund(&refund_request()).await.unwrap();
+        let refund = returning(signed(200, &body.to_string()))
+            .query_refund(&refund_request())
+            .await
+            .unwrap();
         assert_eq!(refund.state, state, "{body}");
     }
 }
@@ -99,23 +111,36 @@ async fn the_refund_of_another_transaction_does_not_count() {
 #[tokio::test]
 async fn a_rejected_signature_is_reported_with_its_reason() {
     let missing = r#"{"code":"ORDER_NOT_EXIST"}"#;
-    assert_eq!(returning(signed(404, missing)).query("842317").await.unwrap().state, TradeState::NotFound);
+    assert_eq!(
+        returning(signed(404, missing)).query("842317").await.unwrap().state,
+        TradeState::NotFound
+    );
     let probe = with_header(signed(404, missing), "wechatpay-signature", "WECHATPAY/SIGNTEST/AAAAA");
     for (response, delay_s, reason) in [
-        (unsigned(404, missing), 0, "NotFound, which counts only with a signature"),
+        (
+            unsigned(404, missing),
+            0,
+            "NotFound, which counts only with a signature",
+        ),
         (probe, 0, "sends as a test"),
         (signed(404, missing), 300, "stale"),
     ] {
         let gateway = FakeGateway::returning(response);
         *gateway.now.lock().unwrap() += Duration::from_secs(delay_s);
         let fault = client(&gateway).query("842317").await.unwrap_err();
-        assert!(matches!(&fault, GatewayFault::Protocol(text) if text.contains(reason)), "{reason}: {fault}");
+        assert!(
+            matches!(&fault, GatewayFault::Protocol(text) if text.contains(reason)),
+            "{reason}: {fault}"
+        );
     }
 }
 
 #[tokio::test]
 async fn notifications_may_be_repeated_but_responses_may_not() {
-    let (client, message) = (returning(signed(204, "")), notification(&transaction("842317", "SUCCESS")));
+    let (client, message) = (
+        returning(signed(204, "")),
+        notification(&transaction("842317", "SUCCESS")),
+    );
     for expected in [Ok(CloseOutcome::Accepted), Err("protocol")] {
         let parsed = client.parse_notification(message.headers(), message.body()).await;
         assert!(matches!(parsed, Ok(Notification::Trade { .. })), "{parsed:?}");
@@ -125,7 +150,11 @@ async fn notifications_may_be_repeated_but_responses_may_not() {
 
 /// Returns a notification that names a certificate which the client does not have.
 fn of_unknown_certificate() -> Response<Vec<u8>> {
-    with_header(notification(&transaction("842317", "SUCCESS")), "wechatpay-serial", "5EB26271")
+    with_header(
+        notification(&transaction("842317", "SUCCESS")),
+        "wechatpay-serial",
+        "5EB26271",
+    )
 }
 
 #[tokio::test]
@@ -134,8 +163,15 @@ async fn certificates_are_fetched_every_ten_seconds_at_most() {
     let (client, message) = (client(&gateway), of_unknown_certificate());
     for (after_s, fetches) in [(0, 1), (9, 1), (10, 2)] {
         *gateway.now.lock().unwrap() = NOW + Duration::from_secs(after_s);
-        client.parse_notification(message.headers(), message.body()).await.unwrap_err();
-        assert_eq!(*gateway.paths.lock().unwrap(), vec!["/v3/certificates"; fetches], "after {after_s} s");
+        client
+            .parse_notification(message.headers(), message.body())
+            .await
+            .unwrap_err();
+        assert_eq!(
+            *gateway.paths.lock().unwrap(),
+            vec!["/v3/certificates"; fetches],
+            "after {after_s} s"
+        );
     }
 }
 
@@ -143,7 +179,9 @@ async fn certificates_are_fetched_every_ten_seconds_at_most() {
 async fn a_merchant_without_certificates_is_misconfigured_but_an_outage_is_transient() {
     let message = of_unknown_certificate();
     for (status, kind) in [(404, "misconfigured"), (503, "transient")] {
-        let parsed = returning(unsigned(status, "")).parse_notification(message.headers(), message.body()).await;
+        let parsed = returning(unsigned(status, ""))
+            .parse_notification(message.headers(), message.body())
+            .await;
         assert_eq!(or_kind(parsed), Err(kind), "{status}");
     }
 }
@@ -152,7 +190,10 @@ async fn a_merchant_without_certificates_is_misconfigured_but_an_outage_is_trans
 async fn a_trade_of_a_combined_payment_is_queried_and_closed_through_that_payment() {
     let gateway = FakeGateway::new(|_| signed(200, &combined_payment().to_string()));
     let client = client(&gateway);
-    assert_eq!(client.query("combined:P1:842317").await.unwrap().state, TradeState::Paid);
+    assert_eq!(
+        client.query("combined:P1:842317").await.unwrap().state,
+        TradeState::Paid
+    );
     assert_eq!(client.close("combined:P1:842317").await, Ok(CloseOutcome::Accepted));
     let path = "/v3/combine-transactions/out-trade-no/P1";
     assert_eq!(*gateway.paths.lock().unwrap(), [path, path, &format!("{path}/close")]);
@@ -161,8 +202,12 @@ async fn a_trade_of_a_combined_payment_is_queried_and_closed_through_that_paymen
 #[tokio::test]
 async fn the_notification_of_a_combined_payment_names_all_its_trades() {
     let message = notification(&combined_payment());
-    let parsed = returning(unsigned(503, "")).parse_notification(message.headers(), message.body()).await;
-    let Ok(Notification::Trades(trades)) = parsed else { panic!("{parsed:?}") };
+    let parsed = returning(unsigned(503, ""))
+        .parse_notification(message.headers(), message.body())
+        .await;
+    let Ok(Notification::Trades(trades)) = parsed else {
+        panic!("{parsed:?}")
+    };
     let numbers: Vec<&str> = trades.iter().map(|trade| trade.trade_no.as_str()).collect();
     assert_eq!(numbers, ["combined:P1:842316", "combined:P1:842317"]);
 }
@@ -170,11 +215,28 @@ async fn the_notification_of_a_combined_payment_names_all_its_trades() {
 #[tokio::test]
 async fn only_notifications_and_new_certificates_need_the_api_key() {
     let gateway = FakeGateway::returning(signed(200, &transaction("842317", "SUCCESS").to_string()));
-    let client = wechat_client(&gateway, "app", None, Some(V3Credentials { api_v3_key: None, ..credentials() }));
+    let client = wechat_client(
+        &gateway,
+        "app",
+        None,
+        Some(V3Credentials {
+            api_v3_key: None,
+            ..credentials()
+        }),
+    );
     assert_eq!(client.query("842317").await.unwrap().state, TradeState::Paid);
 
-    for message in [notification(&transaction("842317", "SUCCESS")), of_unknown_certificate()] {
-        let fault = client.parse_notification(message.headers(), message.body()).await.unwrap_err();
-        assert!(fault.to_string().contains("OVERDUE_WECHAT_API_V3_KEY is not set"), "{fault}");
+    for message in [
+        notification(&transaction("842317", "SUCCESS")),
+        of_unknown_certificate(),
+    ] {
+        let fault = client
+            .parse_notification(message.headers(), message.body())
+            .await
+            .unwrap_err();
+        assert!(
+            fault.to_string().contains("OVERDUE_WECHAT_API_V3_KEY is not set"),
+            "{fault}"
+        );
     }
 }

@@ -26,7 +26,12 @@ use crate::backend::LoadResult;
 
 /// A check: its name, the feature that the service must offer for it (empty for none), the future that runs it, and the
 /// rule that it tests.
-type Entry<'a> = (&'static str, &'static str, BoxFuture<'a, Result<(), String>>, &'static str);
+type Entry<'a> = (
+    &'static str,
+    &'static str,
+    BoxFuture<'a, Result<(), String>>,
+    &'static str,
+);
 
 /// Returns all checks. None begins before it is awaited.
 #[rustfmt::skip]
@@ -89,18 +94,33 @@ pub(super) fn all(probes: &Probes) -> Vec<Entry<'_>> {
 const DUE_IN_S: i64 = 2;
 
 async fn malformed(probes: &Probes) -> Result<(), String> {
-    let answer = probes.caller.call(&Method::POST, "/orders/load", b"{\"ids\":[", &Defect::None).await?;
+    let answer = probes
+        .caller
+        .call(&Method::POST, "/orders/load", b"{\"ids\":[", &Defect::None)
+        .await?;
     is("HTTP", &answer.status.to_string(), &["400", "422"])
 }
 
 async fn unknown_fields(probes: &Probes) -> Result<(), String> {
-    let answer = probes.post("/orders/load", &json!({ "ids": [], "of_a_later_version": { "a": [1] } })).await?;
+    let answer = probes
+        .post(
+            "/orders/load",
+            &json!({ "ids": [], "of_a_later_version": { "a": [1] } }),
+        )
+        .await?;
     is("items", &answer["items"].to_string(), &["[]"])
 }
 
 async fn unknown_order(probes: &Probes) -> Result<(), String> {
-    let names =
-        ["none", "#1001", "SO/2024/001", "订单-1", "with spaces inside", "it's \\ \"so\"", "12345678901234567890"];
+    let names = [
+        "none",
+        "#1001",
+        "SO/2024/001",
+        "订单-1",
+        "with spaces inside",
+        "it's \\ \"so\"",
+        "12345678901234567890",
+    ];
     let ids: Vec<String> = names.iter().map(|name| probes.id(name)).collect();
     for probe in probes.load(&ids).await? {
         is(&probe.id, &probe.status, &["unknown"])?;
@@ -116,8 +136,12 @@ async fn unknown_close(probes: &Probes) -> Result<(), String> {
         payment_deadline: deadline.clone(),
         revision: json!(1),
     };
-    let outcomes = probes.settle(&[close(&probe("no-close")), pay(&probe("no-pay"), "t")]).await?;
-    outcomes.iter().try_for_each(|outcome| is("outcome", outcome, &["unknown"]))
+    let outcomes = probes
+        .settle(&[close(&probe("no-close")), pay(&probe("no-pay"), "t")])
+        .await?;
+    outcomes
+        .iter()
+        .try_for_each(|outcome| is("outcome", outcome, &["unknown"]))
 }
 
 async fn load(probes: &Probes) -> Result<(), String> {
@@ -136,15 +160,24 @@ async fn load(probes: &Probes) -> Result<(), String> {
         let why = "instead of one a minute ago; the reason may be a time zone";
         return Err(format!("the order has the deadline {} {why}", reported.deadline));
     }
-    let amount = Money { minor: AMOUNT_MINOR, currency: CURRENCY.to_owned() };
+    let amount = Money {
+        minor: AMOUNT_MINOR,
+        currency: CURRENCY.to_owned(),
+    };
     is("amount", &reported.amount.to_string(), &[&amount.to_string()])
 }
 
 async fn load_twice(probes: &Probes) -> Result<(), String> {
     let probe = one(probes, "load-twice").await?;
-    let answer = probes.post("/orders/load", &json!({ "ids": [probe.id, probe.id] })).await?;
+    let answer = probes
+        .post("/orders/load", &json!({ "ids": [probe.id, probe.id] }))
+        .await?;
     let found = answer["items"].as_array().map_or(0, Vec::len);
-    if found == 0 { Err("the order is missing from the response".to_owned()) } else { Ok(()) }
+    if found == 0 {
+        Err("the order is missing from the response".to_owned())
+    } else {
+        Ok(())
+    }
 }
 
 async fn closes(probes: &Probes) -> Result<(), String> {
@@ -168,12 +201,19 @@ async fn close_other_key(probes: &Probes) -> Result<(), String> {
     let probe = one(probes, "close-other-key").await?;
     probes.settle(&[close(&probe)]).await?;
     let before = probes.stock().await?;
-    is("outcome", &probes.settle(&[keyed(close(&probe), "another")]).await?[0], &["changed"])?;
+    is(
+        "outcome",
+        &probes.settle(&[keyed(close(&probe), "another")]).await?[0],
+        &["changed"],
+    )?;
     released(before, probes.stock().await?, 0)
 }
 
 async fn old_deadline(probes: &Probes) -> Result<(), String> {
-    guarded(probes, "old-deadline", |item| item["if"]["payment_deadline"] = json!("2026-01-01T00:00:00Z")).await
+    guarded(probes, "old-deadline", |item| {
+        item["if"]["payment_deadline"] = json!("2026-01-01T00:00:00Z")
+    })
+    .await
 }
 
 async fn old_revision(probes: &Probes) -> Result<(), String> {
@@ -200,20 +240,31 @@ async fn guarded(probes: &Probes, name: &str, defect: impl FnOnce(&mut Value)) -
     is("outcome", &probes.settle(&[item]).await?[0], &["changed"])?;
     same(&probe, &probes.reload(&probe).await?)?;
     released(before, probes.stock().await?, 0)?;
-    is("outcome of the same key, with a guard that holds", &probes.settle(&[close(&probe)]).await?[0], &["done"])?;
+    is(
+        "outcome of the same key, with a guard that holds",
+        &probes.settle(&[close(&probe)]).await?[0],
+        &["done"],
+    )?;
     released(before, probes.stock().await?, 1)
 }
 
 async fn pays(probes: &Probes) -> Result<(), String> {
     let probe = one(probes, "pay").await?;
     let (available, reserved) = probes.stock().await?;
-    is("outcome", &probes.settle(&[pay(&probe, &probe.id)]).await?[0], &["done"])?;
+    is(
+        "outcome",
+        &probes.settle(&[pay(&probe, &probe.id)]).await?[0],
+        &["done"],
+    )?;
     is("status", &probes.reload(&probe).await?.status, &["paid"])?;
     let after = probes.stock().await?;
     if after == (available, reserved - 1) {
         Ok(())
     } else {
-        Err(format!("stock (available, reserved) was {:?} and is {after:?}", (available, reserved)))
+        Err(format!(
+            "stock (available, reserved) was {:?} and is {after:?}",
+            (available, reserved)
+        ))
     }
 }
 
@@ -221,7 +272,11 @@ async fn pay_again(probes: &Probes) -> Result<(), String> {
     let probe = one(probes, "pay-again").await?;
     probes.settle(&[pay(&probe, &probe.id)]).await?;
     let (before, paid) = (probes.stock().await?, probes.reload(&probe).await?);
-    is("outcome", &probes.settle(&[pay(&probe, &probe.id)]).await?[0], &["done"])?;
+    is(
+        "outcome",
+        &probes.settle(&[pay(&probe, &probe.id)]).await?[0],
+        &["done"],
+    )?;
     same(&paid, &probes.reload(&probe).await?)?;
     released(before, probes.stock().await?, 0)
 }
@@ -229,14 +284,22 @@ async fn pay_again(probes: &Probes) -> Result<(), String> {
 async fn pay_same_transaction(probes: &Probes) -> Result<(), String> {
     let probe = one(probes, "pay-same").await?;
     probes.settle(&[pay(&probe, &probe.id)]).await?;
-    is("outcome", &probes.settle(&[keyed(pay(&probe, &probe.id), "another")]).await?[0], &["done"])
+    is(
+        "outcome",
+        &probes.settle(&[keyed(pay(&probe, &probe.id), "another")]).await?[0],
+        &["done"],
+    )
 }
 
 async fn pay_twice(probes: &Probes) -> Result<(), String> {
     let probe = one(probes, "pay-twice").await?;
     probes.settle(&[pay(&probe, &probe.id)]).await?;
     for _ in 0..2 {
-        is("outcome", &probes.settle(&[pay(&probe, "another")]).await?[0], &["twice"])?;
+        is(
+            "outcome",
+            &probes.settle(&[pay(&probe, "another")]).await?[0],
+            &["twice"],
+        )?;
     }
     Ok(())
 }
@@ -259,7 +322,11 @@ async fn close_then_pay(probes: &Probes) -> Result<(), String> {
     probes.settle(&[close(&probe)]).await?;
     let before = probes.stock().await?;
     for _ in 0..2 {
-        is("outcome", &probes.settle(&[pay(&probe, &probe.id)]).await?[0], &["late"])?;
+        is(
+            "outcome",
+            &probes.settle(&[pay(&probe, &probe.id)]).await?[0],
+            &["late"],
+        )?;
     }
     is("status", &probes.reload(&probe).await?.status, &["closed"])?;
     released(before, probes.stock().await?, 0)
@@ -270,9 +337,17 @@ async fn revive(probes: &Probes) -> Result<(), String> {
     probes.settle(&[close(&probe)]).await?;
     let (available, reserved) = probes.stock().await?;
     for _ in 0..2 {
-        is("outcome", &probes.settle(&[reviving(pay(&probe, &probe.id))]).await?[0], &["done"])?;
+        is(
+            "outcome",
+            &probes.settle(&[reviving(pay(&probe, &probe.id))]).await?[0],
+            &["done"],
+        )?;
     }
-    is("outcome of another payment", &probes.settle(&[reviving(pay(&probe, "another"))]).await?[0], &["twice"])?;
+    is(
+        "outcome of another payment",
+        &probes.settle(&[reviving(pay(&probe, "another"))]).await?[0],
+        &["twice"],
+    )?;
     is("status", &probes.reload(&probe).await?.status, &["paid"])?;
     // The revived order has taken one piece from the available stock, and has reserved none.
     released((available - 1, reserved), probes.stock().await?, 0)
@@ -283,8 +358,16 @@ async fn revive(probes: &Probes) -> Result<(), String> {
 async fn late_stays_late(probes: &Probes) -> Result<(), String> {
     let probe = one(probes, "late-stays-late").await?;
     probes.settle(&[close(&probe)]).await?;
-    is("outcome", &probes.settle(&[pay(&probe, &probe.id)]).await?[0], &["late"])?;
-    is("outcome with `revive`", &probes.settle(&[reviving(pay(&probe, &probe.id))]).await?[0], &["late"])?;
+    is(
+        "outcome",
+        &probes.settle(&[pay(&probe, &probe.id)]).await?[0],
+        &["late"],
+    )?;
+    is(
+        "outcome with `revive`",
+        &probes.settle(&[reviving(pay(&probe, &probe.id))]).await?[0],
+        &["late"],
+    )?;
     is("status", &probes.reload(&probe).await?.status, &["closed"])
 }
 
@@ -300,8 +383,17 @@ async fn payment_begun(probes: &Probes) -> Result<(), String> {
     // close must come after it.
     let probe = probes.create("payment-begun", 1, DUE_IN_S).await?.remove(0);
     let before = probes.stock().await?;
-    let begun = probes.post("/probe", &json!({ "items": [{ "id": probe.id, "begin_payment": true }] })).await?;
-    is("outcome of /probe", begun["items"][0]["outcome"].as_str().unwrap_or_default(), &["done"])?;
+    let begun = probes
+        .post(
+            "/probe",
+            &json!({ "items": [{ "id": probe.id, "begin_payment": true }] }),
+        )
+        .await?;
+    is(
+        "outcome of /probe",
+        begun["items"][0]["outcome"].as_str().unwrap_or_default(),
+        &["done"],
+    )?;
     tokio::time::sleep(Duration::from_secs(DUE_IN_S.unsigned_abs())).await;
     is("outcome", &probes.settle(&[close(&probe)]).await?[0], &["changed"])?;
     is("status", &probes.reload(&probe).await?.status, &["pending"])?;
@@ -314,7 +406,10 @@ async fn revision(probes: &Probes) -> Result<(), String> {
     for before in &all {
         let after = probes.reload(before).await?;
         if after.revision == before.revision {
-            return Err(format!("{} is {} but still has the same revision", before.id, after.status));
+            return Err(format!(
+                "{} is {} but still has the same revision",
+                before.id, after.status
+            ));
         }
     }
     Ok(())

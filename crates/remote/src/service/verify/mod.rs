@@ -29,32 +29,50 @@ pub async fn verify(settings: &ShopServiceSettings, environment: &Environment) -
     };
     let mut checks = Vec::new();
     let described = described(&caller).await;
-    let features = described.as_ref().map_or_else(|_| Vec::new(), |described| described.features.clone());
+    let features = described
+        .as_ref()
+        .map_or_else(|_| Vec::new(), |described| described.features.clone());
     // If `describe` fails, the checks of `checks::all` are skipped, because they would fail for the same reason. The
     // checks of signatures still run.
     let is_described = described.is_ok();
-    let clock_ahead =
-        described.as_ref().map_or(time::Duration::ZERO, |described| described.clock - environment.clock.now());
-    let items_max = described.as_ref().map_or(ITEMS_MAX, |described| described.items_max.min(ITEMS_MAX));
+    let clock_ahead = described.as_ref().map_or(time::Duration::ZERO, |described| {
+        described.clock - environment.clock.now()
+    });
+    let items_max = described
+        .as_ref()
+        .map_or(ITEMS_MAX, |described| described.items_max.min(ITEMS_MAX));
     checks.push(Check::of(
         "describe",
         "the service supports orders/1, and reports its maximum number of items and its time, to within 5 s",
         described.map(drop),
     ));
     checks.extend(signature_checks(&caller, &Method::POST, "/describe", b"{}", 207).await);
-    let probes = Probes { caller, run: environment.nonce.next()[..12].to_owned(), items_max, clock_ahead };
+    let probes = Probes {
+        caller,
+        run: environment.nonce.next()[..12].to_owned(),
+        items_max,
+        clock_ahead,
+    };
     let offers = |feature: &str| features.iter().any(|offered| offered == feature);
     // Each call has the feature that it needs (empty for none), its path, and a body that changes nothing. The first
     // body has an extra field so that it differs from `{"ids":[]}`, which `Defect::OtherBody` signs in its place.
     let calls = [
         ("", "/orders/load", json!({ "ids": [], "probe": true })),
         ("", "/orders/settle", json!({ "items": [] })),
-        ("overdue", "/orders/overdue", json!({ "before": "2000-01-01T00:00:00Z", "limit": 1 })),
+        (
+            "overdue",
+            "/orders/overdue",
+            json!({ "before": "2000-01-01T00:00:00Z", "limit": 1 }),
+        ),
         ("note", "/orders/note", json!({ "items": [] })),
         ("probe", "/probe", json!({ "items": [] })),
     ];
-    let offered = calls.into_iter().filter(|(needs, ..)| needs.is_empty() || offers(needs));
-    let offered: Vec<_> = offered.map(|(_, path, body)| (path.to_owned(), body.to_string())).collect();
+    let offered = calls
+        .into_iter()
+        .filter(|(needs, ..)| needs.is_empty() || offers(needs));
+    let offered: Vec<_> = offered
+        .map(|(_, path, body)| (path.to_owned(), body.to_string()))
+        .collect();
     checks.push(every_path_check(&probes.caller, &offered).await);
     for (name, needs, check, rule) in checks::all(&probes) {
         let also_needs_probe = matches!(needs, "overdue" | "revive");
@@ -70,9 +88,17 @@ pub async fn verify(settings: &ShopServiceSettings, environment: &Environment) -
             let why = format!("the service does not offer the feature `{needs}`");
             // A missing feature `probe` leaves a mandatory rule untested, so the check counts as skipped. The rules of
             // the other features do not apply to a service that does not offer them.
-            if needs == "probe" { Verdict::Skipped(why) } else { Verdict::NotOffered(why) }
+            if needs == "probe" {
+                Verdict::Skipped(why)
+            } else {
+                Verdict::NotOffered(why)
+            }
         };
-        checks.push(Check { name: name.to_owned(), rule: rule.to_owned(), verdict });
+        checks.push(Check {
+            name: name.to_owned(),
+            rule: rule.to_owned(),
+            verdict,
+        });
     }
     checks
 }
@@ -91,7 +117,10 @@ async fn described(caller: &Caller) -> Result<Described, String> {
     }
     let skew = described.clock - caller.environment.clock.now();
     if skew.abs() > time::Duration::seconds(5) {
-        return Err(format!("the service's clock differs from this machine's by {} s", skew.whole_seconds()));
+        return Err(format!(
+            "the service's clock differs from this machine's by {} s",
+            skew.whole_seconds()
+        ));
     }
     Ok(described)
 }

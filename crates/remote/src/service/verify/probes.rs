@@ -62,7 +62,12 @@ impl Probes {
         let mut done = 0;
         for part in items.chunks(self.items_max) {
             let answer = self.post("/probe", &json!({ "items": part })).await?;
-            done += answer["items"].as_array().into_iter().flatten().filter(|item| item["outcome"] == "done").count();
+            done += answer["items"]
+                .as_array()
+                .into_iter()
+                .flatten()
+                .filter(|item| item["outcome"] == "done")
+                .count();
         }
         if done != count {
             return Err(format!("/probe made {done} of {count} orders"));
@@ -86,8 +91,12 @@ impl Probes {
         }
         let probe = |id: &String| {
             let mut found = items.iter().filter(|item| item["id"] == id.as_str());
-            let (item, more) =
-                (found.next().ok_or_else(|| format!("{id} is missing from the response"))?, found.next());
+            let (item, more) = (
+                found
+                    .next()
+                    .ok_or_else(|| format!("{id} is missing from the response"))?,
+                found.next(),
+            );
             if more.is_some() {
                 return Err(format!("{id} occurs twice in the response"));
             }
@@ -113,14 +122,22 @@ impl Probes {
         }
         let outcome = |item: &Value| {
             let mut found = items.iter().filter(|found| found["id"] == item["id"]);
-            let found = found.next().ok_or_else(|| format!("{} is missing from the response", item["id"]))?;
-            found["outcome"].as_str().map(str::to_owned).ok_or_else(|| format!("{} has no outcome", item["id"]))
+            let found = found
+                .next()
+                .ok_or_else(|| format!("{} is missing from the response", item["id"]))?;
+            found["outcome"]
+                .as_str()
+                .map(str::to_owned)
+                .ok_or_else(|| format!("{} has no outcome", item["id"]))
         };
         wanted.iter().map(outcome).collect()
     }
 
     pub(super) async fn post(&self, path: &str, body: &Value) -> Result<Value, String> {
-        let answer = self.caller.call(&Method::POST, path, body.to_string().as_bytes(), &Defect::None).await?;
+        let answer = self
+            .caller
+            .call(&Method::POST, path, body.to_string().as_bytes(), &Defect::None)
+            .await?;
         accepted(path, &answer)
     }
 }
@@ -128,10 +145,17 @@ impl Probes {
 /// Returns the body of a valid response.
 pub(super) fn accepted(path: &str, answer: &Answer) -> Result<Value, String> {
     if answer.status != 207 {
-        return Err(format!("{path} returned HTTP {}{}", answer.status, beginning(&answer.body)));
+        return Err(format!(
+            "{path} returned HTTP {}{}",
+            answer.status,
+            beginning(&answer.body)
+        ));
     }
     let body = || beginning(&answer.body);
-    answer.signed.clone().map_err(|why| format!("the response to {path} is not valid: {why}{}", body()))?;
+    answer
+        .signed
+        .clone()
+        .map_err(|why| format!("the response to {path} is not valid: {why}{}", body()))?;
     serde_json::from_slice(&answer.body)
         .map_err(|error| format!("the response to {path} is not JSON: {error}{}", body()))
 }
@@ -139,12 +163,18 @@ pub(super) fn accepted(path: &str, answer: &Answer) -> Result<Value, String> {
 /// Returns the beginning of an unexpected response, because it often describes the mistake.
 fn beginning(body: &[u8]) -> String {
     let text: String = String::from_utf8_lossy(body).trim().chars().take(200).collect();
-    if text.is_empty() { text } else { format!("; it begins with {text:?}") }
+    if text.is_empty() {
+        text
+    } else {
+        format!("; it begins with {text:?}")
+    }
 }
 
 /// Returns the list `items` of a response. Also checks that the response has the service's time.
 fn items_of(mut answer: Value) -> Result<Vec<Value>, String> {
-    let now = answer["now"].as_str().and_then(|now| OffsetDateTime::parse(now, &Rfc3339).ok());
+    let now = answer["now"]
+        .as_str()
+        .and_then(|now| OffsetDateTime::parse(now, &Rfc3339).ok());
     now.ok_or("the response has no `now` in RFC 3339 form")?;
     match answer["items"].take() {
         Value::Array(items) => Ok(items),
@@ -187,7 +217,11 @@ pub(super) fn keyed(mut item: Value, key: &str) -> Value {
 
 /// Checks that an order has not changed.
 pub(super) fn same(before: &Probe, after: &Probe) -> Result<(), String> {
-    if before == after { Ok(()) } else { Err(format!("the order was {before:?} and is {after:?}")) }
+    if before == after {
+        Ok(())
+    } else {
+        Err(format!("the order was {before:?} and is {after:?}"))
+    }
 }
 
 /// Checks that this number of items has moved from the reserved to the available stock. `before` and `after` are pairs
@@ -197,6 +231,8 @@ pub(super) fn released(before: (i64, i64), after: (i64, i64), count: i64) -> Res
     if after == expected {
         Ok(())
     } else {
-        Err(format!("the stock (available, reserved) is {after:?} instead of {expected:?}"))
+        Err(format!(
+            "the stock (available, reserved) is {after:?} instead of {expected:?}"
+        ))
     }
 }

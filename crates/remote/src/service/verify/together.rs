@@ -13,9 +13,14 @@ use super::probes::{Probes, close, keyed, one, pay, released};
 
 pub(super) async fn batch(probes: &Probes) -> Result<(), String> {
     let all = probes.overdue("batch", 512).await?;
-    all.iter().try_for_each(|probe| is(&probe.id, &probe.status, &["pending"]))?;
+    all.iter()
+        .try_for_each(|probe| is(&probe.id, &probe.status, &["pending"]))?;
     let items: Vec<Value> = all.iter().map(close).collect();
-    probes.settle(&items).await?.iter().try_for_each(|outcome| is("outcome", outcome, &["done"]))
+    probes
+        .settle(&items)
+        .await?
+        .iter()
+        .try_for_each(|outcome| is("outcome", outcome, &["done"]))
 }
 
 pub(super) async fn one_bad(probes: &Probes) -> Result<(), String> {
@@ -50,7 +55,9 @@ pub(super) async fn duplicate(probes: &Probes) -> Result<(), String> {
 pub(super) async fn closes_at_once(probes: &Probes) -> Result<(), String> {
     let probe = one(probes, "at-once").await?;
     let before = probes.stock().await?;
-    let items: Vec<[Value; 1]> = (0..50).map(|number| [keyed(close(&probe), &number.to_string())]).collect();
+    let items: Vec<[Value; 1]> = (0..50)
+        .map(|number| [keyed(close(&probe), &number.to_string())])
+        .collect();
     let mut done = 0;
     for outcomes in join_all(items.iter().map(|items| probes.settle(items))).await {
         let outcome = outcomes?.remove(0);
@@ -58,7 +65,11 @@ pub(super) async fn closes_at_once(probes: &Probes) -> Result<(), String> {
         done += usize::from(outcome == "done");
     }
     released(before, probes.stock().await?, 1)?;
-    if done == 1 { Ok(()) } else { Err(format!("{done} closes are `done`")) }
+    if done == 1 {
+        Ok(())
+    } else {
+        Err(format!("{done} closes are `done`"))
+    }
 }
 
 pub(super) async fn same_close_at_once(probes: &Probes) -> Result<(), String> {
@@ -78,9 +89,13 @@ async fn once_more(probes: &Probes, items: &[Value]) -> Result<(), String> {
     let deadline = tokio::time::Instant::now() + Duration::from_secs(5);
     loop {
         let outcomes = probes.settle(items).await?;
-        let busy = outcomes.iter().any(|outcome| ["locked", "later"].contains(&outcome.as_str()));
+        let busy = outcomes
+            .iter()
+            .any(|outcome| ["locked", "later"].contains(&outcome.as_str()));
         if !busy || tokio::time::Instant::now() > deadline {
-            return outcomes.iter().try_for_each(|outcome| is("outcome of the repeated request", outcome, &["done"]));
+            return outcomes
+                .iter()
+                .try_for_each(|outcome| is("outcome of the repeated request", outcome, &["done"]));
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
@@ -100,7 +115,9 @@ pub(super) async fn close_and_pay_at_once(probes: &Probes) -> Result<(), String>
             _ => false,
         };
         if !agrees {
-            return Err(format!("outcome of the close, outcome of the payment and status are {reported:?}"));
+            return Err(format!(
+                "outcome of the close, outcome of the payment and status are {reported:?}"
+            ));
         }
     }
     Ok(())
@@ -120,7 +137,9 @@ pub(super) async fn cut_off(probes: &Probes) -> Result<(), String> {
         let ids: Vec<String> = all.iter().map(|probe| probe.id.clone()).collect();
         let statuses: Vec<String> = probes.load(&ids).await?.into_iter().map(|probe| probe.status).collect();
         let closed = statuses.iter().filter(|status| *status == "closed").count();
-        statuses.iter().try_for_each(|status| is("status", status, &["pending", "closed"]))?;
+        statuses
+            .iter()
+            .try_for_each(|status| is("status", status, &["pending", "closed"]))?;
         let stock = probes.stock().await?;
         match released(before, stock, i64::try_from(closed).unwrap_or(0)) {
             Ok(()) => break,
@@ -155,7 +174,9 @@ pub(super) async fn overdue(probes: &Probes) -> Result<(), String> {
         for item in items {
             let text = |field: &str| item[field].as_str().unwrap_or_default().to_owned();
             let (deadline, id) = (text("payment_deadline"), text("id"));
-            let deadline: Deadline = deadline.parse().map_err(|error: order::BadDeadline| error.to_string())?;
+            let deadline: Deadline = deadline
+                .parse()
+                .map_err(|error: order::BadDeadline| error.to_string())?;
             if last.is_some_and(|last| deadline < last) {
                 return Err(format!("{id} follows an order that is due later"));
             }
@@ -174,7 +195,10 @@ pub(super) async fn overdue(probes: &Probes) -> Result<(), String> {
         return Err(format!("{missing} is overdue, but on no page"));
     }
     // The orders are closed, so that none is left behind.
-    probes.settle(&orders.iter().map(close).collect::<Vec<_>>()).await.map(drop)
+    probes
+        .settle(&orders.iter().map(close).collect::<Vec<_>>())
+        .await
+        .map(drop)
 }
 
 pub(super) async fn note(probes: &Probes) -> Result<(), String> {

@@ -50,7 +50,11 @@ struct Claim<'a> {
 
 impl Deadlines {
     pub(crate) fn new(connector: Arc<dyn Connector>, client: Client) -> Self {
-        Self { connector, sightings: Sightings::new(client), warnings: Throttle::default() }
+        Self {
+            connector,
+            sightings: Sightings::new(client),
+            warnings: Throttle::default(),
+        }
     }
 
     /// Returns the deadlines of orders that the search has found.
@@ -60,7 +64,10 @@ impl Deadlines {
 
     /// Returns the same without storing anything, for reports by users who may only read.
     pub(crate) async fn preview(&self, found: &FoundOrders) -> Result<CheckedDeadlines, StoreError> {
-        let claims = claims(found).map(|claim| Claim { is_recorded: false, ..claim });
+        let claims = claims(found).map(|claim| Claim {
+            is_recorded: false,
+            ..claim
+        });
         self.check(claims.collect(), Source::FirstReading, found.now).await
     }
 
@@ -100,12 +107,21 @@ impl Deadlines {
     /// Fails if the newest orders are from the future. The first search must not begin then, because old orders would
     /// count as new. `lag` is that of the newest order.
     pub(crate) async fn reject_future_orders(&self, lag: Duration) -> Result<(), StoreError> {
-        let zone = self.connector.zone_for_lag(lag, Duration::HOUR).await.map_err(store_error)?;
+        let zone = self
+            .connector
+            .zone_for_lag(lag, Duration::HOUR)
+            .await
+            .map_err(store_error)?;
         let clock = ShopClock::off_by(lag, zone);
-        self.sightings.record_clock(&clock, &self.connector.profile().clock_settings).await?;
+        self.sightings
+            .record_clock(&clock, &self.connector.profile().clock_settings)
+            .await?;
 
         clock.finding().map_or(Ok(()), |finding| {
-            Err(StoreError::Misconfigured(format!("{} {}: {}", finding.object, finding.problem, finding.advice)))
+            Err(StoreError::Misconfigured(format!(
+                "{} {}: {}",
+                finding.object, finding.problem, finding.advice
+            )))
         })
     }
 
@@ -141,10 +157,14 @@ impl Deadlines {
 
         let checked = all.into_iter().map(|(id, evidence, lacks_sighting)| {
             let checked = match lacks_sighting || self.connector.profile().backdates {
-                true => CheckedDeadline { deadline: evidence.claimed_deadline(), is_backdated: false },
-                false => {
-                    CheckedDeadline { deadline: evidence.deadline(&context), is_backdated: evidence.is_backdated() }
-                }
+                true => CheckedDeadline {
+                    deadline: evidence.claimed_deadline(),
+                    is_backdated: false,
+                },
+                false => CheckedDeadline {
+                    deadline: evidence.deadline(&context),
+                    is_backdated: evidence.is_backdated(),
+                },
             };
             (id.clone(), checked)
         });
@@ -158,8 +178,14 @@ impl Deadlines {
         }
 
         let is_intended = |evidence: &Evidence| self.connector.profile().backdates && evidence.is_backdated();
-        let new = rows.iter().filter(|(_, evidence)| evidence.is_new && !is_intended(evidence));
-        self.measure(new.filter_map(|(_, evidence)| evidence.sample()).collect(), &mut context.clock).await?;
+        let new = rows
+            .iter()
+            .filter(|(_, evidence)| evidence.is_new && !is_intended(evidence));
+        self.measure(
+            new.filter_map(|(_, evidence)| evidence.sample()).collect(),
+            &mut context.clock,
+        )
+        .await?;
 
         let sightings: Vec<_> = rows.iter().map(|(id, evidence)| (*id, evidence.sighting)).collect();
         self.sightings.record(&sightings).await?;
@@ -168,8 +194,9 @@ impl Deadlines {
             if self.warnings.lets_through("offset").is_some() {
                 tracing::warn!(advice = %finding.advice, "{} {}", finding.object, finding.problem);
             }
-        } else if let Some((id, _)) =
-            rows.iter().find(|(_, evidence)| evidence.is_backdated() && !is_intended(evidence))
+        } else if let Some((id, _)) = rows
+            .iter()
+            .find(|(_, evidence)| evidence.is_backdated() && !is_intended(evidence))
             && let Some(more) = self.warnings.lets_through("backdated")
         {
             let advice = "check `time_zone`; if the shop backdates orders on purpose, set `backdated = true` under \
@@ -200,13 +227,21 @@ impl Deadlines {
             Some(lag) => self.connector.zone_for_lag(lag, PRECISION).await.map_err(store_error)?,
             None => None,
         };
-        self.sightings.record_clock(clock, &self.connector.profile().clock_settings).await
+        self.sightings
+            .record_clock(clock, &self.connector.profile().clock_settings)
+            .await
     }
 }
 
 fn claims(found: &FoundOrders) -> impl Iterator<Item = Claim<'_>> {
     let orders = found.waiting.iter();
-    orders.filter_map(|order| Some(Claim { id: &order.id, times: order.terms.as_ref()?.times, is_recorded: true }))
+    orders.filter_map(|order| {
+        Some(Claim {
+            id: &order.id,
+            times: order.terms.as_ref()?.times,
+            is_recorded: true,
+        })
+    })
 }
 
 fn check_skew(shop_time: OffsetDateTime) -> Result<(), StoreError> {

@@ -56,16 +56,27 @@ impl Evidence {
         now: OffsetDateTime,
     ) -> Self {
         let created_at = times.created_at;
-        let is_long_overdue = context.old_before.is_some_and(|at| times.deadline.is_past(at.min(now - ZONE_SPAN)));
+        let is_long_overdue = context
+            .old_before
+            .is_some_and(|at| times.deadline.is_past(at.min(now - ZONE_SPAN)));
         let absent_at = match source {
             Source::NewIds(previous) => previous.or(context.seen_until),
             Source::FirstReading if is_long_overdue => None,
             Source::FirstReading | Source::Other => context.seen_until,
         };
-        let fresh = Sighting { created_at, absent_at, seen_at: now, is_inherited: false };
+        let fresh = Sighting {
+            created_at,
+            absent_at,
+            seen_at: now,
+            is_inherited: false,
+        };
 
         let Some(stored) = stored.filter(|stored| !stored.is_inherited || stored.created_at == created_at) else {
-            return Self { times, sighting: fresh, is_new: true };
+            return Self {
+                times,
+                sighting: fresh,
+                is_new: true,
+            };
         };
 
         if stored.created_at == created_at {
@@ -75,18 +86,38 @@ impl Evidence {
                 && !is_precise(&stored)
                 && absent_at > stored.absent_at
                 && absent_at <= Some(stored.seen_at);
-            let sighting = if is_new { Sighting { absent_at, ..stored } } else { stored };
-            return Self { times, sighting, is_new };
+            let sighting = if is_new {
+                Sighting { absent_at, ..stored }
+            } else {
+                stored
+            };
+            return Self {
+                times,
+                sighting,
+                is_new,
+            };
         }
 
         if !is_zone_shift(stored.created_at, created_at) {
-            return Self { times, sighting: fresh, is_new: false };
+            return Self {
+                times,
+                sighting: fresh,
+                is_new: false,
+            };
         }
 
         // A later time may also belong to a renewed order, unless it matches the first sighting.
         let may_be_renewed = created_at > stored.created_at && (created_at - stored.seen_at).abs() > PRECISION;
         let seen_at = if may_be_renewed { now } else { stored.seen_at };
-        Self { times, sighting: Sighting { created_at, seen_at, ..stored }, is_new: false }
+        Self {
+            times,
+            sighting: Sighting {
+                created_at,
+                seen_at,
+                ..stored
+            },
+            is_new: false,
+        }
     }
 
     /// Returns the deadline that the row claims.
@@ -121,7 +152,9 @@ impl Evidence {
 
     /// Returns true if the row claims a time at which it was not there.
     pub(super) fn is_backdated(&self) -> bool {
-        self.sighting.absent_at.is_some_and(|absent_at| self.claimed_start() < absent_at - TOLERANCE)
+        self.sighting
+            .absent_at
+            .is_some_and(|absent_at| self.claimed_start() < absent_at - TOLERANCE)
     }
 
     /// Returns what the row shows about the shop's clock, if anything.
@@ -137,17 +170,27 @@ impl Evidence {
 
     /// Returns the claimed time of creation. An ambiguous local time means its last occurrence before the sighting.
     fn claimed_start(&self) -> OffsetDateTime {
-        let repeated_at = self.times.repeated_at.filter(|at| *at <= self.sighting.seen_at + PRECISION);
+        let repeated_at = self
+            .times
+            .repeated_at
+            .filter(|at| *at <= self.sighting.seen_at + PRECISION);
         repeated_at.unwrap_or(self.times.created_at)
     }
 
     fn deadline_from(&self, start: OffsetDateTime) -> Deadline {
-        Deadline::at(self.times.deadline.instant().saturating_add(start - self.times.created_at))
+        Deadline::at(
+            self.times
+                .deadline
+                .instant()
+                .saturating_add(start - self.times.created_at),
+        )
     }
 }
 
 fn is_precise(sighting: &Sighting) -> bool {
-    sighting.absent_at.is_some_and(|absent_at| sighting.seen_at - absent_at <= PRECISION)
+    sighting
+        .absent_at
+        .is_some_and(|absent_at| sighting.seen_at - absent_at <= PRECISION)
 }
 
 #[cfg(test)]

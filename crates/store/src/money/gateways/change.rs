@@ -44,7 +44,10 @@ async fn find_trades(client: &Client, trades: &str, arguments: Arguments<'_>) ->
     let find =
         format!("select count(*), coalesce((array_agg(order_id order by order_id))[:5], '{{}}') from {trades} t");
     let row = client.query_one(&find, arguments).await?;
-    Ok(OpenTrades { count: row.try_get(0)?, orders: row.try_get(1)? })
+    Ok(OpenTrades {
+        count: row.try_get(0)?,
+        orders: row.try_get(1)?,
+    })
 }
 
 /// Sets the default gateway for orders without a recorded payment. With `none`, they are paid at no gateway, and their
@@ -73,14 +76,18 @@ pub async fn set_default_gateway(client: &Client, name: &str) -> Result<bool, St
 /// order and gateway in `gateways`. These gateways are then queried for the orders even if the default changes. Returns
 /// the number of rows.
 pub async fn record_default_trades(client: &Client, gateways: &[&str]) -> Result<i64, StoreError> {
-    Ok(client.query_value("select overdue_record_trades($1)", &[&gateways]).await?)
+    Ok(client
+        .query_value("select overdue_record_trades($1)", &[&gateways])
+        .await?)
 }
 
 /// Deletes the registered account of a gateway, so that the next process that starts registers its own. If the gateway
 /// is the default, it stays the default. Returns false if there is no gateway with this name, or if trades are open
 /// there. Open trades do not count during a watch that began before Overdue had settled any order.
 pub async fn forget_gateway(client: &Client, name: &str) -> Result<bool, StoreError> {
-    Ok(client.query_value("select overdue_forget_account($1)", &[&name]).await?)
+    Ok(client
+        .query_value("select overdue_forget_account($1)", &[&name])
+        .await?)
 }
 
 /// Resets an account that has reported none of its open trades, and leaves them to the next account. Returns true if it
@@ -111,7 +118,9 @@ pub async fn allow_other_account(client: &Client, name: &str) -> Result<(), Stor
 /// pending order is parked at its deadline, and refunds wait for a decision. Returns the name under which the account
 /// keeps its trades.
 pub async fn give_up_gateway(client: &Client, name: &str) -> Result<String, StoreError> {
-    Ok(client.query_value("select overdue_give_up_account($1)", &[&name]).await?)
+    Ok(client
+        .query_value("select overdue_give_up_account($1)", &[&name])
+        .await?)
 }
 
 /// Marks the open trades of a gateway as closed. Call it in a copy of a database, because the original settles these
@@ -121,7 +130,10 @@ pub async fn disown_gateway(client: &Client, name: &str) -> Result<(), StoreErro
         // The trades must be closed even during a watch, which normally forbids that, because the copy may be switched
         // to closing at any time.
         transaction.batch_execute(UNGUARDED).await?;
-        transaction.execute("select overdue_disown_trades($1)", &[&name]).await.map(drop)
+        transaction
+            .execute("select overdue_disown_trades($1)", &[&name])
+            .await
+            .map(drop)
     });
     Ok(disown.await?)
 }

@@ -82,14 +82,21 @@ pub async fn registered_gateways(client: &Client) -> Result<Vec<RegisteredGatewa
 /// Only the ten gateways with the most such orders are considered, here and in [`unserved_gateways`].
 pub async fn unknown_gateways(client: &Client) -> Result<Vec<(String, i64)>, StoreError> {
     let waiting = orders_at_gateways(client).await?.into_iter();
-    Ok(waiting.filter(|(.., is_registered)| !is_registered).map(|(name, orders, _)| (name, orders)).collect())
+    Ok(waiting
+        .filter(|(.., is_registered)| !is_registered)
+        .map(|(name, orders, _)| (name, orders))
+        .collect())
 }
 
 /// Returns registered gateways for which no running worker or sweep has settings, with the number of overdue orders
 /// that wait for each. A process has the settings of a gateway if its heartbeat lists a circuit breaker for it.
 /// Returns none if no worker or sweep runs at all.
 pub async fn unserved_gateways(client: &Client, processes: &[ProcessRow]) -> Result<Vec<(String, i64)>, StoreError> {
-    let workers = || processes.iter().filter(|process| process.serves("worker") || process.serves("sweep"));
+    let workers = || {
+        processes
+            .iter()
+            .filter(|process| process.serves("worker") || process.serves("sweep"))
+    };
     let is_served = |name: &str| {
         let mut circuits = workers().flat_map(|worker| &worker.heartbeat.circuits);
         circuits.any(|circuit| circuit.target == CircuitTarget::Gateway && circuit.name == name)
@@ -113,5 +120,7 @@ async fn orders_at_gateways(client: &Client) -> Result<Vec<(String, i64, bool)>,
                      and g.is_gone is not true
                    group by 1, 3 order by 2 desc, 1 limit 10";
     let rows = client.query(waiting, &[]).await?;
-    rows.iter().map(|row| Ok((row.try_get(0)?, row.try_get(1)?, row.try_get(2)?))).collect()
+    rows.iter()
+        .map(|row| Ok((row.try_get(0)?, row.try_get(1)?, row.try_get(2)?)))
+        .collect()
 }

@@ -78,9 +78,14 @@ pub async fn register_gateways(
     let places = table_places(client).await?;
     let registered = registered_gateways(client).await?;
     let is_foreign = |entry: &&GatewayEntry| {
-        registered.iter().any(|gateway| gateway.name == entry.name && gateway.foreign_owner(&places).is_some())
+        registered
+            .iter()
+            .any(|gateway| gateway.name == entry.name && gateway.foreign_owner(&places).is_some())
     };
-    for entry in entries.iter().filter(|entry| !entry.is_previous() && !is_foreign(entry)) {
+    for entry in entries
+        .iter()
+        .filter(|entry| !entry.is_previous() && !is_foreign(entry))
+    {
         register(client, entry, &previous_accounts(entries, &entry.name), places.first()).await?;
     }
     if let Some(name) = default.filter(|name| *name != NONE) {
@@ -88,7 +93,12 @@ pub async fn register_gateways(
                    where name = $1 and not exists (select from gateways where is_default)";
         client.execute(set, &[&name]).await?;
     }
-    Ok(conflicts(&registered_gateways(client).await?, &places, entries, default))
+    Ok(conflicts(
+        &registered_gateways(client).await?,
+        &places,
+        entries,
+        default,
+    ))
 }
 
 async fn register(
@@ -97,12 +107,19 @@ async fn register(
     previous: &[&String],
     place: Option<&TablePlace>,
 ) -> Result<(), StoreError> {
-    let GatewayEntry { name, accounts, trade_numbers, currencies } = entry;
+    let GatewayEntry {
+        name,
+        accounts,
+        trade_numbers,
+        currencies,
+    } = entry;
     let (pattern, rule) = trade_numbers.clone().unzip();
     let owner = place.map(TablePlace::mark);
     let register = "select overdue_register_account($1, $2, $3, $4, $5, $6, $7)";
     let arguments: Arguments<'_> = &[name, accounts, &previous, &owner, &pattern, &rule, currencies];
-    client.long_transaction(async |transaction| transaction.execute(register, arguments).await).await?;
+    client
+        .long_transaction(async |transaction| transaction.execute(register, arguments).await)
+        .await?;
     Ok(())
 }
 
@@ -112,7 +129,12 @@ pub async fn gateway_conflicts(
     entries: &[GatewayEntry],
     default: Option<&str>,
 ) -> Result<Vec<GatewayConflict>, StoreError> {
-    Ok(conflicts(&registered_gateways(client).await?, &table_places(client).await?, entries, default))
+    Ok(conflicts(
+        &registered_gateways(client).await?,
+        &table_places(client).await?,
+        entries,
+        default,
+    ))
 }
 
 /// Returns the conflicts that [`register_gateways`] would leave, so that a process could not start. Changes nothing.
@@ -121,7 +143,12 @@ pub async fn lasting_gateway_conflicts(
     entries: &[GatewayEntry],
     default: Option<&str>,
 ) -> Result<Vec<GatewayConflict>, StoreError> {
-    let rows = client.query("select name from gateways where may_change_until > clock_timestamp()", &[]).await?;
+    let rows = client
+        .query(
+            "select name from gateways where may_change_until > clock_timestamp()",
+            &[],
+        )
+        .await?;
     let replaceable: Vec<String> = rows.iter().map(|row| row.try_get(0)).collect::<Result<_, _>>()?;
 
     let mut conflicts = gateway_conflicts(client, entries, default).await?;
@@ -136,7 +163,9 @@ pub async fn lasting_gateway_conflicts(
 }
 
 fn previous_accounts<'a>(entries: &'a [GatewayEntry], gateway: &str) -> Vec<&'a String> {
-    let previous = entries.iter().filter(|entry| entry.is_previous() && gateway_of(&entry.name) == gateway);
+    let previous = entries
+        .iter()
+        .filter(|entry| entry.is_previous() && gateway_of(&entry.name) == gateway);
     previous.flat_map(|entry| &entry.accounts).collect()
 }
 
@@ -150,24 +179,39 @@ fn conflicts(
     let (mut conflicts, mut copied_names, mut copied_from) = (Vec::new(), Vec::new(), None);
     for gateway in registered {
         let Some(account) = &gateway.account else { continue };
-        let Some(here) = entries.iter().find(|entry| entry.name == gateway.name) else { continue };
+        let Some(here) = entries.iter().find(|entry| entry.name == gateway.name) else {
+            continue;
+        };
         if let Some(owner) = gateway.foreign_owner(places) {
             copied_names.push(gateway.name.as_str());
             copied_from = Some(owner);
         } else if !here.accounts.contains(account) {
             let (registered, here) = (account.clone(), here.accounts.join(" or "));
-            conflicts.push(GatewayConflict::Account { name: gateway.name.clone(), registered, here });
+            conflicts.push(GatewayConflict::Account {
+                name: gateway.name.clone(),
+                registered,
+                here,
+            });
         }
     }
     if let Some(owner) = copied_from {
-        conflicts.push(GatewayConflict::Copy { names: copied_names.join(", "), owner });
+        conflicts.push(GatewayConflict::Copy {
+            names: copied_names.join(", "),
+            owner,
+        });
     }
-    let registered = registered.iter().find(|gateway| gateway.is_default).map(|gateway| gateway.name.as_str());
+    let registered = registered
+        .iter()
+        .find(|gateway| gateway.is_default)
+        .map(|gateway| gateway.name.as_str());
     if let Some(here) = default
         && here != registered.unwrap_or(NONE)
     {
         let registered = registered.unwrap_or(NONE).to_owned();
-        conflicts.push(GatewayConflict::Default { registered, here: here.to_owned() });
+        conflicts.push(GatewayConflict::Default {
+            registered,
+            here: here.to_owned(),
+        });
     }
     conflicts
 }

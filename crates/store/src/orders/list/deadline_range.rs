@@ -42,12 +42,17 @@ impl DeadlineRange {
             Self::Dated => (None, Some("< '9000-01-01Z'".to_owned())),
             Self::Never => (Some(">= '9000-01-01Z'"), None),
             Self::Past => (None, Some("<= statement_timestamp()".to_owned())),
-            Self::Within(seconds) => {
-                (Some("> statement_timestamp()"), Some(format!("<= statement_timestamp() + interval '{seconds} s'")))
-            }
+            Self::Within(seconds) => (
+                Some("> statement_timestamp()"),
+                Some(format!("<= statement_timestamp() + interval '{seconds} s'")),
+            ),
         };
         let [lower, upper] = [lower, upper.as_deref()].map(|bound| Some(format!("payment_deadline {}", bound?)));
-        let (start, end) = if is_latest_first { (upper, lower) } else { (lower, upper) };
+        let (start, end) = if is_latest_first {
+            (upper, lower)
+        } else {
+            (lower, upper)
+        };
         let position = || format!("(payment_deadline, id) {beyond} ($3::timestamp at time zone 'UTC', $4)");
         let bounds: Vec<String> = is_continued.then(position).or(start).into_iter().chain(end).collect();
         bounds.join(" and ")

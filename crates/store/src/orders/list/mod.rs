@@ -38,24 +38,38 @@ pub async fn list_orders(client: &Client, request: &ListRequest) -> Result<Order
     });
     let (rows, lacks_index) = read.await?;
     let orders = rows.iter().map(listed).collect::<Result<_, _>>()?;
-    Ok(OrderList { lacks_index, ..OrderList::of(orders, request.orders_max) })
+    Ok(OrderList {
+        lacks_index,
+        ..OrderList::of(orders, request.orders_max)
+    })
 }
 
 async fn parked(transaction: &Transaction<'_>, request: &ListRequest) -> Result<Vec<Row>, tokio_postgres::Error> {
     let (deadline, id) = request.after.as_ref().map(|after| (&after.deadline, &after.id)).unzip();
     let rows_max = bigint(request.orders_max + 1);
     let statement = include_str!("parked.sql");
-    transaction.query(statement, &[&PARKED_ORDERS_MAX, &request.is_latest_first, &deadline, &id, &rows_max]).await
+    transaction
+        .query(
+            statement,
+            &[&PARKED_ORDERS_MAX, &request.is_latest_first, &deadline, &id, &rows_max],
+        )
+        .await
 }
 
 /// Returns the planner's cost for the first page of all orders. The table may be a shop's own behind a view, so names
 /// of indexes prove nothing.
 async fn cost_of_all(transaction: &Transaction<'_>) -> Result<f64, tokio_postgres::Error> {
-    let explain = format!("explain {}", statement(&DeadlineRange::Dated.condition(true, false), true));
+    let explain = format!(
+        "explain {}",
+        statement(&DeadlineRange::Dated.condition(true, false), true)
+    );
     let plan = run(transaction, &explain, None, true, None, 50).await?;
     // The first line of a plan ends like `(cost=0.00..12.34 rows=1 width=8)`.
     let line: &str = plan.first().map_or(Ok(""), |row| row.try_get(0))?;
-    Ok(line.split_once("..").and_then(|(_, rest)| rest.split(' ').next()?.parse().ok()).unwrap_or_default())
+    Ok(line
+        .split_once("..")
+        .and_then(|(_, rest)| rest.split(' ').next()?.parse().ok())
+        .unwrap_or_default())
 }
 
 /// Reads one row more than the page has room for, from as many ranges of deadlines as that takes.
@@ -70,7 +84,10 @@ async fn by_deadline(
     };
     let (mut rows, mut after) = (Vec::new(), request.after.as_ref());
     for range in DeadlineRange::remaining(request.filter, after) {
-        let statement = statement(&range.condition(request.is_latest_first, after.is_some()), request.is_latest_first);
+        let statement = statement(
+            &range.condition(request.is_latest_first, after.is_some()),
+            request.is_latest_first,
+        );
         let rows_max = request.orders_max + 1 - rows.len();
         rows.extend(run(transaction, &statement, status, with_ended, after.take(), rows_max).await?);
         if rows.len() > request.orders_max {
@@ -81,7 +98,11 @@ async fn by_deadline(
 }
 
 fn statement(range: &str, is_latest_first: bool) -> String {
-    format!(include_str!("by_deadline.sql"), range = range, direction = if is_latest_first { "desc" } else { "asc" })
+    format!(
+        include_str!("by_deadline.sql"),
+        range = range,
+        direction = if is_latest_first { "desc" } else { "asc" }
+    )
 }
 
 /// Runs `by_deadline.sql` with a plan for these arguments. They have explicit types, because some ranges use none.
@@ -93,7 +114,10 @@ async fn run(
     after: Option<&PageCursor>,
     rows_max: usize,
 ) -> Result<Vec<Row>, tokio_postgres::Error> {
-    let ((deadline, id), rows_max) = (after.map(|after| (&after.deadline, &after.id)).unzip(), bigint(rows_max));
+    let ((deadline, id), rows_max) = (
+        after.map(|after| (&after.deadline, &after.id)).unzip(),
+        bigint(rows_max),
+    );
     let arguments: [(&(dyn ToSql + Sync), Type); 5] = [
         (&status, Type::TEXT),
         (&with_ended, Type::BOOL),
@@ -113,5 +137,11 @@ fn listed(row: &Row) -> Result<(ListedOrder, PageCursor), StoreError> {
         deadline: row.try_get("deadline")?,
         amount: amount.map(|(minor, currency)| Money { minor, currency }),
     };
-    Ok((order, PageCursor { deadline: row.try_get("exact_deadline")?, id }))
+    Ok((
+        order,
+        PageCursor {
+            deadline: row.try_get("exact_deadline")?,
+            id,
+        },
+    ))
 }

@@ -66,7 +66,10 @@ impl OrderFilter {
     /// Returns true if the list has only pending orders.
     #[must_use]
     pub fn is_pending(self) -> bool {
-        matches!(self, Self::Status(OrderStatus::Pending) | Self::Overdue | Self::DueWithin(_))
+        matches!(
+            self,
+            Self::Status(OrderStatus::Pending) | Self::Overdue | Self::DueWithin(_)
+        )
     }
 }
 
@@ -78,6 +81,10 @@ impl OrderList {
         let has_more = orders.len() > orders_max;
         orders.truncate(orders_max);
         let next = orders.last().filter(|_| has_more).map(|(_, position)| position.clone());
-        Self { orders: orders.into_iter().map(|(order, _)| order).collect(), next, lacks_index: false }
+        Self {
+            orders: orders.into_iter().map(|(order, _)| order).collect(),
+            next,
+            lacks_index: false,
+        }
     }
 }

@@ -102,7 +102,11 @@ impl Actor {
     /// Returns the author for a part of the program that closes orders because their deadline has passed.
     #[must_use]
     pub fn on_timeout(name: &str) -> Self {
-        Self { name: name.to_owned(), reason: "payment timeout".to_owned(), operator: None }
+        Self {
+            name: name.to_owned(),
+            reason: "payment timeout".to_owned(),
+            operator: None,
+        }
     }
 }
 

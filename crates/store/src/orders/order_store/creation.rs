@@ -19,7 +19,10 @@ impl Creation {
     /// Returns the creation of an order whose deadline a view or a service has converted from the shop's own form.
     #[must_use]
     pub fn with_converted_deadline(at: OffsetDateTime, deadline: Deadline) -> Self {
-        Self { at, contradicts_deadline: at - deadline.instant() > DRIFT_MAX }
+        Self {
+            at,
+            contradicts_deadline: at - deadline.instant() > DRIFT_MAX,
+        }
     }
 
     /// Returns true if a payment was made before the order existed, and so belongs to an earlier order with the same
@@ -30,6 +33,9 @@ impl Creation {
         let is_left_over = trade.state == PaymentState::Paid && trade.created_at < self.at;
         let drift = if is_left_over { Duration::ZERO } else { DRIFT_MAX };
 
-        self.at <= now && receipt.paid_at.map_or(is_left_over, |paid_at| self.at - paid_at > drift)
+        self.at <= now
+            && receipt
+                .paid_at
+                .map_or(is_left_over, |paid_at| self.at - paid_at > drift)
     }
 }

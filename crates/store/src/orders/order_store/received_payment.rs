@@ -21,10 +21,20 @@ impl ReceivedPayment {
     /// Returns the receipt of the payment, or `None` if the gateway has reported too little.
     #[must_use]
     pub fn receipt(&self) -> Option<Receipt> {
-        let ReportedPayment { transaction_id, paid_at, amount, .. } = &self.money;
+        let ReportedPayment {
+            transaction_id,
+            paid_at,
+            amount,
+            ..
+        } = &self.money;
         let transaction_id = transaction_id.clone().filter(|id| order::is_transaction_id(id))?;
 
-        Some(Receipt { transaction_id, paid_at: *paid_at, amount: amount.clone()?, combined: false })
+        Some(Receipt {
+            transaction_id,
+            paid_at: *paid_at,
+            amount: amount.clone()?,
+            combined: false,
+        })
     }
 }
 

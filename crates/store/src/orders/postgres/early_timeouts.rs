@@ -20,10 +20,15 @@ pub(super) async fn return_to_outbox(
     let kinds: Vec<&str> = timeouts.iter().map(|timeout| timeout.kind.as_str()).collect();
     let dues: Vec<OffsetDateTime> = timeouts.iter().map(|timeout| timeout.due).collect();
     let waits: Vec<f64> = timeouts.iter().map(|timeout| timeout.wait.as_secs_f64()).collect();
-    let traces: Vec<Option<&str>> =
-        timeouts.iter().map(|timeout| timeout.trace.as_ref().map(TraceParent::as_str)).collect();
+    let traces: Vec<Option<&str>> = timeouts
+        .iter()
+        .map(|timeout| timeout.trace.as_ref().map(TraceParent::as_str))
+        .collect();
     let returned = client
-        .query(include_str!("early_timeouts.sql"), &[&ids, &kinds, &dues, &waits, &traces, &agreeing_array()])
+        .query(
+            include_str!("early_timeouts.sql"),
+            &[&ids, &kinds, &dues, &waits, &traces, &agreeing_array()],
+        )
         .await?;
     clock.time_of_change(&returned)
 }

@@ -27,9 +27,15 @@ pub(super) async fn load(
     let time = clock.time_of_load(&rows)?;
     let mut items: HashMap<OrderId, ItemReply<LoadedOrder>> = HashMap::with_capacity(rows.len());
     // The query returns a row per payment, and at least one per ID. Only more rows than IDs can mean a duplicate.
-    let duplicates = if rows.len() > ids.len() { duplicate_orders(&rows)? } else { HashSet::new() };
+    let duplicates = if rows.len() > ids.len() {
+        duplicate_orders(&rows)?
+    } else {
+        HashSet::new()
+    };
     for row in rows {
-        let Ok(id) = OrderId::new(row.try_get("id")?) else { continue };
+        let Ok(id) = OrderId::new(row.try_get("id")?) else {
+            continue;
+        };
         match items.get_mut(&id) {
             // An ID without an order counts as a deleted order if one of its payments is old enough, which `load.sql`
             // decides per row. So a later row can show a deleted order where an earlier one gave `Unknown`.
@@ -52,7 +58,11 @@ fn duplicate_orders(rows: &[Row]) -> Result<HashSet<OrderId>, tokio_postgres::Er
     let (mut seen, mut duplicates) = (HashSet::with_capacity(rows.len()), HashSet::new());
     for row in rows {
         let id: &str = row.try_get("id")?;
-        let payment = (id, row.try_get::<_, Option<&str>>("gateway")?, row.try_get::<_, &str>("trade_no")?);
+        let payment = (
+            id,
+            row.try_get::<_, Option<&str>>("gateway")?,
+            row.try_get::<_, &str>("trade_no")?,
+        );
         if !seen.insert(payment) {
             duplicates.extend(OrderId::new(id).ok());
         }
@@ -86,11 +96,16 @@ fn order_item(row: &Row) -> Result<ItemReply<LoadedOrder>, tokio_postgres::Error
 
 /// Returns the creation of a row's order. In Overdue's own table, a deadline in the past is intended, as in an import.
 fn creation(row: &Row, deadline: Deadline) -> Result<Option<Creation>, tokio_postgres::Error> {
-    let Some(at) = row.try_get("created_at")? else { return Ok(None) };
+    let Some(at) = row.try_get("created_at")? else {
+        return Ok(None);
+    };
 
     Ok(Some(match row.try_get("is_view")? {
         true => Creation::with_converted_deadline(at, deadline),
-        false => Creation { at, contradicts_deadline: false },
+        false => Creation {
+            at,
+            contradicts_deadline: false,
+        },
     }))
 }
 
@@ -117,19 +132,29 @@ fn order_facts(row: &Row, status: &str) -> Result<OrderFacts, String> {
         Err(_) => OrderStatus::Paid,
     };
     let payment = payment_facts(row).map_err(|error| causes(&error))?;
-    Ok(OrderFacts { status, deadline: Deadline::at(deadline), payments: payment.into_iter().collect() })
+    Ok(OrderFacts {
+        status,
+        deadline: Deadline::at(deadline),
+        payments: payment.into_iter().collect(),
+    })
 }
 
 /// Returns the facts of a deleted order, which counts as ended. Customers may still pay its open trades.
 fn deleted_order_facts(row: &Row) -> Result<OrderFacts, tokio_postgres::Error> {
     let deadline = Deadline::at(row.try_get("trade_created_at")?);
-    Ok(OrderFacts { status: OrderStatus::Cancelled, deadline, payments: payment_facts(row)?.into_iter().collect() })
+    Ok(OrderFacts {
+        status: OrderStatus::Cancelled,
+        deadline,
+        payments: payment_facts(row)?.into_iter().collect(),
+    })
 }
 
 /// Returns the row's trade if it is stored in `payments`. Returns `None` for a trade that `load.sql` only assumes, at
 /// the default gateway.
 fn recorded_trade(row: &Row) -> Result<Option<RecordedTrade>, tokio_postgres::Error> {
-    let Some(is_seen) = row.try_get("is_trade_seen")? else { return Ok(None) };
+    let Some(is_seen) = row.try_get("is_trade_seen")? else {
+        return Ok(None);
+    };
     Ok(Some(RecordedTrade {
         gateway: row.try_get("gateway")?,
         trade_no: row.try_get("trade_no")?,
@@ -143,7 +168,9 @@ fn recorded_trade(row: &Row) -> Result<Option<RecordedTrade>, tokio_postgres::Er
 /// Returns the payment of a row, or `None` if the row names no gateway.
 fn payment_facts(row: &Row) -> Result<Option<PaymentFacts>, tokio_postgres::Error> {
     let gateway: Option<String> = row.try_get("gateway")?;
-    let Some(gateway) = gateway.filter(|gateway| gateway != NO_GATEWAY) else { return Ok(None) };
+    let Some(gateway) = gateway.filter(|gateway| gateway != NO_GATEWAY) else {
+        return Ok(None);
+    };
     let prepay = match row.try_get("prepay")? {
         "none" => Prepay::None,
         "created" => Prepay::Created,
@@ -152,7 +179,10 @@ fn payment_facts(row: &Row) -> Result<Option<PaymentFacts>, tokio_postgres::Erro
     Ok(Some(PaymentFacts {
         gateway,
         trade_no: row.try_get("trade_no")?,
-        amount: Money { minor: row.try_get("amount_minor")?, currency: row.try_get("currency")? },
+        amount: Money {
+            minor: row.try_get("amount_minor")?,
+            currency: row.try_get("currency")?,
+        },
         prepay,
         created_at: row.try_get("trade_created_at")?,
         not_found_at: row.try_get("not_found_at")?,

@@ -64,7 +64,12 @@ impl PostgresStore {
     pub fn with_time_limit(client: Client, limit: Duration) -> Self {
         let clock = DatabaseClock::default();
         let locks = Arc::new(OrderLocks::new(client.clone(), clock.clone(), limit));
-        Self { client, clock, locks, spellings: Arc::default() }
+        Self {
+            client,
+            clock,
+            locks,
+            spellings: Arc::default(),
+        }
     }
 
     /// Returns an ID as the table of orders spells it. The spelling differs only for a UUID, and is known only after
@@ -88,7 +93,10 @@ impl PostgresStore {
     }
 
     fn with_stored_id(&self, payment: &ReceivedPayment) -> ReceivedPayment {
-        ReceivedPayment { id: payment.id.as_ref().map(|id| self.stored_id(id)), ..payment.clone() }
+        ReceivedPayment {
+            id: payment.id.as_ref().map(|id| self.stored_id(id)),
+            ..payment.clone()
+        }
     }
 }
 
@@ -140,7 +148,11 @@ impl OrderStore for PostgresStore {
     ) -> StoreResult<ClosedOrder> {
         let run = async |requests: &[CloseRequest]| {
             let columns = close::columns(by, trace, false);
-            close::reply(self.locks.run(requests, |request| &request.id, close::CLOSE, columns).await?)
+            close::reply(
+                self.locks
+                    .run(requests, |request| &request.id, close::CLOSE, columns)
+                    .await?,
+            )
         };
         match self.spellings.translate(requests, |request| &mut request.id) {
             Some(translation) => Ok(translation.reply(run(&translation.items).await?)),
@@ -166,7 +178,11 @@ impl OrderStore for PostgresStore {
     async fn pay(&self, payments: &[Payment], by: &Actor, trace: Option<&TraceParent>) -> StoreResult<PaymentOutcome> {
         let run = async |payments: &[Payment]| {
             let columns = pay::columns(by, trace);
-            pay::reply(self.locks.run(payments, |payment| &payment.id, pay::PAY, columns).await?)
+            pay::reply(
+                self.locks
+                    .run(payments, |payment| &payment.id, pay::PAY, columns)
+                    .await?,
+            )
         };
         match self.spellings.translate(payments, |payment| &mut payment.id) {
             Some(translation) => Ok(translation.reply(run(&translation.items).await?)),
@@ -178,7 +194,10 @@ impl OrderStore for PostgresStore {
         if notes.is_empty() {
             return Ok(());
         }
-        let notes = notes.iter().cloned().map(|note| TradeNote { id: self.spellings.stored_id(&note.id), ..note });
+        let notes = notes.iter().cloned().map(|note| TradeNote {
+            id: self.spellings.stored_id(&note.id),
+            ..note
+        });
         trade_notes::record(&self.client, &notes.collect::<Vec<_>>()).await
     }
 
@@ -192,7 +211,10 @@ impl OrderStore for PostgresStore {
     }
 
     async fn record_unmatched(&self, unmatched: &UnmatchedPayment) -> Result<bool, StoreError> {
-        let unmatched = UnmatchedPayment { payment: self.with_stored_id(&unmatched.payment), ..unmatched.clone() };
+        let unmatched = UnmatchedPayment {
+            payment: self.with_stored_id(&unmatched.payment),
+            ..unmatched.clone()
+        };
 
         match unmatched.mismatch {
             Mismatch::AuthorizationCancelled => cancelled_authorizations::record(&self.client, &unmatched).await,
@@ -213,7 +235,9 @@ impl OrderStore for PostgresStore {
     }
 
     async fn return_to_outbox(&self, timeouts: &[EarlyTimeout]) -> Result<Option<ServerTime>, StoreError> {
-        early_timeouts::return_to_outbox(&self.client, &self.clock, timeouts).await.map(Some)
+        early_timeouts::return_to_outbox(&self.client, &self.clock, timeouts)
+            .await
+            .map(Some)
     }
 
     async fn ended_with_open_payments(&self, orders_max: usize) -> Result<Vec<OrderId>, StoreError> {

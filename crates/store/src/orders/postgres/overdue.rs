@@ -20,7 +20,10 @@ pub(super) async fn page(client: &Client, page: &PageRequest) -> Result<OverdueP
                and not exists (select from overdue_trades_under_way(id))
              order by orders.payment_deadline, id limit $4";
     let rows = client.query(find, &[&grace, &deadline, &id, &count_max]).await?;
-    Ok(OverduePage { ids: order_ids(&rows, "id")?, next: PageCursor::end(&rows, page.orders_max)? })
+    Ok(OverduePage {
+        ids: order_ids(&rows, "id")?,
+        next: PageCursor::end(&rows, page.orders_max)?,
+    })
 }
 
 /// Returns the orders whose deadline was in the past when it was set. Such an order has a row in the log that made it

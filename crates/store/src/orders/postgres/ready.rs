@@ -24,8 +24,14 @@ pub(super) async fn ready(
     let by = Actor::on_timeout("worker");
     let tried = async {
         load::load(client, clock, &[], None).await?;
-        locks.dry_run(close::CLOSE, &close::columns(&by, None, false)(&[])).await.map_err(StoreError::from)?;
-        locks.dry_run(pay::PAY, &pay::columns(&by, None)(&[])).await.map_err(StoreError::from)?;
+        locks
+            .dry_run(close::CLOSE, &close::columns(&by, None, false)(&[]))
+            .await
+            .map_err(StoreError::from)?;
+        locks
+            .dry_run(pay::PAY, &pay::columns(&by, None)(&[]))
+            .await
+            .map_err(StoreError::from)?;
         trade_notes::record(client, &[]).await?;
         received_payments::record(client, &[], Duration::ZERO).await?;
         unmatched_payments::record(client, &[]).await?;
@@ -47,9 +53,16 @@ pub(super) async fn ready_to_load(client: &Client, clock: &DatabaseClock) -> Res
 /// statement. Returns PostgreSQL's error if it refuses one of them.
 pub(super) async fn closing_problem(client: &Client) -> Result<Option<String>, StoreError> {
     let by = Actor::on_timeout("worker");
-    let statements = [(close::CLOSE, close::columns(&by, None, false)(&[])), (pay::PAY, pay::columns(&by, None)(&[]))];
+    let statements = [
+        (close::CLOSE, close::columns(&by, None, false)(&[])),
+        (pay::PAY, pay::columns(&by, None)(&[])),
+    ];
     for (statement, columns) in statements {
-        match client.query(&format!("explain {statement}"), &arguments(&columns)).await.map_err(StoreError::from) {
+        match client
+            .query(&format!("explain {statement}"), &arguments(&columns))
+            .await
+            .map_err(StoreError::from)
+        {
             Err(StoreError::Refused(problem)) => return Ok(Some(problem)),
             planned => drop(planned?),
         }
@@ -66,5 +79,9 @@ async fn as_fault_of_all(client: &Client, tried: Result<ServerTime, StoreError>)
     // PostgreSQL reports a column of a wrong type as a missing operator. The name of the column helps more. If the
     // columns cannot be checked, PostgreSQL's text is kept.
     let unfit = unfit_columns(client).await.unwrap_or_default();
-    Err(StoreError::Misconfigured(if unfit.is_empty() { problem } else { unfit.join("; ") }))
+    Err(StoreError::Misconfigured(if unfit.is_empty() {
+        problem
+    } else {
+        unfit.join("; ")
+    }))
 }

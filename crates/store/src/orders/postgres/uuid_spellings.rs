@@ -59,7 +59,10 @@ impl UuidSpellings {
                 translated.push(item);
             }
         }
-        is_translated.then_some(Translation { items: translated, caller_ids })
+        is_translated.then_some(Translation {
+            items: translated,
+            caller_ids,
+        })
     }
 
     fn spellings(&self) -> MutexGuard<'_, HashMap<OrderId, OrderId>> {
@@ -97,7 +100,10 @@ mod tests {
             let translation = spellings.translate(&payments, |(id, _)| id).unwrap();
             assert_eq!(translation.items, [(stored.clone(), "transaction 1")]);
             let items = HashMap::from([(stored.clone(), ItemReply::Done(()))]);
-            let reply = translation.reply(Reply { time: ServerTime::from(OffsetDateTime::now_utc()), items });
+            let reply = translation.reply(Reply {
+                time: ServerTime::from(OffsetDateTime::now_utc()),
+                items,
+            });
             assert_eq!(reply.items.keys().collect::<Vec<_>>(), [first]);
         }
     }

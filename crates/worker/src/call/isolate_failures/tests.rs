@@ -19,7 +19,13 @@ fn store_with(orders: usize) -> (Arc<FakeStore>, SharedStore, Vec<CloseRequest>)
 
 fn closing(name: &str) -> CloseRequest {
     let revision = Some(Revision("0".to_owned()));
-    CloseRequest { id: id(name), deadline: deadline(), revision, payments: Vec::new(), recheck: None }
+    CloseRequest {
+        id: id(name),
+        deadline: deadline(),
+        revision,
+        payments: Vec::new(),
+        recheck: None,
+    }
 }
 
 /// Time that no call of these tests returns.
@@ -38,12 +44,20 @@ async fn try_to_close(
 ) -> Result<Reply<ClosedOrder>, Interrupted> {
     let by = Actor::on_timeout("worker");
     isolator(shared, retry_until)
-        .call(closings, |closing| &closing.id, last_time(), |part| shared.store.settle(part, &by, None))
+        .call(
+            closings,
+            |closing| &closing.id,
+            last_time(),
+            |part| shared.store.settle(part, &by, None),
+        )
         .await
 }
 
 async fn close(shared: &SharedStore, closings: &[CloseRequest]) -> HashMap<OrderId, ItemReply<ClosedOrder>> {
-    try_to_close(shared, closings, &context().retry_until).await.unwrap().items
+    try_to_close(shared, closings, &context().retry_until)
+        .await
+        .unwrap()
+        .items
 }
 
 #[tokio::test]
@@ -57,7 +71,11 @@ async fn an_order_that_breaks_a_rule_is_refused_and_the_others_close() {
         assert_eq!(refused, ["o-17", "o-40"].contains(&id.as_str()), "{id}");
         assert_eq!(store.status(id.as_str()) == OrderStatus::Closed, !refused, "{id}");
     }
-    assert!(store.state().changes.len() <= 26, "splitting takes few calls: {:?}", store.state().changes);
+    assert!(
+        store.state().changes.len() <= 26,
+        "splitting takes few calls: {:?}",
+        store.state().changes
+    );
     assert!(shared.problem().is_none());
 }
 
@@ -66,8 +84,17 @@ async fn many_bad_orders_are_refused_if_others_close() {
     let (store, shared, closings) = store_with(64);
     store.state().poison = (0..60).map(|number| id(&format!("o-{number}"))).collect();
     let items = close(&shared, &closings).await;
-    assert_eq!(items.values().filter(|item| matches!(item, ItemReply::Refused(_))).count(), 60);
-    assert_eq!(items.values().filter(|item| matches!(item, ItemReply::Done(_))).count(), 4);
+    assert_eq!(
+        items
+            .values()
+            .filter(|item| matches!(item, ItemReply::Refused(_)))
+            .count(),
+        60
+    );
+    assert_eq!(
+        items.values().filter(|item| matches!(item, ItemReply::Done(_))).count(),
+        4
+    );
 }
 
 #[tokio::test]
@@ -95,9 +122,24 @@ async fn orders_that_were_held_back_are_refused_once_others_have_closed() {
     let (store, shared, closings) = store_with(20);
     let (bad, good) = closings.split_at(10);
     store.state().poison = bad.iter().map(|closing| closing.id.clone()).collect();
-    assert!(close(&shared, bad).await.values().all(|item| matches!(item, ItemReply::Later(_))));
-    assert!(close(&shared, good).await.values().all(|item| matches!(item, ItemReply::Done(_))));
-    assert!(close(&shared, bad).await.values().all(|item| matches!(item, ItemReply::Refused(_))));
+    assert!(
+        close(&shared, bad)
+            .await
+            .values()
+            .all(|item| matches!(item, ItemReply::Later(_)))
+    );
+    assert!(
+        close(&shared, good)
+            .await
+            .values()
+            .all(|item| matches!(item, ItemReply::Done(_)))
+    );
+    assert!(
+        close(&shared, bad)
+            .await
+            .values()
+            .all(|item| matches!(item, ItemReply::Refused(_)))
+    );
 }
 
 #[tokio::test]
@@ -106,7 +148,10 @@ async fn an_order_that_has_closed_is_not_blamed_for_the_next_outage() {
     for outage in 0..2 {
         store.state().poison = closings.iter().map(|closing| closing.id.clone()).collect();
         let items = close(&shared, &closings).await;
-        assert!(items.values().all(|item| matches!(item, ItemReply::Later(_))), "outage {outage}: {items:?}");
+        assert!(
+            items.values().all(|item| matches!(item, ItemReply::Later(_))),
+            "outage {outage}: {items:?}"
+        );
         store.state().poison.clear();
         close(&shared, &closings).await;
     }
@@ -123,7 +168,10 @@ async fn a_bad_order_that_comes_alone_is_refused() {
             "other orders may fail, too"
         );
     }
-    assert!(matches!(close(&shared, &closings).await[&id("o-0")], ItemReply::Refused(_)));
+    assert!(matches!(
+        close(&shared, &closings).await[&id("o-0")],
+        ItemReply::Refused(_)
+    ));
     assert!(shared.problem().is_none(), "the order is at fault");
 }
 
@@ -153,7 +201,10 @@ async fn a_call_that_is_too_slow_is_split_and_an_order_that_is_too_slow_alone_is
     let (store, shared, closings) = store_with(2);
     store.state().slow = vec![id("o-0")];
     let items = close(&shared, &closings).await;
-    assert!(matches!(items[&id("o-0")], ItemReply::Locked(_)), "another order closed");
+    assert!(
+        matches!(items[&id("o-0")], ItemReply::Locked(_)),
+        "another order closed"
+    );
     assert!(matches!(items[&id("o-1")], ItemReply::Done(_)));
 
     let (store, shared, closings) = store_with(2);
@@ -168,15 +219,26 @@ async fn a_call_that_is_too_slow_is_split_and_an_order_that_is_too_slow_alone_is
 #[tokio::test]
 async fn a_call_to_a_busy_store_is_retried_and_then_split() {
     let (store, shared, closings) = store_with(16);
-    store.state().errors.push_back(StoreError::Busy("a deadlock".to_owned()));
-    assert!(close(&shared, &closings).await.values().all(|item| matches!(item, ItemReply::Done(_))));
+    store
+        .state()
+        .errors
+        .push_back(StoreError::Busy("a deadlock".to_owned()));
+    assert!(
+        close(&shared, &closings)
+            .await
+            .values()
+            .all(|item| matches!(item, ItemReply::Done(_)))
+    );
     assert_eq!(store.state().changes, [16, 16]);
 
     let (store, shared, closings) = store_with(16);
     store.state().busy = vec![id("o-3")];
     let items = close(&shared, &closings).await;
     assert!(matches!(items[&id("o-3")], ItemReply::Locked(_)));
-    assert_eq!(items.values().filter(|item| matches!(item, ItemReply::Done(_))).count(), 15);
+    assert_eq!(
+        items.values().filter(|item| matches!(item, ItemReply::Done(_))).count(),
+        15
+    );
 }
 
 #[tokio::test]
@@ -184,7 +246,10 @@ async fn a_store_that_is_busy_for_every_order_parks_none() {
     let (store, shared, closings) = store_with(16);
     store.state().busy = closings.iter().map(|closing| closing.id.clone()).collect();
     let short = context().retry_until.within(Duration::from_secs(1));
-    assert!(try_to_close(&shared, &closings, &short).await.is_err(), "nothing is parked for a full disk");
+    assert!(
+        try_to_close(&shared, &closings, &short).await.is_err(),
+        "nothing is parked for a full disk"
+    );
     assert!(shared.problem().is_some());
 }
 
@@ -201,8 +266,10 @@ async fn no_order_is_refused_for_a_problem_that_ended_during_the_calls() {
             shared.store.settle(part, &by, None)
         };
         let retry_until = context().retry_until;
-        let reply =
-            isolator(&shared, &retry_until).call(&closings, |closing| &closing.id, last_time(), call).await.unwrap();
+        let reply = isolator(&shared, &retry_until)
+            .call(&closings, |closing| &closing.id, last_time(), call)
+            .await
+            .unwrap();
         assert_eq!(reply.items.len(), 40);
         for (id, item) in &reply.items {
             assert!(
@@ -228,27 +295,46 @@ async fn replies_about_other_orders_are_ignored() {
     let (_, shared, closings) = store_with(2);
     let call = |_| -> BoxFuture<'_, StoreResult<()>> {
         let items = HashMap::from(["o-0", "o-7"].map(|name| (id(name), ItemReply::Done(()))));
-        Box::pin(async { Ok(Reply { time: last_time(), items }) })
+        Box::pin(async {
+            Ok(Reply {
+                time: last_time(),
+                items,
+            })
+        })
     };
     let retry_until = context().retry_until;
-    let reply =
-        isolator(&shared, &retry_until).call(&closings, |closing| &closing.id, last_time(), call).await.unwrap();
-    assert_eq!(reply.items, HashMap::from([(id("o-0"), ItemReply::Done(())), (id("o-1"), ItemReply::Changed)]));
+    let reply = isolator(&shared, &retry_until)
+        .call(&closings, |closing| &closing.id, last_time(), call)
+        .await
+        .unwrap();
+    assert_eq!(
+        reply.items,
+        HashMap::from([(id("o-0"), ItemReply::Done(())), (id("o-1"), ItemReply::Changed)])
+    );
 }
 
 #[tokio::test]
 async fn a_call_to_a_store_that_is_unavailable_is_repeated_unsplit() {
     let (store, shared, closings) = store_with(8);
-    store.state().errors.push_back(StoreError::Unavailable("it restarts".to_owned()));
+    store
+        .state()
+        .errors
+        .push_back(StoreError::Unavailable("it restarts".to_owned()));
     assert_eq!(close(&shared, &closings).await.len(), 8);
-    assert_eq!(store.state().changes, [8, 8], "nothing is split because a server is unavailable");
+    assert_eq!(
+        store.state().changes,
+        [8, 8],
+        "nothing is split because a server is unavailable"
+    );
 }
 
 #[tokio::test]
 async fn no_order_is_refused_while_the_readiness_check_fails() {
     let (store, shared, closings) = store_with(1);
     store.state().poison = vec![id("o-0")];
-    store.state().unready = Some(StoreError::Misconfigured("permission denied for table orders".to_owned()));
+    store.state().unready = Some(StoreError::Misconfigured(
+        "permission denied for table orders".to_owned(),
+    ));
     let short = context().retry_until.within(Duration::ZERO);
     assert!(try_to_close(&shared, &closings, &short).await.is_err());
     assert!(shared.problem().unwrap().0.contains("permission denied"));
@@ -258,10 +344,15 @@ async fn no_order_is_refused_while_the_readiness_check_fails() {
 async fn good_orders_close_although_the_readiness_check_fails() {
     let (store, shared, closings) = store_with(64);
     store.state().poison = vec![id("o-0")];
-    store.state().unready = Some(StoreError::Misconfigured("permission denied for table refunds".to_owned()));
+    store.state().unready = Some(StoreError::Misconfigured(
+        "permission denied for table refunds".to_owned(),
+    ));
     let short = context().retry_until.within(Duration::from_secs(60));
     let items = try_to_close(&shared, &closings, &short).await.unwrap().items;
-    assert_eq!(items.values().filter(|item| matches!(item, ItemReply::Done(_))).count(), 63);
+    assert_eq!(
+        items.values().filter(|item| matches!(item, ItemReply::Done(_))).count(),
+        63
+    );
 }
 
 #[tokio::test]
@@ -272,7 +363,10 @@ async fn an_order_that_failed_before_is_not_blamed_while_its_whole_batch_fails()
         close(&shared, &closings[..1]).await;
     }
     let items = close(&shared, &closings).await;
-    assert!(items.values().all(|item| matches!(item, ItemReply::Later(_))), "{items:?}");
+    assert!(
+        items.values().all(|item| matches!(item, ItemReply::Later(_))),
+        "{items:?}"
+    );
 }
 
 #[tokio::test]
@@ -284,7 +378,10 @@ async fn an_order_that_failed_before_is_tried_again_when_its_batch_begins_to_suc
     close(&shared, &closings[2..]).await;
     store.state().errors.extend([refusal(), refusal()]);
     let items = close(&shared, &closings[..2]).await;
-    assert!(items.values().all(|item| matches!(item, ItemReply::Done(_))), "{items:?}");
+    assert!(
+        items.values().all(|item| matches!(item, ItemReply::Done(_))),
+        "{items:?}"
+    );
 }
 
 #[tokio::test]

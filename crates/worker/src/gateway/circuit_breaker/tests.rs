@@ -19,7 +19,11 @@ fn end_delay(breaker: &CircuitBreaker) {
 #[test]
 fn a_cancelled_probe_makes_room_for_the_next() {
     let breaker = CircuitBreaker::new("wechat", "query", Gauge::default());
-    breaker.record(&NORMAL, "1", Some(&GatewayFault::Unauthenticated("SIGN_ERROR".to_owned())));
+    breaker.record(
+        &NORMAL,
+        "1",
+        Some(&GatewayFault::Unauthenticated("SIGN_ERROR".to_owned())),
+    );
     end_delay(&breaker);
     let probe = breaker.admit("9").unwrap();
     assert!(breaker.admit("9").is_err());
@@ -31,13 +35,20 @@ fn a_cancelled_probe_makes_room_for_the_next() {
 fn an_operator_sees_since_when_it_is_open_and_can_request_a_probe() {
     let breaker = CircuitBreaker::new("wechat", "query", Gauge::default());
     assert_eq!(breaker.report(0).open_since, None);
-    breaker.record(&NORMAL, "1", Some(&GatewayFault::Unauthenticated("SIGN_ERROR".to_owned())));
+    breaker.record(
+        &NORMAL,
+        "1",
+        Some(&GatewayFault::Unauthenticated("SIGN_ERROR".to_owned())),
+    );
     let report = breaker.report(3);
     assert!(report.open_since.is_some() && report.next_probe.is_some() && report.in_flight == 3);
     assert!(report.fault.unwrap().contains("SIGN_ERROR"));
     assert!(breaker.admit("9").is_err());
     breaker.probe_now();
-    assert!(breaker.admit("1").is_ok_and(|permit| permit.probe_of.is_some()), "even about a suspect");
+    assert!(
+        breaker.admit("1").is_ok_and(|permit| permit.probe_of.is_some()),
+        "even about a suspect"
+    );
     breaker.record(&NORMAL, "1", None);
 }
 
@@ -45,8 +56,14 @@ fn an_operator_sees_since_when_it_is_open_and_can_request_a_probe() {
 fn refused_credentials_open_it_at_once_and_one_probe_at_a_time_is_admitted() {
     let breaker = CircuitBreaker::new("wechat", "query", Gauge::default());
     let fault = GatewayFault::Unauthenticated("SIGN_ERROR".to_owned());
-    assert!(!breaker.record(&NORMAL, "1", Some(&fault)), "no order spends an attempt");
-    assert!(!breaker.record(&NORMAL, "2", Some(&fault)), "nor for a call that was in flight");
+    assert!(
+        !breaker.record(&NORMAL, "1", Some(&fault)),
+        "no order spends an attempt"
+    );
+    assert!(
+        !breaker.record(&NORMAL, "2", Some(&fault)),
+        "nor for a call that was in flight"
+    );
     assert!(breaker.admit("9").unwrap_err().contains("SIGN_ERROR"));
     end_delay(&breaker);
     let probe = breaker.admit("9").unwrap();
@@ -74,7 +91,10 @@ fn refusals_about_one_trade_do_not_open_it_and_about_two_they_do() {
     breaker.record(&NORMAL, "1", Some(&fault));
     assert!(breaker.admit("9").is_err());
     end_delay(&breaker);
-    assert!(breaker.admit("1").is_err() && breaker.admit("2").is_err(), "suspects wait longer for a probe");
+    assert!(
+        breaker.admit("1").is_err() && breaker.admit("2").is_err(),
+        "suspects wait longer for a probe"
+    );
     assert!(breaker.admit("9").is_ok());
 }
 
@@ -109,9 +129,16 @@ fn an_operator_sees_every_call_without_an_answer_also_if_the_circuit_breaker_sta
     assert!(report.fault.unwrap().contains("not signed"));
     breaker.record(&NORMAL, "1", None);
     assert_eq!(breaker.report(0).failures, 0);
-    let refused = GatewayFault::Rejected { code: "TRADE_ERROR".to_owned(), detail: String::new() };
+    let refused = GatewayFault::Rejected {
+        code: "TRADE_ERROR".to_owned(),
+        detail: String::new(),
+    };
     breaker.record(&NORMAL, "1", Some(&refused));
-    assert_eq!(breaker.report(0).failures, 0, "the trade is refused, and not the gateway unavailable");
+    assert_eq!(
+        breaker.report(0).failures,
+        0,
+        "the trade is refused, and not the gateway unavailable"
+    );
     breaker.record(&NORMAL, "2", Some(&refused));
     assert_eq!(breaker.report(0).failures, 1, "it refuses several");
 }

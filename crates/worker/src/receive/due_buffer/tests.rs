@@ -8,7 +8,10 @@ fn at(ms: u64) -> OffsetDateTime {
 }
 
 fn names(orders: &[BufferedOrder]) -> Vec<String> {
-    let mut names: Vec<String> = orders.iter().map(|order| order.id_and_message().unwrap().0.to_string()).collect();
+    let mut names: Vec<String> = orders
+        .iter()
+        .map(|order| order.id_and_message().unwrap().0.to_string())
+        .collect();
     names.sort();
     names
 }
@@ -30,7 +33,10 @@ fn orders_of_a_slot_are_taken_together_and_not_before_its_end() {
     assert_eq!(buffer.next_due_in(at(0)), Some(Duration::from_millis(10)));
     assert!(buffer.take_due(at(9), 10).is_empty());
     let due = buffer.take_due(at(10), 10);
-    assert_eq!((names(&due), messages_of(&due).len()), (vec!["a".to_owned(), "c".to_owned()], 2));
+    assert_eq!(
+        (names(&due), messages_of(&due).len()),
+        (vec!["a".to_owned(), "c".to_owned()], 2)
+    );
     assert_eq!(buffer.next_due_in(at(10)), Some(Duration::from_millis(10)));
     assert_eq!(names(&buffer.take_due(at(2_000), 1)), ["d"], "no more than the maximum");
 }
@@ -38,7 +44,9 @@ fn orders_of_a_slot_are_taken_together_and_not_before_its_end() {
 #[test]
 fn orders_due_at_one_instant_are_shared_among_pipelines() {
     let (buffer, mut session) = filled_buffer();
-    let orders: Vec<_> = (0..250).map(|number| (id(&format!("o-{number}")), Deadline::at(at(50)))).collect();
+    let orders: Vec<_> = (0..250)
+        .map(|number| (id(&format!("o-{number}")), Deadline::at(at(50))))
+        .collect();
     session.add(relay_message(4, &orders));
     let taken: Vec<usize> = (0..4).map(|_| buffer.take_due(at(60), 100).len()).collect();
     assert_eq!(taken, [100, 100, 53, 0]);
@@ -62,7 +70,10 @@ fn orders_that_one_pipeline_puts_back_are_taken_by_another() {
     let (buffer, _session) = filled_buffer();
     assert_eq!((buffer.due_orders(at(9)), buffer.due_orders(at(10))), (0, 2));
     buffer.put_back(buffer.take_due(at(10), 10));
-    assert_eq!((buffer.due_orders(at(0)), buffer.next_due_in(at(0))), (2, Some(Duration::ZERO)));
+    assert_eq!(
+        (buffer.due_orders(at(0)), buffer.next_due_in(at(0))),
+        (2, Some(Duration::ZERO))
+    );
     assert_eq!(names(&buffer.take_due(at(10), 10)), ["a", "c"]);
 }
 
@@ -91,6 +102,12 @@ async fn a_session_acknowledges_only_its_own_messages_and_removes_them_when_it_e
     assert_eq!(buffer.held_orders.get(), 1);
     buffer.finish(&due);
     other.has_settled().await;
-    assert_eq!((other.take_settled(), buffer.held_orders.get()), (vec![DeliveryTag::of(1)], 0));
-    assert!(buffer.take_due(at(10_000), 10).is_empty(), "orders of the ended session are gone");
+    assert_eq!(
+        (other.take_settled(), buffer.held_orders.get()),
+        (vec![DeliveryTag::of(1)], 0)
+    );
+    assert!(
+        buffer.take_due(at(10_000), 10).is_empty(),
+        "orders of the ended session are gone"
+    );
 }

@@ -11,7 +11,10 @@ fn message(body: &str) -> TimeoutMessage {
 
 fn settled(outcomes: impl IntoIterator<Item = (String, Outcome)>) -> BatchOutcome<TimeoutId> {
     let mut settled = BatchOutcome::new(0, ServerTime::from(now()));
-    settled.outcomes = outcomes.into_iter().map(|(name, outcome)| (id(&name).into(), outcome)).collect();
+    settled.outcomes = outcomes
+        .into_iter()
+        .map(|(name, outcome)| (id(&name).into(), outcome))
+        .collect();
     settled
 }
 
@@ -20,7 +23,10 @@ fn deadline(in_ms: u64) -> Deadline {
 }
 
 fn attempts(made: u32) -> Attempts {
-    Attempts { made, history: Vec::new() }
+    Attempts {
+        made,
+        history: Vec::new(),
+    }
 }
 
 #[test]
@@ -59,7 +65,10 @@ fn rechecks_share_messages_with_the_same_attempts_and_back_off_only() {
         id: id(name),
         deadline: deadline(0),
         attempts: attempts(made),
-        when: RetryTime { not_before, back_off: Duration::from_secs(back_off_s) },
+        when: RetryTime {
+            not_before,
+            back_off: Duration::from_secs(back_off_s),
+        },
     };
     let mut settled = settled([]);
     settled.rechecks = vec![
@@ -72,12 +81,26 @@ fn rechecks_share_messages_with_the_same_attempts_and_back_off_only() {
     let follow_ups = follow_ups(&[], &settled, Vec::new(), WINDOW, now());
     let mut groups: Vec<(Vec<&str>, u32, OffsetDateTime)> = Vec::new();
     for follow_up in &follow_ups {
-        let FollowUp::Recheck { orders, attempts, when } = follow_up else { panic!("unexpected follow-up") };
-        groups.push((orders.iter().map(|(id, _)| id.as_str()).collect(), attempts.made, when.not_before));
+        let FollowUp::Recheck { orders, attempts, when } = follow_up else {
+            panic!("unexpected follow-up")
+        };
+        groups.push((
+            orders.iter().map(|(id, _)| id.as_str()).collect(),
+            attempts.made,
+            when.not_before,
+        ));
     }
     groups.sort();
-    let expected = [(vec!["a", "b"], 1, at(1)), (vec!["c"], 2, at(0)), (vec!["d"], 1, at(0)), (vec!["e"], 1, at(30))];
-    assert_eq!(groups, expected, "orders of a message share its attempts and the latest time");
+    let expected = [
+        (vec!["a", "b"], 1, at(1)),
+        (vec!["c"], 2, at(0)),
+        (vec!["d"], 1, at(0)),
+        (vec!["e"], 1, at(30)),
+    ];
+    assert_eq!(
+        groups, expected,
+        "orders of a message share its attempts and the latest time"
+    );
 }
 
 #[test]
@@ -86,29 +109,70 @@ fn unsettled_orders_of_a_message_stay_together() {
         attempts: attempts(made),
         when: RetryTime::at(now() + Duration::from_secs(in_s)),
     };
-    let settled =
-        settled([("a".to_owned(), reload(1, 5)), ("b".to_owned(), reload(3, 9)), ("c".to_owned(), Outcome::Closed)]);
+    let settled = settled([
+        ("a".to_owned(), reload(1, 5)),
+        ("b".to_owned(), reload(3, 9)),
+        ("c".to_owned(), Outcome::Closed),
+    ]);
     let body = r#"{"v":1,"orders":[{"id":"a"},{"id":"b"},{"id":"c"},{"id":"a"}]}"#;
     let messages = [message(body), message("c")];
-    let follow_ups = follow_ups(&messages.iter().collect::<Vec<_>>(), &settled, Vec::new(), WINDOW, now());
-    let [FollowUp::ReloadLater { orders, attempts, when, .. }] = follow_ups.as_slice() else {
+    let follow_ups = follow_ups(
+        &messages.iter().collect::<Vec<_>>(),
+        &settled,
+        Vec::new(),
+        WINDOW,
+        now(),
+    );
+    let [
+        FollowUp::ReloadLater {
+            orders, attempts, when, ..
+        },
+    ] = follow_ups.as_slice()
+    else {
         panic!("{} follow-ups instead of one", follow_ups.len())
     };
-    assert_eq!(orders, &[id("a").into(), id("b").into()], "each order once, without the closed one");
-    assert_eq!((attempts.made, *when), (3, RetryTime::at(now() + Duration::from_secs(9))));
+    assert_eq!(
+        orders,
+        &[id("a").into(), id("b").into()],
+        "each order once, without the closed one"
+    );
+    assert_eq!(
+        (attempts.made, *when),
+        (3, RetryTime::at(now() + Duration::from_secs(9)))
+    );
 }
 
 #[test]
 fn parts_that_cannot_be_handled_are_parked_by_reason() {
-    let parked = |reason: ParkReason| Outcome::Parked { reason, detail: "why".to_owned() };
-    let settled = settled([("a".to_owned(), parked(ParkReason::RefusedByDatabase)), ("b".to_owned(), Outcome::Closed)]);
+    let parked = |reason: ParkReason| Outcome::Parked {
+        reason,
+        detail: "why".to_owned(),
+    };
+    let settled = settled([
+        ("a".to_owned(), parked(ParkReason::RefusedByDatabase)),
+        ("b".to_owned(), Outcome::Closed),
+    ]);
     let mixed = r#"{"v":1,"orders":[{"id":"a"},{"id":"b"},{"id":"no\tid"},{"id":"a"}]}"#;
-    let messages = [message(mixed), message("{"), message("b"), message("[[842317], {}]"), message(r#"["a", "a"]"#)];
-    let follow_ups = follow_ups(&messages.iter().collect::<Vec<_>>(), &settled, Vec::new(), WINDOW, now());
+    let messages = [
+        message(mixed),
+        message("{"),
+        message("b"),
+        message("[[842317], {}]"),
+        message(r#"["a", "a"]"#),
+    ];
+    let follow_ups = follow_ups(
+        &messages.iter().collect::<Vec<_>>(),
+        &settled,
+        Vec::new(),
+        WINDOW,
+        now(),
+    );
     let parts: Vec<(String, ParkReason)> = follow_ups
         .iter()
         .map(|follow_up| {
-            let FollowUp::Park { part, reason, .. } = follow_up else { panic!("unexpected follow-up") };
+            let FollowUp::Park { part, reason, .. } = follow_up else {
+                panic!("unexpected follow-up")
+            };
             let part = match part {
                 ParkedPart::Whole => "whole".to_owned(),
                 ParkedPart::Entries(all) => all.iter().map(|json| json.get()).collect::<Vec<_>>().join(" "),

@@ -50,7 +50,10 @@ impl TradeRules {
         // message normally comes first.
         let next_query = Some(self.look_again_after + self.look_again_after / 3);
         let note = |answer: &&TradeAnswer| match is_absent(answer) {
-            true => TradeNote { next_query, ..answer.note_finding(TradeFinding::Missed) },
+            true => TradeNote {
+                next_query,
+                ..answer.note_finding(TradeFinding::Missed)
+            },
             false => answer.note_finding(TradeFinding::Gone),
         };
         let notes = answers.iter().map(note).collect();
@@ -58,7 +61,14 @@ impl TradeRules {
         let by_message =
             (has_absent && self.source.is_queue()).then(|| recheck(id, deadline, now + self.look_again_after));
         let by_store = (has_absent && !self.source.is_queue()).then_some(self.look_again_after);
-        (Some(AfterClose { id: id.clone(), notes, recheck: by_message }), by_store)
+        (
+            Some(AfterClose {
+                id: id.clone(),
+                notes,
+                recheck: by_message,
+            }),
+            by_store,
+        )
     }
 
     /// Plans what follows for the trades of an order that had ended before. A trade that can no longer be paid needs
@@ -73,11 +83,18 @@ impl TradeRules {
         let mut notes = Vec::new();
         let mut recheck_at: Option<OffsetDateTime> = None;
         for answer in answers {
-            let TradeQuery { payment: queried, queried_at, .. } = &answer.query;
+            let TradeQuery {
+                payment: queried,
+                queried_at,
+                ..
+            } = &answer.query;
             let payable_until = match &answer.verdict {
                 Verdict::Absent { payable_until } => *payable_until,
                 // The trade exists, so it stays open until the right account reports it.
-                Verdict::Person { reason: ParkReason::TradeMissing, .. } if answer.observed.is_number_unique => {
+                Verdict::Person {
+                    reason: ParkReason::TradeMissing,
+                    ..
+                } if answer.observed.is_number_unique => {
                     continue;
                 }
                 // `Person` means that an operator must decide. Without money, the trade is followed like an absent one.
@@ -103,7 +120,11 @@ impl TradeRules {
                 // is noted as `Gone`, so that its queries end: the gateway denies it, or no customer has scanned its QR
                 // code.
                 let is_created = matches!(answer.verdict, Verdict::Person { .. }) || queried.prepay == Prepay::Created;
-                notes.push(answer.note_finding(if is_created { TradeFinding::Gone } else { TradeFinding::Absent }));
+                notes.push(answer.note_finding(if is_created {
+                    TradeFinding::Gone
+                } else {
+                    TradeFinding::Absent
+                }));
                 continue;
             }
             notes.push(answer.note_finding(TradeFinding::NotFound));
@@ -111,12 +132,18 @@ impl TradeRules {
                 recheck_at = recheck_at.max(Some(recheck_due_at));
             }
         }
-        let by_message =
-            recheck_at.zip(answers.first()).map(|(at, answer)| recheck(&answer.query.id, answer.query.deadline, at));
+        let by_message = recheck_at
+            .zip(answers.first())
+            .map(|(at, answer)| recheck(&answer.query.id, answer.query.deadline, at));
         (notes, by_message)
     }
 }
 
 fn recheck(id: &OrderId, deadline: Deadline, at: OffsetDateTime) -> Recheck {
-    Recheck { id: id.clone(), deadline, attempts: Attempts::default(), when: RetryTime::at(at) }
+    Recheck {
+        id: id.clone(),
+        deadline,
+        attempts: Attempts::default(),
+        when: RetryTime::at(at),
+    }
 }

@@ -64,7 +64,11 @@ impl<'a> OrderProgress<'a> {
     where
         'a: 'b,
     {
-        let orders = loaded.items.iter().map(|(id, reply)| DueOrder { id, reply, attempts: self.batch.attempts(id) });
+        let orders = loaded.items.iter().map(|(id, reply)| DueOrder {
+            id,
+            reply,
+            attempts: self.batch.attempts(id),
+        });
         let mut orders: Vec<DueOrder<'b>> = orders.collect();
         orders.sort_unstable_by_key(|order| order.id);
         orders
@@ -82,7 +86,10 @@ impl<'a> OrderProgress<'a> {
         let payment = paid.iter().find(|payment| payment.id == id);
         // The operator needs the transaction to find the money.
         if let (ItemReply::Refused(detail), Some(payment)) = (&mut reply, payment) {
-            *detail = format!("paid at the gateway as {}, but: {detail}", payment.receipt.transaction_id);
+            *detail = format!(
+                "paid at the gateway as {}, but: {detail}",
+                payment.receipt.transaction_id
+            );
         }
         let is_recorded = matches!(&reply, ItemReply::Done(outcome) if *outcome != PaymentOutcome::Unchanged);
         let has_more = is_recorded && payment.is_some_and(|payment| self.answers.remove_recorded(payment));
@@ -94,11 +101,20 @@ impl<'a> OrderProgress<'a> {
 
     /// Records the parts of a plan that need no call. Returns the notes about trades that are to be recorded.
     pub(crate) fn finish_plan(&mut self, plan: Plan) -> Vec<TradeNote> {
-        let Plan { mut notes, after_close, ended, rechecks, reload, .. } = plan;
+        let Plan {
+            mut notes,
+            after_close,
+            ended,
+            rechecks,
+            reload,
+            ..
+        } = plan;
         for (id, outcome) in ended {
             // An outcome that changes nothing must not replace that of an earlier round, such as `Paid`.
-            let only_waits =
-                matches!(outcome, Outcome::Unchanged | Outcome::Retried(_) | Outcome::UnderWay | Outcome::Held(_));
+            let only_waits = matches!(
+                outcome,
+                Outcome::Unchanged | Outcome::Retried(_) | Outcome::UnderWay | Outcome::Held(_)
+            );
             if only_waits && self.batch.settled.outcomes.contains_key(&id) {
                 continue;
             }
@@ -106,7 +122,12 @@ impl<'a> OrderProgress<'a> {
         }
         self.batch.settled.rechecks.extend(rechecks);
         self.batch.open.extend(reload);
-        for AfterClose { id, notes: notes_after_close, recheck } in after_close {
+        for AfterClose {
+            id,
+            notes: notes_after_close,
+            recheck,
+        } in after_close
+        {
             if self.batch.settled.outcomes.get(&id) == Some(&Outcome::Closed) {
                 notes.extend(notes_after_close);
                 self.batch.settled.rechecks.extend(recheck);
@@ -124,15 +145,24 @@ fn outcome_of_payment(outcome: PaymentOutcome) -> Option<Outcome> {
         PaymentOutcome::Late | PaymentOutcome::Duplicate | PaymentOutcome::Disputed => Some(Outcome::LatePayment),
         PaymentOutcome::Shared => {
             let detail = "the transaction that paid it is on record for another trade".to_owned();
-            Some(Outcome::Parked { reason: ParkReason::PaymentMismatch, detail })
+            Some(Outcome::Parked {
+                reason: ParkReason::PaymentMismatch,
+                detail,
+            })
         }
         PaymentOutcome::PartlyReturned => {
             let detail = "a part of the payment was refunded at the gateway, but not by Overdue".to_owned();
-            Some(Outcome::Parked { reason: ParkReason::RefundedAtGateway, detail })
+            Some(Outcome::Parked {
+                reason: ParkReason::RefundedAtGateway,
+                detail,
+            })
         }
         PaymentOutcome::Missed => {
             let detail = "the gateway has received its payment, but the shop has not recorded it".to_owned();
-            Some(Outcome::Parked { reason: ParkReason::PaymentMismatch, detail })
+            Some(Outcome::Parked {
+                reason: ParkReason::PaymentMismatch,
+                detail,
+            })
         }
         PaymentOutcome::Unchanged | PaymentOutcome::Awaited => None,
     }

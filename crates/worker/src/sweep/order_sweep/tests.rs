@@ -10,7 +10,11 @@ use crate::fakes::{FakeGateway, FakeStore, gateways, id, now, overdue, overdue_a
 const GRACE: Duration = Duration::from_secs(60);
 
 fn order_sweep(store: &Arc<FakeStore>, gateways: &Gateways) -> OrderSweep {
-    OrderSweep::new(SharedStore::new(Arc::clone(store) as _), gateways, CancellationToken::new())
+    OrderSweep::new(
+        SharedStore::new(Arc::clone(store) as _),
+        gateways,
+        CancellationToken::new(),
+    )
 }
 
 async fn run_round(sweep: &mut OrderSweep) -> Result<(), IncompleteRound> {
@@ -19,7 +23,10 @@ async fn run_round(sweep: &mut OrderSweep) -> Result<(), IncompleteRound> {
 
 /// Moves the deadline of an order into the past.
 fn due_since(facts: OrderFacts, ago: Duration) -> OrderFacts {
-    OrderFacts { deadline: Deadline::at(now() - ago), ..facts }
+    OrderFacts {
+        deadline: Deadline::at(now() - ago),
+        ..facts
+    }
 }
 
 #[tokio::test]
@@ -34,19 +41,35 @@ async fn a_round_closes_every_page_of_orders_past_the_grace_and_no_other() {
     run_round(&mut sweep).await.unwrap();
     assert!((0..10).all(|number| store.status(&format!("o-{number}")) == OrderStatus::Closed));
     assert_eq!(store.status("fresh"), OrderStatus::Pending);
-    assert_eq!((gateways.metrics().rescued.get(), gateways.metrics().sweep_stuck_orders.get()), (10, 0));
+    assert_eq!(
+        (
+            gateways.metrics().rescued.get(),
+            gateways.metrics().sweep_stuck_orders.get()
+        ),
+        (10, 0)
+    );
 }
 
 #[tokio::test]
 async fn gateways_are_queried_beside_the_rounds() {
     let gate = CancellationToken::new();
-    let gateway = FakeGateway { gate: gate.clone(), ..FakeGateway::in_state(TradeState::Closed) };
+    let gateway = FakeGateway {
+        gate: gate.clone(),
+        ..FakeGateway::in_state(TradeState::Closed)
+    };
     let gateways = gateways(gateway);
     let late = 2 * GRACE;
-    let store = FakeStore::with(&[("1", due_since(overdue_at_gateway(), late)), ("2", due_since(overdue(), late))]);
+    let store = FakeStore::with(&[
+        ("1", due_since(overdue_at_gateway(), late)),
+        ("2", due_since(overdue(), late)),
+    ]);
     let mut sweep = order_sweep(&store, &gateways);
     run_round(&mut sweep).await.unwrap();
-    assert_eq!(store.status("2"), OrderStatus::Closed, "a slow gateway delays no other order");
+    assert_eq!(
+        store.status("2"),
+        OrderStatus::Closed,
+        "a slow gateway delays no other order"
+    );
     assert_eq!(store.status("1"), OrderStatus::Pending);
     gate.cancel();
     while store.status("1") != OrderStatus::Closed {
@@ -64,7 +87,10 @@ async fn orders_beyond_the_limit_of_a_round_are_queried_by_the_next_ones() {
     let gateways = gateways(FakeGateway::in_state(TradeState::Closed));
     let store = FakeStore::with(&[]);
     for number in 0..7 {
-        store.state().orders.insert(id(&format!("o-{number}")), due_since(overdue_at_gateway(), 2 * GRACE));
+        store
+            .state()
+            .orders
+            .insert(id(&format!("o-{number}")), due_since(overdue_at_gateway(), 2 * GRACE));
     }
     let mut sweep = order_sweep(&store, &gateways);
     sweep.gateway_orders_max = 4;
@@ -87,12 +113,20 @@ async fn an_order_that_cannot_be_settled_is_skipped_for_some_rounds() {
     let mut sweep = order_sweep(&store, &gateways);
     for _ in 0..5 {
         run_round(&mut sweep).await.unwrap();
-        while sweep.gateways.overdue.as_ref().is_some_and(|running| !running.is_finished()) {
+        while sweep
+            .gateways
+            .overdue
+            .as_ref()
+            .is_some_and(|running| !running.is_finished())
+        {
             tokio::task::yield_now().await;
         }
     }
     assert_eq!(queries.load(std::sync::atomic::Ordering::Relaxed), 1);
-    assert_eq!((gateways.metrics().sweep_stuck_orders.get(), store.status("1")), (1, OrderStatus::Pending));
+    assert_eq!(
+        (gateways.metrics().sweep_stuck_orders.get(), store.status("1")),
+        (1, OrderStatus::Pending)
+    );
 }
 
 #[tokio::test]
@@ -108,14 +142,23 @@ async fn a_lost_lock_ends_a_round_before_anything_is_closed() {
 async fn payments_of_ended_orders_are_checked_while_pages_are_unavailable() {
     let gateway = FakeGateway::in_state(TradeState::Closed);
     let queries = Arc::clone(&gateway.queries);
-    let ended = OrderFacts { status: OrderStatus::Cancelled, ..overdue_at_gateway() };
+    let ended = OrderFacts {
+        status: OrderStatus::Cancelled,
+        ..overdue_at_gateway()
+    };
     let store = FakeStore::with(&[("1", ended)]);
     store.state().pages_away = true;
     store.state().unfinished = vec![id("1")];
     let mut sweep = order_sweep(&store, &gateways(gateway));
     sweep.page_wait_max = Duration::ZERO;
     assert!(matches!(run_round(&mut sweep).await, Err(IncompleteRound::Interrupted)));
-    sweep.gateways.ended.take().expect("its gateway is queried").await.unwrap();
+    sweep
+        .gateways
+        .ended
+        .take()
+        .expect("its gateway is queried")
+        .await
+        .unwrap();
     assert_eq!(queries.load(std::sync::atomic::Ordering::Relaxed), 1);
 }
 
@@ -126,12 +169,21 @@ async fn a_round_queries_the_payments_of_all_ended_orders_that_are_due() {
     let queries = Arc::clone(&gateway.queries);
     let store = FakeStore::with(&[]);
     let ids: Vec<_> = (0..2_500).map(|number| id(&format!("o-{number}"))).collect();
-    let ended = OrderFacts { status: OrderStatus::Closed, ..overdue_at_gateway() };
+    let ended = OrderFacts {
+        status: OrderStatus::Closed,
+        ..overdue_at_gateway()
+    };
     store.state().orders = ids.iter().map(|id| (id.clone(), ended.clone())).collect();
     store.state().unfinished = ids;
     let mut sweep = order_sweep(&store, &gateways(gateway));
     run_round(&mut sweep).await.unwrap();
-    sweep.gateways.ended.take().expect("their gateway is queried").await.unwrap();
+    sweep
+        .gateways
+        .ended
+        .take()
+        .expect("their gateway is queried")
+        .await
+        .unwrap();
     assert_eq!(queries.load(std::sync::atomic::Ordering::Relaxed), 2_500);
 }
 
@@ -148,7 +200,10 @@ async fn a_page_that_cannot_be_settled_delays_no_other() {
     sweep.page_wait_max = Duration::ZERO;
     run_round(&mut sweep).await.unwrap();
     assert!((3..9).all(|number| store.status(&format!("o-{number}")) == OrderStatus::Closed));
-    assert_eq!((store.status("o-1"), gateways.metrics().sweep_stuck_orders.get()), (OrderStatus::Pending, 3));
+    assert_eq!(
+        (store.status("o-1"), gateways.metrics().sweep_stuck_orders.get()),
+        (OrderStatus::Pending, 3)
+    );
 }
 
 #[tokio::test]

@@ -47,14 +47,24 @@ const ORDERS_PRINTED: u32 = 2;
 /// Serves the customers, prints the report of the watch, and compares it with the shop's tables.
 pub(super) async fn play(shop: MallShop, arrivals: Arrivals, deployment: Deployment) -> Result<Report, Failure> {
     let client = servers::single_client(&deployment.scope.database)?;
-    let shop = ShopWithJob { shop, client, closed_by_job: Mutex::default() };
+    let shop = ShopWithJob {
+        shop,
+        client,
+        closed_by_job: Mutex::default(),
+    };
     tokio::select! {
         visits = visits::serve(&shop, arrivals, &deployment.closing) => visits?,
         Err(failure) = shop.run_job() => return Err(failure),
     };
     let report = async |orders_max| {
-        let report =
-            watch_report::make(&deployment.scope, watch_report::Extent { orders_max, ..Default::default() }).await?;
+        let report = watch_report::make(
+            &deployment.scope,
+            watch_report::Extent {
+                orders_max,
+                ..Default::default()
+            },
+        )
+        .await?;
         report.ok_or_else(|| Failure::other("Overdue has not watched"))
     };
     // The report is made twice: a short one for printing, and one with all orders for the comparison.
@@ -63,7 +73,9 @@ pub(super) async fn play(shop: MallShop, arrivals: Arrivals, deployment: Deploym
     let facts = shop.facts(complete.comparison).await?;
     let faults = facts.faults();
     let (exact, orders) = (verdict(faults.is_empty()), facts.orders.len());
-    lines.push(format!("\nThe report, compared with the shop's tables and Alipay's trades: {exact}; {orders} orders"));
+    lines.push(format!(
+        "\nThe report, compared with the shop's tables and Alipay's trades: {exact}; {orders} orders"
+    ));
     Ok(Report { lines, faults })
 }
 
@@ -71,16 +83,27 @@ impl DemoShop for ShopWithJob {
     async fn place_order(&self, number: u32) -> Result<Visit, Failure> {
         // Customers with these two behaviours pay after the deadline but before the job instead, so that the report has
         // differences to show. All others behave as in the demo without a watch.
-        if !matches!(behaviour(number), Behaviour::CancelAndPayAtGateway | Behaviour::PayTwice) {
+        if !matches!(
+            behaviour(number),
+            Behaviour::CancelAndPayAtGateway | Behaviour::PayTwice
+        ) {
             return self.shop.place_order(number).await;
         }
-        let (mall, gateway, order) = (self.shop.mall.clone(), Arc::clone(&self.shop.gateway), self.shop.order(number));
+        let (mall, gateway, order) = (
+            self.shop.mall.clone(),
+            Arc::clone(&self.shop.gateway),
+            self.shop.order(number),
+        );
         let id = mall.create_order(&order).await?;
         gateway.ledger().open(&order.number, order.amount_minor, "CNY");
         Ok(Box::pin(async move {
             tokio::time::sleep(SLOW_PAYMENT).await;
             let is_paid = mall.record_payment(id).await? && gateway.ledger().pay(&order.number);
-            Ok(if is_paid { VisitOutcome::PaidInShop } else { VisitOutcome::TooLate })
+            Ok(if is_paid {
+                VisitOutcome::PaidInShop
+            } else {
+                VisitOutcome::TooLate
+            })
         }))
     }
 
@@ -88,7 +111,11 @@ impl DemoShop for ShopWithJob {
         // The shop stores the closes of its job as cancellations.
         let (counts, closed) = (self.shop.counts().await?, self.closed_by_job.lock().await.len());
         let closed = i64::try_from(closed).unwrap_or(i64::MAX).min(counts.cancelled);
-        Ok(Counts { closed, cancelled: counts.cancelled - closed, ..counts })
+        Ok(Counts {
+            closed,
+            cancelled: counts.cancelled - closed,
+            ..counts
+        })
     }
 
     /// Returns true if the job has nothing left to close, and the report of the watch matches the shop's tables.
@@ -114,6 +141,11 @@ impl ShopWithJob {
         let closed_by_job = self.closed_by_job.lock().await;
         let trades = self.shop.gateway.trade_states();
         let orders = self.shop.mall.orders(TIMEOUTS).await?;
-        Ok(Facts { comparison, orders, closed_by_job: closed_by_job.clone(), trades })
+        Ok(Facts {
+            comparison,
+            orders,
+            closed_by_job: closed_by_job.clone(),
+            trades,
+        })
     }
 }

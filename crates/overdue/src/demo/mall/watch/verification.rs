@@ -23,10 +23,19 @@ impl Facts {
     pub(super) fn faults(&self) -> Vec<String> {
         let report = &self.comparison;
         let (would_close, closed_first) = (by_id(&report.would_close), by_id(&report.closed_first));
-        let groups = [&report.also_closed, &report.never_closed, &report.closed_although_paid, &report.paid_afterwards];
+        let groups = [
+            &report.also_closed,
+            &report.never_closed,
+            &report.closed_although_paid,
+            &report.paid_afterwards,
+        ];
         let [also_closed, never_closed, closed_although_paid, paid_afterwards] = groups.map(by_id);
-        let [cancelled, paid_after_close, paid_around_close] =
-            [&report.cancelled_with_payment, &report.paid_after_close, &report.paid_around_close].map(by_id);
+        let [cancelled, paid_after_close, paid_around_close] = [
+            &report.cancelled_with_payment,
+            &report.paid_after_close,
+            &report.paid_around_close,
+        ]
+        .map(by_id);
         let mut faults: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
         for order in &self.orders {
             let (id, trade) = (order.id.to_string(), self.trades.get(&order.number));
@@ -40,23 +49,36 @@ impl Facts {
             });
             let is_touched = order.is_modified || matches!(trade, Some(State::Closed | State::Refunded));
             let was_paid_afterwards = is_in(&would_close) && (has_money || order.state == OrderState::Paid);
-            let is_listed_as_paid =
-                [&closed_although_paid, &cancelled, &paid_after_close, &paid_around_close].into_iter().any(is_in);
+            let is_listed_as_paid = [&closed_although_paid, &cancelled, &paid_after_close, &paid_around_close]
+                .into_iter()
+                .any(is_in);
             let blames_job = is_in(&closed_although_paid) && !self.closed_by_job.contains(&order.id);
             // Each rule is a condition that is true on a fault, and the end of the sentence about the fault. The last
             // four require that an order is in a group of the report exactly if the shop's tables and Alipay put it
             // there.
             let rules = [
                 (is_touched, "were changed by Overdue"),
-                (is_unpaid && !is_in(&would_close) && !is_in(&closed_first), "are missing among the unpaid ones"),
+                (
+                    is_unpaid && !is_in(&would_close) && !is_in(&closed_first),
+                    "are missing among the unpaid ones",
+                ),
                 (has_wrong_times, "would have been closed at a wrong time"),
-                (is_in(&also_closed) != (is_in(&would_close) && is_closed), "differ in whether the job closed them"),
-                (is_in(&never_closed) != (order.state == OrderState::Waiting), "differ in whether they still wait"),
+                (
+                    is_in(&also_closed) != (is_in(&would_close) && is_closed),
+                    "differ in whether the job closed them",
+                ),
+                (
+                    is_in(&never_closed) != (order.state == OrderState::Waiting),
+                    "differ in whether they still wait",
+                ),
                 (
                     blames_job || is_listed_as_paid != (is_closed && has_money),
                     "differ in whether they closed although paid",
                 ),
-                (is_in(&paid_afterwards) != was_paid_afterwards, "differ in whether they were paid afterwards"),
+                (
+                    is_in(&paid_afterwards) != was_paid_afterwards,
+                    "differ in whether they were paid afterwards",
+                ),
             ];
             for (_, fault) in rules.into_iter().filter(|(is_broken, _)| *is_broken) {
                 faults.entry(fault).or_default().push(order.id);
@@ -85,13 +107,22 @@ mod tests {
             decided_at: Some(OffsetDateTime::UNIX_EPOCH),
             ..WatchedOrder::default()
         };
-        OrderGroup { count: 0, orders: ids.iter().map(order).collect() }
+        OrderGroup {
+            count: 0,
+            orders: ids.iter().map(order).collect(),
+        }
     }
 
     /// Returns the data of a demo without faults. The job has closed the orders 1 and 2, of which 2 was paid, and has
     /// forgotten 3. 4 was paid late, and 5 in time.
     fn faultless() -> Facts {
-        let states = [OrderState::Closed, OrderState::Closed, OrderState::Waiting, OrderState::Paid, OrderState::Paid];
+        let states = [
+            OrderState::Closed,
+            OrderState::Closed,
+            OrderState::Waiting,
+            OrderState::Paid,
+            OrderState::Paid,
+        ];
         let order = |(id, state): (u64, _)| StoredOrder {
             id,
             number: id.to_string(),
@@ -99,7 +130,12 @@ mod tests {
             deadline_s: 0,
             is_modified: false,
         };
-        let trades = [("1", State::NotPaid), ("2", State::Paid), ("4", State::Paid), ("5", State::Paid)];
+        let trades = [
+            ("1", State::NotPaid),
+            ("2", State::Paid),
+            ("4", State::Paid),
+            ("5", State::Paid),
+        ];
         Facts {
             comparison: Comparison {
                 would_close: group(&[1, 3, 4]),
@@ -111,7 +147,10 @@ mod tests {
             },
             orders: (1..).zip(states).map(order).collect(),
             closed_by_job: [1, 2].into(),
-            trades: trades.into_iter().map(|(number, state)| (number.to_owned(), state)).collect(),
+            trades: trades
+                .into_iter()
+                .map(|(number, state)| (number.to_owned(), state))
+                .collect(),
         }
     }
 
@@ -120,13 +159,19 @@ mod tests {
         assert_eq!(faultless().faults(), [""; 0]);
         let cases: [report::tests::Fault<Facts>; 8] = [
             ("changed by Overdue", |facts| facts.orders[0].is_modified = true),
-            ("changed by Overdue", |facts| *facts.trades.get_mut("1").unwrap() = State::Closed),
+            ("changed by Overdue", |facts| {
+                *facts.trades.get_mut("1").unwrap() = State::Closed
+            }),
             ("missing among", |facts| facts.comparison.would_close = group(&[1, 4])),
             ("wrong time", |facts| facts.orders[0].deadline_s = 1),
             ("the job closed", |facts| facts.comparison.also_closed = group(&[])),
             ("still wait", |facts| facts.comparison.never_closed = group(&[])),
-            ("although paid", |facts| facts.comparison.closed_although_paid = group(&[])),
-            ("paid afterwards", |facts| facts.comparison.paid_afterwards = group(&[4, 5])),
+            ("although paid", |facts| {
+                facts.comparison.closed_although_paid = group(&[])
+            }),
+            ("paid afterwards", |facts| {
+                facts.comparison.paid_afterwards = group(&[4, 5])
+            }),
         ];
         report::tests::each_fault_is_named(faultless, Facts::faults, &cases);
     }

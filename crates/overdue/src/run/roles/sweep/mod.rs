@@ -19,7 +19,11 @@ use crate::run::tasks::Tasks;
 /// process at a time does. The parameter `tidy` is the database client of the last two tasks. The task of `tidy.rs`
 /// ends when the returned handle is dropped.
 pub(super) fn start(context: &Context<'_>, stores: &Stores, tidy: Client, tasks: &mut Tasks) -> AbortOnDropHandle<()> {
-    let Stores { client, mut orders, timers } = stores.clone();
+    let Stores {
+        client,
+        mut orders,
+        timers,
+    } = stores.clone();
     if context.mode() == Mode::Watching {
         // During a watch, the sweep needs a `WatchingStore` of its own, because the one in `stores` is made for orders
         // that arrive by message (`WatchingStore::for_messages`).
@@ -27,12 +31,27 @@ pub(super) fn start(context: &Context<'_>, stores: &Stores, tidy: Client, tasks:
     }
     let (settings, gateways, shutdown) = (context.settings.sweep(), &context.gateways, context.shutdown.clone());
     // `times` does not fail here, because `RoleSettings::check` has refused invalid ones.
-    let remind_before = context.settings.reminders.times().ok().and_then(|times| times.longest());
-    let search = search::run(context.orders.clone(), client.clone(), gateways.metrics(), context.mode(), remind_before);
+    let remind_before = context
+        .settings
+        .reminders
+        .times()
+        .ok()
+        .and_then(|times| times.longest());
+    let search = search::run(
+        context.orders.clone(),
+        client.clone(),
+        gateways.metrics(),
+        context.mode(),
+        remind_before,
+    );
     if let (Mode::Closing, Some(keep)) = (context.mode(), context.settings.retention.keep_orders) {
         tasks.spawn_until_shutdown(prune::run(tidy.clone(), keep.0, gateways.metrics()));
     }
     tasks.spawn_until_shutdown(search);
-    tasks.spawn(Sweep::new(orders, timers, client, gateways, settings, shutdown).run().map(Ok));
+    tasks.spawn(
+        Sweep::new(orders, timers, client, gateways, settings, shutdown)
+            .run()
+            .map(Ok),
+    );
     tidy::start(tidy, gateways.metrics(), context.mode())
 }

@@ -49,7 +49,11 @@ async fn prune(client: &Client, keep: Duration, metrics: &WorkerMetrics) -> Resu
         tracing::info!(rows = ?report.rows, ended_before = %report.ended_before, "deleted the records of old orders");
     }
     if let Some(error) = &report.refusal {
-        tracing::warn!(orders = report.refused, error, "old orders stay, because the database refuses their deletion");
+        tracing::warn!(
+            orders = report.refused,
+            error,
+            "old orders stay, because the database refuses their deletion"
+        );
     }
     Ok(true)
 }

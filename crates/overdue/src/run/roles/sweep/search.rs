@@ -46,16 +46,18 @@ pub(super) async fn run(
         OrderLocation::Database | OrderLocation::ShopService(_) => None,
     };
     let upcoming = match (&orders, mode, remind_before) {
-        (OrderLocation::ShopService(service), Mode::Closing, Some(time)) => {
-            Some(Box::pin(UpcomingOrders::new(Arc::clone(service), &client, time).run(is_leader.clone())))
-        }
+        (OrderLocation::ShopService(service), Mode::Closing, Some(time)) => Some(Box::pin(
+            UpcomingOrders::new(Arc::clone(service), &client, time).run(is_leader.clone()),
+        )),
         _ => None,
     };
     let holds_remote_orders = mode == Mode::Closing && orders.registered().is_remote();
     let held = holds_remote_orders.then(|| Box::pin(held_orders::report(&client, is_leader.clone())));
     let follower = Follower::new(orders.reader(&client), search.is_some(), is_leader);
     let search = search.map(|search| match period.as_ref().filter(|_| mode == Mode::Watching) {
-        Some(period) => search.watching(WatchLog::new(client.clone()), period.first_deadline()).run(),
+        Some(period) => search
+            .watching(WatchLog::new(client.clone()), period.first_deadline())
+            .run(),
         None => search.run(),
     });
     let following = period.map(|period| Box::pin(follower.run(period)));

@@ -33,7 +33,11 @@ pub(super) fn start(client: Client, metrics: WorkerMetrics, mode: Mode) -> Abort
                 continue;
             }
             let started = Instant::now();
-            let settled = if mode == Mode::Closing { settle_stock(&client).await } else { Ok(()) };
+            let settled = if mode == Mode::Closing {
+                settle_stock(&client).await
+            } else {
+                Ok(())
+            };
             took = started.elapsed();
             if let Err(error) = settled
                 && let Some(more) = warnings.lets_through("stock")

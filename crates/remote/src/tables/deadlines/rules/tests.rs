@@ -11,13 +11,23 @@ fn at(minute: i64) -> OffsetDateTime {
 }
 
 fn row(created: i64) -> OrderTimes {
-    OrderTimes { created_at: at(created), repeated_at: None, deadline: Deadline::at(at(created + TIMEOUT)) }
+    OrderTimes {
+        created_at: at(created),
+        repeated_at: None,
+        deadline: Deadline::at(at(created + TIMEOUT)),
+    }
 }
 
 /// Returns the context of a search that last looked at `seen_until`, and whose last orders had this lag.
 fn context(seen_until: Option<i64>, lag: Option<i64>) -> SightingContext {
-    let clock = lag.map(|lag| ShopClock::off_by(Duration::minutes(lag), None)).unwrap_or_default();
-    SightingContext { seen_until: seen_until.map(at), clock, ..SightingContext::default() }
+    let clock = lag
+        .map(|lag| ShopClock::off_by(Duration::minutes(lag), None))
+        .unwrap_or_default();
+    SightingContext {
+        seen_until: seen_until.map(at),
+        clock,
+        ..SightingContext::default()
+    }
 }
 
 fn first_seen(times: OrderTimes, context: &SightingContext) -> Evidence {
@@ -32,7 +42,13 @@ fn start(evidence: Evidence, context: &SightingContext) -> i64 {
 fn the_time_to_pay_starts_at_the_claim_only_if_that_is_credible() {
     for (case, created, seen_until, lag, expected) in [
         ("eight hours wrong", -480, Some(0), None, 0),
-        ("wrong by less than the timeout, after a confirmation", -60, Some(0), Some(0), 0),
+        (
+            "wrong by less than the timeout, after a confirmation",
+            -60,
+            Some(0),
+            Some(0),
+            0,
+        ),
         ("slow clock", -1, Some(0), Some(0), 0),
         ("from the future", 480, Some(0), Some(-480), 480),
         ("outage, zone confirmed", -500, Some(-600), Some(0), -500),
@@ -54,14 +70,22 @@ fn the_time_to_pay_starts_at_the_claim_only_if_that_is_credible() {
 fn no_zone_and_no_outage_shortens_the_time_to_pay() {
     for lag in (-24 * 60..=24 * 60).step_by(15) {
         for outage in [0, 4, 20, 90, 3000] {
-            let contexts = [context(None, None), context(Some(-outage), None), context(Some(-outage), Some(lag))];
-            for (context, placed) in
-                contexts.iter().flat_map(|context| [0, -outage / 2, -outage].map(|at| (context, at)))
+            let contexts = [
+                context(None, None),
+                context(Some(-outage), None),
+                context(Some(-outage), Some(lag)),
+            ];
+            for (context, placed) in contexts
+                .iter()
+                .flat_map(|context| [0, -outage / 2, -outage].map(|at| (context, at)))
             {
                 let start = start(first_seen(row(placed - lag), context), context);
                 // No order closes before it is seen.
                 let closed = (start + TIMEOUT).max(0);
-                assert!(closed >= placed.max(placed - lag) + TIMEOUT, "lag {lag}, placed at {placed}: {context:?}");
+                assert!(
+                    closed >= placed.max(placed - lag) + TIMEOUT,
+                    "lag {lag}, placed at {placed}: {context:?}"
+                );
             }
         }
     }
@@ -72,7 +96,10 @@ fn an_ambiguous_time_means_its_last_occurrence_before_the_sighting() {
     let context = context(Some(-600), Some(0));
 
     for (created, expected) in [(-70, -10), (-10, -10)] {
-        let times = OrderTimes { repeated_at: Some(at(created + 60)), ..row(created) };
+        let times = OrderTimes {
+            repeated_at: Some(at(created + 60)),
+            ..row(created)
+        };
         assert_eq!(start(first_seen(times, &context), &context), expected);
     }
 }
@@ -98,7 +125,15 @@ fn a_sighting_lasts_until_the_row_gets_another_time() {
 fn the_poll_marks_a_row_as_new_that_another_query_saw_first() {
     let context = context(Some(-600), Some(0));
     let stored = first_seen(row(-60), &context).sighting;
-    let polled = |previous| Evidence::of(row(-60), Some(stored), Source::NewIds(Some(at(previous))), &context, at(2));
+    let polled = |previous| {
+        Evidence::of(
+            row(-60),
+            Some(stored),
+            Source::NewIds(Some(at(previous))),
+            &context,
+            at(2),
+        )
+    };
 
     assert_eq!(start(polled(-1), &context), 0);
     assert_eq!(start(polled(1), &context), -60);
@@ -106,17 +141,28 @@ fn the_poll_marks_a_row_as_new_that_another_query_saw_first() {
 
 #[test]
 fn old_and_held_orders_are_not_taken_for_new_ones() {
-    let restarted = SightingContext { old_before: Some(at(-10)), ..context(Some(-1), None) };
+    let restarted = SightingContext {
+        old_before: Some(at(-10)),
+        ..context(Some(-1), None)
+    };
     let found = |created| Evidence::of(row(created), None, Source::FirstReading, &restarted, at(0));
     assert!(!found(-9000).is_backdated() && found(-480).is_backdated());
 
-    let switched = SightingContext { held_before: Some(at(-60)), ..context(None, None) };
+    let switched = SightingContext {
+        held_before: Some(at(-60)),
+        ..context(None, None)
+    };
     assert_eq!(start(first_seen(row(-480), &switched), &switched), -480);
 }
 
 #[test]
 fn an_order_from_before_the_upgrade_keeps_its_deadline_unless_the_zone_is_wrong() {
-    let stored = Sighting { created_at: at(-100), absent_at: None, seen_at: at(0), is_inherited: true };
+    let stored = Sighting {
+        created_at: at(-100),
+        absent_at: None,
+        seen_at: at(0),
+        is_inherited: true,
+    };
 
     for (lag, expected) in [(None, -100), (Some(60), 0)] {
         let context = context(Some(0), lag);

@@ -22,7 +22,10 @@ pub(super) struct HeldRows(Mutex<HashMap<HeldRow, Instant>>);
 impl HeldRows {
     pub(super) fn add(&self, rows: HashSet<HeldRow>) {
         let now = Instant::now();
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).extend(rows.into_iter().map(|row| (row, now)));
+        self.0
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .extend(rows.into_iter().map(|row| (row, now)));
     }
 
     /// Returns the rows that need not be waited for at the moment.

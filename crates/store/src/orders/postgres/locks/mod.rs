@@ -82,7 +82,13 @@ const ORDER_MAX: Duration = Duration::from_millis(1);
 
 impl OrderLocks {
     pub(super) fn new(client: Client, clock: DatabaseClock, call_max: Duration) -> Self {
-        Self { client, clock, held_rows: HeldRows::default(), call_max, doublings: AtomicU32::new(0) }
+        Self {
+            client,
+            clock,
+            held_rows: HeldRows::default(),
+            call_max,
+            doublings: AtomicU32::new(0),
+        }
     }
 
     /// Locks the orders of these items and runs the statement for them. The statement must compare the clocks of
@@ -95,9 +101,18 @@ impl OrderLocks {
         columns: impl Fn(&[T]) -> Columns<'_>,
     ) -> Result<Locked, StoreError> {
         if items.is_empty() {
-            return Ok(Locked { rows: Vec::new(), held: Vec::new(), time: self.clock.latest() });
+            return Ok(Locked {
+                rows: Vec::new(),
+                held: Vec::new(),
+                time: self.clock.latest(),
+            });
         }
-        let call = Call { id, statement, columns, time_limit: self.time_limit(items.len()) };
+        let call = Call {
+            id,
+            statement,
+            columns,
+            time_limit: self.time_limit(items.len()),
+        };
         let held_for_long = self.held_rows.recent();
         // While rows are known to be held for long, the attempt that waits is skipped, as if its lock had timed out.
         let mut result = Err(Failure::Locked(String::new()));
@@ -219,8 +234,10 @@ impl OrderLocks {
                 blocking.insert(HeldRow::Stock(row.try_get("sku_id")?));
             }
             has_locked = true;
-            let (free, others): (Vec<T>, Vec<T>) =
-                items.iter().cloned().partition(|item| free.contains((call.id)(item).as_str()));
+            let (free, others): (Vec<T>, Vec<T>) = items
+                .iter()
+                .cloned()
+                .partition(|item| free.contains((call.id)(item).as_str()));
             held = others;
             if free.is_empty() {
                 return Ok(Vec::new());

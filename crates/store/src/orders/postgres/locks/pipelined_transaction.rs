@@ -20,7 +20,10 @@ pub(super) struct PipelinedTransaction<'c> {
 
 impl<'c> PipelinedTransaction<'c> {
     pub(super) fn new(client: &'c ClientWrapper) -> Self {
-        Self { client, is_committed: false }
+        Self {
+            client,
+            is_committed: false,
+        }
     }
 
     pub(super) fn committed(mut self) {

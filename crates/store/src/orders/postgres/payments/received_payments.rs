@@ -10,8 +10,15 @@ use crate::{ReceivedPayment, StoreError};
 pub(crate) async fn record(client: &Client, payments: &[ReceivedPayment], wait: Duration) -> Result<(), StoreError> {
     let mut columns = report_columns(&payments.iter().collect::<Vec<_>>());
     columns.push(Box::new(wait.as_secs_f64()));
-    columns.push(Box::new(payments.iter().map(|payment| storable(&payment.other_ids.join(" "))).collect::<Vec<_>>()));
+    columns.push(Box::new(
+        payments
+            .iter()
+            .map(|payment| storable(&payment.other_ids.join(" ")))
+            .collect::<Vec<_>>(),
+    ));
 
-    client.execute(include_str!("received_payments.sql"), &arguments(&columns)).await?;
+    client
+        .execute(include_str!("received_payments.sql"), &arguments(&columns))
+        .await?;
     Ok(())
 }

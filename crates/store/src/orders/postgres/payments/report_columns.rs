@@ -8,15 +8,23 @@ use crate::sql::Columns;
 /// Returns order IDs, gateways, trade numbers, transactions, amounts, currencies and times of the payments.
 pub(super) fn report_columns<'a>(payments: &[&'a ReceivedPayment]) -> Columns<'a> {
     // `order_id` cannot be null, so a payment without a known order has its trade number there.
-    let ids = column(payments, |payment| payment.id.as_ref().map_or(payment.trade_no.as_str(), |id| id.as_str()));
+    let ids = column(payments, |payment| {
+        payment.id.as_ref().map_or(payment.trade_no.as_str(), |id| id.as_str())
+    });
 
     vec![
         Box::new(ids),
         Box::new(column(payments, |payment| &payment.gateway)),
         Box::new(column(payments, |payment| &payment.trade_no)),
-        Box::new(column(payments, |payment| payment.money.transaction_id.as_deref().map(storable))),
-        Box::new(column(payments, |payment| valid_amount(payment).map(|amount| amount.minor))),
-        Box::new(column(payments, |payment| valid_amount(payment).map(|amount| &amount.currency))),
+        Box::new(column(payments, |payment| {
+            payment.money.transaction_id.as_deref().map(storable)
+        })),
+        Box::new(column(payments, |payment| {
+            valid_amount(payment).map(|amount| amount.minor)
+        })),
+        Box::new(column(payments, |payment| {
+            valid_amount(payment).map(|amount| &amount.currency)
+        })),
         Box::new(column(payments, |payment| payment.money.paid_at)),
     ]
 }
@@ -32,5 +40,9 @@ fn column<'a, T>(payments: &[&'a ReceivedPayment], value: impl Fn(&'a ReceivedPa
 
 /// A negative amount or an invalid currency counts as not reported.
 fn valid_amount(payment: &ReceivedPayment) -> Option<&Money> {
-    payment.money.amount.as_ref().filter(|money| money.minor >= 0 && is_currency(&money.currency))
+    payment
+        .money
+        .amount
+        .as_ref()
+        .filter(|money| money.minor >= 0 && is_currency(&money.currency))
 }

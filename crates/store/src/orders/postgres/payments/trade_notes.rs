@@ -17,15 +17,31 @@ pub(crate) async fn record(client: &Client, notes: &[TradeNote]) -> Result<(), S
     let (gateways, trade_nos) = (texts(|note| &note.gateway), texts(|note| &note.trade_no));
     let findings = texts(|note| note.finding.as_str());
     // Only missed trades have and use this delay, so the first one serves for all.
-    let next_query_s = notes.iter().find_map(|note| note.next_query).unwrap_or_default().as_secs_f64();
+    let next_query_s = notes
+        .iter()
+        .find_map(|note| note.next_query)
+        .unwrap_or_default()
+        .as_secs_f64();
     let exist: Vec<bool> = notes.iter().map(|note| note.exists).collect();
-    let under_way: Vec<bool> = notes.iter().map(|note| note.finding == TradeFinding::UnderWay).collect();
+    let under_way: Vec<bool> = notes
+        .iter()
+        .map(|note| note.finding == TradeFinding::UnderWay)
+        .collect();
 
     let record = include_str!("trade_notes.sql");
     client
         .execute(
             record,
-            &[&ids, &gateways, &trade_nos, &findings, &agreeing_array(), &next_query_s, &exist, &under_way],
+            &[
+                &ids,
+                &gateways,
+                &trade_nos,
+                &findings,
+                &agreeing_array(),
+                &next_query_s,
+                &exist,
+                &under_way,
+            ],
         )
         .await?;
     let is_closed_part = |note: &&TradeNote| note.finding == TradeFinding::Gone && combined_payment(note).is_some();

@@ -16,5 +16,7 @@ pub(crate) async fn record(client: &Client, payments: &[UnmatchedPayment]) -> Re
     columns.push(Box::new(signed_reports));
     columns.push(Box::new(mismatches));
 
-    Ok(client.query_value(include_str!("unmatched_payments.sql"), &arguments(&columns)).await?)
+    Ok(client
+        .query_value(include_str!("unmatched_payments.sql"), &arguments(&columns))
+        .await?)
 }

@@ -64,7 +64,12 @@ impl BegunCloses {
 
     /// Records that an attempt has not closed these orders.
     pub async fn abandon(&self, attempt: &Attempt, ids: &[&OrderId]) -> Result<(), StoreError> {
-        self.change("delete from shop_closes where order_id = any($1) and attempt::text = $2", ids, &[&attempt.0]).await
+        self.change(
+            "delete from shop_closes where order_id = any($1) and attempt::text = $2",
+            ids,
+            &[&attempt.0],
+        )
+        .await
     }
 
     /// Marks the closes of these orders as stored in Overdue's `orders`, and keeps their rows.
@@ -85,7 +90,8 @@ impl BegunCloses {
 
     /// Deletes all attempts to close these orders, because their closes are recorded.
     pub async fn forget(&self, ids: &[&OrderId]) -> Result<(), StoreError> {
-        self.change("delete from shop_closes where order_id = any($1)", ids, &[]).await
+        self.change("delete from shop_closes where order_id = any($1)", ids, &[])
+            .await
     }
 
     /// Runs a statement whose first argument is these IDs, unless there are none.
@@ -106,7 +112,10 @@ impl BegunCloses {
         let rows = self.client.query(find, &[&ids, &ATTEMPT_S]).await?;
         let mut begun = HashMap::new();
         for row in rows {
-            let close = BegunClose { deadline: Deadline::at(row.try_get(1)?), may_run: row.try_get(2)? };
+            let close = BegunClose {
+                deadline: Deadline::at(row.try_get(1)?),
+                may_run: row.try_get(2)?,
+            };
             begun.extend(OrderId::new(row.try_get(0)?).ok().map(|id| (id, close)));
         }
         Ok(begun)

@@ -44,7 +44,9 @@ impl RemoteOrderTable {
     /// Returns the table of this database.
     #[must_use]
     pub fn new(client: Client) -> Self {
-        Self { store: PostgresStore::new(client) }
+        Self {
+            store: PostgresStore::new(client),
+        }
     }
 
     /// Returns the rows as an order store, which records everything about payments.
@@ -112,8 +114,15 @@ impl RemoteOrderTable {
         by: &Actor,
         trace: Option<&TraceParent>,
     ) -> StoreResult<PaymentOutcome> {
-        let columns = pay::columns_of(by, trace, |(payment, view): &(&Payment, ShopView)| (payment, Some(view)));
-        pay::reply(self.store.locks.run(payments, |(payment, _)| &payment.id, pay::PAY, columns).await?)
+        let columns = pay::columns_of(by, trace, |(payment, view): &(&Payment, ShopView)| {
+            (payment, Some(view))
+        });
+        pay::reply(
+            self.store
+                .locks
+                .run(payments, |(payment, _)| &payment.id, pay::PAY, columns)
+                .await?,
+        )
     }
 
     /// Stores trades of pending orders, each as order, gateway and number, unless they are stored already.
@@ -122,7 +131,8 @@ impl RemoteOrderTable {
         let gateways: Vec<&String> = trades.iter().map(|(_, gateway, _)| gateway).collect();
         let trade_nos: Vec<&String> = trades.iter().map(|(.., trade_no)| trade_no).collect();
 
-        self.execute(include_str!("remember_trades.sql"), &[&ids, &gateways, &trade_nos]).await
+        self.execute(include_str!("remember_trades.sql"), &[&ids, &gateways, &trade_nos])
+            .await
     }
 
     /// Runs the statement of `set_statuses`, even without orders, so that `ready` can test it.
@@ -142,13 +152,18 @@ impl RemoteOrderTable {
     pub async fn refunded_or_shared(&self, payments: &[Payment]) -> Result<HashSet<OrderId>, StoreError> {
         let texts = |of: fn(&Payment) -> &str| payments.iter().map(of).collect::<Vec<&str>>();
         let (ids, gateways) = (texts(|payment| payment.id.as_str()), texts(|payment| &payment.gateway));
-        let (trade_nos, transactions) =
-            (texts(|payment| &payment.trade_no), texts(|payment| &payment.receipt.transaction_id));
+        let (trade_nos, transactions) = (
+            texts(|payment| &payment.trade_no),
+            texts(|payment| &payment.receipt.transaction_id),
+        );
         let combined: Vec<bool> = payments.iter().map(|payment| payment.receipt.combined).collect();
         let rows = self
             .store
             .client
-            .query(REFUNDED_OR_SHARED, &[&ids, &gateways, &trade_nos, &transactions, &combined])
+            .query(
+                REFUNDED_OR_SHARED,
+                &[&ids, &gateways, &trade_nos, &transactions, &combined],
+            )
             .await?;
         order_ids(&rows, "id")
     }
@@ -159,7 +174,11 @@ impl RemoteOrderTable {
             return Ok(HashSet::new());
         }
         let keys: Vec<String> = requests.iter().map(CloseRequest::idempotency_key).collect();
-        let rows = self.store.client.query("select key from idempotency_keys where key = any($1)", &[&keys]).await?;
+        let rows = self
+            .store
+            .client
+            .query("select key from idempotency_keys where key = any($1)", &[&keys])
+            .await?;
         let recorded: HashSet<String> = rows.iter().map(|row| row.try_get("key")).collect::<Result<_, _>>()?;
         let requests = requests.iter().zip(&keys).filter(|(_, key)| recorded.contains(*key));
         Ok(requests.map(|(request, _)| request.id.clone()).collect())
@@ -173,8 +192,10 @@ impl RemoteOrderTable {
         }
         let texts = |of: fn(&Payment) -> &str| payments.iter().map(|payment| of(payment)).collect::<Vec<&str>>();
         let (ids, gateways) = (texts(|payment| payment.id.as_str()), texts(|payment| &payment.gateway));
-        let (transactions, currencies) =
-            (texts(|payment| &payment.receipt.transaction_id), texts(|payment| &payment.receipt.amount.currency));
+        let (transactions, currencies) = (
+            texts(|payment| &payment.receipt.transaction_id),
+            texts(|payment| &payment.receipt.amount.currency),
+        );
         let paid_at: Vec<Option<OffsetDateTime>> = payments.iter().map(|payment| payment.receipt.paid_at).collect();
         let amounts: Vec<i64> = payments.iter().map(|payment| payment.receipt.amount.minor).collect();
         let columns: Arguments<'_> = &[&ids, &gateways, &transactions, &paid_at, &amounts, &currencies];
@@ -229,7 +250,12 @@ impl RemoteOrderTable {
         trace: Option<&TraceParent>,
     ) -> StoreResult<ClosedOrder> {
         let columns = close::columns(by, trace, true);
-        close::reply(self.store.locks.run(requests, |request| &request.id, close::CLOSE, columns).await?)
+        close::reply(
+            self.store
+                .locks
+                .run(requests, |request| &request.id, close::CLOSE, columns)
+                .await?,
+        )
     }
 
     /// Returns the record of closes that have begun.

@@ -52,7 +52,9 @@ impl ReusedIds {
 
         for row in self.store.client.query(find, &[&ids, &times]).await? {
             let status = row.try_get::<_, &str>("status")?.parse();
-            let (Ok(id), Ok(status)) = (OrderId::new(row.try_get("id")?), status) else { continue };
+            let (Ok(id), Ok(status)) = (OrderId::new(row.try_get("id")?), status) else {
+                continue;
+            };
             let copy = CopiedOrder {
                 status,
                 created_at: row.try_get("created_at")?,
@@ -87,7 +89,11 @@ impl ReusedIds {
         deadline: Deadline,
     ) -> Result<Option<String>, StoreError> {
         let replace = "select overdue_replace_order($1, $2, $3)";
-        Ok(self.store.client.query_value(replace, &[&id.as_str(), &copy.created_at, &deadline.instant()]).await?)
+        Ok(self
+            .store
+            .client
+            .query_value(replace, &[&id.as_str(), &copy.created_at, &deadline.instant()])
+            .await?)
     }
 
     /// Returns those of these IDs under which a replaced order is kept.
@@ -115,8 +121,16 @@ impl ReusedIds {
         let mut items = self.store.load(&replaced, None).await?.items;
         for item in items.values_mut() {
             let ItemReply::Done(order) = item else { continue };
-            for payment in order.facts.payments.iter_mut().filter(|payment| payment.state != PaymentState::Paid) {
-                payment.amount = Money { minor: 0, currency: String::new() };
+            for payment in order
+                .facts
+                .payments
+                .iter_mut()
+                .filter(|payment| payment.state != PaymentState::Paid)
+            {
+                payment.amount = Money {
+                    minor: 0,
+                    currency: String::new(),
+                };
             }
         }
         Ok(items)

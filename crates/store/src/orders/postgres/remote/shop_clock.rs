@@ -24,7 +24,10 @@ impl ShopClock {
     /// Returns a clock whose offset is established.
     #[must_use]
     pub fn off_by(lag: Duration, fitting_zone: Option<String>) -> Self {
-        Self { lags_s: vec![Some(lag.whole_seconds()); SAMPLES], fitting_zone }
+        Self {
+            lags_s: vec![Some(lag.whole_seconds()); SAMPLES],
+            fitting_zone,
+        }
     }
 
     /// Adds the lag of a new order. `None` means that the order is too old by an unknown time.
@@ -49,7 +52,9 @@ impl ShopClock {
     /// Returns true if one of the last orders does not fit the zone.
     #[must_use]
     pub fn is_contradicted(&self) -> bool {
-        self.lags_s.iter().any(|lag| lag.is_none_or(|lag| lag.abs() > DRIFT_MAX_S))
+        self.lags_s
+            .iter()
+            .any(|lag| lag.is_none_or(|lag| lag.abs() > DRIFT_MAX_S))
     }
 
     /// Returns true if all of the last orders were too old, by any amount.
@@ -73,7 +78,11 @@ impl ShopClock {
     pub fn finding(&self) -> Option<Finding> {
         let offset = self.offset()?;
         let minutes = (offset.abs() + Duration::seconds(30)).whole_minutes();
-        let (direction, sign) = if offset.is_positive() { ("past", '+') } else { ("future", '-') };
+        let (direction, sign) = if offset.is_positive() {
+            ("past", '+')
+        } else {
+            ("future", '-')
+        };
         let problem = format!("are dated {minutes} minutes in the {direction}, so `time_zone` is missing or wrong");
 
         let mut advice = match &self.fitting_zone {
@@ -97,7 +106,9 @@ mod tests {
 
     fn after(lags_minutes: &[i64]) -> ShopClock {
         let mut clock = ShopClock::default();
-        lags_minutes.iter().for_each(|lag| clock.add(Some(Duration::minutes(*lag))));
+        lags_minutes
+            .iter()
+            .for_each(|lag| clock.add(Some(Duration::minutes(*lag))));
         clock
     }
 
@@ -114,7 +125,10 @@ mod tests {
     #[test]
     fn a_doubt_lasts_until_three_orders_fit() {
         let histories = [&[][..], &[0], &[0, -60], &[480, 0, 0], &[480, 0, 0, 0]];
-        assert_eq!(histories.map(|lags| after(lags).is_confirmed()), [false, true, false, false, true]);
+        assert_eq!(
+            histories.map(|lags| after(lags).is_confirmed()),
+            [false, true, false, false, true]
+        );
     }
 
     #[test]

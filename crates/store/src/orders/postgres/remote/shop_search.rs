@@ -89,15 +89,21 @@ impl ShopSearch {
         let recorded = self.client.transaction(async |transaction| {
             for part in orders.chunks(ORDERS_MAX) {
                 let columns = UpsertColumns::of(part);
-                transaction.execute(&transaction.prepare_cached(UPSERT).await?, &columns.parameters()).await?;
+                transaction
+                    .execute(&transaction.prepare_cached(UPSERT).await?, &columns.parameters())
+                    .await?;
                 // Without `is true`, a plan that was made for few orders reads the whole index of pending orders.
                 let arm = "insert into outbox (order_id, due_at)
                            select id, payment_deadline from orders where id = any($1) and (status = 'pending') is true";
-                transaction.execute(&transaction.prepare_cached(arm).await?, &[&columns.ids()]).await?;
+                transaction
+                    .execute(&transaction.prepare_cached(arm).await?, &[&columns.ids()])
+                    .await?;
             }
             if let Some(position) = position {
                 let advance = "update order_book set searched_to = $1 where searched_to is distinct from $1";
-                transaction.execute(&transaction.prepare_cached(advance).await?, &[&position]).await?;
+                transaction
+                    .execute(&transaction.prepare_cached(advance).await?, &[&position])
+                    .await?;
             }
             Ok(())
         });
@@ -149,7 +155,11 @@ pub(crate) fn pending_orders(rows: &[tokio_postgres::Row]) -> Result<Vec<Pending
     let mut orders = Vec::with_capacity(rows.len());
     for row in rows {
         let deadline = Deadline::at(row.try_get("payment_deadline")?);
-        orders.extend(OrderId::new(row.try_get("id")?).ok().map(|id| PendingOrder { id, deadline }));
+        orders.extend(
+            OrderId::new(row.try_get("id")?)
+                .ok()
+                .map(|id| PendingOrder { id, deadline }),
+        );
     }
     Ok(orders)
 }

@@ -58,7 +58,12 @@ impl Sightings {
                            coalesce((select begun_at - $2 * interval '1 second' from watch_mode where ended_at is null),
                                     nullif(held_before, 'infinity')) as held_before
                     from order_book where is_only";
-        Ok(self.client.query_as(find, &[&settings, &CATCH_UP.as_secs_f64()]).await?.pop().unwrap_or_default())
+        Ok(self
+            .client
+            .query_as(find, &[&settings, &CATCH_UP.as_secs_f64()])
+            .await?
+            .pop()
+            .unwrap_or_default())
     }
 
     /// Returns the sightings of these orders. An order that was copied as waiting without one gets an inherited
@@ -99,13 +104,17 @@ impl Sightings {
                           is_inherited = excluded.is_inherited
                       where s.created_at <> excluded.created_at
                          or excluded.absent_at > coalesce(s.absent_at, '-infinity')";
-        self.client.execute(record, &[&ids, &created, &absent, &seen, &inherited]).await?;
+        self.client
+            .execute(record, &[&ids, &created, &absent, &seen, &inherited])
+            .await?;
         Ok(())
     }
 
     /// Records that the search has seen all orders that were waiting at this time.
     pub async fn record_seen_until(&self, time: OffsetDateTime) -> Result<(), StoreError> {
-        self.client.execute("update order_book set seen_until = $1", &[&time]).await?;
+        self.client
+            .execute("update order_book set seen_until = $1", &[&time])
+            .await?;
         Ok(())
     }
 
@@ -126,7 +135,9 @@ impl Sightings {
     /// Stores the evidence on the time zone, with the settings that it was measured with.
     pub async fn record_clock(&self, clock: &ShopClock, settings: &str) -> Result<(), StoreError> {
         let record = "update order_book set clock_settings = $1, clock_lags_s = $2, fitting_time_zone = $3";
-        self.client.execute(record, &[&settings, &clock.lags_s, &clock.fitting_zone]).await?;
+        self.client
+            .execute(record, &[&settings, &clock.lags_s, &clock.fitting_zone])
+            .await?;
         Ok(())
     }
 }

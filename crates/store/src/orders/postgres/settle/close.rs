@@ -18,7 +18,9 @@ pub(crate) fn columns(
     trace: Option<&TraceParent>,
     is_closed_by_shop: bool,
 ) -> impl Fn(&[CloseRequest]) -> Columns<'_> {
-    columns_of(by, trace, is_closed_by_shop, |request: &CloseRequest| (&request.id, Some(request)))
+    columns_of(by, trace, is_closed_by_shop, |request: &CloseRequest| {
+        (&request.id, Some(request))
+    })
 }
 
 /// As [`columns`], for items of any type. `order` returns an item's order ID and its request. The request is `None` if
@@ -34,14 +36,30 @@ pub(crate) fn columns_of<T>(
         let requests = || items.iter().map(|item| order(item).1);
         vec![
             Box::new(items.iter().map(|item| order(item).0.as_str()).collect::<Vec<_>>()),
-            Box::new(requests().map(|request| Some(request?.deadline.instant())).collect::<Vec<_>>()),
-            Box::new(requests().map(|request| Some(request?.idempotency_key())).collect::<Vec<_>>()),
+            Box::new(
+                requests()
+                    .map(|request| Some(request?.deadline.instant()))
+                    .collect::<Vec<_>>(),
+            ),
+            Box::new(
+                requests()
+                    .map(|request| Some(request?.idempotency_key()))
+                    .collect::<Vec<_>>(),
+            ),
             Box::new(by.name.clone()),
-            Box::new(requests().map(|request| payment_keys(&request?.payments)).collect::<Vec<_>>()),
+            Box::new(
+                requests()
+                    .map(|request| payment_keys(&request?.payments))
+                    .collect::<Vec<_>>(),
+            ),
             Box::new(by.reason.clone()),
             Box::new(by.operator.as_ref().map(|operator| operator.kind.clone())),
             Box::new(by.operator.as_ref().map(|operator| operator.name.clone())),
-            Box::new(requests().map(|request| Some(request?.recheck?.as_secs_f64())).collect::<Vec<_>>()),
+            Box::new(
+                requests()
+                    .map(|request| Some(request?.recheck?.as_secs_f64()))
+                    .collect::<Vec<_>>(),
+            ),
             Box::new(trace.clone()),
             Box::new(is_closed_by_shop),
         ]
@@ -52,10 +70,18 @@ pub(crate) fn columns_of<T>(
 pub(crate) fn reply(Locked { rows, held, time }: Locked) -> StoreResult<ClosedOrder> {
     let mut items = HashMap::with_capacity(rows.len());
     for row in &rows {
-        let Ok(id) = OrderId::new(row.try_get("id")?) else { continue };
+        let Ok(id) = OrderId::new(row.try_get("id")?) else {
+            continue;
+        };
         let lateness = seconds(row.try_get("late_s")?);
         let without_stock = row.try_get("without_stock")?;
-        items.insert(id, ItemReply::Done(ClosedOrder { lateness, without_stock }));
+        items.insert(
+            id,
+            ItemReply::Done(ClosedOrder {
+                lateness,
+                without_stock,
+            }),
+        );
     }
     items.extend(held.into_iter().map(|id| (id, locked())));
     Ok(Reply { time, items })

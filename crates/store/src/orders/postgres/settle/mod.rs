@@ -15,7 +15,10 @@ mod tests {
     #[test]
     fn all_statements_release_stock_alike() {
         for statement in [super::close::CLOSE, super::pay::PAY] {
-            assert!(statement.contains(order::RELEASE_STOCK), "order/src/release_stock.sql differs in:\n{statement}");
+            assert!(
+                statement.contains(order::RELEASE_STOCK),
+                "order/src/release_stock.sql differs in:\n{statement}"
+            );
         }
     }
 }

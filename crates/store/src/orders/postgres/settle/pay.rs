@@ -33,16 +33,28 @@ pub(crate) fn columns_of<T>(
         vec![
             texts(|payment| payment.id.as_str()),
             texts(|payment| &payment.receipt.transaction_id),
-            Box::new(payments().map(|payment| payment.receipt.paid_at).collect::<Vec<Option<OffsetDateTime>>>()),
+            Box::new(
+                payments()
+                    .map(|payment| payment.receipt.paid_at)
+                    .collect::<Vec<Option<OffsetDateTime>>>(),
+            ),
             Box::new(payments().map(Payment::idempotency_key).collect::<Vec<String>>()),
             texts(|payment| &payment.gateway),
             texts(|payment| &payment.trade_no),
-            Box::new(payments().map(|payment| payment.receipt.amount.minor).collect::<Vec<i64>>()),
+            Box::new(
+                payments()
+                    .map(|payment| payment.receipt.amount.minor)
+                    .collect::<Vec<i64>>(),
+            ),
             texts(|payment| &payment.receipt.amount.currency),
             texts(|payment| &payment.refund_no),
             Box::new(by.clone()),
             Box::new(trace.clone()),
-            Box::new(payments().map(|payment| payment.receipt.combined).collect::<Vec<bool>>()),
+            Box::new(
+                payments()
+                    .map(|payment| payment.receipt.combined)
+                    .collect::<Vec<bool>>(),
+            ),
             of_shop(|view| Some(view.status.as_str())),
             of_shop(|view| Some(view.record.code())),
             of_shop(|view| view.record.detail()),
@@ -68,7 +80,9 @@ pub(crate) fn reply(Locked { rows, held, time }: Locked) -> StoreResult<PaymentO
             "unchanged" => PaymentOutcome::Unchanged,
             other => return Err(StoreError::Refused(format!("{other:?} is not an outcome of a payment"))),
         };
-        let Ok(id) = OrderId::new(row.try_get("id")?) else { continue };
+        let Ok(id) = OrderId::new(row.try_get("id")?) else {
+            continue;
+        };
         items.insert(id, ItemReply::Done(outcome));
     }
     items.extend(held.into_iter().map(|id| (id, locked())));

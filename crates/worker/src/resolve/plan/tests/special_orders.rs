@@ -15,8 +15,13 @@ fn a_held_order_stays_pending_except_that_a_message_overrides_the_hold_of_the_fi
         (Hold::Switch, OrderSource::PaymentQueue, false),
         (Hold::Switch, OrderSource::Sweep, false),
     ] {
-        let held =
-            LoadedOrder { creation: None, facts: overdue(), revision: None, hold: Some(hold), trades: Vec::new() };
+        let held = LoadedOrder {
+            creation: None,
+            facts: overdue(),
+            revision: None,
+            hold: Some(hold),
+            trades: Vec::new(),
+        };
         let plan = plan(source, &ItemReply::Done(held), 0, None);
         assert_eq!(plan.close.len(), usize::from(closes), "{hold:?} {source:?}");
     }
@@ -26,13 +31,27 @@ fn a_held_order_stays_pending_except_that_a_message_overrides_the_hold_of_the_fi
 fn money_that_was_returned_needs_an_operator_only_while_its_order_is_pending() {
     use store::Mismatch::{Refunded, Returned};
 
-    for (status, left_minor, mismatch) in
-        [(OrderStatus::Pending, 0, Refunded), (OrderStatus::Closed, 0, Returned), (OrderStatus::Closed, 1, Refunded)]
-    {
+    for (status, left_minor, mismatch) in [
+        (OrderStatus::Pending, 0, Refunded),
+        (OrderStatus::Closed, 0, Returned),
+        (OrderStatus::Closed, 1, Refunded),
+    ] {
         let amount = Some(cny(left_minor));
-        let money = Some(Box::new(ReportedPayment { transaction_id: None, paid_at: None, amount, said: Vec::new() }));
-        let facts = OrderFacts { status, ..overdue_at_gateway() };
-        let verdict = Verdict::Person { reason: ParkReason::RefundedAtGateway, detail: String::new(), money };
+        let money = Some(Box::new(ReportedPayment {
+            transaction_id: None,
+            paid_at: None,
+            amount,
+            said: Vec::new(),
+        }));
+        let facts = OrderFacts {
+            status,
+            ..overdue_at_gateway()
+        };
+        let verdict = Verdict::Person {
+            reason: ParkReason::RefundedAtGateway,
+            detail: String::new(),
+            money,
+        };
         let plan = plan_of(OrderSource::GatewayQueue, facts.clone(), answer(&facts, verdict));
         assert_eq!(plan.unmatched[0].mismatch, mismatch, "{status} with {left_minor} left");
     }
@@ -40,12 +59,22 @@ fn money_that_was_returned_needs_an_operator_only_while_its_order_is_pending() {
 
 #[test]
 fn the_sweep_queries_the_trade_of_an_extended_order_once_and_does_not_close_it() {
-    let extended = OrderFacts { deadline: Deadline::at(now() + MINUTE), ..overdue_at_gateway() };
+    let extended = OrderFacts {
+        deadline: Deadline::at(now() + MINUTE),
+        ..overdue_at_gateway()
+    };
     let queried = plan(OrderSource::SweepGateway, &loaded(extended.clone()), 0, None);
     assert!(!queried.queries[0].1[0].closes);
     for (case, facts, answer) in [
         ("answered", extended.clone(), Some(answer(&extended, Verdict::Unpaid))),
-        ("without a trade", OrderFacts { payments: Vec::new(), ..extended.clone() }, None),
+        (
+            "without a trade",
+            OrderFacts {
+                payments: Vec::new(),
+                ..extended.clone()
+            },
+            None,
+        ),
     ] {
         let plan = plan(OrderSource::SweepGateway, &loaded(facts), 0, answer);
         assert_eq!(plan.queries, [], "{case}");
@@ -59,12 +88,26 @@ fn queries_become_rarer_while_a_customer_pays_and_back_off_after_six_hours() {
     for (why, waited_minutes, expected) in [
         (RetryReason::Authorized, 20, RetryTime::at(now() + 2 * MINUTE)),
         (RetryReason::TooEarly, 20, RetryTime::at(at)),
-        (RetryReason::Authorized, 361, RetryTime { not_before: at, back_off: Duration::from_secs(2) }),
+        (
+            RetryReason::Authorized,
+            361,
+            RetryTime {
+                not_before: at,
+                back_off: Duration::from_secs(2),
+            },
+        ),
     ] {
-        let facts = OrderFacts { deadline: Deadline::at(now() - waited_minutes * MINUTE), ..overdue_at_gateway() };
+        let facts = OrderFacts {
+            deadline: Deadline::at(now() - waited_minutes * MINUTE),
+            ..overdue_at_gateway()
+        };
         let answer = answer(&facts, Verdict::Later { at, why: why.clone() });
         let plan = plan_of(OrderSource::GatewayQueue, facts, answer);
-        assert_eq!(only_recheck(&plan).0.when, expected, "{why} after {waited_minutes} minutes");
+        assert_eq!(
+            only_recheck(&plan).0.when,
+            expected,
+            "{why} after {waited_minutes} minutes"
+        );
     }
 }
 
@@ -82,7 +125,13 @@ fn a_query_states_which_trades_its_gateway_has_reported_before() {
             is_seen,
             ..RecordedTrade::default()
         }];
-        let order = LoadedOrder { creation: None, facts: overdue_at_gateway(), revision: None, hold: None, trades };
+        let order = LoadedOrder {
+            creation: None,
+            facts: overdue_at_gateway(),
+            revision: None,
+            hold: None,
+            trades,
+        };
         let plan = plan(OrderSource::GatewayQueue, &ItemReply::Done(order), 0, None);
         let query = &plan.queries[0].1[0];
         assert_eq!((query.is_seen, query.is_other_seen), expected, "{case}");
@@ -92,14 +141,26 @@ fn a_query_states_which_trades_its_gateway_has_reported_before() {
 #[test]
 fn a_closed_trade_is_not_queried_again_after_the_sweep_has_closed_its_order() {
     let facts = overdue_at_gateway();
-    let plan = plan_of(OrderSource::SweepGateway, facts.clone(), answer(&facts, Verdict::Unpaid));
+    let plan = plan_of(
+        OrderSource::SweepGateway,
+        facts.clone(),
+        answer(&facts, Verdict::Unpaid),
+    );
     assert_eq!(plan.close[0].recheck, None);
 }
 
 #[test]
 fn a_missing_trade_is_queried_once_more_even_if_it_can_no_longer_be_paid() {
-    let facts = OrderFacts { status: OrderStatus::Cancelled, ..overdue_at_gateway() };
-    let answer = answer(&facts, Verdict::Absent { payable_until: now() - MINUTE });
+    let facts = OrderFacts {
+        status: OrderStatus::Cancelled,
+        ..overdue_at_gateway()
+    };
+    let answer = answer(
+        &facts,
+        Verdict::Absent {
+            payable_until: now() - MINUTE,
+        },
+    );
     let plan = plan_of(OrderSource::GatewayQueue, facts, answer);
     assert_eq!(finding(&plan), TradeFinding::NotFound);
     assert_eq!(only_recheck(&plan).0.when, RetryTime::at(now() + 15 * MINUTE));
@@ -108,7 +169,13 @@ fn a_missing_trade_is_queried_once_more_even_if_it_can_no_longer_be_paid() {
 /// Returns an order that was created so many minutes from now.
 fn created(minutes: i64, facts: OrderFacts) -> LoadedOrder {
     let creation = Creation::with_converted_deadline(now() + time::Duration::minutes(minutes), facts.deadline);
-    LoadedOrder { creation: Some(creation), facts, revision: None, hold: None, trades: Vec::new() }
+    LoadedOrder {
+        creation: Some(creation),
+        facts,
+        revision: None,
+        hold: None,
+        trades: Vec::new(),
+    }
 }
 
 #[test]
@@ -125,13 +192,28 @@ fn a_payment_from_before_the_order_does_not_pay_it() {
         ("order from the future", Pending, Open, 480, Some(0), true),
         ("order has ended", Closed, Open, -30, Some(-36), true),
     ] {
-        let trade = PaymentFacts { state, created_at: now() - 60 * MINUTE, ..payment_facts() };
-        let order = created(created_at, OrderFacts { status, payments: vec![trade], ..overdue() });
+        let trade = PaymentFacts {
+            state,
+            created_at: now() - 60 * MINUTE,
+            ..payment_facts()
+        };
+        let order = created(
+            created_at,
+            OrderFacts {
+                status,
+                payments: vec![trade],
+                ..overdue()
+            },
+        );
         let paid_at = paid_at.map(|minutes| now() + time::Duration::minutes(minutes));
         let answer = answer(&order.facts, Verdict::Paid(Receipt { paid_at, ..receipt() }));
 
         let plan = plan(OrderSource::GatewayQueue, &ItemReply::Done(order), 0, Some(answer));
-        assert_eq!((plan.pay.len(), plan.unmatched.len()), if is_recorded { (1, 0) } else { (0, 1) }, "{case}");
+        assert_eq!(
+            (plan.pay.len(), plan.unmatched.len()),
+            if is_recorded { (1, 0) } else { (0, 1) },
+            "{case}"
+        );
     }
 }
 
@@ -142,12 +224,22 @@ fn an_answer_does_not_pay_an_order_that_took_the_id_during_the_query() {
         let query = trade_query(&id("1"), &queried, &payment_facts(), now());
         let answer = TradeAnswer {
             exists: true,
-            ..TradeAnswer::new(query, Verdict::Paid(Receipt { paid_at: None, ..receipt() }))
+            ..TradeAnswer::new(
+                query,
+                Verdict::Paid(Receipt {
+                    paid_at: None,
+                    ..receipt()
+                }),
+            )
         };
 
         let mut order = created(created_at, overdue());
         let PaymentFacts { gateway, trade_no, .. } = payment_facts();
-        order.trades.extend(has_trade.then_some(RecordedTrade { gateway, trade_no, ..RecordedTrade::default() }));
+        order.trades.extend(has_trade.then_some(RecordedTrade {
+            gateway,
+            trade_no,
+            ..RecordedTrade::default()
+        }));
         let plan = plan(OrderSource::GatewayQueue, &ItemReply::Done(order), 0, Some(answer));
         assert_eq!(plan.pay.len(), payments, "{created_at} {has_trade}");
     }
@@ -156,7 +248,18 @@ fn an_answer_does_not_pay_an_order_that_took_the_id_during_the_query() {
 #[test]
 fn no_trade_of_a_pending_order_is_closed_if_it_is_due_before_its_creation() {
     for (status, queries) in [(OrderStatus::Pending, 0), (OrderStatus::Cancelled, 1)] {
-        let order = created(60, OrderFacts { status, ..overdue_at_gateway() });
-        assert_eq!(plan(OrderSource::GatewayQueue, &ItemReply::Done(order), 0, None).queries.len(), queries);
+        let order = created(
+            60,
+            OrderFacts {
+                status,
+                ..overdue_at_gateway()
+            },
+        );
+        assert_eq!(
+            plan(OrderSource::GatewayQueue, &ItemReply::Done(order), 0, None)
+                .queries
+                .len(),
+            queries
+        );
     }
 }

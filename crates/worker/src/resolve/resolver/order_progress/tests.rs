@@ -16,7 +16,10 @@ fn in_round(test: impl FnOnce(&mut OrderProgress<'_>)) {
 }
 
 fn answer(order: &str, trade_no: &str) -> TradeAnswer {
-    let payment = PaymentFacts { trade_no: trade_no.to_owned(), ..payment_facts() };
+    let payment = PaymentFacts {
+        trade_no: trade_no.to_owned(),
+        ..payment_facts()
+    };
     TradeAnswer {
         observed: Default::default(),
         query: TradeQuery::new(id(order), deadline(), payment, now()),
@@ -26,7 +29,15 @@ fn answer(order: &str, trade_no: &str) -> TradeAnswer {
 }
 
 fn payment(order: &str, transaction_id: &str) -> Payment {
-    payment_of(&id(order), "wechat", "first", Receipt { transaction_id: transaction_id.to_owned(), ..receipt() })
+    payment_of(
+        &id(order),
+        "wechat",
+        "first",
+        Receipt {
+            transaction_id: transaction_id.to_owned(),
+            ..receipt()
+        },
+    )
 }
 
 #[test]
@@ -43,13 +54,19 @@ fn a_refused_payment_is_reported_with_its_own_transaction() {
         let paid = [payment("1", "4201"), payment("2", "4202")];
         progress.take_payment_reply(id("2"), ItemReply::Refused("a rule is broken".to_owned()), &paid, now());
         let outcome = &progress.batch.settled.outcomes[&id("2")];
-        assert!(matches!(outcome, Outcome::Parked { detail, .. } if detail.contains("4202")), "{outcome:?}");
+        assert!(
+            matches!(outcome, Outcome::Parked { detail, .. } if detail.contains("4202")),
+            "{outcome:?}"
+        );
     });
 }
 
 #[test]
 fn the_other_trades_of_an_order_wait_until_its_payment_is_recorded() {
-    for (reply, reloads) in [(ItemReply::Done(PaymentOutcome::Paid), 1), (ItemReply::Locked("in use".to_owned()), 0)] {
+    for (reply, reloads) in [
+        (ItemReply::Done(PaymentOutcome::Paid), 1),
+        (ItemReply::Locked("in use".to_owned()), 0),
+    ] {
         in_round(|progress| {
             progress.answers.add(answer("1", "first"));
             progress.answers.add(answer("1", "second"));
@@ -61,11 +78,17 @@ fn the_other_trades_of_an_order_wait_until_its_payment_is_recorded() {
 
 #[test]
 fn a_later_round_replaces_an_outcome_unless_the_order_only_waits() {
-    let parked = || Outcome::Parked { reason: ParkReason::PaymentMismatch, detail: String::new() };
+    let parked = || Outcome::Parked {
+        reason: ParkReason::PaymentMismatch,
+        detail: String::new(),
+    };
     for (later, expected) in [(Outcome::Unchanged, Outcome::Paid), (parked(), parked())] {
         in_round(|progress| {
             progress.batch.end(id("1"), Outcome::Paid);
-            progress.finish_plan(Plan { ended: vec![(id("1"), later)], ..Plan::default() });
+            progress.finish_plan(Plan {
+                ended: vec![(id("1"), later)],
+                ..Plan::default()
+            });
             assert_eq!(progress.batch.settled.outcomes[&id("1")], expected);
         });
     }
@@ -75,10 +98,20 @@ fn a_later_round_replaces_an_outcome_unless_the_order_only_waits() {
 fn the_notes_of_a_close_are_recorded_only_if_it_has_succeeded() {
     in_round(|progress| {
         let note = |order| answer(order, "first").note_finding(TradeFinding::Gone);
-        let after_close = |order| AfterClose { id: id(order), notes: vec![note(order)], recheck: None };
+        let after_close = |order| AfterClose {
+            id: id(order),
+            notes: vec![note(order)],
+            recheck: None,
+        };
         progress.batch.end(id("closed"), Outcome::Closed);
         progress.batch.end(id("unchanged"), Outcome::Unchanged);
         let after_close = ["closed", "unchanged", "open"].map(after_close).into();
-        assert_eq!(progress.finish_plan(Plan { after_close, ..Plan::default() }), [note("closed")]);
+        assert_eq!(
+            progress.finish_plan(Plan {
+                after_close,
+                ..Plan::default()
+            }),
+            [note("closed")]
+        );
     });
 }

@@ -8,19 +8,33 @@ use super::*;
 
 #[tokio::test]
 async fn the_payment_of_a_pending_order_does_not_count_as_a_revival() {
-    let (store, gateways) = (FakeStore::with(&[("1", overdue_at_gateway())]), gateways(FakeGateway::paid()));
+    let (store, gateways) = (
+        FakeStore::with(&[("1", overdue_at_gateway())]),
+        gateways(FakeGateway::paid()),
+    );
     settle(&store, &gateways, OrderSource::GatewayQueue, &["1"]).await;
-    assert_eq!((store.status("1"), gateways.metrics().revived.get()), (OrderStatus::Paid, 0));
+    assert_eq!(
+        (store.status("1"), gateways.metrics().revived.get()),
+        (OrderStatus::Paid, 0)
+    );
 }
 
 #[test]
 fn many_orders_with_the_same_problem_cause_one_warning() {
     let resolver = resolver(&FakeStore::with(&[]), &Gateways::none(), OrderSource::GatewayQueue);
     let due = due(&["1", "2", "3"]);
-    let closed = ClosedOrder { lateness: Duration::ZERO, without_stock: Some("tea".to_owned()) };
-    assert_eq!(warnings_of(|| due.keys().for_each(|id| resolver.warn_about_stock(id, &closed))), 1, "without stock");
+    let closed = ClosedOrder {
+        lateness: Duration::ZERO,
+        without_stock: Some("tea".to_owned()),
+    };
+    assert_eq!(
+        warnings_of(|| due.keys().for_each(|id| resolver.warn_about_stock(id, &closed))),
+        1,
+        "without stock"
+    );
     let mut batch = BatchProgress::new(&due);
-    due.keys().for_each(|id| batch.end(id.clone(), Outcome::Retried(RetryReason::UserPaying)));
+    due.keys()
+        .for_each(|id| batch.end(id.clone(), Outcome::Retried(RetryReason::UserPaying)));
     assert_eq!(warnings_of(|| resolver.log_outcomes(&batch)), 1, "retried");
 }
 
