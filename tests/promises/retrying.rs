@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use lapin::BasicProperties;
 use lapin::types::AMQPValue;
-use retry::Policy;
+use support::retry::Policy;
 use tests::{Proxy, World, eventually};
 use worker::{PipelineSettings, UnknownOrders};
 

@@ -12,9 +12,9 @@ use payment::{
     Alipay, AlipaySettings, KeyFile, Language, PaymentGateway, PrivateKey, SignType, SignedHttp, SignedHttpSettings,
     Stripe, StripeSettings, V2Credentials, V3Credentials, VerificationKey, WeChatPay, WeChatSettings,
 };
-use retry::Policy;
 use shop::{NewOrder, Order};
 use signed::Environment;
+use support::retry::Policy;
 use tokio::process::Command;
 use tokio::sync::OnceCell;
 use worker::{GatewaySettings, Gateways};

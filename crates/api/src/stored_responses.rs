@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use database::SqlxPool;
+use support::retry;
 use tokio_util::sync::CancellationToken;
 
 /// Average interval between two deletions.

@@ -7,7 +7,8 @@ use std::time::{Duration, Instant};
 use secrecy::{ExposeSecret, SecretString};
 use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
-use text::{ReloadOptions, Reloadable};
+use support::reloadable::{ReloadOptions, Reloadable};
+use support::text;
 
 /// Bearer token for the order service. Only its hash is kept in memory.
 #[derive(Clone)]

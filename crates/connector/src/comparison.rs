@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use finding::Evidence;
 use order::OrderId;
 use serde::Serialize;
+use support::finding::Evidence;
 
 use crate::row_change::RowChange;
 

@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 
 use async_trait::async_trait;
-use finding::Finding;
 use order::OrderId;
+use support::finding::Finding;
 use time::{Duration, OffsetDateTime};
 
 use crate::comparison::{CloseComparison, CompareRequest};

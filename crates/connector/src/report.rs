@@ -2,8 +2,8 @@
 
 use std::fmt::Display;
 
-use finding::{Evidence, Finding};
 use order::OrderId;
+use support::finding::{Evidence, Finding};
 use time::OffsetDateTime;
 
 use crate::orders::TableOrder;

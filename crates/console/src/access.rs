@@ -6,7 +6,7 @@ use axum::http::{HeaderMap, Method, Version};
 use data_encoding::BASE64;
 use http::HeaderName;
 use http::header::{AUTHORIZATION, HOST, ORIGIN};
-use text::Reloadable;
+use support::reloadable::Reloadable;
 
 use crate::users::{TooManyAttempts, Users};
 use crate::users_file::Role;

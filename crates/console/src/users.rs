@@ -11,6 +11,7 @@ use argon2::password_hash::rand_core::OsRng;
 use argon2::password_hash::{PasswordHash, PasswordHasher, PasswordVerifier, SaltString};
 use governor::{DefaultKeyedRateLimiter, Quota, RateLimiter};
 use sha2::{Digest, Sha256};
+use support::text;
 use tokio::sync::Semaphore;
 
 use crate::users_file::{self, InvalidUsers, NAME_BYTES_MAX, Password, Role, User};

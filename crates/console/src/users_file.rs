@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use argon2::password_hash::PasswordHash;
 use serde::Deserialize;
 use sha2::{Digest, Sha256};
+use support::text;
 
 /// Minimum length of a password, in characters.
 pub const PASSWORD_CHARACTERS_MIN: usize = 8;

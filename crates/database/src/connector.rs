@@ -6,10 +6,10 @@ use std::collections::HashMap;
 use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 use std::time::Duration;
 
-use authorities::tls::{Certificates, Verify};
 use deadpool::managed::{RecycleError, RecycleResult};
+use network::tls::{Certificates, Verify};
 use secrecy::{ExposeSecret, SecretString};
-use text::{Reloadable, Verdict};
+use support::reloadable::{Reloadable, Verdict};
 
 use crate::DatabaseError;
 use crate::attempt_failure::AttemptFailure;

@@ -1,4 +1,4 @@
-use authorities::tls::BadCertificates;
+use network::tls::BadCertificates;
 
 use crate::hidden_rows::HiddenRows;
 

@@ -3,8 +3,8 @@
 
 use std::io::ErrorKind;
 
-use authorities::tls::Verify;
 use deadpool::managed::{Manager, Metrics, RecycleResult};
+use network::tls::Verify;
 use secrecy::ExposeSecret;
 use sqlx::postgres::{PgConnectOptions, PgRow, PgSslMode};
 use sqlx::{AssertSqlSafe, ConnectOptions as _, PgConnection, Row as _};

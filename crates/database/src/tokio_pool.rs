@@ -4,9 +4,9 @@ use std::error::Error as _;
 use std::io::ErrorKind;
 use std::time::Duration;
 
-use authorities::tls::Verify;
 use deadpool::managed::{Manager, Metrics, RecycleResult};
 use deadpool_postgres::ClientWrapper;
+use network::tls::Verify;
 use secrecy::ExposeSecret;
 use tokio_postgres::config::{ChannelBinding, SslMode};
 use tokio_postgres::error::SqlState;

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use secrecy::{ExposeSecret, SecretString};
+use support::text;
 
 use crate::DatabaseError;
 use crate::host::{Host, HostName, hosts};

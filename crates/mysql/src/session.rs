@@ -1,7 +1,6 @@
 //! Session with a MySQL or MariaDB server.
 
 use async_trait::async_trait;
-use finding::Finding;
 use shop_file::{Query, Row, Syntax, Table, TableName, Value};
 use sql_connector::{
     Account, Dialect, Executed, FullRead, LockWait, NoWait, ResultColumn, Rollback, ServerInfo, Session, SqlError,
@@ -11,6 +10,7 @@ use sqlx::mysql::MySqlConnection;
 use sqlx::{
     AssertSqlSafe, Column as _, Connection as _, Executor as _, SqlSafeStr as _, Statement as _, TypeInfo as _,
 };
+use support::finding::Finding;
 
 use crate::catalog;
 use crate::dialect::{MySqlDialect, grantee};

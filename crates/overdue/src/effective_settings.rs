@@ -2,6 +2,7 @@
 
 use clap::{Arg, Command};
 use serde::Serialize;
+use support::text;
 
 use crate::failure::Failure;
 use crate::installed::{Invocation, Variables};

@@ -1,6 +1,6 @@
 //! The sections with which every check ends: verified, not verified, and failed.
 
-use finding::{Evidence, Finding};
+use support::finding::{Evidence, Finding};
 
 use crate::output::escape;
 

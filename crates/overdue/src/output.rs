@@ -10,6 +10,7 @@ use std::time::Duration;
 use comfy_table::{Row, Table, presets};
 use serde::Serialize;
 use serde_json::json;
+use support::text;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 

@@ -9,14 +9,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use finding::Evidence;
 use http::HeaderMap;
 use order::{CloseOutcome, Trade};
 use payment::{
     Acknowledgement, Capabilities, GatewayFault, Language, LastRequest, Notification, PaymentGateway, Refund,
     RefundRequest, TradeReport,
 };
-use text::{ReloadOptions, Reloadable, Verdict};
+use support::finding::Evidence;
+use support::reloadable::{ReloadOptions, Reloadable, Verdict};
 
 type Gateway = Arc<dyn PaymentGateway>;
 

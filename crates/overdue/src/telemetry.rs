@@ -173,7 +173,7 @@ fn provider(endpoint: &url::Url) -> Result<opentelemetry_sdk::trace::SdkTracerPr
     let invalid = |error: &dyn std::fmt::Display| Failure::settings(format!("--otlp-endpoint is invalid: {error}"));
     // A blocking client can only be built on a thread that runs no async tasks.
     let url = endpoint.clone();
-    let client = std::thread::spawn(move || proxy::blocking_client_to(&url, Duration::from_secs(10))).join();
+    let client = std::thread::spawn(move || network::http::blocking_client_to(&url, Duration::from_secs(10))).join();
     let client = client
         .map_err(|_| invalid(&"no HTTP client"))?
         .map_err(|error| invalid(&error))?;

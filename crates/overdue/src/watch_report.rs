@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use finding::{Diagnosis, Evidence, Finding};
 use futures_util::FutureExt as _;
 use store::{Mode, WatchRecords};
+use support::finding::{Diagnosis, Evidence, Finding};
 use watch::{Report, ReportRequest};
 
 use crate::doctor::{self, Scope};

@@ -5,7 +5,6 @@ use std::fmt;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use finding::Evidence;
 use http::header::DATE;
 use http::{HeaderMap, StatusCode};
 use order::{CloseOutcome, Money, Trade};
@@ -13,6 +12,7 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 use signed::{NoAnswer, TransportFault};
+use support::finding::Evidence;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc2822;
 

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use connector::{Connector, ConnectorError, ErrorKind};
-use finding::Finding;
 use shop_file::{ShopFile, TableName, TimeZone};
 use sql_connector::{Cause, Connection, Driver, SqlConnector, SqlError};
-use text::{Reloadable, Verdict};
+use support::finding::Finding;
+use support::reloadable::{Reloadable, Verdict};
 use tokio::sync::OnceCell;
 
 use crate::error::login_error;

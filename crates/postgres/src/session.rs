@@ -4,12 +4,12 @@ use std::time::Instant;
 
 use async_trait::async_trait;
 use connector::ErrorKind;
-use finding::Finding;
 use shop_file::{Query, Row, Table, TableName};
 use sql_connector::{
     Account, Cause, Dialect, Executed, FullRead, LockWait, NoWait, ResultColumn, Rollback, ServerInfo, Session,
     SqlError, TableStatus,
 };
+use support::finding::Finding;
 
 use crate::catalog;
 use crate::dialect::PostgresDialect;

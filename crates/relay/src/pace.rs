@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use retry::{Delays, Policy};
+use support::retry::{Delays, Policy};
 
 use crate::outbox::BatchSize;
 

@@ -1,7 +1,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use retry::Policy;
+use support::retry::Policy;
 
 /// Types of events that a queue does not accept, with the next attempt for each.
 ///

@@ -7,7 +7,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use data_encoding::HEXLOWER;
 use http::{Request, Response};
-use proxy::HttpClient;
+use network::http::HttpClient;
 use reqwest::redirect::Policy;
 use reqwest::{Client, Identity};
 use ring::rand::{SecureRandom, SystemRandom};

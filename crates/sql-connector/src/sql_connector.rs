@@ -8,9 +8,9 @@ use connector::{
     CloseComparison, CompareRequest, Connector, ConnectorError, FoundOrders, MissedPayment, OrderFeed, OrderLookup,
     Outcome, Profile, Report, TablePart, Trade, Verdicts,
 };
-use finding::Finding;
 use order::OrderId;
 use shop_file::{PaymentRecord, ShopFile, TimeZone};
+use support::finding::Finding;
 use time::{Duration, OffsetDateTime};
 
 use crate::database::Database;

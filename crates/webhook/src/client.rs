@@ -6,6 +6,7 @@ use std::time::{Duration, SystemTime};
 use broker::WebhookMessage;
 use http::header::{CONTENT_TYPE, RETRY_AFTER};
 use http::{HeaderMap, StatusCode};
+use network::ca;
 use reqwest::Client;
 use reqwest::redirect::Policy;
 use time::OffsetDateTime;
@@ -52,7 +53,7 @@ impl EndpointClient {
     /// Creates a client. It sends nothing yet. It follows no redirects, uses no proxy, and connects only to public
     /// addresses, unless the endpoint's settings allow private ones.
     pub fn new(mut endpoint: Endpoint) -> Result<Self, String> {
-        authorities::check_url(&endpoint.url).map_err(|error| error.to_string())?;
+        ca::check_url(&endpoint.url).map_err(|error| error.to_string())?;
         let build = || {
             Client::builder()
                 .timeout(endpoint.timeout)
@@ -65,8 +66,7 @@ impl EndpointClient {
                 .pool_max_idle_per_host(endpoint.concurrency.into())
                 .user_agent(concat!("overdue/", env!("CARGO_PKG_VERSION")))
         };
-        let client =
-            authorities::http_client(build).map_err(|error| format!("cannot create an HTTP client: {error}"))?;
+        let client = ca::http_client(build).map_err(|error| format!("cannot create an HTTP client: {error}"))?;
         let signer = Signer::new(std::mem::take(&mut endpoint.keys));
         Ok(Self {
             client,

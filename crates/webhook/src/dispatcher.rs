@@ -3,8 +3,8 @@ use std::time::{Duration, Instant};
 
 use broker::{Broker, Publisher, WebhookMessage, WebhookQueue};
 use order::Lanes;
-use retry::Policy;
 use store::{StepLog, StoppedEndpoints};
+use support::retry::Policy;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use secrecy::SecretString;
 use serde::Deserialize;
+use support::text;
 use url::Url;
 
 use crate::endpoint::{BadEndpoint, Endpoint};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use retry::varied_by;
+use support::retry::varied_by;
 
 /// Delays recommended by Standard Webhooks 1.0: ten attempts within 75 hours
 /// (<https://github.com/standard-webhooks/standard-webhooks/blob/main/spec/standard-webhooks.md#deliverability-and-reliability>).

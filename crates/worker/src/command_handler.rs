@@ -3,8 +3,8 @@ use std::time::Duration;
 
 use broker::{Broker, Command, CommandAction, CommandMessage, CommandQueue, OutgoingMessage, Publisher};
 use order::{ParkReason, RetryReason};
-use retry::{Delays, Policy};
 use store::{ItemReply, TimerCommand};
+use support::retry::{Delays, Policy};
 use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;
 

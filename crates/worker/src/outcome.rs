@@ -5,9 +5,9 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use order::{Attempts, Deadline, OrderId, ParkReason, RetryReason, TimeoutId};
-use retry::Policy;
 use store::{ItemReply, Obstacle, ObstacleKind, ServerTime};
 use strum::{EnumDiscriminants, IntoStaticStr, VariantArray};
+use support::retry::Policy;
 use time::OffsetDateTime;
 
 /// Outcomes of all orders, or timers, of a batch.

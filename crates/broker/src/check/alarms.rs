@@ -4,7 +4,7 @@
 use std::collections::HashSet;
 use std::time::{Duration, Instant};
 
-use finding::Finding;
+use support::finding::Finding;
 use time::OffsetDateTime;
 
 use super::management_state::Node;

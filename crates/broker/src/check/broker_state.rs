@@ -1,6 +1,6 @@
 //! Comparison of the live broker, as the management API shows it, with the topology.
 
-use finding::Finding;
+use support::finding::Finding;
 
 use super::management_state::{BindingState, ConsumerState, ExchangeState, FeatureFlag};
 use super::owner::OWNER_QUEUE;

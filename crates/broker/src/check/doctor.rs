@@ -2,9 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-use finding::Finding;
 use lapin::Channel;
 use lapin::options::{BasicGetOptions, BasicNackOptions};
+use support::finding::Finding;
 use time::OffsetDateTime;
 use tokio::time::timeout;
 

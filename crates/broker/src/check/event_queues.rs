@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use finding::Finding;
+use support::finding::Finding;
 
 use super::inspection::{Inspection, find_queue, inspect};
 use super::management_state::BindingState;

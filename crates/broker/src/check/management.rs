@@ -4,11 +4,13 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use network::ca;
+use network::http::HttpClient;
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
-use proxy::HttpClient;
 use secrecy::{ExposeSecret, SecretString};
 use serde::de::DeserializeOwned;
-use text::{Reloadable, Verdict};
+use support::reloadable::{Reloadable, Verdict};
+use support::text;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc2822;
 use trace::causes;
@@ -61,7 +63,7 @@ impl Management {
     /// Creates a client for a URL of the form `http://user:password@host:port`, without connecting.
     pub fn new(url: &SecretString) -> Result<Self, ManagementError> {
         let (base, login) = parse(url.expose_secret())?;
-        authorities::check_url(&base).map_err(|error| ManagementError::BadUrl(error.to_string()))?;
+        ca::check_url(&base).map_err(|error| ManagementError::BadUrl(error.to_string()))?;
         let client = HttpClient::new(|| reqwest::Client::builder().timeout(REPLY_TIMEOUT))
             .map_err(|error| ManagementError::BadUrl(causes(&error)))?;
         Ok(Self {

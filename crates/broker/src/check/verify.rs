@@ -1,8 +1,8 @@
 //! `overdue topology verify`, which is also a part of `overdue doctor`: compares a live broker with the topology, and
 //! lists the commands that repair it.
 
-use finding::Finding;
 use lapin::Channel;
+use support::finding::Finding;
 
 use super::broker_state::BrokerState;
 use super::declare::{declare_exchange, declare_queue};

@@ -1,6 +1,6 @@
 //! Known faults of RabbitMQ's versions.
 
-use finding::Finding;
+use support::finding::Finding;
 
 /// Returns major, minor and patch version, or `None` if the text has another form, as that of a custom build may have.
 pub(crate) fn numbers_of(version: &str) -> Option<(u32, u32, u32)> {

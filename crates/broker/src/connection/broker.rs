@@ -10,7 +10,8 @@ use futures_util::FutureExt;
 use lapin::uri::AMQPUri;
 use lapin::{Channel, Connection, ConnectionProperties};
 use secrecy::SecretString;
-use text::{Reloadable, Verdict};
+use support::reloadable::{Reloadable, Verdict};
+use support::text;
 use tokio::time::timeout;
 
 use super::access::Access;

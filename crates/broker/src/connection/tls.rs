@@ -4,9 +4,11 @@ use std::io;
 use std::path::Path;
 
 use futures_util::io::{AsyncRead, AsyncWrite};
+use network::ca;
 use rustls_connector::rustls_pki_types::pem::PemObject;
 use rustls_connector::rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use rustls_connector::{AsyncTlsStream, RustlsConnector, RustlsConnectorConfig};
+use support::text;
 
 use crate::BrokerError;
 
@@ -34,11 +36,8 @@ impl Tls {
 
     /// Checks that there are authorities that could vouch for the broker.
     pub(crate) fn check_authorities(&self) -> Result<(), BrokerError> {
-        match self.authorities.is_empty() && !authorities::exist() {
-            true => Err(bad(
-                Path::new("the system's store"),
-                &authorities::NoAuthorities.to_string(),
-            )),
+        match self.authorities.is_empty() && !ca::exist() {
+            true => Err(bad(Path::new("the system's store"), &ca::NoCaCertificates.to_string())),
             false => Ok(()),
         }
     }
@@ -59,7 +58,7 @@ impl Tls {
     }
 
     fn connector(&self) -> io::Result<RustlsConnector> {
-        let named = [certificates(&self.authorities)?, authorities::installed().to_vec()].concat();
+        let named = [certificates(&self.authorities)?, ca::installed().to_vec()].concat();
         // A failure to load the system's certificates is ignored, because the authorities from files may suffice.
         let mut config = RustlsConnectorConfig::new_with_native_certs().unwrap_or_default();
         config.add_parsable_certificates(named);

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use anyhow::Result;
 use order::Operator;
-use retry::Policy;
 use store::{ActionEnd, ActionStart, NewAction, OperatorActions};
+use support::retry::Policy;
 use tokio::time::{interval, timeout};
 use worker::BulkProgress;
 

@@ -2,9 +2,9 @@
 
 use askama::Template;
 use axum::response::Response;
-use finding::Diagnosis;
 use serde::Deserialize;
 use store::{CheckRow, Checks};
+use support::finding::Diagnosis;
 use time::OffsetDateTime;
 
 use crate::console::{Console, ConsoleState};

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use broker::QueueState;
-use finding::Finding;
 use store::{CircuitState, CircuitTarget, Overview, process_findings};
+use support::finding::Finding;
 use time::OffsetDateTime;
 
 use crate::format::{count, messages, number, plain};

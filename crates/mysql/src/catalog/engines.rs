@@ -3,10 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use finding::Finding;
 use shop_file::{Catalog, Statement, Syntax, TableName};
 use sql_connector::SqlError;
 use sqlx::mysql::MySqlConnection;
+use support::finding::Finding;
 
 use super::information_schema::{about_table, account};
 use super::triggers::trigger_bodies;

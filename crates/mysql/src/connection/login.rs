@@ -2,8 +2,8 @@
 
 use std::io;
 
-use authorities::tls::Verify;
 use connector::ErrorKind;
+use network::tls::Verify;
 use rustls::CertificateError;
 use sql_connector::{Cause, SqlError};
 use sqlx::ConnectOptions as _;

@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use connector::{Connector, ConnectorError, ErrorKind};
-use finding::Finding;
 use shop_file::{ShopFile, TimeZone};
 use sql_connector::{Cause, Connection, Driver, SqlConnector, SqlError};
-use text::{Reloadable, Verdict};
+use support::finding::Finding;
+use support::reloadable::{Reloadable, Verdict};
 
 use self::login::{Login, TLS_ADVICE, log_in};
 pub use self::url::MySqlUrl;

@@ -1,6 +1,7 @@
 use std::io::{BufRead, BufReader, IsTerminal, Write, stderr, stdin};
 
 use console::PASSWORD_CHARACTERS_MIN;
+use support::text;
 
 use crate::failure::Failure;
 use crate::output::print;

@@ -4,6 +4,7 @@ use std::io::{BufRead, BufReader, Cursor, Read};
 
 use csv::{Reader, ReaderBuilder};
 use order::OrderId;
+use support::text;
 
 use super::csv_quotes::QuoteChecker;
 use crate::failure::Failure;

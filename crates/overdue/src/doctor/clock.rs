@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use database::SqlxConnection;
-use finding::Finding;
 use order::Deadline;
+use support::finding::Finding;
 use time::OffsetDateTime;
 
 use crate::failure::Failure;

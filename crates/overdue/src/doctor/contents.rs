@@ -4,11 +4,11 @@
 use std::time::Duration;
 
 use database::{Client, SqlxConnection};
-use finding::Finding;
 use store::{
     GatewayEntry, MissingStock, OrderStore, PageRequest, ParkedGroup, ParkedTable, Processes, Sightings,
     StoppedEndpoint, StoppedEndpoints, StoreError,
 };
+use support::finding::Finding;
 
 use crate::failure::Failure;
 use crate::order_location::OrderLocation;

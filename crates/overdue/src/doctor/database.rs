@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use database::{DatabaseError, Purpose, SchemaError, SessionProperties};
-use finding::{Diagnosis, Evidence, Finding};
+use support::finding::{Diagnosis, Evidence, Finding};
 use time::OffsetDateTime;
 
 use super::clock::compare_clocks;

@@ -11,8 +11,8 @@ use std::time::Instant;
 
 use ::database::Purpose;
 use broker::RefusedEvents;
-use finding::{Diagnosis, Finding};
 use futures_util::FutureExt;
+use support::finding::{Diagnosis, Finding};
 use time::OffsetDateTime;
 
 use self::contents::LocalSettings;

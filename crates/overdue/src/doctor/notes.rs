@@ -1,8 +1,8 @@
 //! Facts about a deployment that its operator should know, and that are no faults.
 
 use database::Client;
-use finding::Finding;
 use store::{LatePaymentRule, Mode};
+use support::finding::Finding;
 
 use crate::settings::{LatePaymentSettings, RetentionSettings};
 

@@ -2,8 +2,8 @@
 
 use connector::Connector;
 use database::Client;
-use finding::{Evidence, Finding};
 use store::{Mode, StoreError, Trades};
+use support::finding::{Evidence, Finding};
 use worker::Gateways;
 
 use crate::gateway_checks::verify_recorded_trades;

@@ -3,9 +3,9 @@
 use std::time::Instant;
 
 use connector::{Connector, ErrorKind};
-use finding::Finding;
 use order::LatePayments;
 use remote::{CallFault, Feature, ShopService};
+use support::finding::Finding;
 
 /// Maximum difference between the clocks of this machine and of the shop's service. The service's clock matters because
 /// deadlines are compared with it.

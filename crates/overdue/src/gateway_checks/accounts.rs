@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use finding::{Evidence, Finding};
 use futures_util::future::join_all;
 use order::{Trade, TradeState};
 use payment::{GatewayFault, LastRequest, PaymentGateway, Phase, TradeReport};
+use support::finding::{Evidence, Finding};
 use uuid::Uuid;
 use worker::Gateways;
 

@@ -4,8 +4,8 @@
 use std::collections::HashMap;
 
 use connector::{Connector, ConnectorError, OrderLookup, Profile, TableOrder, Trade};
-use finding::{Evidence, Finding};
 use order::{Money, OrderId};
+use support::finding::{Evidence, Finding};
 use watch::{PaymentLookup, PaymentTally};
 
 use super::accounts::Accounts;

@@ -1,10 +1,10 @@
 //! Looks up recorded trades at gateways that issue the trade numbers. Such trades exist, so credentials that find none
 //! of them belong to another account or mode.
 
-use finding::{Evidence, Finding};
 use order::TradeState;
 use payment::{GatewayFault, PaymentGateway};
 use store::{StoreError, Trades};
+use support::finding::{Evidence, Finding};
 use worker::Gateways;
 
 const SAMPLE_SIZE: i64 = 5;

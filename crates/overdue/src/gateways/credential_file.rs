@@ -4,6 +4,7 @@ use std::fmt::Display;
 use std::path::Path;
 
 use payment::{Certificate, KeyFile, PrivateKey, PublicKey};
+use support::text;
 use time::OffsetDateTime;
 
 use crate::failure::Failure;

@@ -5,6 +5,7 @@ use std::num::NonZeroU32;
 use payment::Stripe;
 use secrecy::{ExposeSecret, SecretString};
 use signed::Environment;
+use support::text;
 
 use crate::failure::Failure;
 use crate::settings::env::{self, Variable};

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use payment::{Certificate, PrivateKey, V2Credentials, V3Credentials, VerificationKey, WeChatPay};
 use signed::{Environment, HttpTransport, Transport};
+use support::text;
 
 use super::credential_file::CredentialFile;
 use crate::failure::Failure;

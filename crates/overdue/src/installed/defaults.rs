@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Command};
+use support::text;
 
 use super::{SETTINGS_FILE, Variables};
 use crate::failure::Failure;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 use std::str::Chars;
+use support::text;
 
 /// Content of a settings file.
 #[derive(Default)]

@@ -4,7 +4,7 @@
 use std::time::{Duration, Instant};
 
 use api::Listener;
-use retry::Policy;
+use support::retry::Policy;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 

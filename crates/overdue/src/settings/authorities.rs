@@ -1,7 +1,7 @@
 use std::path::PathBuf;
 
-use authorities::Authorities;
 use clap::Args;
+use network::ca::CaBundle;
 
 use super::env::{self, ArgExt as _};
 use crate::failure::Failure;
@@ -26,7 +26,7 @@ impl AuthoritySettings {
                 file.display()
             ))
         };
-        let authorities = Authorities::read(file).map_err(unusable)?;
+        let authorities = CaBundle::read(file).map_err(unusable)?;
         let ignored = authorities.unusable().to_vec();
         authorities.install();
         Ok(ignored)

@@ -10,7 +10,7 @@ use clap::builder::{Resettable, StyledStr};
 use clap::error::{ContextKind, ContextValue};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args, Command, CommandFactory, Error, FromArgMatches};
-use text::bare;
+use support::text::bare;
 use url::Url;
 
 use super::env::{self, OVERDUE_LOG_FORMAT};

@@ -8,6 +8,7 @@ use std::fmt;
 use std::path::PathBuf;
 
 use clap::Arg;
+use support::text;
 
 /// Environment variable that stands in for a flag.
 #[derive(Debug, Clone, Copy)]

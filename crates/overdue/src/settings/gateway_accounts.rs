@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use clap::{Args, ValueEnum};
 use payment::{Alipay, Language, SignType, Stripe, WeChatPay};
 use secrecy::{ExposeSecret, SecretString};
+use support::text;
 use url::Url;
 
 use super::duration::{HumanDuration, up_to_a_day};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::Args;
 use order::CloseRules;
-use retry::Policy;
+use support::retry::Policy;
 
 use super::duration::{HumanDuration, positive, positive_up_to_a_day};
 use super::env::{self, ArgExt as _};

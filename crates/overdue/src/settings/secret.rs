@@ -5,6 +5,7 @@ use std::fmt::Display;
 use std::path::{Path, PathBuf};
 
 use secrecy::{ExposeSecret, SecretString};
+use support::text;
 
 use super::env::Variable;
 use crate::failure::Failure;

@@ -1,5 +1,6 @@
 use std::fmt::Display;
 
+use network::ca;
 use url::{Host, Url};
 
 use crate::failure::Failure;
@@ -18,7 +19,7 @@ pub(crate) fn service_url(url: &Url, name: impl Display) -> Result<Url, Failure>
             "{name} must have neither a query nor a fragment"
         )));
     }
-    authorities::check_url(url).map_err(|error| Failure::settings(format!("{name}: {error}")))?;
+    ca::check_url(url).map_err(|error| Failure::settings(format!("{name}: {error}")))?;
     match url.scheme() {
         "https" => Ok(url.clone()),
         "http" if is_local => Ok(url.clone()),

@@ -6,6 +6,7 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
 use std::path::Path;
 
 use anyhow::Result;
+use support::text;
 
 use super::layout::{self, CREDENTIALS, GROUP, LOGINS};
 use super::plan::Plan;

@@ -4,6 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
+use support::text;
 use url::Url;
 
 use super::layout::LOGINS;

@@ -14,12 +14,12 @@ mod notice;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use finding::{Evidence, Finding};
 use http::HeaderMap;
 use order::{CloseOutcome, Money, Trade, TradeState};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use signed::Environment;
+use support::finding::{Evidence, Finding};
 
 use self::client::Client;
 use self::codes::{Refusal, trade_state};

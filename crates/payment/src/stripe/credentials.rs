@@ -1,9 +1,9 @@
 //! Tests of an API key. A key of another account or mode is valid, and merely finds none of the shop's trades.
 
-use finding::{Evidence, Finding};
 use http::StatusCode;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
+use support::finding::{Evidence, Finding};
 
 use super::client::{ApiError, Client, Reply};
 use crate::gateway::{GatewayFault, shortened};

@@ -15,11 +15,11 @@ use std::num::NonZeroU32;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use finding::{Evidence, Finding};
 use http::{HeaderMap, StatusCode};
 use order::{CloseOutcome, Trade, TradeState};
 use secrecy::{ExposeSecret, SecretString};
 use signed::Environment;
+use support::finding::{Evidence, Finding};
 use url::Url;
 
 use self::client::Client;

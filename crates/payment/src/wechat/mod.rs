@@ -10,11 +10,11 @@ mod v3;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use finding::{Evidence, Finding};
 use futures_util::future::join_all;
 use http::HeaderMap;
 use order::{CloseOutcome, Trade, TradeState};
 use signed::Environment;
+use support::finding::{Evidence, Finding};
 use url::Url;
 
 use self::merchant::Merchant;

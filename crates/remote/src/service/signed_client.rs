@@ -9,7 +9,7 @@ use secrecy::{ExposeSecret, SecretString};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use signed::{Environment, NoAnswer, ReplayGuard, Secrets, json_request};
-use text::{ReloadOptions, Reloadable, Verdict};
+use support::reloadable::{ReloadOptions, Reloadable, Verdict};
 use time::OffsetDateTime;
 use url::Url;
 

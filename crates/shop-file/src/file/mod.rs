@@ -12,6 +12,7 @@ use std::path::Path;
 
 use order::is_currency;
 use secrecy::SecretString;
+use support::text;
 use toml::Spanned;
 
 use self::checks::check_expression;

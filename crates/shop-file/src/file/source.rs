@@ -1,3 +1,4 @@
+use support::text;
 use toml::Spanned;
 
 use super::checks::{check_change, check_query};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use finding::Finding;
 use shop_file::{Change, ShopFile, Statement};
+use support::finding::Finding;
 
 /// Statements that have returned or matched a row, by line and text, because several may share a line.
 #[derive(Default)]

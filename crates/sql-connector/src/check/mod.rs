@@ -14,9 +14,9 @@ mod statements;
 mod trial;
 
 use connector::Report;
-use finding::Finding;
 use order::OrderId;
 use shop_file::{Change, GUESS, ShopFile};
+use support::finding::Finding;
 
 pub(crate) use self::coverage::Coverage;
 use self::examination::Check;

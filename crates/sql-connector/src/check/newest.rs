@@ -4,9 +4,9 @@
 use std::collections::{BTreeSet, HashMap};
 
 use connector::GatewayName;
-use finding::Finding;
 use order::{OrderId, OrderStatus};
 use shop_file::{Orders, Query};
+use support::finding::Finding;
 use time::Duration;
 
 use super::examination::Check;

@@ -2,9 +2,9 @@
 //! rolled back.
 
 use connector::{ErrorKind, MissedPayment, RowChange, TableOrder, Trade, Trial};
-use finding::Finding;
 use order::OrderId;
 use shop_file::{PaymentRecord, Plan, Row, Settlement};
+use support::finding::Finding;
 
 use super::examination::Check;
 use super::preview::Preview;

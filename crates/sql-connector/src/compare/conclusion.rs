@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use connector::{Agreement, CloseComparison};
-use finding::{Evidence, Finding};
 use shop_file::{ShopFile, TableName};
+use support::finding::{Evidence, Finding};
 
 use super::delta::Changes;
 use super::matching::{Matcher, Pair, pairs};

@@ -1,8 +1,8 @@
 //! Chooses the orders of a comparison.
 
 use connector::{OrderLookup, TableOrder};
-use finding::Finding;
 use order::{OrderId, OrderStatus};
+use support::finding::Finding;
 use time::Duration;
 
 use super::stop::Stop;

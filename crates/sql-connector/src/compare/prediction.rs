@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use connector::ErrorKind;
-use finding::Finding;
 use order::OrderId;
 use shop_file::{Action, Catalog, Plan, Reason, ShopFile, Stage, TableName};
+use support::finding::Finding;
 
 use super::baseline::Baseline;
 use super::delta::Changes;

@@ -1,6 +1,6 @@
 //! Reasons why a comparison ends before it has a diff.
 
-use finding::Finding;
+use support::finding::Finding;
 
 use crate::driver::SqlError;
 

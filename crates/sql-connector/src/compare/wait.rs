@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use connector::CompareRequest;
-use finding::Finding;
 use order::{OrderId, OrderStatus};
 use shop_file::TableName;
+use support::finding::Finding;
 
 use super::activity::Activity;
 use super::baseline::Baseline;

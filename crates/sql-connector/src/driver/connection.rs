@@ -3,8 +3,8 @@
 use std::ops::{Deref, DerefMut};
 
 use async_trait::async_trait;
-use finding::Finding;
 use shop_file::{Query, Row, ShopFile, Table, TableName};
+use support::finding::Finding;
 
 use super::dialect::Dialect;
 use super::error::SqlError;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use finding::Finding;
+use support::finding::Finding;
 use time::OffsetDateTime;
 
 use crate::{CircuitState, CircuitTarget, ProcessRow};

@@ -3,7 +3,7 @@
 //! `held_before` in the only row of the table `order_book`.
 
 use database::Client;
-use finding::Finding;
+use support::finding::Finding;
 
 use crate::StoreError;
 

@@ -2,7 +2,7 @@
 //! before Overdue first ran, or long before a watch ended. It stays pending until `overdue order close-old`.
 
 use database::Client;
-use finding::Finding;
+use support::finding::Finding;
 
 use crate::{OrderLocation, Sightings, StoreError, registered_order_location};
 

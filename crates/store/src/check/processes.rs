@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use finding::Finding;
+use support::finding::Finding;
 
 use crate::ProcessRow;
 

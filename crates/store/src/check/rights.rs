@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::LazyLock;
 
 use database::Client;
-use finding::Finding;
+use support::finding::Finding;
 
 use crate::StoreError;
 

@@ -2,7 +2,7 @@
 //! `setup_findings` adds the findings of the modules `triggers` and `rights`.
 
 use database::Client;
-use finding::Finding;
+use support::finding::Finding;
 
 use super::rights::{missing_rights, refused_orders};
 use super::triggers::missing_triggers;

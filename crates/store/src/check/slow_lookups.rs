@@ -3,8 +3,8 @@
 //! look-up, searches the plan for scans of whole tables, and derives the missing index from the scan.
 
 use database::{Client, ClientWrapper};
-use finding::Finding;
 use serde_json::Value;
+use support::finding::Finding;
 use tokio_postgres::SimpleQueryMessage;
 use tokio_postgres::error::SqlState;
 

@@ -2,8 +2,8 @@
 //! or distort the change of an order or its stock.
 
 use database::{Client, ClientWrapper, means_busy};
-use finding::{Evidence, Finding};
 use order::RELEASE_STOCK;
+use support::finding::{Evidence, Finding};
 use tokio_postgres::Error;
 use tokio_postgres::error::SqlState;
 

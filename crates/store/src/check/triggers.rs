@@ -1,7 +1,7 @@
 //! The check of `overdue doctor` that Overdue's triggers exist and are enabled.
 
 use database::Client;
-use finding::Finding;
+use support::finding::Finding;
 
 use crate::StoreError;
 

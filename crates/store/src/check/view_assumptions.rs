@@ -1,7 +1,7 @@
 //! Checks whether the columns of a shop's views mean what Overdue assumes, as far as their values can show that.
 
 use database::Client;
-use finding::{Evidence, Finding};
+use support::finding::{Evidence, Finding};
 
 use super::views::{STOCK_MODEL, texts};
 use crate::StoreError;

@@ -2,8 +2,8 @@
 //! misspelled or all unknown.
 
 use database::{Client, ClientWrapper};
-use finding::Finding;
 use order::OrderStatus;
+use support::finding::Finding;
 use tokio_postgres::error::SqlState;
 
 use crate::StoreError;

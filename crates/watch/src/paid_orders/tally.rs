@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use connector::{Profile, TableOrder};
-use finding::{Evidence, Finding};
 use serde::Serialize;
+use support::finding::{Evidence, Finding};
 
 /// Orders without a payment that are tolerated, because operators mark some as paid by hand. Both limits must be
 /// exceeded. The alert `OverduePaidOrdersWithoutPayment` has the same values.

@@ -1,6 +1,6 @@
-use finding::{Evidence, Finding};
 use serde::Serialize;
 use store::{Comparison, WatchPeriod};
+use support::finding::{Evidence, Finding};
 use time::OffsetDateTime;
 
 use super::pending_orders::PendingOrders;

@@ -2,8 +2,8 @@
 
 use connector::Connector;
 use database::Client;
-use finding::{Evidence, Finding};
 use store::StoreError;
+use support::finding::{Evidence, Finding};
 
 use super::answers::Report;
 use super::stock_sample::StockSample;

@@ -10,8 +10,8 @@ mod stock_sample;
 use std::time::Duration;
 
 use connector::Connector;
-use finding::Finding;
 use store::{Mode, StoreError, WatchPeriod, WatchRecords};
+use support::finding::Finding;
 use time::OffsetDateTime;
 
 pub use self::answers::Report;

@@ -1,7 +1,7 @@
 //! Facts of the watch's report that speak against switching over, that is, against letting Overdue close orders.
 
-use finding::Finding;
 use store::{Comparison, OrderGroup};
+use support::finding::Finding;
 
 use super::answers::Report;
 

@@ -2,9 +2,9 @@
 
 use connector::{ColumnChange, Connector, RowChange, RowChangeKind};
 use database::Client;
-use finding::Finding;
 use serde::Serialize;
 use store::{SampledItem, StoreError};
+use support::finding::Finding;
 
 use crate::OrderReader;
 

@@ -6,8 +6,8 @@ use std::hash::Hash;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use retry::{Delays, Policy};
 use store::{ItemReply, Reply, ServerTime, StoreError};
+use support::retry::{Delays, Policy};
 
 use super::failure_history::{CallStart, FailureHistory, Fault, ReadinessCheck, STORE_FAULT_DELAY, STORE_FAULT_ORDERS};
 use super::retry_until::{Interrupted, RetryUntil};

@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::{Duration, Instant};
 
 use prometheus_client::metrics::counter::Counter;
-use retry::{Delays, Policy};
+use support::retry::{Delays, Policy};
 use tokio_util::sync::CancellationToken;
 use trace::Throttle;
 

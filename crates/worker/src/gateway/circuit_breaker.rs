@@ -4,8 +4,8 @@ use std::time::{Duration, Instant};
 
 use payment::GatewayFault;
 use prometheus_client::metrics::gauge::Gauge;
-use retry::{Delays, Policy};
 use store::{CircuitState, CircuitTarget};
+use support::retry::{Delays, Policy};
 use time::OffsetDateTime;
 
 /// `CircuitBreaker` stops calls to a gateway that is unavailable. Each kind of call has one of its own, because a

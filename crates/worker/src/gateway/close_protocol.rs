@@ -9,8 +9,8 @@ use order::{
     Verdict, next_step,
 };
 use payment::{GatewayFault, LastRequest, Phase, PhaseAction, TradeReport};
-use retry::Policy;
 use store::{OrderStep, ServerTime};
+use support::retry::Policy;
 
 use super::gateway_client::{CallError, CallKind, GatewayClient};
 use super::refund_calls::is_refunded_by_overdue;

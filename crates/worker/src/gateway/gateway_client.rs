@@ -5,9 +5,9 @@ use std::time::{Duration, Instant};
 use governor::{DefaultDirectRateLimiter, Quota, RateLimiter};
 use order::{CloseRules, OrderId};
 use payment::{GatewayFault, PaymentGateway};
-use retry::{Delays, Policy};
 use store::{CircuitState, OrderStep, StepLog};
 use strum::{IntoStaticStr, VariantArray};
+use support::retry::{Delays, Policy};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::circuit_breaker::CircuitBreaker;

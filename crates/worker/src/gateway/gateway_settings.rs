@@ -2,7 +2,7 @@ use std::num::NonZeroU32;
 use std::time::Duration;
 
 use order::CloseRules;
-use retry::Policy;
+use support::retry::Policy;
 
 /// Limits, delays and back-off for calls to payment gateways.
 #[derive(Debug, Clone)]

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use order::{OrderFacts, OrderId, OrderStatus};
 use store::{Actor, FollowUps, ItemReply, Mismatch, Recheck, StoreError, UnmatchedPayment, load_apart};
+use support::retry;
 use trace::Throttle;
 
 use crate::gateway::trade_answer::{NO_SUCH_ORDER, payment_of};

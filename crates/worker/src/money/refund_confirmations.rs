@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use store::{Refunds, StoreError, gateway_of};
+use support::retry;
 use trace::Throttle;
 
 use super::refund_notification::{queried_progress, record_progress};

@@ -4,8 +4,9 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::{OptionFuture, join, join_all};
 use payment::{GatewayFault, Refund, RefundRequest, RefundState};
-use retry::Policy;
 use store::{DueRefund, OrderStep, RefundProgress, RefundStep, Refunds, StoreError};
+use support::retry;
+use support::retry::Policy;
 use tokio_util::sync::CancellationToken;
 
 use super::payment_follower::PaymentFollower;

@@ -2,8 +2,8 @@ use std::time::{Duration, Instant};
 
 use broker::{Broker, ParkedMessage, ParkedQueue, Publisher};
 use order::TimeoutId;
-use retry::{Delays, Policy};
 use store::{ParkRecord, ParkedTable, StoreError};
+use support::retry::{Delays, Policy};
 use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;
 

@@ -6,8 +6,9 @@ use std::time::{Duration, Instant};
 
 use broker::{OutgoingMessage, Publisher};
 use order::{Attempts, Deadline, Hop, Lanes, Shard, TimeoutId, TimeoutKind};
-use retry::Policy;
 use store::{OrderStep, ServerTime, StepLog};
+use support::retry;
+use support::retry::Policy;
 use time::OffsetDateTime;
 use trace::TraceParent;
 

@@ -4,7 +4,7 @@
 
 use broker::{Broker, BrokerError, Session};
 use order::Shard;
-use retry::Policy;
+use support::retry::Policy;
 
 use super::batch_processor::BatchProcessor;
 use super::poison_guard::PoisonGuard;

@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use order::{Attempts, ParkReason, RetryReason};
-use retry::Policy;
+use support::retry::Policy;
 use time::OffsetDateTime;
 
 use crate::outcome::{Outcome, RetryTime};

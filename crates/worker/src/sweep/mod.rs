@@ -9,6 +9,7 @@ pub(crate) mod timer_sweep;
 
 use database::Client;
 use store::SweepLock;
+use support::retry;
 use tokio_util::sync::CancellationToken;
 use trace::Throttle;
 

@@ -3,7 +3,7 @@ use std::hash::Hash;
 use std::time::{Duration, Instant};
 
 use order::OrderId;
-use retry::Policy;
+use support::retry::Policy;
 
 /// `SweepBackOff` delays orders and timers that the sweep could not settle. Without it, a gateway that is down would be
 /// queried about all of them in each round. A round calls `start_round`, then `found_overdue` for each page, and

@@ -126,7 +126,7 @@ fn urls_of_other_drivers_are_accepted() {
 
 #[test]
 fn tls_options_of_other_drivers_are_never_weakened() {
-    let ca = concat!(env!("CARGO_MANIFEST_DIR"), "/../authorities/samples/authority.pem");
+    let ca = concat!(env!("CARGO_MANIFEST_DIR"), "/../network/samples/authority.pem");
     for (scheme, parameters, mode) in [
         ("jdbc:mysql", "useSSL=false", "Disabled"),
         ("jdbc:mysql", "verifyServerCertificate=false&useSSL=false", "Disabled"),

@@ -3,7 +3,7 @@
 
 use std::path::PathBuf;
 
-use authorities::tls::{BadCertificates, Certificates};
+use network::tls::{BadCertificates, Certificates};
 use sqlx::mysql::{MySqlConnectOptions, MySqlSslMode};
 
 use super::parameters::Parameters;

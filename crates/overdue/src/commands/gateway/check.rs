@@ -1,7 +1,7 @@
 //! `overdue gateway check`: tests the credentials at their gateways. It needs no database and changes nothing.
 
-use finding::{Evidence, Finding};
 use order::Trade;
+use support::finding::{Evidence, Finding};
 
 use crate::evidence_text;
 use crate::failure::Failure;

@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
-use finding::{Diagnosis, Finding};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use support::finding::{Diagnosis, Finding};
 use tokio::process::Command;
 
 use crate::evidence_text;

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use connector::{Connector, PlannedStatement, Report, Severity, Trial};
-use finding::Finding;
 use order::{Deadline, OrderId};
+use support::finding::Finding;
 
 use super::row_table::row_table;
 use crate::evidence_text;

@@ -3,8 +3,8 @@
 use std::io::{IsTerminal as _, stdin, stdout};
 
 use database::Client;
-use finding::Finding;
 use store::{Mode, Processes};
+use support::finding::Finding;
 
 use super::text;
 use crate::doctor::Scope;

@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use console::{duration, number};
-use finding::Evidence;
 use order::Deadline;
 use store::{Comparison, Delays, KnownTrades, OrderGroup, WatchedOrder};
+use support::finding::Evidence;
 use time::OffsetDateTime;
 use watch::{PendingOrders, Report, StockSample};
 

@@ -1,5 +1,5 @@
 use database::Client;
-use finding::Finding;
+use support::finding::Finding;
 
 /// Logs missing indexes and faults of views at the start of a process, because both slow the roles down or stop them.
 /// Such faults mostly occur where a shop has replaced Overdue's tables with views over its own tables.

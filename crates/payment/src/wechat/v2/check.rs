@@ -1,6 +1,6 @@
 //! Test of the merchant's certificate, which a query in API v2 does not use.
 
-use finding::{Evidence, Finding};
+use support::finding::{Evidence, Finding};
 
 use super::Client;
 use crate::GatewayFault;

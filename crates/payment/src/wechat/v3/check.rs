@@ -1,6 +1,6 @@
 //! Tests of the credentials that a query in API v3 may leave unused.
 
-use finding::{Evidence, Finding};
+use support::finding::{Evidence, Finding};
 
 use super::Client;
 use crate::GatewayFault;

@@ -2,8 +2,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use order::{Attempts, OrderId, ParkReason};
-use retry::Delays;
 use store::{ItemReply, LoadedOrder, Payment, PaymentOutcome, Reply, TradeNote};
+use support::retry::Delays;
 use time::OffsetDateTime;
 
 use crate::call::failure_history::CallStart;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use database::Client;
-use finding::Finding;
+use support::finding::Finding;
 
 /// First and longest pause between two counts.
 const PAUSE_MIN: Duration = Duration::from_secs(1);

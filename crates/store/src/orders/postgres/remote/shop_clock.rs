@@ -1,7 +1,7 @@
 //! Evidence on whether the shop file's `time_zone` fits the times that the shop writes.
 
-use finding::Finding;
 use postgres_from_row::FromRow;
+use support::finding::Finding;
 use time::Duration;
 
 /// Number of new orders that must agree before an offset is reported, and that must fit before a doubt ends.

@@ -1,33 +1,33 @@
 //! Certificate authorities that a process trusts in addition to the system's, such as a company's own. Begin with
-//! [`Authorities::read`].
+//! [`CaBundle::read`].
 //!
 //! [`http_client`] creates the HTTP clients that trust them, and [`check_url`] reports machines without any authority.
-//! Database connections use [`tls`] instead.
+//! Database connections use [`crate::tls`] instead.
 //!
 //! The authorities are stored in a global, because all TLS clients of a process trust the same ones. A client that is
-//! created before [`Authorities::install`] does not trust them.
+//! created before [`CaBundle::install`] does not trust them.
 
 mod certificates;
-pub mod tls;
 
 use std::path::Path;
 use std::sync::OnceLock;
 
 use reqwest::{Certificate, Client, ClientBuilder, Error, Url};
 use rustls::pki_types::CertificateDer;
+use support::text;
 
-use crate::certificates::certificates;
+use self::certificates::certificates;
 
 /// The authorities that were read from one file, and the reasons why other certificates of the file are unusable.
 #[derive(Debug)]
-pub struct Authorities {
+pub struct CaBundle {
     certificates: Vec<CertificateDer<'static>>,
     unusable: Vec<String>,
 }
 
 static INSTALLED: OnceLock<Vec<CertificateDer<'static>>> = OnceLock::new();
 
-impl Authorities {
+impl CaBundle {
     /// Reads a file with one or several certificates in PEM form, or one in DER form.
     pub fn read(file: &Path) -> Result<Self, String> {
         let bytes = text::read_bytes(file).map_err(|error| error.to_string())?;
@@ -79,9 +79,9 @@ pub fn http_client(build: impl Fn() -> ClientBuilder) -> Result<Client, Error> {
 }
 
 /// Checks that there are authorities if calls to this URL need them.
-pub fn check_url(url: &Url) -> Result<(), NoAuthorities> {
+pub fn check_url(url: &Url) -> Result<(), NoCaCertificates> {
     if url.scheme() == "https" && !exist() {
-        Err(NoAuthorities)
+        Err(NoCaCertificates)
     } else {
         Ok(())
     }
@@ -92,7 +92,7 @@ pub fn check_url(url: &Url) -> Result<(), NoAuthorities> {
 #[error(
     "this machine has no certificates of authorities, which TLS needs: install the package ca-certificates, or name a file in OVERDUE_CA_FILE"
 )]
-pub struct NoAuthorities;
+pub struct NoCaCertificates;
 
 /// Returns true if the system or a file names authorities.
 #[must_use]

@@ -1,9 +1,10 @@
 //! HTTP clients that use the proxy from the environment (`HTTP_PROXY`, `HTTPS_PROXY`, `ALL_PROXY`, `NO_PROXY`), except
-//! for addresses of this machine, and trust the installed [`authorities`]. They make the calls to gateways, to the
+//! for addresses of this machine, and trust the certificates in [`ca`]. They make the calls to gateways, to the
 //! shop's services and to RabbitMQ's management API. Begin with [`HttpClient`].
 
 use std::net::{IpAddr, Ipv4Addr, UdpSocket};
 
+use crate::ca;
 use hyper_util::client::proxy::matcher::Matcher;
 use reqwest::{Client, ClientBuilder, Error};
 use url::{Host, Url};
@@ -20,8 +21,8 @@ impl HttpClient {
     /// Creates both clients from the settings in `build`.
     pub fn new(build: impl Fn() -> ClientBuilder) -> Result<Self, Error> {
         Ok(Self {
-            local: authorities::http_client(|| build().no_proxy())?,
-            remote: authorities::http_client(&build)?,
+            local: ca::http_client(|| build().no_proxy())?,
+            remote: ca::http_client(&build)?,
             proxies: Box::new(Matcher::from_env()),
         })
     }
@@ -58,7 +59,7 @@ pub fn blocking_client_to(url: &Url, timeout: std::time::Duration) -> Result<req
     let client = match url.scheme() {
         // Plain HTTP needs no certificates, and the machine may have none.
         "http" => client.tls_certs_only([]),
-        _ => client.tls_certs_merge(authorities::for_http()),
+        _ => client.tls_certs_merge(ca::for_http()),
     };
     if is_local(url) {
         client.no_proxy().build()

@@ -1,8 +1,6 @@
 //! Reads text files and standard input in UTF-8 or UTF-16, with or without a byte-order mark, because editors and
 //! shells on Windows write all of these. Begin with [`read`]; [`bare`] removes the spaces and quotes around a
-//! setting. [`Reloadable`] holds a password or key whose files may change while the process runs.
-
-mod reloadable;
+//! setting.
 
 use std::fs::File;
 use std::io::{self, Cursor, Read};
@@ -10,8 +8,6 @@ use std::path::Path;
 
 use encoding_rs::{UTF_16BE, UTF_16LE};
 use encoding_rs_io::DecodeReaderBytesBuilder;
-
-pub use self::reloadable::{ReloadOptions, Reloadable, Verdict};
 
 /// Converts a text to UTF-8 without a byte-order mark. Bytes in any other encoding stay unchanged.
 pub fn decoded(mut text: impl Read) -> io::Result<impl Read> {

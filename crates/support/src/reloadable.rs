@@ -1,3 +1,5 @@
+//! Passwords and keys that are read again when their files change.
+
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 

@@ -1,8 +1,8 @@
 use super::*;
 
 /// Certificate of an authority, and one that it has issued for a server.
-const AUTHORITY: &str = include_str!("../../samples/authority.pem");
-const SERVER: &str = include_str!("../../samples/server.pem");
+const AUTHORITY: &str = include_str!("../../../samples/authority.pem");
+const SERVER: &str = include_str!("../../../samples/server.pem");
 
 /// Returns the number of usable certificates, and the reasons why the others cannot be used.
 fn parsed(text: &str) -> Result<(usize, String), String> {
