@@ -191,11 +191,11 @@ impl Burst {
         run.lateness = Some(stage.lateness("o").await?);
         let hot = "select (100 * n_tup_hot_upd / greatest(n_tup_upd, 1))::bigint from pg_stat_user_tables where relname = 'inventory'";
         run.more
-            .insert("HOT updates of stock %", stage.world.number(hot).await as f64);
+            .insert("HOT updates of stock %", stage.world.query_i64(hot).await as f64);
         let size = "select sum(pg_total_relation_size(relid))::bigint from pg_stat_user_tables where relname similar to '(orders|order_items|order_log|idempotency_keys)%'";
         run.more.insert(
             "database B/order",
-            stage.world.number(size).await as f64 / f64::from(self.orders),
+            stage.world.query_i64(size).await as f64 / f64::from(self.orders),
         );
         run.more.insert(SHARE, cpu.overdue / cpu.total() * 100.0);
         if self.sweep.old_orders > 0 {

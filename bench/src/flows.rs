@@ -242,7 +242,7 @@ pub(crate) async fn catch_up(
         let pool = limits::pool(&stage.world.database_url)?;
         flow.create(&stage, &pool).await?;
         let overdue = "select count(*) from orders where payment_deadline < clock_timestamp()";
-        let overdue = stage.world.number(overdue).await as f64;
+        let overdue = stage.world.query_i64(overdue).await as f64;
         let back = stage.after(0.0).await?;
         let relay = stage.start_quietly(&["--only", "relay"], "running").await?;
         stage

@@ -10,7 +10,7 @@ use lapin::options::{
 use lapin::types::{AMQPValue, FieldTable};
 use lapin::{BasicProperties, Channel, ExchangeKind};
 use order::{Deadline, Hop, Lane, OrderId, Shard, TimeoutKind};
-use tests::until_none_is_left;
+use tests::wait_for_zero;
 use time::OffsetDateTime;
 
 use crate::amqp::channel;
@@ -103,7 +103,7 @@ async fn by_a_worker(servers: &Servers, seconds: u32, lane: &str, wait: Duration
     .await?;
     let all = u64::from(PER_SECOND * seconds);
     if comes_out {
-        until_none_is_left("all are sent on", async || {
+        wait_for_zero("all are sent on", async || {
             let told = watched
                 .metrics()
                 .await
@@ -157,7 +157,7 @@ async fn ladder(servers: &Servers, seconds: u32, wait_s: u32, queue_type: &str) 
     })
     .await?;
     let all = u64::from(PER_SECOND * seconds);
-    until_none_is_left("all have come to the end", async || {
+    wait_for_zero("all have come to the end", async || {
         let options = QueueDeclareOptions {
             passive: true,
             ..QueueDeclareOptions::default()

@@ -23,14 +23,14 @@ pub(crate) async fn measure(servers: &Servers, calibration: &Calibration, runs: 
         let stage = Stage::set(servers).await;
         let arguments = ["--only", "relay,worker,sweep,api", "--listen", "127.0.0.1:0"];
         let watched = stage.start_quietly(&arguments, "consuming").await?;
-        watched.processes[0].says("sweeping").await;
+        watched.processes[0].wait_for_log("sweeping").await;
         // Until the last connection has been opened.
         tokio::time::sleep(Duration::from_secs(5)).await;
         let transactions = "select xact_commit from pg_stat_database where datname = current_database()";
-        let (before, made_before) = (stage.used(&watched)?, stage.world.number(transactions).await);
+        let (before, made_before) = (stage.used(&watched)?, stage.world.query_i64(transactions).await);
         tokio::time::sleep(FOR).await;
         let used = stage.used(&watched)?.since(before);
-        let made = stage.world.number(transactions).await - made_before;
+        let made = stage.world.query_i64(transactions).await - made_before;
         let id = watched.processes[0].id();
         let status = std::fs::read_to_string(format!("/proc/{id}/status"))?;
         let resident = status
@@ -48,7 +48,7 @@ pub(crate) async fn measure(servers: &Servers, calibration: &Calibration, runs: 
         let connections = "select count(*) from pg_stat_activity
                            where datname = current_database() and application_name like 'overdue%'";
         run.more
-            .insert(CONNECTIONS, stage.world.number(connections).await as f64);
+            .insert(CONNECTIONS, stage.world.query_i64(connections).await as f64);
         stage.close(Some(watched)).await?;
         Ok(run)
     };

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use sqlx::AssertSqlSafe;
-use tests::{Process, World, until_none_is_left};
+use tests::{Process, World, wait_for_zero};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
@@ -101,7 +101,7 @@ impl Stage {
     /// The same with lanes that are spread over so many queues.
     pub(crate) async fn spread(servers: &Servers, shards: u16) -> Self {
         let mut stage = Self::set(servers).await;
-        stage.world.spread(shards).await;
+        stage.world.reshard(shards).await;
         stage
     }
 
@@ -186,7 +186,7 @@ impl Stage {
         f64::from(count)
             - self
                 .world
-                .number("select count(*) from orders where id like 'a%'")
+                .query_i64("select count(*) from orders where id like 'a%'")
                 .await as f64
     }
 
@@ -217,7 +217,7 @@ impl Stage {
         .await;
         let took = begun.elapsed();
         relay.terminate().await;
-        relay.ended().await;
+        relay.wait_for_exit().await;
         Ok(took)
     }
 
@@ -276,7 +276,7 @@ impl Stage {
     /// Waits until these processes are at work.
     pub(crate) async fn watch(&self, processes: Vec<Process>, says: &str) -> Result<Watched> {
         for process in &processes {
-            process.says(says).await;
+            process.wait_for_log(says).await;
         }
         let mut watched = Watched {
             processes,
@@ -333,7 +333,7 @@ impl Stage {
     pub(crate) async fn settled(&self, watched: &Watched, orders: u64) -> Result<OffsetDateTime> {
         let mut last = OffsetDateTime::UNIX_EPOCH;
         let wanted = orders + watched.settled_before;
-        until_none_is_left(&format!("{orders} orders are settled"), async || {
+        wait_for_zero(&format!("{orders} orders are settled"), async || {
             let told: Vec<(u64, OffsetDateTime)> = watched
                 .processes
                 .iter()
@@ -348,7 +348,7 @@ impl Stage {
 
     /// Waits until a query gives this number.
     pub(crate) async fn until(&self, what: &str, query: &str, number: i64) {
-        until_none_is_left(what, async || self.world.number(query).await.abs_diff(number)).await;
+        wait_for_zero(what, async || self.world.query_i64(query).await.abs_diff(number)).await;
     }
 
     /// From deadline to close, of the orders with this prefix.
@@ -366,7 +366,7 @@ impl Stage {
     pub(crate) async fn stop(&self, watched: Watched) -> Result<()> {
         for mut process in watched.processes {
             process.terminate().await;
-            let status = process.ended().await;
+            let status = process.wait_for_exit().await;
             ensure!(
                 status.success(),
                 "the program ended with {status}:\n{}",
@@ -381,7 +381,7 @@ impl Stage {
         if let Some(watched) = watched {
             self.stop(watched).await?;
         }
-        let audit = self.world.look_at_the_books().await;
+        let audit = self.world.audit_report().await;
         ensure!(audit.clean, "the books are not clean: {audit:#?}");
         self.world.close().await;
         Ok(())

@@ -8,7 +8,7 @@ use anyhow::{Result, ensure};
 use futures_util::future::try_join_all;
 use lapin::{BasicProperties, Channel};
 use serde_json::json;
-use tests::{Receiver, Reply, until_none_is_left};
+use tests::{Receiver, Reply, wait_for_zero};
 use time::OffsetDateTime;
 
 use crate::amqp::channel;
@@ -127,7 +127,7 @@ impl Endpoints {
         std::fs::write(&file.0, text)?;
         let declared = stage
             .world
-            .overdue(&["topology", "declare", "--webhooks", file.path()])
+            .run_cli(&["topology", "declare", "--webhooks", file.path()])
             .await;
         ensure!(
             declared.status.success(),
@@ -155,7 +155,7 @@ impl Arrivals {
     fn of(receiver: &Receiver) -> Self {
         let arrivals = Arc::new(Mutex::new(Vec::new()));
         let shared = Arc::clone(&arrivals);
-        receiver.answers(move |received| {
+        receiver.respond_with(move |received| {
             let sent_ns = received.event()["data"]["sent_ns"].as_i64().unwrap_or(0);
             let late_ms = (now_ns() - sent_ns) as f64 / 1e6;
             shared
@@ -173,7 +173,7 @@ impl Arrivals {
 
     async fn reach(&self, events: u32) {
         let waiting = async || u64::from(events).saturating_sub(self.get().len() as u64);
-        until_none_is_left(&format!("{events} events are delivered"), waiting).await;
+        wait_for_zero(&format!("{events} events are delivered"), waiting).await;
     }
 
     /// Deliveries a second, from the first to the last.

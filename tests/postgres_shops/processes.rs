@@ -71,13 +71,13 @@ async fn a_watch_changes_nothing_until_overdue_goes_live() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_waiting_order_gets_its_reminder() {
     let shop = Shop::empty(World::new().await).await;
-    let foreign = shop.world.foreign().await;
+    let foreign = shop.world.amqp_client().await;
     foreign.subscribe("listener", "order.expiring").await;
     let process = shop.start(vec![("OVERDUE_REMIND_BEFORE", "1798s".to_owned())]).await;
 
     shop.place(1).await;
 
-    foreign.queue_holds("listener", 1).await;
+    foreign.wait_for_message_count("listener", 1).await;
     process.stop().await;
     shop.finish().await;
 }
@@ -91,7 +91,7 @@ async fn orders_wait_for_a_migration_and_doctor_names_a_column_that_it_removed()
         .await;
 
     shop.place(1).await;
-    process.says("lock timeout").await;
+    process.wait_for_log("lock timeout").await;
     run(
         &mut migration,
         r#"alter table "Order" alter total type numeric(20, 2); commit"#,

@@ -45,7 +45,7 @@ impl Shop {
         let user = self.user();
         if self
             .world
-            .number(&format!("select count(*) from pg_roles where rolname = '{user}'"))
+            .query_i64(&format!("select count(*) from pg_roles where rolname = '{user}'"))
             .await
             > 0
         {
@@ -115,7 +115,7 @@ impl Shop {
     /// Waits until `rows`, which is a query after `from`, finds a row among Overdue's tables or in the catalog.
     pub(crate) async fn until_exists(&self, rows: &str) {
         eventually(rows, async || {
-            self.world.number(&format!("select count(*) from {rows}")).await > 0
+            self.world.query_i64(&format!("select count(*) from {rows}")).await > 0
         })
         .await;
     }

@@ -10,7 +10,10 @@ use order::OrderId;
 use payment::{PaymentGateway, SignedHttp, SignedHttpSettings};
 use shop::NewOrder;
 use signed::Environment;
-use tests::{EndpointFile, Process, Receiver, World, endpoint, eventually, impatient, impatient_command, simulator};
+use tests::{
+    EndpointFile, Process, Receiver, World, endpoint, eventually, fast_gateway_command, fast_gateway_settings,
+    simulator,
+};
 use tokio::process::Command;
 use worker::Gateways;
 
@@ -23,7 +26,7 @@ fn account(simulator: &Simulator, host: &str) -> String {
 
 /// A process whose orders without a row in `payments` are paid at this account.
 fn process(world: &World, simulator: &Simulator, account: &str) -> Command {
-    let mut command = impatient_command(world, simulator, "relay,worker,sweep");
+    let mut command = fast_gateway_command(world, simulator, "relay,worker,sweep");
     command
         .args(["--gateway", "http"])
         .env("OVERDUE_HTTP_GATEWAY_URL", account);
@@ -32,7 +35,7 @@ fn process(world: &World, simulator: &Simulator, account: &str) -> Command {
 
 async fn started(world: &World, command: Command) -> Process {
     let process = world.start_command(command);
-    process.says("running").await;
+    process.wait_for_log("running").await;
     process
 }
 
@@ -56,7 +59,7 @@ async fn order(world: &World, simulator: &Simulator, id: &str) -> OrderId {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_trade_belongs_to_the_account_where_it_began() {
     let (world, old, new) = (World::new().await, simulator().await, simulator().await);
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     let (old_account, new_account) = (account(&old, "127.0.0.1"), account(&new, "localhost"));
     started(&world, process(&world, &old, &old_account)).await.stop().await;
     let paid = order(&world, &old, "paid-there").await;
@@ -68,7 +71,7 @@ async fn a_trade_belongs_to_the_account_where_it_began() {
         refused.status.code() == Some(2) && said(&refused).contains("OVERDUE_PREVIOUS_"),
         "{refused:?}"
     );
-    let kept = world.overdue(&["gateway", "forget", "http"]).await;
+    let kept = world.run_cli(&["gateway", "forget", "http"]).await;
     assert!(
         kept.status.code() == Some(1) && said(&kept).contains("paid-there"),
         "{kept:?}"
@@ -81,7 +84,7 @@ async fn a_trade_belongs_to_the_account_where_it_began() {
     for id in [&paid, &unpaid] {
         world.set_deadline(id, 0.0).await;
     }
-    alone.says("the payment gateway http@").await;
+    alone.wait_for_log("the payment gateway http@").await;
     assert_eq!(
         (world.status(&paid).await, world.status(&unpaid).await),
         ("pending".to_owned(), "pending".to_owned())
@@ -93,31 +96,31 @@ async fn a_trade_belongs_to_the_account_where_it_began() {
     both.env("OVERDUE_PREVIOUS_HTTP_GATEWAY_KEY_ID", SERVICE_KEY.0);
     both.env("OVERDUE_PREVIOUS_HTTP_GATEWAY_SECRET", SERVICE_KEY.1);
     let both = started(&world, both).await;
-    world.becomes(&paid, "paid").await;
-    world.becomes(&unpaid, "closed").await;
+    world.wait_for_status(&paid, "paid").await;
+    world.wait_for_status(&unpaid, "closed").await;
     assert_eq!(state(&old, unpaid.as_str()), State::Closed);
     trade_becomes(&old, late.as_str(), State::Refunded).await;
     both.stop().await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_operator_decides_about_orders_at_an_account_that_is_gone() {
     let (world, old, new) = (World::new().await, simulator().await, simulator().await);
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     started(&world, process(&world, &old, &account(&old, "127.0.0.1")))
         .await
         .stop()
         .await;
     let id = order(&world, &old, "at-a-gone-account").await;
     assert!(old.ledger().pay(id.as_str()));
-    let gone = world.overdue(&["gateway", "forget", "http", "--gone"]).await;
+    let gone = world.run_cli(&["gateway", "forget", "http", "--gone"]).await;
     assert!(gone.status.success(), "{gone:?}");
     let process = started(&world, process(&world, &new, &account(&new, "localhost"))).await;
     world.set_deadline(&id, 0.0).await;
     let parked = "select count(*) from parked where reason = 'account_gone'";
-    eventually("it is parked", async || world.number(parked).await == 1).await;
+    eventually("it is parked", async || world.query_i64(parked).await == 1).await;
     assert_eq!(world.status(&id).await, "pending");
     process.stop().await;
     world.close().await;
@@ -126,19 +129,19 @@ async fn an_operator_decides_about_orders_at_an_account_that_is_gone() {
 #[tokio::test(flavor = "multi_thread")]
 async fn another_default_gateway_leaves_the_payments_that_began_where_they_are() {
     let (world, simulator) = (World::new().await, simulator().await);
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     let process = started(&world, process(&world, &simulator, &account(&simulator, "127.0.0.1"))).await;
     let id = order(&world, &simulator, "at-the-default").await;
     assert!(simulator.ledger().pay(id.as_str()));
-    let refused = world.overdue(&["gateway", "default", "none"]).await;
+    let refused = world.run_cli(&["gateway", "default", "none"]).await;
     assert!(
         refused.status.code() == Some(1) && said(&refused).contains("at-the-default"),
         "{refused:?}"
     );
-    let changed = world.overdue(&["gateway", "default", "none", "--keep-trades"]).await;
+    let changed = world.run_cli(&["gateway", "default", "none", "--keep-trades"]).await;
     assert!(changed.status.success(), "{changed:?}");
     world.set_deadline(&id, 0.0).await;
-    world.becomes(&id, "paid").await;
+    world.wait_for_status(&id, "paid").await;
     process.stop().await;
     world.close().await;
 }
@@ -146,10 +149,10 @@ async fn another_default_gateway_leaves_the_payments_that_began_where_they_are()
 #[tokio::test(flavor = "multi_thread")]
 async fn a_copy_of_a_database_leaves_the_customers_of_the_original_alone() {
     let (world, simulator, receiver) = (World::new().await, simulator().await, Receiver::start().await);
-    world.stock("tea", 10).await;
-    let file = EndpointFile::with(&world, &[endpoint("shop", &receiver.url(), "")]);
+    world.add_stock("tea", 10).await;
+    let file = EndpointFile::create(&world, &[endpoint("shop", &receiver.url(), "")]);
     let run = || {
-        let mut command = impatient_command(&world, &simulator, "relay,worker,sweep,webhooks");
+        let mut command = fast_gateway_command(&world, &simulator, "relay,worker,sweep,webhooks");
         command.args(["--gateway", "http"]).env("OVERDUE_WEBHOOKS", file.path());
         command
     };
@@ -171,14 +174,14 @@ async fn a_copy_of_a_database_leaves_the_customers_of_the_original_alone() {
         "{refused:?}"
     );
     for arguments in [&["gateway", "forget", "http"][..], &["gateway", "default", "none"]] {
-        let refused = world.overdue(arguments).await;
+        let refused = world.run_cli(arguments).await;
         assert!(
             refused.status.code() == Some(1) && said(&refused).contains("forget http --copy"),
             "{refused:?}"
         );
     }
     for name in ["http", "wechat", "alipay"] {
-        let forgotten = world.overdue(&["gateway", "forget", name, "--copy"]).await;
+        let forgotten = world.run_cli(&["gateway", "forget", name, "--copy"]).await;
         assert!(forgotten.status.success(), "{forgotten:?}");
     }
     let refused = run().output().await.unwrap();
@@ -186,11 +189,11 @@ async fn a_copy_of_a_database_leaves_the_customers_of_the_original_alone() {
         refused.status.code() == Some(2) && said(&refused).contains("webhook endpoints: shop"),
         "{refused:?}"
     );
-    let claimed = world.overdue(&["topology", "claim"]).await;
+    let claimed = world.run_cli(&["topology", "claim"]).await;
     assert!(claimed.status.success(), "{claimed:?}");
     let process = started(&world, run()).await;
     world.set_deadline(&copied, 0.0).await;
-    world.becomes(&copied, "closed").await;
+    world.wait_for_status(&copied, "closed").await;
     assert_eq!(
         state(&simulator, copied.as_str()),
         State::NotPaid,
@@ -200,7 +203,7 @@ async fn a_copy_of_a_database_leaves_the_customers_of_the_original_alone() {
     let own = order(&world, &simulator, "of-its-own").await;
     process.stop().await;
     world.execute(copy).await;
-    assert!(world.overdue(&["topology", "claim"]).await.status.success());
+    assert!(world.run_cli(&["topology", "claim"]).await.status.success());
     let process = started(&world, run()).await;
     world.set_deadline(&own, 0.0).await;
     trade_becomes(&simulator, own.as_str(), State::Closed).await;
@@ -211,7 +214,7 @@ async fn a_copy_of_a_database_leaves_the_customers_of_the_original_alone() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_notification_that_comes_again_after_a_change_of_account_refunds_nothing_twice() {
     let (world, old, new) = (World::new().await, simulator().await, simulator().await);
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     let client = |simulator: &Simulator, host: &str| -> Arc<dyn PaymentGateway> {
         let settings = SignedHttpSettings {
             base_url: account(simulator, host).parse().unwrap(),
@@ -233,7 +236,10 @@ async fn a_notification_that_comes_again_after_a_change_of_account_refunds_nothi
         order(&world, &old, "paid-before").await,
         order(&world, &old, "late-before").await,
     );
-    let before = Gateways::new([("http".to_owned(), client(&old, "127.0.0.1"))].into(), impatient());
+    let before = Gateways::new(
+        [("http".to_owned(), client(&old, "127.0.0.1"))].into(),
+        fast_gateway_settings(),
+    );
     register(&before).await;
     world.cancel(&late).await.unwrap();
     let mut notifications = Vec::new();
@@ -246,7 +252,7 @@ async fn a_notification_that_comes_again_after_a_change_of_account_refunds_nothi
     }
     let refunds = "select count(*) from refunds";
     assert_eq!(
-        (world.status(&paid).await.as_str(), world.number(refunds).await),
+        (world.status(&paid).await.as_str(), world.query_i64(refunds).await),
         ("paid", 1)
     );
     world
@@ -254,12 +260,12 @@ async fn a_notification_that_comes_again_after_a_change_of_account_refunds_nothi
         .await;
     let previous = vec![("http".to_owned(), client(&old, "127.0.0.1"))];
     let present = [("http".to_owned(), client(&new, "localhost"))].into();
-    let after = Gateways::with_previous(present, previous, impatient());
+    let after = Gateways::with_previous(present, previous, fast_gateway_settings());
     register(&after).await;
     for (headers, body) in &notifications {
         world.notifications(&after).take("http", headers, body).await.unwrap();
     }
-    assert_eq!(world.number(refunds).await, 1);
-    world.audit().await;
+    assert_eq!(world.query_i64(refunds).await, 1);
+    world.assert_audit_clean().await;
     world.close().await;
 }

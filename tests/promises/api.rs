@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use reqwest::{Client, Method, StatusCode};
 use serde_json::{Value, json};
-use tests::{Process, Proxy, World, eventually, simulator};
+use tests::{Process, Proxy, Stock, World, eventually, simulator};
 use url::Url;
 
 pub(crate) const TOKEN: &str = "a-token-for-the-tests";
@@ -169,7 +169,7 @@ async fn an_order_and_its_log_are_read_in_one_statement() {
     const OF_THE_LOG: &str = "from pg_locks l join pg_database d on d.oid = l.database
         where d.datname = current_database() and l.relation = 'order_log'::regclass";
     let world = World::new().await;
-    world.stock("tea", 50).await;
+    world.add_stock("tea", 50).await;
     let server = Server::start(&world, &[]).await;
     // A look waits a tenth of a second for a lock; a machine that is too slow for that is given another order.
     for number in 1.. {
@@ -195,7 +195,7 @@ async fn an_order_and_its_log_are_read_in_one_statement() {
         );
         let look = async {
             let is_locked = format!("select count(*) {OF_THE_LOG} and mode = 'AccessExclusiveLock'");
-            eventually("the log is locked", async || world.number(&is_locked).await == 1).await;
+            eventually("the log is locked", async || world.query_i64(&is_locked).await == 1).await;
             server.get(&path).await
         };
         let ((), (status, seen)) = tokio::join!(world.execute(&cancel), look);
@@ -216,7 +216,7 @@ async fn an_order_and_its_log_are_read_in_one_statement() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_that_has_not_changed_is_not_sent_again() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let server = Server::start(&world, &[]).await;
     server.post("/orders", order("A-1", 1, 1800)).await;
     let look = async |tag: Option<&str>| {
@@ -248,7 +248,7 @@ async fn an_order_that_has_not_changed_is_not_sent_again() {
 #[tokio::test(flavor = "multi_thread")]
 async fn whoever_looks_at_an_overdue_order_finds_it_closed() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let (seen, paid) = (world.overdue_order("tea").await, world.overdue_order("tea").await);
     let server = Server::start(&world, &[]).await;
     // Twenty people at once.
@@ -258,7 +258,7 @@ async fn whoever_looks_at_an_overdue_order_finds_it_closed() {
     assert_eq!(server.get(&path).await.1["status"], "closed");
     assert_eq!(
         world
-            .number("select count(*) from order_log where actor = 'passive' and to_status = 'closed'")
+            .query_i64("select count(*) from order_log where actor = 'passive' and to_status = 'closed'")
             .await,
         1
     );
@@ -268,23 +268,23 @@ async fn whoever_looks_at_an_overdue_order_finds_it_closed() {
         409,
         "order-overdue",
     );
-    world.becomes(&paid.id, "closed").await;
+    world.wait_for_status(&paid.id, "closed").await;
     problem(
         &server.post(&format!("/orders/{}/pay", paid.id), json!({})).await,
         409,
         "order-not-pending",
     );
-    assert_eq!(world.shelf("tea").await, (5, 0));
+    assert_eq!(world.stock_levels("tea").await, Stock::available(5));
     server.process.kill().await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_operator_closes_an_order_once_whatever_is_sent_again() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
-    let order = world.order("tea", Duration::from_secs(3600)).await;
+    world.add_stock("tea", 5).await;
+    let order = world.create_order("tea", Duration::from_secs(3600)).await;
     let id = order.id.as_str();
     let server = Server::start(&world, &[]).await;
     let body = json!({ "operator_type": "merchant", "operator": "alice", "reason": "r" });
@@ -296,11 +296,11 @@ async fn an_operator_closes_an_order_once_whatever_is_sent_again() {
     problem(&server.close("nothing", "k-0", "r").await, 404, "unknown-order");
 
     // The first is held up in the middle; the same again meanwhile is told so.
-    let gate = world.gate("insert on order_log").await;
+    let gate = world.block_at("insert on order_log").await;
     world.execute("alter function pass_gate() set lock_timeout = 0").await;
     let first = server.close(id, "k-1", "customer called");
     let second = async {
-        eventually("the first is at work", async || world.waiting_for_locks().await == 1).await;
+        eventually("the first is at work", async || world.lock_waiter_count().await == 1).await;
         let answer = server.close(id, "k-1", "customer called").await;
         gate.open().await;
         answer
@@ -338,16 +338,16 @@ async fn an_operator_closes_an_order_once_whatever_is_sent_again() {
         (kind.as_deref(), operator.as_deref()),
         (Some("merchant"), Some("alice"))
     );
-    assert_eq!(world.shelf("tea").await, (5, 0));
+    assert_eq!(world.stock_levels("tea").await, Stock::available(5));
     server.process.kill().await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn many_who_look_at_one_order_have_its_gateway_asked_once() {
     let (world, simulator) = (World::new().await, simulator().await);
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let unpaid = world.order_at_gateway(&simulator, &[]).await;
     let environment = tests::wechat_environment(&simulator);
     let environment: Vec<(&str, &str)> = environment
@@ -383,12 +383,12 @@ async fn many_who_look_at_one_order_have_its_gateway_asked_once() {
 async fn who_only_looks_asks_the_replica_and_gets_the_truth_where_it_matters() {
     let (primary, replica) = (World::new().await, World::new().await);
     for world in [&primary, &replica] {
-        world.stock("tea", 100).await;
+        world.add_stock("tea", 100).await;
     }
     let hour = Duration::from_secs(3600);
-    let order = primary.order("tea", hour).await;
+    let order = primary.create_order("tea", hour).await;
     let late = primary.overdue_order("tea").await;
-    let new = primary.order("tea", hour).await;
+    let new = primary.create_order("tea", hour).await;
     for (id, deadline) in [(&order.id, order.deadline), (&late.id, late.deadline)] {
         replica
             .execute(&format!("insert into orders (id, amount_minor, currency, payment_deadline) values ('{id}', 7, 'CNY', '{deadline}')"))
@@ -441,8 +441,8 @@ async fn who_only_looks_asks_the_replica_and_gets_the_truth_where_it_matters() {
 
     proxy.cut();
     assert_eq!(amount(&order.id, &[]).await, pending(1999), "the primary stands in");
-    server.process.says("the read replica cannot be queried").await;
-    primary.audit().await;
+    server.process.wait_for_log("the read replica cannot be queried").await;
+    primary.assert_audit_clean().await;
     primary.close().await;
     replica.close().await;
 }
@@ -451,14 +451,14 @@ async fn who_only_looks_asks_the_replica_and_gets_the_truth_where_it_matters() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_wait_for_a_lock_that_ends_without_its_reason_is_one_for_a_lock() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let server = Server::start(&world, &[]).await;
     assert_eq!(server.post("/orders", order("A-1", 1, 3600)).await.0, 201);
-    let session = world.lock(&"A-1".parse().unwrap()).await;
+    let session = world.lock_order(&"A-1".parse().unwrap()).await;
     let mut ended = 0;
     let mut paying = std::pin::pin!(server.post("/orders/A-1/pay", json!({})));
     let answer = loop {
-        let end = world.number(
+        let end = world.query_i64(
             "select count(*) from (select pg_cancel_backend(pid) as is_done from pg_stat_activity
              where datname = current_database() and wait_event_type = 'Lock') waiting where is_done",
         );
@@ -478,7 +478,7 @@ async fn a_wait_for_a_lock_that_ends_without_its_reason_is_one_for_a_lock() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_request_that_met_a_lock_succeeds_when_it_is_sent_again_with_its_key() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let server = Server::start(&world, &[]).await;
     assert_eq!(server.post("/orders", order("A-1", 1, 3600)).await.0, 201);
     let pay = async || {
@@ -491,7 +491,7 @@ async fn a_request_that_met_a_lock_succeeds_when_it_is_sent_again_with_its_key()
             )
             .await
     };
-    let session = world.lock(&"A-1".parse().unwrap()).await;
+    let session = world.lock_order(&"A-1".parse().unwrap()).await;
     problem(&pay().await, 503, "order-locked");
     session.rollback().await.unwrap();
     assert_eq!(pay().await.0, 200);

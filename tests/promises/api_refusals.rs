@@ -47,20 +47,20 @@ async fn an_error_of_the_database_is_reported_by_its_code_and_only_a_wait_for_a_
         assert_eq!(body["type"], format!("urn:overdue:problem:{name}"), "{code}");
         assert_eq!(body["detail"] == message, shows_message, "{code}: {body}");
         assert_eq!(
-            world.number("select last_value from attempts").await,
+            world.query_i64("select last_value from attempts").await,
             attempts,
             "{code}"
         );
     }
     // On a slow machine, the first attempt of a request may use up its time.
     eventually("a request has made several attempts", async || {
-        let before = world.number("select last_value from attempts").await;
+        let before = world.query_i64("select last_value from attempts").await;
         problem(
             &arm("55P03", "canceling statement due to lock timeout").await,
             503,
             "order-locked",
         );
-        world.number("select last_value from attempts").await > before + 1
+        world.query_i64("select last_value from attempts").await > before + 1
     })
     .await;
     server.process.kill().await;
@@ -70,7 +70,7 @@ async fn an_error_of_the_database_is_reported_by_its_code_and_only_a_wait_for_a_
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_needs_a_configured_gateway_or_none_and_its_payment_a_valid_transaction_id() {
     let (world, simulator) = (World::new().await, simulator().await);
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let environment = tests::wechat_environment(&simulator);
     let environment: Vec<(&str, &str)> = environment
         .iter()
@@ -102,7 +102,7 @@ async fn an_order_needs_a_configured_gateway_or_none_and_its_payment_a_valid_tra
 #[tokio::test(flavor = "multi_thread")]
 async fn rejected_requests_leave_an_overdue_order_for_its_operator_to_close() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let order = world.overdue_order("tea").await;
     world
         .execute("alter table order_log add constraint polite check (reason not like '%forbidden%')")
@@ -122,10 +122,10 @@ async fn rejected_requests_leave_an_overdue_order_for_its_operator_to_close() {
     world.execute("alter table order_log drop constraint polite").await;
     assert_eq!(server.close(id, "k-1", "forbidden").await, refused);
     assert!(server.close(id, "k-2", "customer called").await.0.is_success());
-    world.becomes(&order.id, "closed").await;
+    world.wait_for_status(&order.id, "closed").await;
     assert_eq!(
         world
-            .number("select count(*) from order_log where to_status = 'closed' and operator = 'alice'")
+            .query_i64("select count(*) from order_log where to_status = 'closed' and operator = 'alice'")
             .await,
         1
     );
@@ -137,10 +137,13 @@ async fn rejected_requests_leave_an_overdue_order_for_its_operator_to_close() {
 #[tokio::test(flavor = "multi_thread")]
 async fn while_the_primary_is_down_changes_are_rejected_and_the_replica_shows_orders() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
-    let path = format!("/orders/{}", world.order("tea", Duration::from_hours(1)).await.id);
+    world.add_stock("tea", 5).await;
+    let path = format!(
+        "/orders/{}",
+        world.create_order("tea", Duration::from_hours(1)).await.id
+    );
     let mut url = world.database_url.clone();
-    let primary = Proxy::before(&mut url).await;
+    let primary = Proxy::intercept(&mut url).await;
     let environment = [
         ("OVERDUE_DATABASE_URL", url.as_str()),
         ("OVERDUE_READ_DATABASE_URL", &world.database_url),

@@ -11,7 +11,7 @@ use payment::{PaymentGateway as _, RefundRequest};
 use serde_json::{Value, json};
 use shop::{NewOrder, Order};
 use store::PaymentOutcome;
-use tests::{World, eventually, gateways, impatient, simulator, wechat};
+use tests::{World, eventually, fast_gateway_settings, gateways, simulator, wechat};
 use worker::{GatewaySettings, NotificationOutcome, PipelineSettings};
 
 use crate::alipay::{order as order_at_alipay, untold};
@@ -33,7 +33,7 @@ pub(crate) async fn payment_state(world: &World, trade_no: &str) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_code_that_nobody_scans_closes_its_order_and_a_trade_that_was_seen_is_missed() {
     let (world, simulator) = scene().await;
-    let gateways = gateways(&simulator, impatient());
+    let gateways = gateways(&simulator, fast_gateway_settings());
     // The shop has its code, so it writes that the trade was created.
     let unscanned = untold(&world).await;
     shop::prepay_created(&mut *world.connection().await, &unscanned.id, "alipay", None)
@@ -49,13 +49,13 @@ async fn a_code_that_nobody_scans_closes_its_order_and_a_trade_that_was_seen_is_
         .await
         .unwrap();
     assert_eq!(taken, NotificationOutcome::Nothing);
-    let worker = world.worker_asking(gateways, PipelineSettings::default());
-    let foreign = world.foreign().await;
+    let worker = world.start_worker_with_gateways(gateways, PipelineSettings::default());
+    let foreign = world.amqp_client().await;
     for order in [&unscanned, &queried, &notified] {
-        foreign.due_now(order.id.as_str().as_bytes()).await;
+        foreign.publish_due(order.id.as_str().as_bytes()).await;
     }
-    world.becomes(&unscanned.id, "closed").await;
-    let mut parked = foreign.parked(2).await;
+    world.wait_for_status(&unscanned.id, "closed").await;
+    let mut parked = foreign.take_parked(2).await;
     parked.sort_by_key(|message| message.body.clone());
     assert!(
         parked.iter().all(|message| message.reason() == "trade_missing"),
@@ -73,7 +73,7 @@ async fn the_trade_of_an_abandoned_order_is_queried_less_and_less_often() {
     let (world, simulator) = scene().await;
     let order = world.order_without_trade("wechat").await;
     let process = start(&world, &simulator, "relay,worker", &[]).await;
-    world.becomes(&order.id, "closed").await;
+    world.wait_for_status(&order.id, "closed").await;
     process.stop().await;
     let wait = "select extract(epoch from ask_at - now())::bigint from payments";
     world
@@ -84,7 +84,7 @@ async fn the_trade_of_an_abandoned_order_is_queried_less_and_less_often() {
     let process = start(&world, &simulator, "sweep", &[]).await;
     eventually("the sweep has looked", async || simulator.statistics().calls > before).await;
     process.stop().await;
-    let wait = world.number(wait).await;
+    let wait = world.query_i64(wait).await;
     assert!((1_700..=1_800).contains(&wait), "{wait} s");
     assert_eq!(simulator.statistics().calls, before + 1);
     world.close().await;
@@ -94,7 +94,7 @@ async fn the_trade_of_an_abandoned_order_is_queried_less_and_less_often() {
 #[tokio::test(flavor = "multi_thread")]
 async fn what_a_gateway_reports_about_old_payments_of_deleted_orders_needs_nobody() {
     let (world, simulator) = scene().await;
-    let gateways = gateways(&simulator, impatient());
+    let gateways = gateways(&simulator, fast_gateway_settings());
     let age = |days: u64| Some(time::OffsetDateTime::now_utc() - Duration::from_hours(24 * days));
     for (trade_no, days, returned, expected) in [
         ("finished", 100, 0, NotificationOutcome::Nothing),
@@ -114,7 +114,7 @@ async fn what_a_gateway_reports_about_old_payments_of_deleted_orders_needs_nobod
         assert_eq!(taken, expected, "{trade_no}");
     }
     assert_eq!(
-        world.number("select count(*) from refunds").await,
+        world.query_i64("select count(*) from refunds").await,
         1,
         "only a new payment is a riddle"
     );
@@ -125,7 +125,7 @@ async fn what_a_gateway_reports_about_old_payments_of_deleted_orders_needs_nobod
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_of_which_a_part_went_back_waits_for_a_person_whatever_later_answers_say() {
     let (world, simulator) = scene().await;
-    let gateways = gateways(&simulator, impatient());
+    let gateways = gateways(&simulator, fast_gateway_settings());
     let order = order_at_alipay(&world, &simulator, &[]).await;
     assert!(simulator.ledger().pay(order.id.as_str()) && simulator.ledger().return_part(order.id.as_str(), 500));
     let (headers, body) = simulator.alipay_notification(order.id.as_str());
@@ -134,10 +134,10 @@ async fn a_payment_of_which_a_part_went_back_waits_for_a_person_whatever_later_a
         .take("alipay", &headers, &body)
         .await
         .unwrap();
-    let worker = world.worker_asking(gateways, PipelineSettings::default());
-    let foreign = world.foreign().await;
-    foreign.due_now(order.id.as_str().as_bytes()).await;
-    let parked = foreign.parked(1).await;
+    let worker = world.start_worker_with_gateways(gateways, PipelineSettings::default());
+    let foreign = world.amqp_client().await;
+    foreign.publish_due(order.id.as_str().as_bytes()).await;
+    let parked = foreign.take_parked(1).await;
     assert_eq!(parked[0].reason(), "refunded_at_gateway");
     assert_eq!(world.status(&order.id).await, "pending");
     let accept = [
@@ -147,12 +147,12 @@ async fn a_payment_of_which_a_part_went_back_waits_for_a_person_whatever_later_a
         "--reason",
         "one item was out of stock",
     ];
-    assert!(world.overdue(&accept).await.status.success());
+    assert!(world.run_cli(&accept).await.status.success());
     assert_eq!(world.status(&order.id).await, "paid");
     let announced = "select (data->>'amount_minor')::bigint from outbox where event = 'order.paid'";
-    assert_eq!(world.number(announced).await, 1499);
+    assert_eq!(world.query_i64(announced).await, 1499);
     worker.stop().await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
@@ -162,7 +162,7 @@ async fn late_payments_of_equal_order_numbers_at_one_merchant_are_both_refunded(
     let simulator = simulator().await;
     for shop in ["first-shop", "second-shop"] {
         let world = World::new().await;
-        world.stock("tea", 10).await;
+        world.add_stock("tea", 10).await;
         let new = world.new_order(&[("tea", 1)], Duration::from_hours(1));
         let order = world
             .create(&NewOrder {
@@ -214,7 +214,7 @@ async fn a_refund_that_a_restored_database_has_lost_is_not_made_again_under_anot
     let (headers, body) = simulator.notification(order.id.as_str());
     let earlier = refund_request(&simulator, &order, payment::earlier_refund_no(&order.id));
     wechat(&simulator).refund(&earlier).await.unwrap();
-    let gateways = gateways(&simulator, impatient());
+    let gateways = gateways(&simulator, fast_gateway_settings());
     let taken = world
         .notifications(&gateways)
         .take("wechat", &headers, &body)
@@ -224,7 +224,7 @@ async fn a_refund_that_a_restored_database_has_lost_is_not_made_again_under_anot
         taken,
         NotificationOutcome::Credited(order.id.clone(), PaymentOutcome::Late)
     );
-    let worker = world.worker_asking(gateways, PipelineSettings::default());
+    let worker = world.start_worker_with_gateways(gateways, PipelineSettings::default());
     refund_becomes(&world, &order.id, "succeeded").await;
     assert_ne!(refund_no(&world, &order.id).await, earlier.refund_no);
     let refunds = simulator.ledger().refunds();
@@ -262,9 +262,9 @@ async fn the_shop_sees_that_the_trade_of_an_extended_order_is_closed() {
     simulator.ledger().open(&again, 1999, "CNY");
     assert!(simulator.ledger().pay(&again));
     world.execute("update orders set payment_deadline = now()").await;
-    world.becomes(&order.id, "paid").await;
+    world.wait_for_status(&order.id, "paid").await;
     process.stop().await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
@@ -272,7 +272,7 @@ async fn the_shop_sees_that_the_trade_of_an_extended_order_is_closed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_first_payment_of_an_order_is_queried_although_only_the_second_is_on_record() {
     let (world, simulator) = scene().await;
-    let gateways = gateways(&simulator, impatient());
+    let gateways = gateways(&simulator, fast_gateway_settings());
     let client = world.client(1, Purpose::Shop);
     assert_eq!(
         store::register_gateways(&client, &gateways.entries(), Some("wechat"))
@@ -299,8 +299,8 @@ async fn the_first_payment_of_an_order_is_queried_although_only_the_second_is_on
     assert!(simulator.ledger().pay(paid.id.as_str()));
     world.execute("update orders set payment_deadline = now()").await;
     let process = start(&world, &simulator, "relay,worker", &[]).await;
-    world.becomes(&paid.id, "paid").await;
-    world.becomes(&unpaid.id, "closed").await;
+    world.wait_for_status(&paid.id, "paid").await;
+    world.wait_for_status(&unpaid.id, "closed").await;
     assert_eq!(state(&simulator, unpaid.id.as_str()), State::Closed);
     process.stop().await;
     world.close().await;
@@ -312,7 +312,7 @@ async fn an_order_sees_that_its_combined_payment_was_closed_for_another() {
     let (world, simulator) = scene().await;
     let mut orders: Vec<(Order, String)> = Vec::new();
     for payment in ["P1", "P1", "P10"] {
-        let order = world.order("tea", Duration::from_hours(1)).await;
+        let order = world.create_order("tea", Duration::from_hours(1)).await;
         let trade_no = format!("combined:{payment}:trade-{}", order.id);
         simulator.ledger().open(&trade_no, 1999, "CNY");
         shop::begin_prepay(&mut *world.connection().await, &order.id, "wechat", Some(&trade_no))
@@ -330,7 +330,7 @@ async fn an_order_sees_that_its_combined_payment_was_closed_for_another() {
         ))
         .await;
     let process = start(&world, &simulator, "relay,worker", &[]).await;
-    world.becomes(&due.id, "closed").await;
+    world.wait_for_status(&due.id, "closed").await;
     eventually("it is recorded", async || {
         payment_state(&world, closed).await == "closed"
     })
@@ -371,7 +371,7 @@ fn paid(trade_no: &str, transaction: &str, combined: bool) -> Value {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_only_payment_of_an_order_is_known_although_the_clock_of_the_shop_is_behind() {
     let (world, simulator) = scene().await;
-    let gateways = gateways(&simulator, impatient());
+    let gateways = gateways(&simulator, fast_gateway_settings());
     let order = world.order_at("http", &simulator, &[]).await;
     let notification = paid(order.id.as_str(), "t-1", false);
     mark_as_paid(&world, &order, "null").await;
@@ -380,7 +380,7 @@ async fn the_only_payment_of_an_order_is_known_although_the_clock_of_the_shop_is
         taken,
         NotificationOutcome::Credited(order.id.clone(), PaymentOutcome::AlreadyRecorded)
     );
-    let audit = world.look_at_the_books().await;
+    let audit = world.audit_report().await;
     let is_paid_once = audit
         .checks
         .iter()
@@ -398,7 +398,7 @@ async fn the_only_payment_of_an_order_is_known_although_the_clock_of_the_shop_is
         NotificationOutcome::Credited(order.id.clone(), PaymentOutcome::Disputed)
     );
     let warns = "select count(*) from refunds where problem like '%may be its only payment'";
-    assert_eq!(world.number(warns).await, 1);
+    assert_eq!(world.query_i64(warns).await, 1);
     world.close().await;
 }
 
@@ -406,7 +406,7 @@ async fn the_only_payment_of_an_order_is_known_although_the_clock_of_the_shop_is
 #[tokio::test(flavor = "multi_thread")]
 async fn two_payments_of_which_the_shop_has_named_one_need_nobody() {
     let (world, simulator) = scene().await;
-    let gateways = gateways(&simulator, impatient());
+    let gateways = gateways(&simulator, fast_gateway_settings());
     for is_named_first in [true, false] {
         let order = world.order_at("http", &simulator, &[]).await;
         let (named, other) = (format!("{}-named", order.id), format!("{}-other", order.id));
@@ -427,7 +427,7 @@ async fn two_payments_of_which_the_shop_has_named_one_need_nobody() {
             0,
             "named first: {is_named_first}"
         );
-        let worker = world.worker_asking(gateways.clone(), PipelineSettings::default());
+        let worker = world.start_worker_with_gateways(gateways.clone(), PipelineSettings::default());
         refund_becomes(&world, &order.id, "succeeded").await;
         worker.stop().await;
         assert_eq!(
@@ -436,14 +436,14 @@ async fn two_payments_of_which_the_shop_has_named_one_need_nobody() {
         );
     }
     let announced = "select count(*) from outbox where data::text like '%payment-late:%'";
-    assert_eq!(world.number(announced).await, 2);
+    assert_eq!(world.query_i64(announced).await, 2);
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_transaction_that_is_reported_for_two_trades_of_one_order_counts_once() {
     let (world, simulator) = scene().await;
-    let gateways = gateways(&simulator, impatient());
+    let gateways = gateways(&simulator, fast_gateway_settings());
     for status in ["pending", "cancelled"] {
         let order = world.order_at("http", &simulator, &[]).await;
         let (alone, part, transaction) = (
@@ -459,7 +459,7 @@ async fn a_transaction_that_is_reported_for_two_trades_of_one_order_counts_once(
             take(&world, &gateways, paid(trade_no, &transaction, combined)).await;
         }
         let (count, needs_person) = (
-            world.number("select count(*) from refunds").await,
+            world.query_i64("select count(*) from refunds").await,
             refunds(&world, &order.id, "needs_person").await,
         );
         assert_eq!((count, needs_person), (i64::from(status == "cancelled"), 0), "{status}");
@@ -473,7 +473,7 @@ async fn refunds_wait_until_the_merchant_has_money_and_all_are_requested_again_a
     let (world, simulator) = scene().await;
     let settings = GatewaySettings {
         attempts_max: 2,
-        ..impatient()
+        ..fast_gateway_settings()
     };
     let refused: Vec<_> = (1..=60)
         .map(|call| (Refund(call), Mishap::Error(400, "PARAM_ERROR".to_owned())))
@@ -485,17 +485,17 @@ async fn refunds_wait_until_the_merchant_has_money_and_all_are_requested_again_a
         world.cancel(&order.id).await.unwrap();
         assert!(simulator.ledger().pay(order.id.as_str()));
         let (headers, body) = simulator.notification(order.id.as_str());
-        let notifications = world.notifications(&gateways(&simulator, impatient()));
+        let notifications = world.notifications(&gateways(&simulator, fast_gateway_settings()));
         notifications.take("wechat", &headers, &body).await.unwrap();
         orders.push(order);
     }
-    let worker = world.worker_asking(gateways(&simulator, settings), PipelineSettings::default());
+    let worker = world.start_worker_with_gateways(gateways(&simulator, settings), PipelineSettings::default());
     refund_becomes(&world, &orders[0].id, "succeeded").await;
     refund_becomes(&world, &orders[1].id, "needs_person").await;
     worker.stop().await;
     let problem = "select count(*) from refunds where problem like '%the gateway refuses the refund: PARAM_ERROR%'";
-    assert_eq!(world.number(problem).await, 1, "a refusal is no wrong setting");
-    let again = world.overdue(&["refunds", "retry", "--all"]).await;
+    assert_eq!(world.query_i64(problem).await, 1, "a refusal is no wrong setting");
+    let again = world.run_cli(&["refunds", "retry", "--all"]).await;
     assert_eq!(
         String::from_utf8_lossy(&again.stdout),
         "1 refunds will be requested again\n",
@@ -509,7 +509,7 @@ async fn refunds_wait_until_the_merchant_has_money_and_all_are_requested_again_a
 #[tokio::test(flavor = "multi_thread")]
 async fn an_amount_that_is_text_is_understood_and_one_that_is_none_is_named() {
     let (world, simulator) = scene().await;
-    let gateways = gateways(&simulator, impatient());
+    let gateways = gateways(&simulator, fast_gateway_settings());
     let order = world.order_at("http", &simulator, &[]).await;
     let with_amount = |amount: Value| {
         let mut trade = paid(order.id.as_str(), "t-1", false);

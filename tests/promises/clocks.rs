@@ -11,7 +11,7 @@ use store::{
     Actor, CloseRequest, EarlyTimeout, FireRequest, ItemReply, OrderLocation, RefundProgress, Refunds, StoreError,
     SweepLock, Timers, register_order_location,
 };
-use tests::{World, eventually};
+use tests::{Stock, World, eventually};
 use time::OffsetDateTime;
 
 use crate::timers::{arm, id, look};
@@ -64,9 +64,9 @@ fn names_both_clocks<T>(result: Result<T, StoreError>) {
 async fn no_statement_settles_anything_while_the_clocks_differ() {
     let world = World::new().await;
     make_settable(&world).await;
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     let due = world.overdue_order("tea").await;
-    let later = world.order("tea", HOUR).await;
+    let later = world.create_order("tea", HOUR).await;
     arm(&world, "receipt:1", Duration::ZERO).await;
     let (store, client) = (world.store(), world.client(2, Purpose::Settle));
     let mut shop = PgConnection::connect(&world.database_url).await.unwrap();
@@ -94,7 +94,7 @@ async fn no_statement_settles_anything_while_the_clocks_differ() {
         wait: HOUR,
         trace: None,
     }];
-    let rows = world.number("select count(*) from outbox").await;
+    let rows = world.query_i64("select count(*) from outbox").await;
     for ahead_s in [7200, -7200, 301, -301] {
         set_clock(&world, ahead_s).await;
         names_both_clocks(store.settle(&close, &by, None).await);
@@ -123,10 +123,10 @@ async fn no_statement_settles_anything_while_the_clocks_differ() {
         assert_eq!(look(&world, "receipt:1").await.state, TimerState::Armed);
         assert_eq!(
             (
-                world.shelf("tea").await,
-                world.number("select count(*) from outbox").await
+                world.stock_levels("tea").await,
+                world.query_i64("select count(*) from outbox").await
             ),
-            ((8, 2), rows)
+            (Stock::available(8).reserved(2), rows)
         );
     }
     // Clocks that are some minutes apart are no fault.
@@ -176,11 +176,11 @@ async fn no_refund_is_claimed_or_moved_on_while_the_clocks_differ() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reply_without_rows_has_the_latest_known_time() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     let order = world.overdue_order("tea").await;
     let ids = [order.id.clone()];
     let (store, timers) = (world.store(), Timers::new(world.client(1, Purpose::Settle)));
-    let holder = world.lock(&order.id).await;
+    let holder = world.lock_order(&order.id).await;
     let close = [CloseRequest {
         id: order.id,
         deadline: order.deadline,
@@ -209,8 +209,8 @@ async fn a_reply_without_rows_has_the_latest_known_time() {
 async fn after_a_jump_of_the_databases_clock_the_orders_close_at_their_deadlines() {
     let world = World::new().await;
     make_settable(&world).await;
-    world.stock("tea", 10).await;
-    let order = world.order("tea", HOUR).await;
+    world.add_stock("tea", 10).await;
+    let order = world.create_order("tea", HOUR).await;
     arm(&world, "receipt:1", HOUR).await;
     let process = world.start(&[
         "run",
@@ -221,7 +221,7 @@ async fn after_a_jump_of_the_databases_clock_the_orders_close_at_their_deadlines
         "--sweep-grace",
         "0s",
     ]);
-    process.says("sweeping").await;
+    process.wait_for_log("sweeping").await;
     let base = process.http_base().await;
     let readyz = async || {
         let answer = reqwest::get(format!("{base}/readyz")).await.unwrap();
@@ -230,14 +230,14 @@ async fn after_a_jump_of_the_databases_clock_the_orders_close_at_their_deadlines
     eventually("it is ready", async || readyz().await.0 == StatusCode::OK).await;
 
     set_clock(&world, 7200).await;
-    let foreign = world.foreign().await;
-    foreign.due_now(order.id.as_str().as_bytes()).await;
+    let foreign = world.amqp_client().await;
+    foreign.publish_due(order.id.as_str().as_bytes()).await;
     foreign
         .publish("overdue.due", "30m.timer", b"receipt:1", Default::default())
         .await;
-    process.says("orders cannot be loaded").await;
-    process.says("timers cannot be looked up").await;
-    process.says("stops leading the sweep").await;
+    process.wait_for_log("orders cannot be loaded").await;
+    process.wait_for_log("timers cannot be looked up").await;
+    process.wait_for_log("stops leading the sweep").await;
     assert!(
         process.log_text().contains("the database's clock shows"),
         "{}",
@@ -245,27 +245,27 @@ async fn after_a_jump_of_the_databases_clock_the_orders_close_at_their_deadlines
     );
     let differs = async || readyz().await.1.contains("the database's clock shows");
     eventually("it is not ready", differs).await;
-    let doctor = world.overdue(&["doctor"]).await;
+    let doctor = world.run_cli(&["doctor"]).await;
     let text = String::from_utf8_lossy(&doctor.stdout).into_owned();
     assert!(
         text.contains("it shows 20") && text.contains("the database's 20") && text.contains("NTP"),
         "{text}"
     );
     assert_eq!(
-        (world.status(&order.id).await.as_str(), world.shelf("tea").await),
-        ("pending", (9, 1))
+        (world.status(&order.id).await.as_str(), world.stock_levels("tea").await),
+        ("pending", Stock::available(9).reserved(1))
     );
     assert_eq!(look(&world, "receipt:1").await.state, TimerState::Armed);
 
     set_clock(&world, 0).await;
     eventually("it is ready again", async || readyz().await.0 == StatusCode::OK).await;
     assert_eq!(
-        (world.status(&order.id).await.as_str(), world.shelf("tea").await),
-        ("pending", (9, 1))
+        (world.status(&order.id).await.as_str(), world.stock_levels("tea").await),
+        ("pending", Stock::available(9).reserved(1))
     );
     world.set_deadline(&order.id, 0.0).await;
-    world.becomes(&order.id, "closed").await;
-    foreign.queue_holds("overdue.v1.parked", 0).await;
+    world.wait_for_status(&order.id, "closed").await;
+    foreign.wait_for_message_count("overdue.v1.parked", 0).await;
     process.stop().await;
     world.close().await;
 }

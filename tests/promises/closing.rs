@@ -5,7 +5,7 @@ use std::time::Duration;
 use database::Purpose;
 use lapin::BasicProperties;
 use store::{Actor, CloseRequest, GatewayEntry, ItemReply, LoadedOrder};
-use tests::{World, eventually};
+use tests::{Stock, World, eventually};
 use worker::PipelineSettings;
 
 use crate::crashes::LATER;
@@ -15,15 +15,15 @@ const SOON: Duration = Duration::from_millis(1500);
 #[tokio::test(flavor = "multi_thread")]
 async fn an_unpaid_order_closes_and_its_stock_comes_back() {
     let world = World::with_timeouts(&["1500ms"]).await;
-    world.stock("tea", 10).await;
-    let (relay, worker) = (world.relay(), world.worker());
-    let order = world.order_of(&[("tea", 3)], SOON).await;
-    assert_eq!(world.shelf("tea").await, (7, 3));
+    world.add_stock("tea", 10).await;
+    let (relay, worker) = (world.start_relay(), world.start_worker());
+    let order = world.create_order_with_items(&[("tea", 3)], SOON).await;
+    assert_eq!(world.stock_levels("tea").await, Stock::available(7).reserved(3));
 
-    world.becomes(&order.id, "closed").await;
-    assert_eq!(world.shelf("tea").await, (10, 0));
+    world.wait_for_status(&order.id, "closed").await;
+    assert_eq!(world.stock_levels("tea").await, Stock::available(10));
     let early = world
-        .number("select count(*) from orders where closed_at < payment_deadline")
+        .query_i64("select count(*) from orders where closed_at < payment_deadline")
         .await;
     assert_eq!(early, 0, "closed before its deadline");
     let key = format!("payment-timeout:{}:{}", order.id, order.deadline);
@@ -33,8 +33,11 @@ async fn an_unpaid_order_closes_and_its_stock_comes_back() {
         .await
         .unwrap_or_else(|_| panic!("no idempotency key {key}"));
     assert_eq!(recorded, (order.id.to_string(), "closed".to_owned()));
-    assert_eq!(world.number("select count(*) from outbox where event is null").await, 0);
-    world.audit().await;
+    assert_eq!(
+        world.query_i64("select count(*) from outbox where event is null").await,
+        0
+    );
+    world.assert_audit_clean().await;
     relay.stop().await;
     worker.stop().await;
     world.close().await;
@@ -43,11 +46,11 @@ async fn an_unpaid_order_closes_and_its_stock_comes_back() {
 #[tokio::test(flavor = "multi_thread")]
 async fn only_due_orders_that_nobody_pays_close_without_being_loaded() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     let due = world.overdue_order("tea").await;
     let [waiting, paid, at_gateway] = [
-        world.order("tea", LATER).await,
-        world.order("tea", LATER).await,
+        world.create_order("tea", LATER).await,
+        world.create_order("tea", LATER).await,
         world.overdue_order("tea").await,
     ];
     world.pay(&paid.id, Some("wx-1")).await.unwrap();
@@ -89,7 +92,7 @@ async fn only_due_orders_that_nobody_pays_close_without_being_loaded() {
         .await
         .unwrap();
     assert_eq!(keys, [request.idempotency_key()]);
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
@@ -97,7 +100,7 @@ async fn only_due_orders_that_nobody_pays_close_without_being_loaded() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_of_the_default_gateway_does_not_close_without_being_loaded() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     let accounts = vec!["a".to_owned()];
     let gateway = GatewayEntry {
         name: "wechat".to_owned(),
@@ -121,7 +124,7 @@ async fn an_order_of_the_default_gateway_does_not_close_without_being_loaded() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_whose_refund_needs_a_person_does_not_close_without_being_loaded() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     let [kept, back] = [world.overdue_order("tea").await.id, world.overdue_order("tea").await.id];
     for (id, state) in [(&kept, "needs_person"), (&back, "processing")] {
         world
@@ -144,34 +147,41 @@ async fn an_order_whose_refund_needs_a_person_does_not_close_without_being_loade
 #[tokio::test(flavor = "multi_thread")]
 async fn paid_and_cancelled_orders_are_left_alone() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
-    let (relay, worker) = (world.relay(), world.worker());
-    let (paid, cancelled) = (world.order("tea", LATER).await, world.order("tea", LATER).await);
+    world.add_stock("tea", 10).await;
+    let (relay, worker) = (world.start_relay(), world.start_worker());
+    let (paid, cancelled) = (
+        world.create_order("tea", LATER).await,
+        world.create_order("tea", LATER).await,
+    );
     world.pay(&paid.id, Some("wx-1")).await.unwrap();
     world.cancel(&cancelled.id).await.unwrap();
-    let foreign = world.foreign().await;
+    let foreign = world.amqp_client().await;
     for id in [&paid.id, &cancelled.id] {
         world.set_deadline(id, -1.0).await;
-        foreign.due_now(id.as_str().as_bytes()).await;
+        foreign.publish_due(id.as_str().as_bytes()).await;
     }
 
     eventually("the worker has looked at both", async || {
-        worker.counted().unchanged == 2
+        worker.counters().unchanged == 2
     })
     .await;
     assert_eq!(
         (world.status(&paid.id).await, world.status(&cancelled.id).await),
         ("paid".into(), "cancelled".into())
     );
-    assert_eq!(world.shelf("tea").await, (9, 0), "one is sold, one is back");
+    assert_eq!(
+        world.stock_levels("tea").await,
+        Stock::available(9),
+        "one is sold, one is back"
+    );
     assert_eq!(
         world
-            .number("select count(*) from order_log where to_status = 'closed'")
+            .query_i64("select count(*) from order_log where to_status = 'closed'")
             .await,
         0
     );
-    assert_eq!(world.number("select count(*) from idempotency_keys").await, 0);
-    world.audit().await;
+    assert_eq!(world.query_i64("select count(*) from idempotency_keys").await, 0);
+    world.assert_audit_clean().await;
     relay.stop().await;
     worker.stop().await;
     world.close().await;
@@ -180,8 +190,8 @@ async fn paid_and_cancelled_orders_are_left_alone() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_short_timeout_does_not_wait_for_a_long_one() {
     let world = World::with_timeouts(&["2s"]).await;
-    world.stock("tea", 300).await;
-    let (relay, worker) = (world.relay(), world.worker());
+    world.add_stock("tea", 300).await;
+    let (relay, worker) = (world.start_relay(), world.start_worker());
     // The long ones go first, so that they would be ahead in a common queue.
     let mut short = Vec::new();
     for _ in 0..20 {
@@ -190,18 +200,18 @@ async fn a_short_timeout_does_not_wait_for_a_long_one() {
             Duration::from_secs(90),
             Duration::from_secs(31),
         ] {
-            world.order("tea", long).await;
+            world.create_order("tea", long).await;
         }
-        short.push(world.order("tea", Duration::from_secs(2)).await);
+        short.push(world.create_order("tea", Duration::from_secs(2)).await);
     }
     for order in &short {
-        world.becomes(&order.id, "closed").await;
+        world.wait_for_status(&order.id, "closed").await;
     }
     let closed = world
-        .number("select count(*) from orders where status = 'closed'")
+        .query_i64("select count(*) from orders where status = 'closed'")
         .await;
     let overtaken = world
-        .number(
+        .query_i64(
             "select count(*) from orders
              where status = 'pending' and payment_deadline > (select max(closed_at) from orders where status = 'closed')",
         )
@@ -219,28 +229,28 @@ async fn a_short_timeout_does_not_wait_for_a_long_one() {
 #[tokio::test(flavor = "multi_thread")]
 async fn ten_duplicates_close_once_and_release_once() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let order = world.overdue_order("tea").await;
-    let foreign = world.foreign().await;
+    let foreign = world.amqp_client().await;
     for _ in 0..10 {
-        foreign.due_now(order.id.as_str().as_bytes()).await;
+        foreign.publish_due(order.id.as_str().as_bytes()).await;
     }
     // Small batches, so that the duplicates do not all fall into one.
-    let worker = world.worker_with(PipelineSettings {
+    let worker = world.start_worker_with(PipelineSettings {
         batch_orders_max: 2,
         prefetch_messages: 2,
         ..PipelineSettings::default()
     });
-    eventually("all ten are handled", async || worker.counted().messages == 10).await;
-    assert_eq!(world.shelf("tea").await, (5, 0));
+    eventually("all ten are handled", async || worker.counters().messages == 10).await;
+    assert_eq!(world.stock_levels("tea").await, Stock::available(5));
     assert_eq!(
         world
-            .number("select count(*) from order_log where to_status = 'closed'")
+            .query_i64("select count(*) from order_log where to_status = 'closed'")
             .await,
         1
     );
-    assert_eq!(world.number("select count(*) from idempotency_keys").await, 1);
-    world.audit().await;
+    assert_eq!(world.query_i64("select count(*) from idempotency_keys").await, 1);
+    world.assert_audit_clean().await;
     worker.stop().await;
     world.close().await;
 }
@@ -248,19 +258,23 @@ async fn ten_duplicates_close_once_and_release_once() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_early_message_waits_for_the_deadline() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
-    let order = world.order("tea", Duration::from_secs(3)).await;
+    world.add_stock("tea", 5).await;
+    let order = world.create_order("tea", Duration::from_secs(3)).await;
     world.execute("delete from outbox").await;
-    let worker = world.worker();
+    let worker = world.start_worker();
     // Nothing else will bring this order to attention.
-    world.foreign().await.due_now(order.id.as_str().as_bytes()).await;
-    eventually("the worker has sent it on", async || worker.counted().waiting >= 1).await;
+    world
+        .amqp_client()
+        .await
+        .publish_due(order.id.as_str().as_bytes())
+        .await;
+    eventually("the worker has sent it on", async || worker.counters().waiting >= 1).await;
     assert_eq!(world.status(&order.id).await, "pending");
 
-    world.becomes(&order.id, "closed").await;
+    world.wait_for_status(&order.id, "closed").await;
     assert_eq!(
         world
-            .number("select count(*) from orders where closed_at < payment_deadline")
+            .query_i64("select count(*) from orders where closed_at < payment_deadline")
             .await,
         0
     );
@@ -271,15 +285,15 @@ async fn an_early_message_waits_for_the_deadline() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_extended_deadline_holds() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let order = world.overdue_order("tea").await;
     world.set_deadline(&order.id, 3660.0).await;
-    let worker = world.worker();
-    let foreign = world.foreign().await;
-    foreign.due_now(order.id.as_str().as_bytes()).await;
-    eventually("the worker has sent it on", async || worker.counted().waiting == 1).await;
+    let worker = world.start_worker();
+    let foreign = world.amqp_client().await;
+    foreign.publish_due(order.id.as_str().as_bytes()).await;
+    eventually("the worker has sent it on", async || worker.counters().waiting == 1).await;
     assert_eq!(world.status(&order.id).await, "pending");
-    foreign.queue_holds("overdue.v1.delay.1h", 1).await;
+    foreign.wait_for_message_count("overdue.v1.delay.1h", 1).await;
     worker.stop().await;
     world.close().await;
 }
@@ -287,8 +301,8 @@ async fn an_extended_deadline_holds() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_wrong_order_in_a_message_does_not_hold_up_the_others() {
     let world = World::new().await;
-    world.stock("tea", 50).await;
-    world.stock("broken", 50).await;
+    world.add_stock("tea", 50).await;
+    world.add_stock("broken", 50).await;
     let good = [
         world.overdue_order("tea").await,
         world.overdue_order("tea").await,
@@ -306,7 +320,7 @@ async fn a_wrong_order_in_a_message_does_not_hold_up_the_others() {
         entry(&bad.id),
         entry(&good[2].id),
     ];
-    let foreign = world.foreign().await;
+    let foreign = world.amqp_client().await;
     let body = format!("{{\"v\":1,\"orders\":[{}]}}", entries.join(","));
     foreign
         .publish(
@@ -317,11 +331,11 @@ async fn a_wrong_order_in_a_message_does_not_hold_up_the_others() {
         )
         .await;
 
-    let worker = world.worker();
+    let worker = world.start_worker();
     for order in &good {
-        world.becomes(&order.id, "closed").await;
+        world.wait_for_status(&order.id, "closed").await;
     }
-    let parked = foreign.parked(1).await;
+    let parked = foreign.take_parked(1).await;
     assert_eq!(parked[0].reason(), "refused_by_database");
     assert_eq!(
         parked[0].body,
@@ -329,7 +343,7 @@ async fn a_wrong_order_in_a_message_does_not_hold_up_the_others() {
         "it alone is parked"
     );
     assert_eq!(world.status(&bad.id).await, "pending");
-    assert_eq!(world.shelf("tea").await, (50, 0));
+    assert_eq!(world.stock_levels("tea").await, Stock::available(50));
     worker.stop().await;
     world.close().await;
 }

@@ -25,12 +25,12 @@ pub(crate) fn refused(output: &Output, code: i32, text: &str) {
 async fn a_schema_behind_or_ahead_is_refused_with_a_sentence() {
     let world = World::new().await;
     world.execute("insert into overdue_migrations (version, description, success, checksum, execution_time) values (9999, 'x', true, '', 0)").await;
-    refused(&world.overdue(&["run"]).await, 4, "ahead: it has version 9999");
-    refused(&world.overdue(&["migrate"]).await, 4, "run a newer overdue");
+    refused(&world.run_cli(&["run"]).await, 4, "ahead: it has version 9999");
+    refused(&world.run_cli(&["migrate"]).await, 4, "run a newer overdue");
     world.execute("delete from overdue_migrations").await;
-    refused(&world.overdue(&["run"]).await, 4, "run `overdue migrate`");
+    refused(&world.run_cli(&["run"]).await, 4, "run `overdue migrate`");
     world.execute("drop table overdue_migrations").await;
-    refused(&world.overdue(&["audit"]).await, 4, "run `overdue migrate`");
+    refused(&world.run_cli(&["audit"]).await, 4, "run `overdue migrate`");
     world.close().await;
 }
 
@@ -40,8 +40,8 @@ async fn a_schema_whose_migration_has_another_content_is_refused() {
     world
         .execute("update overdue_migrations set checksum = '\\x00' where version = 25")
         .await;
-    refused(&world.overdue(&["migrate"]).await, 4, "25");
-    refused(&world.overdue(&["audit"]).await, 4, "migration 25 has another content");
+    refused(&world.run_cli(&["migrate"]).await, 4, "25");
+    refused(&world.run_cli(&["audit"]).await, 4, "migration 25 has another content");
     world.close().await;
 }
 
@@ -50,42 +50,42 @@ async fn settings_that_cannot_be_used_are_refused_with_a_sentence() {
     let world = World::new().await;
     refused(
         &world
-            .overdue(&["run", "--claim-lease", "5s", "--confirm-timeout", "10s"])
+            .run_cli(&["run", "--claim-lease", "5s", "--confirm-timeout", "10s"])
             .await,
         2,
         "must be longer than --confirm-timeout",
     );
     refused(
-        &world.overdue(&["run", "--coalesce-window", "11s"]).await,
+        &world.run_cli(&["run", "--coalesce-window", "11s"]).await,
         2,
         "in memory",
     );
     refused(
-        &world.overdue(&["run", "--payment-timeouts", "30x"]).await,
+        &world.run_cli(&["run", "--payment-timeouts", "30x"]).await,
         2,
         "is not a lane",
     );
     refused(
-        &world.overdue(&["run", "--prefetch-messages", "0"]).await,
+        &world.run_cli(&["run", "--prefetch-messages", "0"]).await,
         2,
         "prefetch-messages",
     );
     refused(
-        &world.overdue(&["run", "--database-url", "mysql://127.0.0.1:9"]).await,
+        &world.run_cli(&["run", "--database-url", "mysql://127.0.0.1:9"]).await,
         2,
         "URL is not valid",
     );
     refused(
-        &world.overdue(&["run", "--amqp-url", "http://127.0.0.1:9"]).await,
+        &world.run_cli(&["run", "--amqp-url", "http://127.0.0.1:9"]).await,
         2,
         "URL is not valid",
     );
     refused(
-        &world.overdue(&["run", "--amqp-ca-file", "/nowhere"]).await,
+        &world.run_cli(&["run", "--amqp-ca-file", "/nowhere"]).await,
         2,
         "/nowhere",
     );
-    refused(&world.overdue(&["run", "--only", "cook"]).await, 2, "cook");
+    refused(&world.run_cli(&["run", "--only", "cook"]).await, 2, "cook");
     let mut no_url = world.command(&["audit"]);
     let output = no_url.env_remove("OVERDUE_DATABASE_URL").output().await.unwrap();
     refused(&output, 2, "--database-url");
@@ -106,12 +106,12 @@ async fn servers_that_cannot_be_reached_are_named_without_their_passwords() {
             closed,
         ),
     ] {
-        let output = world.overdue(arguments).await;
+        let output = world.run_cli(arguments).await;
         refused(&output, 3, text);
         assert!(!err(&output).contains("hidden"));
         // The roles wait for the server.
         let process = world.start(&[&["run"], &arguments[arguments.len() - 2..]].concat());
-        process.says("the process waits for a server").await;
+        process.wait_for_log("the process waits for a server").await;
         assert!(
             process.log_text().contains(text) && !process.log_text().contains("hidden"),
             "{}",
@@ -121,21 +121,21 @@ async fn servers_that_cannot_be_reached_are_named_without_their_passwords() {
     }
     let wrong = env("OVERDUE_AMQP_URL").replace('@', "wrong@");
     refused(
-        &world.overdue(&["run", "--amqp-url", &wrong]).await,
+        &world.run_cli(&["run", "--amqp-url", &wrong]).await,
         3,
         "refused access",
     );
     let nowhere = format!("{}x", world.amqp_url);
-    refused(&world.overdue(&["run", "--amqp-url", &nowhere]).await, 3, "vhost");
+    refused(&world.run_cli(&["run", "--amqp-url", &nowhere]).await, 3, "vhost");
     let wrong = world.database_url.replace('@', "wrong@");
     refused(
-        &world.overdue(&["run", "--database-url", &wrong]).await,
+        &world.run_cli(&["run", "--database-url", &wrong]).await,
         3,
         "password authentication failed",
     );
     let nowhere = world.database_url.replace(&world.vhost, "nowhere");
     refused(
-        &world.overdue(&["run", "--database-url", &nowhere]).await,
+        &world.run_cli(&["run", "--database-url", &nowhere]).await,
         3,
         "does not exist",
     );
@@ -146,7 +146,7 @@ async fn servers_that_cannot_be_reached_are_named_without_their_passwords() {
 async fn the_life_of_an_order_on_the_command_line() {
     let world = World::new().await;
     let done = async |arguments: &[&str]| {
-        let output = world.overdue(arguments).await;
+        let output = world.run_cli(arguments).await;
         assert_eq!(output.status.code(), Some(0), "{arguments:?}: {}", err(&output));
         out(&output)
     };
@@ -168,32 +168,32 @@ async fn the_life_of_an_order_on_the_command_line() {
         ]
     };
     assert!(done(&create("A-1")).await.contains("order A-1 must be paid by"));
-    refused(&world.overdue(&create("A-1")).await, 1, "exists already");
+    refused(&world.run_cli(&create("A-1")).await, 1, "exists already");
     done(&create("A-2")).await;
     refused(
-        &world.overdue(&create("A-3")).await,
+        &world.run_cli(&create("A-3")).await,
         1,
         "not enough stock of tea: 2 wanted, 1 available",
     );
     refused(
-        &world.overdue(&["order", "create", "A\t4", "--item", "tea=1"]).await,
+        &world.run_cli(&["order", "create", "A\t4", "--item", "tea=1"]).await,
         2,
         "not allowed in an order ID",
     );
     refused(
-        &world.overdue(&["order", "create", "A-4", "--item", "tea"]).await,
+        &world.run_cli(&["order", "create", "A-4", "--item", "tea"]).await,
         2,
         "SKU=QUANTITY",
     );
     done(&["order", "pay", "A-1", "--transaction-id", "wx-7"]).await;
     done(&["order", "cancel", "A-2"]).await;
     refused(
-        &world.overdue(&["order", "pay", "A-2"]).await,
+        &world.run_cli(&["order", "pay", "A-2"]).await,
         1,
         "order A-2 is cancelled already",
     );
     refused(
-        &world.overdue(&["order", "show", "A-9"]).await,
+        &world.run_cli(&["order", "show", "A-9"]).await,
         1,
         "there is no order A-9",
     );
@@ -213,11 +213,11 @@ async fn the_life_of_an_order_on_the_command_line() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_audit_finds_each_kind_of_wrong() {
     let world = World::new().await;
-    world.stock("tea", 50).await;
+    world.add_stock("tea", 50).await;
     for _ in 0..5 {
-        world.order("tea", Duration::from_secs(3600)).await;
+        world.create_order("tea", Duration::from_secs(3600)).await;
     }
-    let clean = world.overdue(&["audit", "--json"]).await;
+    let clean = world.run_cli(&["audit", "--json"]).await;
     assert_eq!(clean.status.code(), Some(0), "{}", out(&clean));
     let json: serde_json::Value = serde_json::from_str(&out(&clean)).unwrap();
     assert_eq!((&json["clean"], &json["orders"]), (&true.into(), &5.into()));
@@ -248,13 +248,13 @@ async fn the_audit_finds_each_kind_of_wrong() {
              values ('payment_unknown', '{o-1}', '1s.payment', 'o-1', 'f', now() - interval '1 hour', now() - interval '1 hour')",
         )
         .await;
-    let broken = world.overdue(&["audit", "--json"]).await;
+    let broken = world.run_cli(&["audit", "--json"]).await;
     let json: serde_json::Value = serde_json::from_str(&out(&broken)).unwrap();
     for check in json["checks"].as_array().unwrap() {
         assert_eq!(check["violations"], 1, "{check}");
     }
     refused(&broken, 1, "21 rules are broken");
-    let table = out(&world.overdue(&["audit"]).await);
+    let table = out(&world.run_cli(&["audit"]).await);
     assert!(
         table.contains("no order is pending past its deadline") && table.contains("o-0"),
         "{table}"
@@ -305,7 +305,7 @@ async fn the_audit_names_every_way_in_which_money_was_lost() {
              from (values ('trade_missing', 'denied-once'), ('payment_unknown', 'just-paying')) as v (reason, id)",
         )
         .await;
-    let audit = world.overdue(&["audit", "--json"]).await;
+    let audit = world.run_cli(&["audit", "--json"]).await;
     assert_eq!(audit.status.code(), Some(1), "{}", err(&audit));
     let audit: serde_json::Value = serde_json::from_str(&out(&audit)).unwrap();
     let named = |rule: &str| -> Vec<String> {
@@ -345,17 +345,17 @@ async fn the_audit_names_every_way_in_which_money_was_lost() {
 async fn logs_carry_neither_secrets_nor_bodies() {
     let world = World::new().await;
     let mut noisy = world.start(&["run", "--log", "trace,lapin=trace", "--log-format", "json"]);
-    noisy.says("consuming").await;
-    let foreign = world.foreign().await;
+    noisy.wait_for_log("consuming").await;
+    let foreign = world.amqp_client().await;
     foreign
-        .due_now(b"{\"v\":1,\"orders\":[{\"id\":\"customer phone\\t555-0100\"}]}")
+        .publish_due(b"{\"v\":1,\"orders\":[{\"id\":\"customer phone\\t555-0100\"}]}")
         .await;
     eventually("it is parked", async || {
-        world.number("select count(*) from parked").await == 1
+        world.query_i64("select count(*) from parked").await == 1
     })
     .await;
     noisy.terminate().await;
-    noisy.ended().await;
+    noisy.wait_for_exit().await;
     let log = noisy.log_text();
     let password = url::Url::parse(&world.amqp_url).unwrap().password().unwrap().to_owned();
     for secret in ["555-0100", password.as_str()] {
@@ -392,7 +392,7 @@ async fn an_id_cannot_reverse_a_line_of_the_terminal() {
         &["timer", "show", "receipt", id],
         &["order", "show", id],
     ] {
-        let output = world.overdue(arguments).await;
+        let output = world.run_cli(arguments).await;
         assert!(
             out(&output).contains(r"a\u{202e}b") && !out(&output).contains(id),
             "{arguments:?}: {output:?}"

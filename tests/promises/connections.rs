@@ -20,17 +20,17 @@ async fn limit(world: &World, what: &str, number: i64) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_process_needs_no_more_connections_than_it_says() {
-    let world = World::bare(&[]).await;
+    let world = World::without_topology(&[]).await;
     limit(&world, "max-connections", 4).await;
-    assert!(world.overdue(&["topology", "declare"]).await.status.success());
-    world.stock("tea", 5).await;
+    assert!(world.run_cli(&["topology", "declare"]).await.status.success());
+    world.add_stock("tea", 5).await;
     // Without the sweep, which would close the order in the end.
     let process = world.start(&["run", "--only", "relay,worker,api", "--listen", "127.0.0.1:0"]);
     let base = process.http_base().await;
-    let order = world.order("tea", Duration::from_millis(500)).await;
-    world.becomes(&order.id, "closed").await;
+    let order = world.create_order("tea", Duration::from_millis(500)).await;
+    world.wait_for_status(&order.id, "closed").await;
     eventually("the event is sent", async || {
-        world.number("select count(*) from outbox").await == 0
+        world.query_i64("select count(*) from outbox").await == 0
     })
     .await;
     eventually("there is one left for the check", async || {
@@ -48,9 +48,9 @@ async fn a_process_that_gets_no_connection_says_how_many_it_needs_and_waits() {
     let world = World::new().await;
     limit(&world, "max-connections", 0).await;
     let process = world.start(&["run"]);
-    process.says("needs up to 4 connections").await;
+    process.wait_for_log("needs up to 4 connections").await;
     limit(&world, "max-connections", -1).await;
-    process.says("running").await;
+    process.wait_for_log("running").await;
     process.stop().await;
     world.close().await;
 }
@@ -58,7 +58,7 @@ async fn a_process_that_gets_no_connection_says_how_many_it_needs_and_waits() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_channel_that_the_broker_closes_ends_no_other_consumer() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let process = world.start(&["run", "--only", "worker"]);
     let consuming = |queue: &str| {
         let log = process.log_text();
@@ -69,10 +69,14 @@ async fn a_channel_that_the_broker_closes_ends_no_other_consumer() {
     eventually("all consume", async || consuming("overdue.v1.due.") == 9).await;
     // The broker closes the channel of each attempt to consume a queue that is missing.
     management(Method::DELETE, &["queues", &world.vhost, "overdue.v1.due.timer"], None).await;
-    process.says("no queue 'overdue.v1.due.timer'").await;
+    process.wait_for_log("no queue 'overdue.v1.due.timer'").await;
     let order = world.overdue_order("tea").await;
-    world.foreign().await.due_now(order.id.as_str().as_bytes()).await;
-    world.becomes(&order.id, "closed").await;
+    world
+        .amqp_client()
+        .await
+        .publish_due(order.id.as_str().as_bytes())
+        .await;
+    world.wait_for_status(&order.id, "closed").await;
     assert_eq!(consuming("overdue.v1.due."), 9, "{}", process.log_text());
     process.stop().await;
     world.close().await;
@@ -80,10 +84,10 @@ async fn a_channel_that_the_broker_closes_ends_no_other_consumer() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_broker_that_allows_few_queues_gets_few() {
-    let world = World::bare(&[]).await;
-    world.stock("tea", 5).await;
+    let world = World::without_topology(&[]).await;
+    world.add_stock("tea", 5).await;
     limit(&world, "max-queues", 50).await;
-    let refused = world.overdue(&["topology", "declare"]).await;
+    let refused = world.run_cli(&["topology", "declare"]).await;
     let error = String::from_utf8_lossy(&refused.stderr);
     assert_eq!(refused.status.code(), Some(4), "{error}");
     assert!(
@@ -108,8 +112,8 @@ async fn a_broker_that_allows_few_queues_gets_few() {
         "docs/operations.md has the number"
     );
     let process = world.start_command(few(&["run"]));
-    let order = world.order("tea", Duration::from_millis(500)).await;
-    world.becomes(&order.id, "closed").await;
+    let order = world.create_order("tea", Duration::from_millis(500)).await;
+    world.wait_for_status(&order.id, "closed").await;
     process.stop().await;
     world.close().await;
 }

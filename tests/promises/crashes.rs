@@ -3,51 +3,51 @@
 
 use std::time::Duration;
 
-use tests::{Proxy, World, eventually};
+use tests::{Proxy, Stock, World, eventually};
 
 pub(crate) const LATER: Duration = Duration::from_secs(3660);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_relay_killed_between_publish_and_delete_does_no_harm() {
     let world = World::with_timeouts(&["3s"]).await;
-    world.stock("tea", 5).await;
-    let gate = world.gate("delete on outbox").await;
+    world.add_stock("tea", 5).await;
+    let gate = world.block_at("delete on outbox").await;
     let relay = world.start(&["run", "--only", "relay"]);
-    relay.says("running").await;
-    let order = world.order("tea", Duration::from_secs(3)).await;
+    relay.wait_for_log("running").await;
+    let order = world.create_order("tea", Duration::from_secs(3)).await;
     eventually("the relay is about to delete", async || {
-        world.waiting_for_locks().await == 1
+        world.lock_waiter_count().await == 1
     })
     .await;
-    let foreign = world.foreign().await;
-    foreign.queue_holds("overdue.v1.due.payment", 1).await;
+    let foreign = world.amqp_client().await;
+    foreign.wait_for_message_count("overdue.v1.due.payment", 1).await;
     relay.kill().await;
-    world.disconnect_everybody().await;
+    world.terminate_database_sessions().await;
     gate.open().await;
     assert_eq!(
-        world.number("select count(*) from outbox").await,
+        world.query_i64("select count(*) from outbox").await,
         1,
         "the row is still there"
     );
-    world.end_leases().await;
+    world.expire_leases().await;
 
     let relay = world.start(&["run", "--only", "relay"]);
     eventually("the row is sent once more", async || {
-        world.number("select count(*) from outbox").await == 0
+        world.query_i64("select count(*) from outbox").await == 0
     })
     .await;
-    foreign.queue_holds("overdue.v1.due.payment", 2).await;
-    let worker = world.worker();
-    eventually("both messages are handled", async || worker.counted().messages == 2).await;
-    world.becomes(&order.id, "closed").await;
-    assert_eq!(world.shelf("tea").await, (5, 0));
+    foreign.wait_for_message_count("overdue.v1.due.payment", 2).await;
+    let worker = world.start_worker();
+    eventually("both messages are handled", async || worker.counters().messages == 2).await;
+    world.wait_for_status(&order.id, "closed").await;
+    assert_eq!(world.stock_levels("tea").await, Stock::available(5));
     assert_eq!(
         world
-            .number("select count(*) from order_log where to_status = 'closed'")
+            .query_i64("select count(*) from order_log where to_status = 'closed'")
             .await,
         1
     );
-    world.audit().await;
+    world.assert_audit_clean().await;
     worker.stop().await;
     relay.kill().await;
     world.close().await;
@@ -56,21 +56,25 @@ async fn a_relay_killed_between_publish_and_delete_does_no_harm() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_worker_killed_before_the_commit_loses_nothing() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let order = world.overdue_order("tea").await;
-    let gate = world.gate("insert on order_log").await;
+    let gate = world.block_at("insert on order_log").await;
     let doomed = world.start(&["run", "--only", "worker"]);
-    world.foreign().await.due_now(order.id.as_str().as_bytes()).await;
-    eventually("the close is on its way", async || world.waiting_for_locks().await == 1).await;
+    world
+        .amqp_client()
+        .await
+        .publish_due(order.id.as_str().as_bytes())
+        .await;
+    eventually("the close is on its way", async || world.lock_waiter_count().await == 1).await;
     doomed.kill().await;
-    world.disconnect_everybody().await;
+    world.terminate_database_sessions().await;
     gate.open().await;
     assert_eq!(world.status(&order.id).await, "pending", "nothing was committed");
 
-    let worker = world.worker();
-    world.becomes(&order.id, "closed").await;
-    assert_eq!(world.shelf("tea").await, (5, 0));
-    world.audit().await;
+    let worker = world.start_worker();
+    world.wait_for_status(&order.id, "closed").await;
+    assert_eq!(world.stock_levels("tea").await, Stock::available(5));
+    world.assert_audit_clean().await;
     worker.stop().await;
     world.close().await;
 }
@@ -78,35 +82,35 @@ async fn a_worker_killed_before_the_commit_loses_nothing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_worker_killed_between_commit_and_ack_closes_once() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let order = world.overdue_order("tea").await;
-    let gate = world.gate("insert on order_log").await;
+    let gate = world.block_at("insert on order_log").await;
     let mut url = world.amqp_url.clone();
-    let proxy = Proxy::before(&mut url).await;
+    let proxy = Proxy::intercept(&mut url).await;
     let mut command = world.command(&["run", "--only", "worker"]);
     command.env("OVERDUE_AMQP_URL", &url);
     let doomed = world.start_command(command);
-    let foreign = world.foreign().await;
-    foreign.due_now(order.id.as_str().as_bytes()).await;
-    eventually("the close is on its way", async || world.waiting_for_locks().await == 1).await;
+    let foreign = world.amqp_client().await;
+    foreign.publish_due(order.id.as_str().as_bytes()).await;
+    eventually("the close is on its way", async || world.lock_waiter_count().await == 1).await;
     // From now on no ack can arrive.
-    proxy.hold_requests();
+    proxy.block_requests();
     gate.open().await;
-    world.becomes(&order.id, "closed").await;
+    world.wait_for_status(&order.id, "closed").await;
     doomed.kill().await;
     proxy.cut();
 
-    let worker = world.worker();
-    eventually("the message has come again", async || worker.counted().messages == 1).await;
-    assert_eq!((worker.counted().closed, worker.counted().unchanged), (0, 1));
-    assert_eq!(world.shelf("tea").await, (5, 0), "released once");
+    let worker = world.start_worker();
+    eventually("the message has come again", async || worker.counters().messages == 1).await;
+    assert_eq!((worker.counters().closed, worker.counters().unchanged), (0, 1));
+    assert_eq!(world.stock_levels("tea").await, Stock::available(5), "released once");
     assert_eq!(
         world
-            .number("select count(*) from order_log where to_status = 'closed'")
+            .query_i64("select count(*) from order_log where to_status = 'closed'")
             .await,
         1
     );
-    world.audit().await;
+    world.assert_audit_clean().await;
     worker.stop().await;
     world.close().await;
 }
@@ -114,10 +118,10 @@ async fn a_worker_killed_between_commit_and_ack_closes_once() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_message_is_not_acked_before_its_follow_up_is_confirmed() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
-    let order = world.order("tea", LATER).await;
+    world.add_stock("tea", 5).await;
+    let order = world.create_order("tea", LATER).await;
     world.execute("delete from outbox").await;
-    let foreign = world.foreign().await;
+    let foreign = world.amqp_client().await;
     // The early message must go back to this lane, which is not to be reached.
     let lane = "overdue.v1.delay.1h";
     let nothing = lapin::types::FieldTable::default;
@@ -126,15 +130,18 @@ async fn a_message_is_not_acked_before_its_follow_up_is_confirmed() {
         .queue_unbind(lane.into(), "overdue.lanes".into(), "1h.payment".into(), nothing())
         .await
         .unwrap();
-    let worker = world.worker();
-    foreign.due_now(order.id.as_str().as_bytes()).await;
-    eventually("the follow-up has come back", async || worker.counted().held >= 1).await;
-    assert_eq!(worker.counted().messages, 0, "not acked");
+    let worker = world.start_worker();
+    foreign.publish_due(order.id.as_str().as_bytes()).await;
+    eventually("the follow-up has come back", async || {
+        worker.counters().server_waits >= 1
+    })
+    .await;
+    assert_eq!(worker.counters().messages, 0, "not acked");
     broker::declare(&broker::Topology::new(&world.lanes), &world.broker())
         .await
         .unwrap();
-    eventually("it is acked", async || worker.counted().messages == 1).await;
-    foreign.queue_holds(lane, 1).await;
+    eventually("it is acked", async || worker.counters().messages == 1).await;
+    foreign.wait_for_message_count(lane, 1).await;
     worker.stop().await;
     world.close().await;
 }
@@ -142,24 +149,28 @@ async fn a_message_is_not_acked_before_its_follow_up_is_confirmed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_second_signal_ends_at_once_and_loses_nothing() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let order = world.overdue_order("tea").await;
-    let gate = world.gate("insert on order_log").await;
+    let gate = world.block_at("insert on order_log").await;
     let mut stopped = world.start(&["run", "--only", "worker"]);
-    world.foreign().await.due_now(order.id.as_str().as_bytes()).await;
-    eventually("a batch is in hand", async || world.waiting_for_locks().await == 1).await;
+    world
+        .amqp_client()
+        .await
+        .publish_due(order.id.as_str().as_bytes())
+        .await;
+    eventually("a batch is in hand", async || world.lock_waiter_count().await == 1).await;
     stopped.terminate().await;
-    stopped.says("stopping: the roles finish").await;
+    stopped.wait_for_log("stopping: the roles finish").await;
     // Signals that come together count as one, so the second is sent until it is heard.
     while !stopped.log_text().contains("second signal: exiting at once") {
         stopped.terminate().await;
         tokio::time::sleep(std::time::Duration::from_millis(50)).await;
     }
-    assert_eq!(stopped.ended().await.code(), Some(143));
+    assert_eq!(stopped.wait_for_exit().await.code(), Some(143));
     gate.open().await;
-    let worker = world.worker();
-    world.becomes(&order.id, "closed").await;
-    world.audit().await;
+    let worker = world.start_worker();
+    world.wait_for_status(&order.id, "closed").await;
+    world.assert_audit_clean().await;
     worker.stop().await;
     world.close().await;
 }
@@ -167,18 +178,22 @@ async fn a_second_signal_ends_at_once_and_loses_nothing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn what_cannot_be_finished_in_time_is_given_up_with_its_own_exit_code() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let order = world.overdue_order("tea").await;
-    let gate = world.gate("insert on order_log").await;
+    let gate = world.block_at("insert on order_log").await;
     let mut stopped = world.start(&["run", "--only", "worker", "--shutdown-timeout", "200ms"]);
-    world.foreign().await.due_now(order.id.as_str().as_bytes()).await;
-    eventually("a batch is in hand", async || world.waiting_for_locks().await == 1).await;
+    world
+        .amqp_client()
+        .await
+        .publish_due(order.id.as_str().as_bytes())
+        .await;
+    eventually("a batch is in hand", async || world.lock_waiter_count().await == 1).await;
     stopped.terminate().await;
-    assert_eq!(stopped.ended().await.code(), Some(5), "{}", stopped.log_text());
+    assert_eq!(stopped.wait_for_exit().await.code(), Some(5), "{}", stopped.log_text());
     assert!(stopped.log_text().contains("unfinished messages are delivered again"));
     gate.open().await;
-    let worker = world.worker();
-    world.becomes(&order.id, "closed").await;
+    let worker = world.start_worker();
+    world.wait_for_status(&order.id, "closed").await;
     worker.stop().await;
     world.close().await;
 }

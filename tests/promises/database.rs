@@ -66,7 +66,7 @@ pub(crate) fn fact<'a>(facts: &'a [(&'static str, String)], name: &str) -> &'a s
 async fn every_form_of_an_address_reaches_the_server_through_both_drivers() {
     let world = World::without_broker().await;
     let (login, database, target) = (login(&world), &world.vhost, server(&world.database_url));
-    let six = Proxy::between("::1", &target).await.port();
+    let six = Proxy::bind("::1", &target).await.port();
     let dead = Proxy::to(&target).await;
     dead.cut();
     let dead = dead.port();
@@ -92,11 +92,11 @@ async fn every_form_of_an_address_reaches_the_server_through_both_drivers() {
 #[tokio::test(flavor = "multi_thread")]
 async fn orders_close_over_ipv6_to_both_servers() {
     let world = World::with_timeouts(&["2s"]).await;
-    world.stock("tea", 1).await;
+    world.add_stock("tea", 1).await;
     let (mut database, mut amqp): (Url, Url) = (world.database_url.parse().unwrap(), world.amqp_url.parse().unwrap());
     let (to_database, to_broker) = (
-        Proxy::between("::1", &server(&world.database_url)).await,
-        Proxy::between("::1", &server(&world.amqp_url)).await,
+        Proxy::bind("::1", &server(&world.database_url)).await,
+        Proxy::bind("::1", &server(&world.amqp_url)).await,
     );
     for (url, proxy) in [(&mut database, &to_database), (&mut amqp, &to_broker)] {
         url.set_host(Some("[::1]")).unwrap();
@@ -107,8 +107,8 @@ async fn orders_close_over_ipv6_to_both_servers() {
         .env("OVERDUE_DATABASE_URL", database.as_str())
         .env("OVERDUE_AMQP_URL", amqp.as_str());
     let program = world.start_command(command);
-    let order = world.order("tea", Duration::from_secs(2)).await;
-    world.becomes(&order.id, "closed").await;
+    let order = world.create_order("tea", Duration::from_secs(2)).await;
+    world.wait_for_status(&order.id, "closed").await;
     // There is no other way: without these two it stands still.
     let mut command = world.command(&["topology", "verify"]);
     to_broker.cut();
@@ -121,7 +121,7 @@ async fn orders_close_over_ipv6_to_both_servers() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_client_certificate_is_shown_to_both_servers() {
     let world = World::with_timeouts(&["2s"]).await;
-    world.stock("tea", 1).await;
+    world.add_stock("tea", 1).await;
     let [certificate, key, authority] =
         ["CLIENT_CERT", "CLIENT_KEY", "CA"].map(|name| env(&format!("OVERDUE_TEST_TLS_{name}_FILE")));
     let mut database: Url = env("OVERDUE_TEST_TLS_DATABASE_URL").parse().unwrap();
@@ -141,16 +141,16 @@ async fn a_client_certificate_is_shown_to_both_servers() {
         .env("OVERDUE_DATABASE_URL", database.as_str())
         .env("OVERDUE_AMQP_URL", amqp.as_str());
     let program = world.start_command(command);
-    program.says("consuming").await;
-    let order = world.order("tea", Duration::from_secs(2)).await;
-    world.becomes(&order.id, "closed").await;
+    program.wait_for_log("consuming").await;
+    let order = world.create_order("tea", Duration::from_secs(2)).await;
+    world.wait_for_status(&order.id, "closed").await;
     let sessions = "select count(*) from pg_stat_ssl join pg_stat_activity using (pid)
                     where datname = current_database() and application_name = 'overdue'";
     let named = format!("{sessions} and client_dn = '/CN=overdue-client'");
-    assert!(world.number(&named).await >= 3, "relay, listener and worker");
+    assert!(world.query_i64(&named).await >= 3, "relay, listener and worker");
     assert_eq!(
         world
-            .number(&format!(
+            .query_i64(&format!(
                 "{sessions} and client_dn is distinct from '/CN=overdue-client'"
             ))
             .await,
@@ -261,7 +261,7 @@ async fn a_connection_whose_server_takes_no_writes_any_more_is_dialled_anew() {
             world.vhost
         ))
         .await;
-    world.disconnect_everybody().await;
+    world.terminate_database_sessions().await;
     let tells = |error: String| error.contains("does not accept writes");
     eventually("sqlx tells why", async || {
         sqlx_process().await.is_err_and(|error| tells(error.to_string()))
@@ -284,7 +284,7 @@ async fn a_connection_whose_server_takes_no_writes_any_more_is_dialled_anew() {
 #[tokio::test(flavor = "multi_thread")]
 async fn what_was_begun_and_given_up_is_rolled_back_at_once() {
     let world = World::without_broker().await;
-    world.stock("tea", 1).await;
+    world.add_stock("tea", 1).await;
     // Long enough for the server not to end it by itself.
     let statement_timeout = Duration::from_mins(30);
     let settings = PoolSettings {
@@ -349,7 +349,7 @@ async fn defaults_of_a_database_do_not_change_what_we_rely_on() {
     }
     // PostgreSQL 17 and later end a transaction after this time; a migration may take longer.
     let has_timeout = world
-        .number("select count(*) from pg_settings where name = 'transaction_timeout'")
+        .query_i64("select count(*) from pg_settings where name = 'transaction_timeout'")
         .await
         == 1;
     if has_timeout {

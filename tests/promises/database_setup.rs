@@ -18,7 +18,7 @@ fn url_of(world: &World, name: &str, parameters: &str) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_database_without_utf_8_is_refused_with_the_statement_that_creates_another() {
-    let world = World::bare(&[]).await;
+    let world = World::without_topology(&[]).await;
     let (old, new) = (
         format!("{}_latin1", world.vhost),
         format!("{}_latin1_utf8", world.vhost),

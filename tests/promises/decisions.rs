@@ -3,7 +3,7 @@
 use gateway_sim::{Simulator, State};
 use serde_json::json;
 use shop::Order;
-use tests::{World, gateways, impatient};
+use tests::{Stock, World, fast_gateway_settings, gateways};
 use worker::PipelineSettings;
 
 use crate::api::Server;
@@ -15,8 +15,15 @@ async fn paid_otherwise(world: &World, simulator: &Simulator) -> Order {
     let order = world.order_without_trade("wechat").await;
     simulator.ledger().open(order.id.as_str(), 1899, "CNY");
     assert!(simulator.ledger().pay(order.id.as_str()));
-    let worker = world.worker_asking(gateways(simulator, impatient()), PipelineSettings::default());
-    world.foreign().await.due_now(order.id.as_str().as_bytes()).await;
+    let worker = world.start_worker_with_gateways(
+        gateways(simulator, fast_gateway_settings()),
+        PipelineSettings::default(),
+    );
+    world
+        .amqp_client()
+        .await
+        .publish_due(order.id.as_str().as_bytes())
+        .await;
     refund_becomes(world, &order.id, "needs_person").await;
     worker.stop().await;
     order
@@ -31,7 +38,7 @@ async fn a_payment_of_another_amount_is_accepted_or_given_back_on_the_command_li
     );
     let decide = async |action: &str, order: &Order| {
         world
-            .overdue(&[
+            .run_cli(&[
                 "order",
                 action,
                 order.id.as_str(),
@@ -43,7 +50,7 @@ async fn a_payment_of_another_amount_is_accepted_or_given_back_on_the_command_li
             .await
     };
     refused(
-        &world.overdue(&["order", "pay", accepted.id.as_str()]).await,
+        &world.run_cli(&["order", "pay", accepted.id.as_str()]).await,
         1,
         "about to be closed",
     );
@@ -59,13 +66,17 @@ async fn a_payment_of_another_amount_is_accepted_or_given_back_on_the_command_li
         "select count(*) from order_log where order_id = '{}' and to_status = 'paid' and operator = 'ann' and reason like '%18.99 CNY accepted: a coupon'",
         accepted.id
     );
-    assert_eq!(world.number(&log).await, 1);
+    assert_eq!(world.query_i64(&log).await, 1);
     let back = decide("return-payment", &returned).await;
     assert!(back.status.success(), "{}", err(&back));
     refused(&decide("return-payment", &returned).await, 1, "no payment of order");
     let process = start(&world, &simulator, "relay,worker", &[]).await;
-    world.becomes(&returned.id, "closed").await;
-    assert_eq!(world.shelf("tea").await, (999, 0), "one is sold, and the other is back");
+    world.wait_for_status(&returned.id, "closed").await;
+    assert_eq!(
+        world.stock_levels("tea").await,
+        Stock::available(999),
+        "one is sold, and the other is back"
+    );
     process.stop().await;
     assert_eq!(refunds(&world, &accepted.id, "succeeded").await, 1);
     assert_eq!(state(&simulator, accepted.id.as_str()), State::Paid);
@@ -141,15 +152,15 @@ async fn money_that_went_back_cannot_be_accepted_or_returned_again() {
     let order = paid_otherwise(&world, &simulator).await;
     let decide = async |action: &str, id: &str| {
         world
-            .overdue(&["order", action, id, "--reason", "a coupon", "--operator", "support:ann"])
+            .run_cli(&["order", action, id, "--reason", "a coupon", "--operator", "support:ann"])
             .await
     };
     world
         .execute("update orders set payment_deadline = now() + interval '1 hour'")
         .await;
     assert!(decide("return-payment", order.id.as_str()).await.status.success());
-    let gateways = gateways(&simulator, impatient());
-    let worker = world.worker_asking(gateways.clone(), PipelineSettings::default());
+    let gateways = gateways(&simulator, fast_gateway_settings());
+    let worker = world.start_worker_with_gateways(gateways.clone(), PipelineSettings::default());
     trade_becomes(&simulator, order.id.as_str(), State::Refunded).await;
     let (headers, body) = simulator.notification(order.id.as_str());
     world
@@ -167,7 +178,11 @@ async fn money_that_went_back_cannot_be_accepted_or_returned_again() {
     let elsewhere = crate::alipay::order(&world, &simulator, &[]).await;
     assert!(simulator.ledger().pay(elsewhere.id.as_str()));
     simulator.ledger().return_whole(elsewhere.id.as_str());
-    world.foreign().await.due_now(elsewhere.id.as_str().as_bytes()).await;
+    world
+        .amqp_client()
+        .await
+        .publish_due(elsewhere.id.as_str().as_bytes())
+        .await;
     refund_becomes(&world, &elsewhere.id, "needs_person").await;
     for action in ["accept-payment", "return-payment"] {
         refused(&decide(action, elsewhere.id.as_str()).await, 1, "no payment of order");
@@ -180,7 +195,10 @@ async fn money_that_went_back_cannot_be_accepted_or_returned_again() {
 #[tokio::test(flavor = "multi_thread")]
 async fn what_is_left_of_a_payment_is_accepted() {
     let (world, simulator) = scene().await;
-    let worker = world.worker_asking(gateways(&simulator, impatient()), PipelineSettings::default());
+    let worker = world.start_worker_with_gateways(
+        gateways(&simulator, fast_gateway_settings()),
+        PipelineSettings::default(),
+    );
     // WeChat Pay does not report how much was returned.
     for (gateway, arguments, rest) in [
         ("wechat", &[][..], 1999),
@@ -189,7 +207,11 @@ async fn what_is_left_of_a_payment_is_accepted() {
     ] {
         let order = world.order_at(gateway, &simulator, &[]).await;
         assert!(simulator.ledger().pay(order.id.as_str()) && simulator.ledger().return_part(order.id.as_str(), 500));
-        world.foreign().await.due_now(order.id.as_str().as_bytes()).await;
+        world
+            .amqp_client()
+            .await
+            .publish_due(order.id.as_str().as_bytes())
+            .await;
         refund_becomes(&world, &order.id, "needs_person").await;
         let decide = async |action: &str, more: &[&str]| {
             let decision = [
@@ -199,7 +221,7 @@ async fn what_is_left_of_a_payment_is_accepted() {
                 "--reason",
                 "one item was out of stock",
             ];
-            world.overdue(&[&decision[..], more].concat()).await
+            world.run_cli(&[&decision[..], more].concat()).await
         };
         refused(&decide("return-payment", &[]).await, 1, "refund it at the gateway");
         let accepted = decide("accept-payment", arguments).await;
@@ -209,10 +231,10 @@ async fn what_is_left_of_a_payment_is_accepted() {
              where event = 'order.paid' and order_id = '{}' and data->>'gateway' = '{gateway}'",
             order.id
         );
-        assert_eq!(world.number(&announced).await, rest, "{gateway} {arguments:?}");
+        assert_eq!(world.query_i64(&announced).await, rest, "{gateway} {arguments:?}");
     }
     worker.stop().await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
@@ -231,13 +253,13 @@ async fn a_wrong_amount_needs_an_operator_even_if_the_shop_marks_the_order_as_pa
         .execute("update orders set payment_deadline = now() + interval '1 hour'")
         .await;
     let paid = world
-        .overdue(&["order", "pay", order.id.as_str(), "--transaction-id", &transaction])
+        .run_cli(&["order", "pay", order.id.as_str(), "--transaction-id", &transaction])
         .await;
     assert!(paid.status.success(), "{}", err(&paid));
     assert_eq!(refunds(&world, &order.id, "needs_person").await, 1);
 
     let accepted = world
-        .overdue(&["order", "accept-payment", order.id.as_str(), "--reason", "agreed"])
+        .run_cli(&["order", "accept-payment", order.id.as_str(), "--reason", "agreed"])
         .await;
     assert!(accepted.status.success(), "{}", err(&accepted));
     assert_eq!(refunds(&world, &order.id, "needs_person").await, 0);

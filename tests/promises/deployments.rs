@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tests::{World, eventually};
+use tests::{Stock, World, eventually};
 
 const SWEEP: [&str; 7] = [
     "run",
@@ -20,12 +20,12 @@ async fn a_virtual_host_belongs_to_one_database() {
     let relay = ["run", "--only", "relay"];
     // Nobody has said whose it is.
     let process = production.start(&relay);
-    process.says("has no owner").await;
-    process.says("running").await;
+    process.wait_for_log("has no owner").await;
+    process.wait_for_log("running").await;
     process.stop().await;
-    assert!(production.overdue(&["topology", "declare"]).await.status.success());
+    assert!(production.run_cli(&["topology", "declare"]).await.status.success());
     let process = production.start(&relay);
-    process.says("running").await;
+    process.wait_for_log("running").await;
     assert!(!process.log_text().contains("has no owner"), "{}", process.log_text());
 
     let of_staging = |arguments: &[&str]| {
@@ -70,14 +70,14 @@ async fn a_virtual_host_belongs_to_one_database() {
             .success()
     );
     let moved = staging.start_command(of_staging(&relay));
-    moved.says("running").await;
+    moved.wait_for_log("running").await;
     moved.stop().await;
-    assert_eq!(production.overdue(&relay).await.status.code(), Some(4));
+    assert_eq!(production.run_cli(&relay).await.status.code(), Some(4));
     process.stop().await;
     // A database that is gone owns nothing.
     staging.close().await;
     let process = production.start(&relay);
-    process.says("running").await;
+    process.wait_for_log("running").await;
     process.stop().await;
     production.close().await;
 }
@@ -96,7 +96,7 @@ async fn two_tenants_in_one_database_are_both_swept() {
         };
         assert!(command(&["migrate"]).output().await.unwrap().status.success());
         let sweep = world.start_command(command(&SWEEP));
-        sweep.says("sweeping").await;
+        sweep.wait_for_log("sweeping").await;
         let order = "insert into orders (id, amount_minor, currency, payment_deadline) values ('A-1', 1, 'EUR', now())";
         world
             .execute(&format!("set search_path = {tenant}; {order}; reset search_path"))
@@ -105,12 +105,12 @@ async fn two_tenants_in_one_database_are_both_swept() {
     }
     for tenant in ["one", "two"] {
         let closed = format!("select count(*) from {tenant}.orders where status = 'closed'");
-        eventually(tenant, async || world.number(&closed).await == 1).await;
+        eventually(tenant, async || world.query_i64(&closed).await == 1).await;
     }
     // One lead for each, and a process of the same tenant waits for it.
     let led = "select count(*) from pg_locks where locktype = 'advisory' and granted and objsubid = 1
                and database = (select oid from pg_database where datname = current_database())";
-    assert_eq!(world.number(led).await, 2);
+    assert_eq!(world.query_i64(led).await, 2);
     for sweep in sweeps {
         sweep.stop().await;
     }
@@ -122,36 +122,45 @@ async fn two_tenants_in_one_database_are_both_swept() {
 async fn consumers_that_are_none_of_this_database_are_named() {
     let world = World::new().await;
     // It writes down nowhere that it runs.
-    let others = world.worker();
-    world.foreign().await.queue_is_consumed("overdue.v1.due.payment").await;
-    let declared = world.overdue(&["topology", "declare"]).await;
+    let others = world.start_worker();
+    world
+        .amqp_client()
+        .await
+        .wait_for_consumer("overdue.v1.due.payment")
+        .await;
+    let declared = world.run_cli(&["topology", "declare"]).await;
     assert!(
         String::from_utf8_lossy(&declared.stderr)
             .contains("is not marked as belonging to the database: the due queues"),
         "{declared:?}"
     );
     let process = world.start(&["run", "--only", "worker"]);
-    process.says("the due queues of this virtual host have consumers").await;
-    process.says("running").await;
+    process
+        .wait_for_log("the due queues of this virtual host have consumers")
+        .await;
+    process.wait_for_log("running").await;
     eventually("the process is registered", async || {
-        world.number("select count(*) from processes").await == 1
+        world.query_i64("select count(*) from processes").await == 1
     })
     .await;
     others.stop().await;
     // What others consume no more is ours.
-    assert!(world.overdue(&["topology", "declare"]).await.stderr.is_empty());
+    assert!(world.run_cli(&["topology", "declare"]).await.stderr.is_empty());
     process.stop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn old_orders_that_were_imported_wait_for_an_operator() {
-    for (choice, shelf) in [("--without-stock", (9, 1)), ("--with-stock", (11, -1))] {
+    for (choice, shelf) in [
+        ("--without-stock", Stock::available(9).reserved(1)),
+        ("--with-stock", Stock::available(11).reserved(-1)),
+    ] {
         let world = World::new().await;
         world
             .execute("alter table inventory drop constraint inventory_reserved_check")
             .await;
-        world.stock("tea", 10).await;
+        world.add_stock("tea", 10).await;
         world
             .execute(
                 "insert into orders (id, amount_minor, currency, payment_deadline) select 'old-' || n, 1, 'EUR', now() - interval '1 year' from generate_series(1, 3) n;
@@ -168,9 +177,9 @@ async fn old_orders_that_were_imported_wait_for_an_operator() {
         .await;
         server
             .process
-            .says("3 were overdue before Overdue first ran here")
+            .wait_for_log("3 were overdue before Overdue first ran here")
             .await;
-        server.process.says("close-old --without-stock").await;
+        server.process.wait_for_log("close-old --without-stock").await;
         assert_eq!(
             server.get("/orders/old-1").await.1["status"],
             "pending",
@@ -183,36 +192,44 @@ async fn old_orders_that_were_imported_wait_for_an_operator() {
         .await;
         let later = "insert into orders (id, amount_minor, currency, payment_deadline) values ('new', 1, 'EUR', now())";
         world.execute(later).await;
-        world.becomes(&order::OrderId::new("new").unwrap(), "closed").await;
+        world
+            .wait_for_status(&order::OrderId::new("new").unwrap(), "closed")
+            .await;
         assert_eq!(
             world
-                .number("select count(*) from orders where status = 'pending'")
+                .query_i64("select count(*) from orders where status = 'pending'")
                 .await,
             3
         );
-        let doctor = world.overdue(&["doctor"]).await;
+        let doctor = world.run_cli(&["doctor"]).await;
         assert!(
             String::from_utf8_lossy(&doctor.stdout).contains("3 were overdue before"),
             "{doctor:?}"
         );
         // One that is cancelled meanwhile takes nothing of what others have reserved.
-        world.order("tea", Duration::from_secs(3600)).await;
+        world.create_order("tea", Duration::from_secs(3600)).await;
         assert_eq!(server.post("/orders/old-3/cancel", serde_json::json!({})).await.0, 200);
-        assert_eq!(world.shelf("tea").await, (9, 1), "{choice}");
-        assert!(world.overdue(&["order", "close-old", choice]).await.status.success());
+        assert_eq!(
+            world.stock_levels("tea").await,
+            Stock::available(9).reserved(1),
+            "{choice}"
+        );
+        assert!(world.run_cli(&["order", "close-old", choice]).await.status.success());
         eventually("they close", async || {
             world
-                .number("select count(*) from orders where status = 'closed'")
+                .query_i64("select count(*) from orders where status = 'closed'")
                 .await
                 == 4
         })
         .await;
-        assert_eq!(world.shelf("tea").await, shelf, "{choice}");
+        assert_eq!(world.stock_levels("tea").await, shelf, "{choice}");
         server.process.kill().await;
         // After an outage all close at once.
         world.execute("insert into orders (id, amount_minor, currency, payment_deadline) values ('outage', 1, 'EUR', now() - interval '1 day')").await;
         let sweep = world.start(&SWEEP);
-        world.becomes(&order::OrderId::new("outage").unwrap(), "closed").await;
+        world
+            .wait_for_status(&order::OrderId::new("outage").unwrap(), "closed")
+            .await;
         sweep.stop().await;
         world.close().await;
     }

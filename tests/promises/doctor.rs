@@ -101,11 +101,15 @@ async fn a_gateway_that_does_not_answer_is_named_while_one_order_waits_for_it() 
     let order = world.order_at_gateway(&simulator, &[]).await;
     simulator.outage(Some(Mishap::Html(502)));
     let process = start(&world, &simulator, "relay,worker", &[]).await;
-    world.foreign().await.due_now(order.id.as_str().as_bytes()).await;
+    world
+        .amqp_client()
+        .await
+        .publish_due(order.id.as_str().as_bytes())
+        .await;
     let gateway = "payment gateway wechat";
     finds(&world, gateway, "HTTP 502").await;
     simulator.outage(None);
-    world.becomes(&order.id, "closed").await;
+    world.wait_for_status(&order.id, "closed").await;
     eventually("it is not named any more", async || {
         findings(doctor(&world))
             .await

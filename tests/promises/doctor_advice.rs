@@ -43,11 +43,11 @@ async fn a_database_that_takes_no_writes_is_named() {
     sqlx::query(AssertSqlSafe(set)).execute(&mut admin).await.unwrap();
     finds(&world, "database", "does not accept writes").await;
     let process = world.start(&["run"]);
-    process.says("does not accept writes").await;
+    process.wait_for_log("does not accept writes").await;
     let reset =
         format!("set transaction_read_only = off; alter database {database} reset default_transaction_read_only");
     sqlx::raw_sql(AssertSqlSafe(reset)).execute(&mut admin).await.unwrap();
-    process.says("running").await;
+    process.wait_for_log("running").await;
     process.stop().await;
     is_gone(&world, "database", "does not accept writes").await;
     world.close().await;

@@ -8,7 +8,7 @@ use order::{EventKind, ParkReason, TimeoutKind};
 use regex::Regex;
 use serde_json::Value;
 use tests::manual::{anchors, code_blocks, section};
-use tests::{World, read, repository, script};
+use tests::{World, read, repository, run_script};
 
 /// The first group of every match.
 fn all(pattern: &str, text: &str) -> BTreeSet<String> {
@@ -109,7 +109,7 @@ async fn every_setting_is_in_the_manual_with_its_default() {
     let world = World::without_broker().await;
     let mut help = String::new();
     for command in ["run", "doctor", "demo", "dev", "audit"] {
-        help += &String::from_utf8(world.overdue(&[command, "--help"]).await.stdout).unwrap();
+        help += &String::from_utf8(world.run_cli(&[command, "--help"]).await.stdout).unwrap();
     }
     let known = all(r"\[env: (OVERDUE_[A-Z0-9_]+)", &help);
     let page = ["operations", "payments", "wechat-pay", "alipay", "stripe", "dev"]
@@ -207,7 +207,7 @@ async fn the_vectors_are_what_the_program_says() {
     let folder = std::env::temp_dir().join(format!("overdue-vectors-{}", world.vhost));
     assert!(
         world
-            .overdue(&["vectors", folder.to_str().unwrap()])
+            .run_cli(&["vectors", folder.to_str().unwrap()])
             .await
             .status
             .success()
@@ -259,7 +259,7 @@ fn the_page_of_the_http_api_has_every_problem_with_its_status() {
 #[tokio::test]
 async fn exit_codes_and_commands_are_the_same_in_help_and_page() {
     let world = World::without_broker().await;
-    let help = String::from_utf8(world.overdue(&["--help"]).await.stdout).unwrap();
+    let help = String::from_utf8(world.run_cli(&["--help"]).await.stdout).unwrap();
     let helped: Vec<String> = Regex::new(r"(?m)^ {1,2}(\d+) {2}")
         .unwrap()
         .captures_iter(&help)
@@ -349,7 +349,7 @@ fn the_source_files_that_the_architecture_names_exist() {
 #[tokio::test]
 async fn the_shipped_manual_has_every_file_that_a_page_or_the_program_names() {
     let manual = std::env::temp_dir().join(format!("overdue-manual-{}", std::process::id()));
-    script("manual", &[manual.to_str().unwrap()]).await;
+    run_script("manual", &[manual.to_str().unwrap()]).await;
     let link = Regex::new(r"\]\(([^)#:]*)(?:#([^)]*))?\)").unwrap();
     for page in pages() {
         let text = std::fs::read_to_string(manual.join(&page)).unwrap();

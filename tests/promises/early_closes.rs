@@ -16,26 +16,26 @@ const PARKED: &str = "select count(*) from parked where state = 'held' and detai
 async fn old_orders_of_a_service_wait_for_a_decision_at_the_first_start() {
     let (world, shop) = (World::new().await, ShopService::default());
     let server = shop.listen().await;
-    shop.order("old", -365 * 86_400);
+    shop.add_order("old", -365 * 86_400);
     let process = world.start_command(with_service(world.command(&RUN), &server));
-    process.says("1 were overdue before Overdue first ran").await;
+    process.wait_for_log("1 were overdue before Overdue first ran").await;
     process.stop().await;
 
     // An order that becomes due during a later outage needs no decision.
-    shop.order("new", 0);
+    shop.add_order("new", 0);
     let process = world.start_command(with_service(world.command(&RUN), &server));
     eventually("the new order closes", async || shop.status("new") == "closed").await;
     assert_eq!(shop.status("old"), "pending");
 
     assert_eq!(
         world
-            .overdue(&["order", "close-old", "--without-stock"])
+            .run_cli(&["order", "close-old", "--without-stock"])
             .await
             .status
             .code(),
         Some(2)
     );
-    let output = world.overdue(&["order", "close-old"]).await;
+    let output = world.run_cli(&["order", "close-old"]).await;
     assert!(
         String::from_utf8_lossy(&output.stdout).contains("close 1 orders"),
         "{output:?}"
@@ -52,12 +52,12 @@ async fn a_running_service_closes_old_orders_but_none_that_is_due_before_its_cre
     world
         .execute("insert into order_book (is_elsewhere) values (true)")
         .await;
-    shop.order("old", -365 * 86_400);
-    shop.order("shifted", -7 * 3600);
+    shop.add_order("old", -365 * 86_400);
+    shop.add_order("shifted", -7 * 3600);
     shop.change("shifted", |order| order.created_at = Some(OffsetDateTime::now_utc()));
 
     let process = world.start_command(with_service(world.command(&RUN), &server));
-    eventually("one is parked", async || world.number(PARKED).await == 1).await;
+    eventually("one is parked", async || world.query_i64(PARKED).await == 1).await;
     eventually("the other closes", async || shop.status("old") == "closed").await;
     assert_eq!(shop.status("shifted"), "pending");
     process.stop().await;
@@ -81,7 +81,7 @@ async fn an_order_behind_a_view_is_parked_if_it_is_due_before_its_creation() {
     assert_eq!(closed.items.into_keys().collect::<Vec<_>>(), [due]);
 
     let process = world.start(&RUN);
-    eventually("the other is parked", async || world.number(PARKED).await == 1).await;
+    eventually("the other is parked", async || world.query_i64(PARKED).await == 1).await;
     assert_eq!(world.status(&shifted).await, "pending");
     process.stop().await;
     world.close().await;

@@ -1,7 +1,7 @@
 //! Values, addresses and settings at the edges.
 
 use serde_json::json;
-use tests::{Proxy, World, gateways, impatient, simulator, wechat_environment};
+use tests::{Proxy, World, fast_gateway_settings, gateways, simulator, wechat_environment};
 use url::Url;
 use worker::PipelineSettings;
 
@@ -19,7 +19,7 @@ const NOT_FOR_WECHAT: [&str; 5] = [
 #[tokio::test(flavor = "multi_thread")]
 async fn an_id_that_the_gateway_does_not_take_is_refused_at_creation() {
     let world = World::new().await;
-    world.stock("tea", 100).await;
+    world.add_stock("tea", 100).await;
     let simulator = simulator().await;
     let settings = wechat_environment(&simulator);
     let settings: Vec<(&str, &str)> = settings.iter().map(|(name, value)| (*name, value.as_str())).collect();
@@ -33,7 +33,7 @@ async fn an_id_that_the_gateway_does_not_take_is_refused_at_creation() {
             "{body}"
         );
         let output = world
-            .overdue(&[
+            .run_cli(&[
                 "order",
                 "create",
                 id,
@@ -62,7 +62,7 @@ async fn an_id_that_the_gateway_does_not_take_is_refused_at_creation() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_of_nothing_at_a_gateway_is_for_a_person_and_not_closed_as_unpaid() {
     let world = World::new().await;
-    world.stock("tea", 100).await;
+    world.add_stock("tea", 100).await;
     let (free, good) = (world.overdue_order("tea").await, world.overdue_order("tea").await);
     let change = format!(
         "insert into payments (order_id, gateway, trade_no, prepay) values ('{0}', 'wechat', 'for-nothing', 'none'); update orders set amount_minor = 0 where id = '{0}'",
@@ -70,13 +70,16 @@ async fn an_order_of_nothing_at_a_gateway_is_for_a_person_and_not_closed_as_unpa
     );
     world.execute(&change).await;
     let simulator = simulator().await;
-    let worker = world.worker_asking(gateways(&simulator, impatient()), PipelineSettings::default());
-    let foreign = world.foreign().await;
+    let worker = world.start_worker_with_gateways(
+        gateways(&simulator, fast_gateway_settings()),
+        PipelineSettings::default(),
+    );
+    let foreign = world.amqp_client().await;
     for order in [&free, &good] {
-        foreign.due_now(order.id.as_str().as_bytes()).await;
+        foreign.publish_due(order.id.as_str().as_bytes()).await;
     }
-    world.becomes(&good.id, "closed").await;
-    assert_eq!(foreign.parked(1).await[0].reason(), "nothing_to_pay");
+    world.wait_for_status(&good.id, "closed").await;
+    assert_eq!(foreign.take_parked(1).await[0].reason(), "nothing_to_pay");
     assert_eq!(world.status(&free.id).await, "pending");
     worker.stop().await;
     world.close().await;
@@ -87,7 +90,7 @@ async fn an_order_of_nothing_at_a_gateway_is_for_a_person_and_not_closed_as_unpa
 async fn a_broker_at_an_ipv6_address_is_the_one_that_is_dialled() {
     let world = World::new().await;
     let mut url: Url = world.amqp_url.parse().unwrap();
-    let proxy = Proxy::between("::1", &format!("127.0.0.1:{}", url.port().unwrap())).await;
+    let proxy = Proxy::bind("::1", &format!("127.0.0.1:{}", url.port().unwrap())).await;
     url.set_host(Some("[::1]")).unwrap();
     url.set_port(Some(proxy.port())).unwrap();
     let verify = async || {

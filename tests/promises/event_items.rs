@@ -30,10 +30,10 @@ pub(crate) async fn written(world: &World, event: &str) -> Vec<Value> {
 #[tokio::test(flavor = "multi_thread")]
 async fn closes_and_payments_have_their_items_as_the_document_says() {
     let (world, odd) = (World::new().await, "茶 \"250\\g\"\n");
-    let foreign = world.foreign().await;
+    let foreign = world.amqp_client().await;
     listen(&foreign).await;
     for sku in ["tea", odd] {
-        world.stock(sku, 10).await;
+        world.add_stock(sku, 10).await;
     }
     let (items, hour) = ([("tea", 2), (odd, 1)], Duration::from_hours(1));
     let closed = world.create_overdue(&world.new_order(&items, hour)).await;
@@ -43,7 +43,7 @@ async fn closes_and_payments_have_their_items_as_the_document_says() {
         .await
         .unwrap();
     world
-        .pay(&world.order_of(&items, hour).await.id, Some("cash"))
+        .pay(&world.create_order_with_items(&items, hour).await.id, Some("cash"))
         .await
         .unwrap();
     // The shop's own SQL, as the manual has it.
@@ -57,7 +57,7 @@ async fn closes_and_payments_have_their_items_as_the_document_says() {
     world
         .execute(&code_blocks(&section("docs/contract.md", "Who publishes `order.paid`"), "sql")[0])
         .await;
-    let relay = world.relay();
+    let relay = world.start_relay();
     for (kind, event) in heard(&foreign, 3).await {
         let items = json!([{ "sku": "tea", "quantity": 2 }, { "sku": odd, "quantity": 1 }]);
         assert_eq!(event["data"]["items"], items, "{event}");
@@ -76,8 +76,8 @@ async fn closes_and_payments_have_their_items_as_the_document_says() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_user_who_may_not_read_items_writes_events_without_them() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
-    world.order("tea", Duration::from_hours(1)).await;
+    world.add_stock("tea", 10).await;
+    world.create_order("tea", Duration::from_hours(1)).await;
     let roles = DatabaseRoles::create(&world).await;
     for (role, items) in [("webhooks", "null"), ("console", r#"[{"sku":"tea","quantity":1}]"#)] {
         let mut connection = PgConnection::connect(&roles.url(role)).await.unwrap();
@@ -120,7 +120,7 @@ async fn a_list_is_whole_or_null_and_no_row_grows_too_large_for_the_relay() {
             count = (count / 2).max(1);
         }
         world
-            .number("select count(*) from orders where status = 'pending'")
+            .query_i64("select count(*) from orders where status = 'pending'")
             .await
             == 0
     })
@@ -133,7 +133,7 @@ async fn a_list_is_whole_or_null_and_no_row_grows_too_large_for_the_relay() {
     assert_eq!(counts, [vec![Some(600); 99], vec![None]].concat());
     assert!(
         world
-            .number("select max(octet_length(data::text))::bigint from outbox")
+            .query_i64("select max(octet_length(data::text))::bigint from outbox")
             .await
             < 1 << 20
     );

@@ -6,16 +6,16 @@ use lapin::options::BasicPublishOptions;
 use lapin::{BasicProperties, Confirmation};
 use reqwest::Method;
 use serde_json::{Value, json};
-use tests::{Foreign, World, eventually, management};
+use tests::{AmqpClient, World, eventually, management};
 
 use crate::doctor::finds;
 use crate::events::listen;
 
 /// Takes all events out of a queue, and returns the number of copies of each.
-pub(crate) async fn copies(foreign: &Foreign, queue: &str) -> BTreeMap<String, usize> {
+pub(crate) async fn copies(foreign: &AmqpClient, queue: &str) -> BTreeMap<String, usize> {
     let mut copies = BTreeMap::new();
     // Further copies may arrive in the meantime.
-    let count = foreign.messages(queue).await;
+    let count = foreign.message_count(queue).await;
     for message in foreign.take_at_least(queue, count as usize).await {
         let event: Value = serde_json::from_slice(&message.body).unwrap();
         *copies.entry(event["id"].as_str().unwrap().to_owned()).or_default() += 1;
@@ -37,7 +37,7 @@ async fn announce(world: &World, from: u32, to: u32) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_full_queue_gets_its_events_once_it_has_room_and_the_others_get_few_copies() {
     let world = World::new().await;
-    let foreign = world.foreign().await;
+    let foreign = world.amqp_client().await;
     listen(&foreign).await;
     foreign.subscribe("archive", "#").await;
     let limit = json!({ "pattern": "^archive$", "apply-to": "queues", "definition": { "max-length": 3, "overflow": "reject-publish" } });
@@ -56,9 +56,9 @@ async fn a_full_queue_gets_its_events_once_it_has_room_and_the_others_get_few_co
     eventually("the queue is full", refused).await;
     announce(&world, 1, 20).await;
     announce(&world, 21, 21).await;
-    let relay = world.relay();
+    let relay = world.start_relay();
     let waiting = "select coalesce(sum(events), 0)::bigint from outbox where refused_type = 'order.closed'";
-    eventually("the events wait", async || world.number(waiting).await == 21).await;
+    eventually("the events wait", async || world.query_i64(waiting).await == 21).await;
     assert_eq!(
         copies(&foreign, "listener").await.into_values().collect::<Vec<_>>(),
         [1; 21]
@@ -73,13 +73,16 @@ async fn a_full_queue_gets_its_events_once_it_has_room_and_the_others_get_few_co
     // A part of the row fits, and only the rest is sent again.
     foreign.take("archive", 3).await;
     announce(&world, 22, 22).await;
-    eventually("some have arrived", async || foreign.messages("archive").await == 3).await;
-    eventually("the row is smaller", async || world.number(waiting).await == 19).await;
+    eventually("some have arrived", async || {
+        foreign.message_count("archive").await == 3
+    })
+    .await;
+    eventually("the row is smaller", async || world.query_i64(waiting).await == 19).await;
     management(Method::DELETE, &["policies", &world.vhost, "small"], None).await;
     eventually("the limit is gone", async || !refused().await).await;
     announce(&world, 23, 23).await;
     eventually("all have arrived", async || {
-        world.number("select count(*) from outbox").await == 0
+        world.query_i64("select count(*) from outbox").await == 0
     })
     .await;
     let others = copies(&foreign, "listener").await;

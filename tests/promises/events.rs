@@ -9,21 +9,21 @@ use lapin::types::{AMQPValue, FieldTable};
 use order::OrderId;
 use serde_json::{Value, json};
 use store::{Actor, CloseRequest};
-use tests::{Foreign, World, eventually, gateways, impatient, read, simulator};
+use tests::{AmqpClient, World, eventually, fast_gateway_settings, gateways, read, simulator};
 use worker::{PipelineSettings, UnknownOrders};
 
 /// A queue that gets every event.
 const LISTENER: &str = "listener";
 
-pub(crate) async fn listen(foreign: &Foreign) {
+pub(crate) async fn listen(foreign: &AmqpClient) {
     foreign.subscribe(LISTENER, "#").await;
 }
 
 /// Waits until there are so many events, and takes them.
-pub(crate) async fn heard(foreign: &Foreign, count: u32) -> Vec<(String, Value)> {
-    foreign.queue_holds(LISTENER, count).await;
+pub(crate) async fn heard(foreign: &AmqpClient, count: u32) -> Vec<(String, Value)> {
+    foreign.wait_for_message_count(LISTENER, count).await;
     let messages = foreign.take(LISTENER, count as usize).await;
-    let event = |message: tests::ParkedMessage| (message.routing_key, serde_json::from_slice(&message.body).unwrap());
+    let event = |message: tests::QueueMessage| (message.routing_key, serde_json::from_slice(&message.body).unwrap());
     messages.into_iter().map(event).collect()
 }
 
@@ -73,8 +73,8 @@ fn headers_json(headers: &FieldTable) -> Value {
 async fn a_batch_leaves_a_row_for_256_events_and_a_message_for_each() {
     const ORDERS: u32 = 600;
     let world = World::new().await;
-    world.stock("tea", 1_000).await;
-    let foreign = world.foreign().await;
+    world.add_stock("tea", 1_000).await;
+    let foreign = world.amqp_client().await;
     listen(&foreign).await;
     let mut closings = Vec::new();
     for _ in 0..ORDERS {
@@ -98,7 +98,7 @@ async fn a_batch_leaves_a_row_for_256_events_and_a_message_for_each() {
         .await
         .unwrap();
     assert_eq!(rows, [88, 256, 256]);
-    let relay = world.relay();
+    let relay = world.start_relay();
     let mut subjects: Vec<String> = heard(&foreign, ORDERS)
         .await
         .into_iter()
@@ -115,7 +115,7 @@ async fn a_batch_leaves_a_row_for_256_events_and_a_message_for_each() {
     expected.sort_unstable();
     assert_eq!(subjects, expected);
     eventually("the outbox is empty", async || {
-        world.number("select count(*) from outbox").await == 0
+        world.query_i64("select count(*) from outbox").await == 0
     })
     .await;
     relay.stop().await;
@@ -125,14 +125,14 @@ async fn a_batch_leaves_a_row_for_256_events_and_a_message_for_each() {
 #[tokio::test(flavor = "multi_thread")]
 async fn every_fact_is_announced_as_the_document_says() {
     let (world, simulator, document) = (World::new().await, simulator().await, document());
-    world.stock("tea", 10).await;
-    let foreign = world.foreign().await;
+    world.add_stock("tea", 10).await;
+    let foreign = world.amqp_client().await;
     listen(&foreign).await;
-    let gateways = gateways(&simulator, impatient());
+    let gateways = gateways(&simulator, fast_gateway_settings());
 
     let (closed, paid) = (
         world.overdue_order("tea").await,
-        world.order("tea", Duration::from_secs(3600)).await,
+        world.create_order("tea", Duration::from_secs(3600)).await,
     );
     let paid_there = world.order_at_gateway(&simulator, &[]).await;
     assert!(simulator.ledger().pay(paid_there.id.as_str()));
@@ -146,11 +146,11 @@ async fn every_fact_is_announced_as_the_document_says() {
     assert!(simulator.ledger().pay(late.id.as_str()));
 
     world.pay(&paid.id, Some("by-hand")).await.unwrap();
-    let worker = world.worker_asking(gateways, PipelineSettings::default());
+    let worker = world.start_worker_with_gateways(gateways, PipelineSettings::default());
     for order in [&closed, &paid_there, &late] {
-        foreign.due_now(order.id.as_str().as_bytes()).await;
+        foreign.publish_due(order.id.as_str().as_bytes()).await;
     }
-    let relay = world.relay();
+    let relay = world.start_relay();
     let events = heard(&foreign, 5).await;
     let found: BTreeMap<(String, String), Value> = events
         .into_iter()
@@ -183,12 +183,12 @@ async fn every_fact_is_announced_as_the_document_says() {
     assert_eq!(of("order.paid", &paid.id)["data"]["gateway"], Value::Null);
     assert_eq!(of("order.paid", &paid_there.id)["data"]["gateway"], "wechat");
     eventually("the outbox is empty", async || {
-        world.number("select count(*) from outbox").await == 0
+        world.query_i64("select count(*) from outbox").await == 0
     })
     .await;
     worker.stop().await;
     relay.stop().await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
@@ -203,18 +203,18 @@ async fn a_pass_takes_some_hundred_events_however_many_a_row_has() {
              from generate_series(1, 20) n",
         )
         .await;
-    let gate = world.gate("delete on outbox").await;
-    let relay = world.relay();
-    eventually("the first are sent", async || world.waiting_for_locks().await == 1).await;
+    let gate = world.block_at("delete on outbox").await;
+    let relay = world.start_relay();
+    eventually("the first are sent", async || world.lock_waiter_count().await == 1).await;
     assert_eq!(
         world
-            .number("select sum(events)::bigint from outbox where claimed_until is not null")
+            .query_i64("select sum(events)::bigint from outbox where claimed_until is not null")
             .await,
         513
     );
     gate.open().await;
     eventually("all are sent", async || {
-        world.number("select count(*) from outbox").await == 0
+        world.query_i64("select count(*) from outbox").await == 0
     })
     .await;
     relay.stop().await;
@@ -224,8 +224,8 @@ async fn a_pass_takes_some_hundred_events_however_many_a_row_has() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_event_that_is_sent_again_has_the_same_id() {
     let world = World::new().await;
-    world.stock("tea", 1).await;
-    let foreign = world.foreign().await;
+    world.add_stock("tea", 1).await;
+    let foreign = world.amqp_client().await;
     listen(&foreign).await;
     let order = world.overdue_order("tea").await;
     let (id, deadline) = (order.id.clone(), order.deadline);
@@ -241,21 +241,21 @@ async fn an_event_that_is_sent_again_has_the_same_id() {
         .settle(&[closing], &Actor::on_timeout("test"), None)
         .await
         .unwrap();
-    let gate = world.gate("delete on outbox").await;
+    let gate = world.block_at("delete on outbox").await;
     let relay = world.start(&["run", "--only", "relay"]);
     eventually("the relay is about to delete", async || {
-        world.waiting_for_locks().await == 1
+        world.lock_waiter_count().await == 1
     })
     .await;
     relay.kill().await;
-    world.disconnect_everybody().await;
+    world.terminate_database_sessions().await;
     gate.open().await;
-    world.end_leases().await;
+    world.expire_leases().await;
     let relay = world.start(&["run", "--only", "relay"]);
     let events = heard(&foreign, 2).await;
     assert_eq!(events[0].1, events[1].1, "the same, to the byte");
     eventually("the outbox is empty", async || {
-        world.number("select count(*) from outbox").await == 0
+        world.query_i64("select count(*) from outbox").await == 0
     })
     .await;
     relay.kill().await;
@@ -265,11 +265,11 @@ async fn an_event_that_is_sent_again_has_the_same_id() {
 #[tokio::test(flavor = "multi_thread")]
 async fn messages_of_ours_are_as_the_document_says() {
     let (world, simulator, document) = (World::new().await, simulator().await, document());
-    world.stock("tea", 10).await;
-    let foreign = world.foreign().await;
-    let relay = world.relay();
-    world.order("tea", Duration::from_secs(1800)).await;
-    foreign.queue_holds("overdue.v1.delay.30m", 1).await;
+    world.add_stock("tea", 10).await;
+    let foreign = world.amqp_client().await;
+    let relay = world.start_relay();
+    world.create_order("tea", Duration::from_secs(1800)).await;
+    foreign.wait_for_message_count("overdue.v1.delay.30m", 1).await;
     let timeout = foreign.take("overdue.v1.delay.30m", 1).await.remove(0);
     assert_message(
         &document,
@@ -290,9 +290,9 @@ async fn messages_of_ours_are_as_the_document_says() {
         unknown,
         ..PipelineSettings::default()
     };
-    let worker = world.worker_asking(gateways(&simulator, impatient()), settings);
-    foreign.due_now(at_gateway.id.as_str().as_bytes()).await;
-    foreign.queue_holds("overdue.v1.due.gateway", 1).await;
+    let worker = world.start_worker_with_gateways(gateways(&simulator, fast_gateway_settings()), settings);
+    foreign.publish_due(at_gateway.id.as_str().as_bytes()).await;
+    foreign.wait_for_message_count("overdue.v1.due.gateway", 1).await;
     let check = foreign.take("overdue.v1.due.gateway", 1).await.remove(0);
     assert_message(
         &document,
@@ -300,8 +300,8 @@ async fn messages_of_ours_are_as_the_document_says() {
         "payload",
         &serde_json::from_slice(&check.body).unwrap(),
     );
-    foreign.due_now(b"nobody-knows-me").await;
-    let parked = foreign.parked(1).await.remove(0);
+    foreign.publish_due(b"nobody-knows-me").await;
+    let parked = foreign.take_parked(1).await.remove(0);
     let headers = headers_json(&parked.headers);
     assert_message(&document, "Parked", "headers", &headers);
     assert_eq!(
@@ -316,8 +316,8 @@ async fn messages_of_ours_are_as_the_document_says() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_event_that_the_broker_does_not_take_holds_up_no_timeout() {
     let world = World::new().await;
-    world.stock("tea", 500).await;
-    let foreign = world.foreign().await;
+    world.add_stock("tea", 500).await;
+    let foreign = world.amqp_client().await;
     foreign
         .channel
         .exchange_delete("overdue.events".into(), ExchangeDeleteOptions::default())
@@ -326,20 +326,24 @@ async fn an_event_that_the_broker_does_not_take_holds_up_no_timeout() {
     world
         .execute("insert into outbox (order_id, due_at, event, event_id, data) values ('x', now(), 'order.closed', 'e', '{}')")
         .await;
-    let relay = world.relay();
-    eventually("the event was refused", async || relay.relayed().1 >= 1).await;
+    let relay = world.start_relay();
+    eventually("the event was refused", async || relay.failures() >= 1).await;
     for _ in 0..50 {
-        world.order("tea", Duration::from_secs(1800)).await;
+        world.create_order("tea", Duration::from_secs(1800)).await;
     }
     let timeouts = "select count(*) from outbox where event is null";
-    eventually("all timeouts are sent", async || world.number(timeouts).await == 0).await;
-    eventually("each is counted, once", async || relay.relayed().0 == 50).await;
-    assert_eq!(world.number("select count(*) from outbox").await, 1, "the event stays");
+    eventually("all timeouts are sent", async || world.query_i64(timeouts).await == 0).await;
+    eventually("each is counted, once", async || relay.published_orders() == 50).await;
+    assert_eq!(
+        world.query_i64("select count(*) from outbox").await,
+        1,
+        "the event stays"
+    );
     broker::declare(&broker::Topology::new(&world.lanes), &world.broker())
         .await
         .unwrap();
     eventually("it is sent, too", async || {
-        world.number("select count(*) from outbox").await == 0
+        world.query_i64("select count(*) from outbox").await == 0
     })
     .await;
     relay.stop().await;

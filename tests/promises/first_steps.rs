@@ -9,7 +9,7 @@ use tokio::process::Command;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_recipe_for_ci_closes_an_order() {
-    let world = World::bare(&[]).await;
+    let world = World::without_topology(&[]).await;
     world.execute("drop schema public cascade; create schema public").await;
     // Other tests use 127.0.0.1, and other checkouts another process ID.
     let [.., high, low] = std::process::id().to_be_bytes();
@@ -44,11 +44,11 @@ async fn orders_without_items_close_in_the_table_and_behind_a_view() {
         let world = World::new().await;
         world.execute(setup).await;
         let process = world.start(&["run"]);
-        process.says("running").await;
+        process.wait_for_log("running").await;
         world.execute(&create).await;
-        world.becomes(&OrderId::new("842317").unwrap(), "closed").await;
+        world.wait_for_status(&OrderId::new("842317").unwrap(), "closed").await;
         process.stop().await;
-        world.audit().await;
+        world.assert_audit_clean().await;
         world.close().await;
     }
 }
@@ -64,7 +64,7 @@ async fn a_shop_with_its_own_statuses_and_a_past_passes_doctor_and_audit() {
     world.execute(&example[0].replace("'pending'", "'unpaid'")).await;
     world.execute("insert into orders overriding system value values (9, 'expired', 1, 'CNY', '2020-01-02', '2020-01-01', null, '2020-01-01')").await;
     world.database_url = world.database_url_in("timeouts");
-    assert!(world.overdue(&["migrate"]).await.status.success());
+    assert!(world.run_cli(&["migrate"]).await.status.success());
     let views = example[1]
         .replace("state as", "timeouts.status(state) as")
         .replace("(state,", "(timeouts.status(state),");
@@ -74,7 +74,7 @@ async fn a_shop_with_its_own_statuses_and_a_past_passes_doctor_and_audit() {
             views.replace(" concurrently", "")
         ))
         .await;
-    let faults = async || String::from_utf8(world.overdue(&["doctor"]).await.stdout).unwrap();
+    let faults = async || String::from_utf8(world.run_cli(&["doctor"]).await.stdout).unwrap();
     let before = faults().await;
     assert!(
         before.contains("orders.status") && before.contains("cannot be updated"),
@@ -83,16 +83,16 @@ async fn a_shop_with_its_own_statuses_and_a_past_passes_doctor_and_audit() {
 
     world.execute(&format!("-- {trigger}")).await;
     let process = world.start(&["run"]);
-    process.says("running").await;
+    process.wait_for_log("running").await;
     world
         .execute(&format!("{} analyze", example[2].replace("5 seconds", "1 second")))
         .await;
     let closed =
         "select count(*) from public.orders, public.stock where id = 1 and state = 'expired' and available = 10";
-    eventually("the order is closed", async || world.number(closed).await == 1).await;
+    eventually("the order is closed", async || world.query_i64(closed).await == 1).await;
     let after = faults().await;
     assert!(!after.contains("orders.") && !after.contains("inventory."), "{after}");
-    let audit = async || world.overdue(&["audit", "--grace", "1h"]).await;
+    let audit = async || world.run_cli(&["audit", "--grace", "1h"]).await;
     assert!(audit().await.status.success(), "{:?}", audit().await);
     // A close without a row in the log is a fault once Overdue runs.
     world

@@ -11,14 +11,16 @@ use tests::{World, eventually};
 #[tokio::test(flavor = "multi_thread")]
 async fn messages_with_a_priority_make_no_order_of_ours_late() {
     let world = World::new().await;
-    world.stock("tea", 100).await;
-    let later = world.order("tea", Duration::from_hours(1)).await;
-    let (relay, worker) = (world.relay(), world.worker());
+    world.add_stock("tea", 100).await;
+    let later = world.create_order("tea", Duration::from_hours(1)).await;
+    let (relay, worker) = (world.start_relay(), world.start_worker());
     for number in 0..40 {
         // Each has a message of its own.
-        world.order("tea", Duration::from_millis(5_500 + number * 20)).await;
+        world
+            .create_order("tea", Duration::from_millis(5_500 + number * 20))
+            .await;
     }
-    let foreign = world.foreign().await;
+    let foreign = world.amqp_client().await;
     let flow = tokio::spawn(async move {
         loop {
             let urgent = BasicProperties::default().with_priority(9).with_app_id("shop-7".into());
@@ -30,7 +32,7 @@ async fn messages_with_a_priority_make_no_order_of_ours_late() {
     });
     eventually("all are closed", async || {
         world
-            .number("select count(*) from orders where status = 'closed'")
+            .query_i64("select count(*) from orders where status = 'closed'")
             .await
             == 40
     })
@@ -46,8 +48,8 @@ async fn messages_with_a_priority_make_no_order_of_ours_late() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_priority_reaches_no_queue_of_our_own_messages() {
     let world = World::sharded(2).await;
-    world.stock("tea", 10).await;
-    let foreign = world.foreign().await;
+    world.add_stock("tea", 10).await;
+    let foreign = world.amqp_client().await;
     let mut orders = Vec::new();
     for (priority, key) in [(0, "1s.payment"), (9, "1s.payment"), (0, "1s.payment.1")] {
         let order = world.overdue_order("tea").await;
@@ -57,14 +59,14 @@ async fn a_priority_reaches_no_queue_of_our_own_messages() {
             .await;
         orders.push(order);
     }
-    foreign.queue_holds("overdue.v1.due.payment.0", 2).await;
-    foreign.queue_holds("overdue.v1.due.payment.01", 1).await;
+    foreign.wait_for_message_count("overdue.v1.due.payment.0", 2).await;
+    foreign.wait_for_message_count("overdue.v1.due.payment.01", 1).await;
     for queue in ["overdue.v1.due.payment", "overdue.v1.due.payment.1"] {
-        foreign.queue_holds(queue, 0).await;
+        foreign.wait_for_message_count(queue, 0).await;
     }
-    let worker = world.worker();
+    let worker = world.start_worker();
     for order in &orders {
-        world.becomes(&order.id, "closed").await;
+        world.wait_for_status(&order.id, "closed").await;
     }
     worker.stop().await;
     world.close().await;

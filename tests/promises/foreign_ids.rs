@@ -36,7 +36,7 @@ fn called(world: &World, id: &str, payment_timeout: Duration) -> NewOrder {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_sweep_and_a_timer_know_them_too() {
     let world = World::new().await;
-    world.stock("tea", 100).await;
+    world.add_stock("tea", 100).await;
     for id in IDS {
         world.create_overdue(&called(&world, id, Duration::from_secs(60))).await;
         let arm = "select overdue_arm('receipt', $1, now())";
@@ -55,11 +55,11 @@ async fn the_sweep_and_a_timer_know_them_too() {
         "receipt",
     ]);
     for id in IDS {
-        world.becomes(&OrderId::new(id).unwrap(), "closed").await;
+        world.wait_for_status(&OrderId::new(id).unwrap(), "closed").await;
     }
     let fired = "select count(*) from timers where state = 'fired'";
     tests::eventually("all timers fire", async || {
-        world.number(fired).await == IDS.len() as i64
+        world.query_i64(fired).await == IDS.len() as i64
     })
     .await;
     drop(sweep);
@@ -78,7 +78,7 @@ async fn the_sweep_and_a_timer_know_them_too() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_id_is_understood_as_frameworks_send_it() {
     let world = World::new().await;
-    world.stock("tea", 100).await;
+    world.add_stock("tea", 100).await;
     let mut gzip = GzEncoder::new(Vec::new(), Compression::default());
     gzip.write_all(b"f-5").unwrap();
     let long = b"\xac\xed\x00\x05sr\x00\x0ejava.lang.Long;\x8b\xe4\x90\xcc\x8f#\xdf\x02\x00\x01J\x00\x05valuexr\x00\x10java.lang.Number\x86\xac\x95\x1d\x0b\x94\xe0\x8b\x02\x00\x00xp\x00\x00\x00\x00\x00\x0c\xdaM";
@@ -112,13 +112,13 @@ async fn an_id_is_understood_as_frameworks_send_it() {
         world.create_overdue(&called(&world, id, Duration::from_secs(60))).await;
     }
     let worker = world.start(&["run", "--only", "worker", "--order-id-field", "orderId,/meta/order_no"]);
-    let foreign = world.foreign().await;
+    let foreign = world.amqp_client().await;
     for (id, body, properties) in forms {
         foreign.publish("overdue.delay", "1s.payment", &body, properties).await;
-        world.becomes(&OrderId::new(id).unwrap(), "closed").await;
+        world.wait_for_status(&OrderId::new(id).unwrap(), "closed").await;
     }
     drop(worker);
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use order::OrderId;
-use tests::{World, eventually};
+use tests::{Stock, World, eventually};
 
 const HOUR: Duration = Duration::from_secs(3600);
 
@@ -36,11 +36,11 @@ async fn every_function_finds_its_tables_from_a_foreign_search_path() {
     assert_eq!(found, PURE);
     // A trap for what would be looked up by the caller's path.
     world.execute("create schema shop; create table shop.orders (id bigint, state text); create table shop.payments (id bigint); create table shop.outbox (id bigint)").await;
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     let orders: Vec<String> = [
-        world.order("tea", HOUR).await,
-        world.order("tea", HOUR).await,
-        world.order("tea", HOUR).await,
+        world.create_order("tea", HOUR).await,
+        world.create_order("tea", HOUR).await,
+        world.create_order("tea", HOUR).await,
     ]
     .into_iter()
     .map(|order| order.id.to_string())
@@ -71,16 +71,19 @@ async fn every_function_finds_its_tables_from_a_foreign_search_path() {
         sqlx::raw_sql(sqlx::AssertSqlSafe(call.as_str())).execute(&mut *connection).await.expect(&call);
     }
     drop(connection);
-    assert_eq!(world.number("select count(*) from shop.outbox").await, 0);
+    assert_eq!(world.query_i64("select count(*) from shop.outbox").await, 0);
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn data_alone_is_restored_into_a_schema_that_is_there() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     let register = "insert into gateways (name, trade_nos, is_default, default_since) values ('wechat', '^[A-Za-z0-9_]{6,32}$', true, now())";
-    let [paid, open] = [world.order("tea", HOUR).await, world.order("tea", HOUR).await];
+    let [paid, open] = [
+        world.create_order("tea", HOUR).await,
+        world.create_order("tea", HOUR).await,
+    ];
     for id in [&paid.id, &open.id] {
         world
             .execute(&format!("select overdue_begin_payment('{id}', 'http')"))
@@ -104,7 +107,7 @@ async fn data_alone_is_restored_into_a_schema_that_is_there() {
     let count = async || {
         let mut counts = Vec::new();
         for table in tables {
-            counts.push(world.number(&format!("select count(*) from {table}")).await);
+            counts.push(world.query_i64(&format!("select count(*) from {table}")).await);
         }
         counts
     };
@@ -145,17 +148,21 @@ async fn data_alone_is_restored_into_a_schema_that_is_there() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_old_row_that_is_saved_whole_returns_no_stock_twice() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
-    let others = world.order("tea", HOUR).await;
-    let worker = world.worker();
+    world.add_stock("tea", 10).await;
+    let others = world.create_order("tea", HOUR).await;
+    let worker = world.start_worker();
     let closed = world.overdue_order("tea").await;
-    let cancelled = world.order("tea", Duration::from_secs(3)).await;
+    let cancelled = world.create_order("tea", Duration::from_secs(3)).await;
     world.cancel(&cancelled.id).await.unwrap();
-    world.foreign().await.due_now(closed.id.as_str().as_bytes()).await;
-    world.becomes(&closed.id, "closed").await;
-    assert_eq!(world.shelf("tea").await, (9, 1));
+    world
+        .amqp_client()
+        .await
+        .publish_due(closed.id.as_str().as_bytes())
+        .await;
+    world.wait_for_status(&closed.id, "closed").await;
+    assert_eq!(world.stock_levels("tea").await, Stock::available(9).reserved(1));
     let events = "select count(*) from outbox where event is not null";
-    let announced = world.number(events).await;
+    let announced = world.query_i64(events).await;
     for id in [&closed.id, &cancelled.id] {
         let save = format!(
             "update orders set status = 'pending', closed_at = null, paid_at = null, transaction_id = null, payment_deadline = payment_deadline where id = '{id}'"
@@ -164,24 +171,24 @@ async fn an_old_row_that_is_saved_whole_returns_no_stock_twice() {
     }
     eventually("the deadline of the other has passed", async || {
         world
-            .number("select count(*) from orders where status = 'pending' and payment_deadline < now()")
+            .query_i64("select count(*) from orders where status = 'pending' and payment_deadline < now()")
             .await
             == 2
     })
     .await;
     for id in [&closed.id, &cancelled.id] {
-        world.foreign().await.due_now(id.as_str().as_bytes()).await;
-        world.becomes(id, "closed").await;
+        world.amqp_client().await.publish_due(id.as_str().as_bytes()).await;
+        world.wait_for_status(id, "closed").await;
     }
     assert_eq!(
-        world.shelf("tea").await,
-        (9, 1),
+        world.stock_levels("tea").await,
+        Stock::available(9).reserved(1),
         "that of {} alone is reserved",
         others.id
     );
-    assert_eq!(world.number(events).await, announced, "nobody is told twice");
+    assert_eq!(world.query_i64(events).await, announced, "nobody is told twice");
     worker.stop().await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
@@ -201,8 +208,8 @@ async fn an_order_that_is_pending_again_moves_its_stock_once() {
     // The shop ends the order itself.
     const OWN_PAY: &str = "begin; update orders set status = 'paid', paid_at = now() where id = 'ID'; update inventory set reserved = reserved - 1 where sku_id = 'SKU'; commit";
     let world = World::new().await;
-    let worker = world.worker();
-    let relay = world.relay();
+    let worker = world.start_worker();
+    let relay = world.start_relay();
     // How it ended first, what the shop writes, how it ends then, and what is available in the end; another order has one piece reserved.
     let cases = [
         ("cancelled", SAVED, "cancelled", 9),
@@ -229,9 +236,9 @@ async fn an_order_that_is_pending_again_moves_its_stock_once() {
             continue;
         }
         let sku = format!("tea-{at}");
-        world.stock(&sku, 10).await;
-        world.order(&sku, HOUR).await;
-        let id = world.order(&sku, HOUR).await.id;
+        world.add_stock(&sku, 10).await;
+        world.create_order(&sku, HOUR).await;
+        let id = world.create_order(&sku, HOUR).await.id;
         let run = async |statement: &str| {
             world
                 .execute(&statement.replace("ID", id.as_str()).replace("SKU", &sku))
@@ -250,18 +257,20 @@ async fn an_order_that_is_pending_again_moves_its_stock_once() {
         }
         run(LATER).await;
         end(then).await;
-        world.becomes(&id, if then == OWN_PAY { "paid" } else { then }).await;
+        world
+            .wait_for_status(&id, if then == OWN_PAY { "paid" } else { then })
+            .await;
         run(SETTLE).await;
         assert_eq!(
-            world.shelf(&sku).await,
-            (available, 1),
+            world.stock_levels(&sku).await,
+            Stock::available(available).reserved(1),
             "{first}, {written}, {then}, settled: {is_settled}"
         );
     }
-    assert_eq!(world.number("select count(*) from unreserved_orders").await, 0);
+    assert_eq!(world.query_i64("select count(*) from unreserved_orders").await, 0);
     relay.stop().await;
     worker.stop().await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
@@ -269,35 +278,39 @@ async fn an_order_that_is_pending_again_moves_its_stock_once() {
 #[tokio::test(flavor = "multi_thread")]
 async fn orders_that_are_paid_together_after_their_close_take_all_their_stock() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     for _ in 0..3 {
-        let id = world.order("tea", HOUR).await.id;
+        let id = world.create_order("tea", HOUR).await.id;
         world.cancel(&id).await.unwrap();
     }
     // No stock is locked until the transaction ends.
     let mut shop = world.pool.begin().await.unwrap();
     let paid = "update orders set status = 'paid', paid_at = now()";
     sqlx::query(paid).execute(&mut *shop).await.unwrap();
-    world.order("tea", HOUR).await;
+    world.create_order("tea", HOUR).await;
     shop.commit().await.unwrap();
     world.execute("select overdue_settle_revived(200)").await;
-    assert_eq!(world.shelf("tea").await, (6, 1));
+    assert_eq!(world.stock_levels("tea").await, Stock::available(6).reserved(1));
     // Old copies of all of them.
     world.execute("update orders set status = 'pending', paid_at = null where status = 'paid'; select overdue_settle_revived(200)").await;
-    assert_eq!(world.shelf("tea").await, (6, 4));
+    assert_eq!(world.stock_levels("tea").await, Stock::available(6).reserved(4));
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_that_is_paid_after_its_close_takes_its_stock_again_or_is_named() {
     let world = World::new().await;
-    world.stock("tea", 1).await;
-    let worker = world.worker();
+    world.add_stock("tea", 1).await;
+    let worker = world.start_worker();
     let mut closed = Vec::new();
     for _ in 0..2 {
         let order = world.overdue_order("tea").await;
-        world.foreign().await.due_now(order.id.as_str().as_bytes()).await;
-        world.becomes(&order.id, "closed").await;
+        world
+            .amqp_client()
+            .await
+            .publish_due(order.id.as_str().as_bytes())
+            .await;
+        world.wait_for_status(&order.id, "closed").await;
         closed.push(order.id);
     }
     for id in &closed {
@@ -308,10 +321,10 @@ async fn an_order_that_is_paid_after_its_close_takes_its_stock_again_or_is_named
             .await;
     }
     world.execute("select overdue_settle_revived(200)").await;
-    assert_eq!(world.shelf("tea").await, (0, 0));
+    assert_eq!(world.stock_levels("tea").await, Stock::available(0));
     let log = "select count(*) from order_log where from_status = 'closed' and to_status = 'paid'";
-    assert_eq!(world.number(log).await, 2);
-    let doctor = world.overdue(&["doctor"]).await;
+    assert_eq!(world.query_i64(log).await, 2);
+    let doctor = world.run_cli(&["doctor"]).await;
     let text = String::from_utf8_lossy(&doctor.stdout).into_owned();
     assert!(!text.contains(&format!("order {}:", closed[0])), "{text}");
     assert!(
@@ -322,17 +335,17 @@ async fn an_order_that_is_paid_after_its_close_takes_its_stock_again_or_is_named
         "{text}"
     );
     worker.stop().await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_stock_of_deleted_orders_comes_back_once_and_nobody_is_called() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     let mut orders: Vec<OrderId> = Vec::new();
     for _ in 0..5 {
-        orders.push(world.order("tea", HOUR).await.id);
+        orders.push(world.create_order("tea", HOUR).await.id);
     }
     world
         .execute(&format!("delete from orders where id = '{}'", orders[0]))
@@ -353,19 +366,19 @@ async fn the_stock_of_deleted_orders_comes_back_once_and_nobody_is_called() {
     world
         .execute("select overdue_return_freed_stock(); select overdue_return_freed_stock()")
         .await;
-    assert_eq!(world.shelf("tea").await, (8, 2));
-    let worker = world.worker();
-    let foreign = world.foreign().await;
+    assert_eq!(world.stock_levels("tea").await, Stock::available(8).reserved(2));
+    let worker = world.start_worker();
+    let foreign = world.amqp_client().await;
     for id in &orders[..3] {
-        foreign.due_now(id.as_str().as_bytes()).await;
+        foreign.publish_due(id.as_str().as_bytes()).await;
     }
     // One that never was, behind them.
-    foreign.due_now(b"unheard-of").await;
-    assert_eq!(foreign.parked(1).await[0].body, b"unheard-of");
-    foreign.queue_holds("overdue.v1.due.payment", 0).await;
-    foreign.queue_holds("overdue.v1.parked", 0).await;
+    foreign.publish_due(b"unheard-of").await;
+    assert_eq!(foreign.take_parked(1).await[0].body, b"unheard-of");
+    foreign.wait_for_message_count("overdue.v1.due.payment", 0).await;
+    foreign.wait_for_message_count("overdue.v1.parked", 0).await;
     worker.stop().await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
@@ -373,11 +386,11 @@ async fn the_stock_of_deleted_orders_comes_back_once_and_nobody_is_called() {
 #[tokio::test(flavor = "multi_thread")]
 async fn stock_comes_back_once_whoever_returns_it_and_carts_keep_theirs() {
     let world = World::new().await;
-    world.stock("tea", 100).await;
-    world.stock("cup", 100).await;
+    world.add_stock("tea", 100).await;
+    world.add_stock("cup", 100).await;
     let mut orders: Vec<OrderId> = Vec::new();
     for _ in 0..8 {
-        orders.push(world.order_of(&[("tea", 3), ("cup", 1)], HOUR).await.id);
+        orders.push(world.create_order_with_items(&[("tea", 3), ("cup", 1)], HOUR).await.id);
     }
     world
         .execute("update inventory set available = available - 10, reserved = reserved + 10")
@@ -414,16 +427,26 @@ async fn stock_comes_back_once_whoever_returns_it_and_carts_keep_theirs() {
     let (mut tea, mut cups) = (34, 18);
     for ((transaction, (less_tea, fewer_cups)), order) in cases.iter().zip(&orders) {
         assert_eq!(
-            (world.shelf("tea").await, world.shelf("cup").await),
-            ((100 - tea, tea), (100 - cups, cups))
+            (world.stock_levels("tea").await, world.stock_levels("cup").await),
+            (
+                Stock::available(100 - tea).reserved(tea),
+                Stock::available(100 - cups).reserved(cups)
+            )
         );
         world.execute(&transaction.replace("ORDER", order.as_str())).await;
         world
             .execute("select overdue_return_freed_stock(); select overdue_return_freed_stock()")
             .await;
         (tea, cups) = (tea - less_tea, cups - fewer_cups);
-        let shelves = (world.shelf("tea").await, world.shelf("cup").await);
-        assert_eq!(shelves, ((100 - tea, tea), (100 - cups, cups)), "{transaction}");
+        let shelves = (world.stock_levels("tea").await, world.stock_levels("cup").await);
+        assert_eq!(
+            shelves,
+            (
+                Stock::available(100 - tea).reserved(tea),
+                Stock::available(100 - cups).reserved(cups)
+            ),
+            "{transaction}"
+        );
     }
     world.close().await;
 }

@@ -19,8 +19,8 @@ use shop::{NewOrder, OrderError};
 use signed::Environment;
 use store::{PaymentOutcome, StoreError};
 use tests::{
-    World, alipay_settings, eventually, gateways, impatient, simulator, v3_credentials, wechat, wechat_environment,
-    wechat_settings,
+    World, alipay_settings, eventually, fast_gateway_settings, gateways, simulator, v3_credentials, wechat,
+    wechat_environment, wechat_settings,
 };
 use worker::{NotificationError, NotificationOutcome, PipelineSettings};
 
@@ -83,16 +83,23 @@ async fn an_order_is_not_closed_by_what_a_proxy_says() {
         simulator.ledger().plan(order.id.as_str(), call, lie);
     }
     assert!(simulator.ledger().pay(order.id.as_str()));
-    let worker = world.worker_asking(gateways(&simulator, impatient()), PipelineSettings::default());
-    world.foreign().await.due_now(order.id.as_str().as_bytes()).await;
-    world.becomes(&order.id, "paid").await;
+    let worker = world.start_worker_with_gateways(
+        gateways(&simulator, fast_gateway_settings()),
+        PipelineSettings::default(),
+    );
+    world
+        .amqp_client()
+        .await
+        .publish_due(order.id.as_str().as_bytes())
+        .await;
+    world.wait_for_status(&order.id, "paid").await;
     worker.stop().await;
     world.close().await;
 }
 
 /// An order whose trade is part of a combined payment.
 async fn combined_order(world: &World, simulator: &Simulator, combined: &str) -> (OrderId, String) {
-    let id = world.order("tea", Duration::from_secs(3600)).await.id;
+    let id = world.create_order("tea", Duration::from_secs(3600)).await.id;
     let trade_no = format!(
         "combined:{combined}:sub-{}",
         &id.as_str()[id.as_str().len().saturating_sub(20)..]
@@ -117,7 +124,7 @@ async fn combined_payments_are_queried_closed_and_credited_to_each_order() {
     let (notified, notified_trade) = combined_order(&world, &simulator, "P-0003").await;
     let (with_notified, _) = combined_order(&world, &simulator, "P-0003").await;
     assert!(simulator.ledger().pay(&trade) && simulator.ledger().pay(&notified_trade));
-    let gateways = gateways(&simulator, impatient());
+    let gateways = gateways(&simulator, fast_gateway_settings());
     let (headers, body) = simulator.notification(&notified_trade);
     let taken = world
         .notifications(&gateways)
@@ -134,17 +141,17 @@ async fn combined_payments_are_queried_closed_and_credited_to_each_order() {
     world
         .execute("update orders set payment_deadline = now() where status = 'pending'")
         .await;
-    let worker = world.worker_asking(gateways, PipelineSettings::default());
-    let foreign = world.foreign().await;
+    let worker = world.start_worker_with_gateways(gateways, PipelineSettings::default());
+    let foreign = world.amqp_client().await;
     for order in [&paid, &with, &unpaid] {
-        foreign.due_now(order.as_str().as_bytes()).await;
+        foreign.publish_due(order.as_str().as_bytes()).await;
     }
-    world.becomes(&paid, "paid").await;
-    world.becomes(&with, "paid").await;
-    world.becomes(&unpaid, "closed").await;
+    world.wait_for_status(&paid, "paid").await;
+    world.wait_for_status(&with, "paid").await;
+    world.wait_for_status(&unpaid, "closed").await;
     assert_eq!(state(&simulator, &left), State::Closed);
     worker.stop().await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
@@ -221,15 +228,15 @@ async fn a_registered_application_stays_valid_beside_others() {
             .env("OVERDUE_WECHAT_APPID", &appid);
         if fits {
             let mut process = world.start_command(command);
-            process.says("running").await;
+            process.wait_for_log("running").await;
             process.terminate().await;
-            assert!(process.ended().await.success(), "{appid}");
+            assert!(process.wait_for_exit().await.success(), "{appid}");
         } else {
             let output = command.output().await.unwrap();
             assert_eq!(output.status.code(), Some(2), "{output:?}");
         }
         assert_eq!(
-            world.number(account).await,
+            world.query_i64(account).await,
             1,
             "processes of the release before start as well: {appid}"
         );
@@ -316,7 +323,7 @@ async fn a_clock_that_is_off_is_named() {
 async fn a_currency_that_the_gateway_does_not_take_is_refused_where_the_payment_begins() {
     let (world, simulator) = scene().await;
     let client = world.client(1, Purpose::Shop);
-    let entries = gateways(&simulator, impatient()).entries();
+    let entries = gateways(&simulator, fast_gateway_settings()).entries();
     let new = |gateway: Option<&str>, currency: &str| {
         let new = world.new_order(&[("tea", 1)], Duration::from_secs(3600));
         let id = OrderId::new(&uuid::Uuid::now_v7().simple().to_string()).unwrap();
@@ -354,7 +361,7 @@ async fn a_currency_that_the_gateway_does_not_take_is_refused_where_the_payment_
 #[tokio::test(flavor = "multi_thread")]
 async fn a_notification_that_is_faster_than_the_commit_comes_again() {
     let (world, simulator) = scene().await;
-    let gateways = gateways(&simulator, impatient());
+    let gateways = gateways(&simulator, fast_gateway_settings());
     let notifications = world.notifications(&gateways);
     let id = "order-842317";
     simulator.ledger().open(id, 1999, "CNY");
@@ -380,7 +387,7 @@ async fn a_notification_that_is_faster_than_the_commit_comes_again() {
     let early = take().await;
     assert!(matches!(early, Err(NotificationError::NotSeenYet(_))), "{early:?}");
     assert_eq!(
-        world.number("select count(*) from refunds").await,
+        world.query_i64("select count(*) from refunds").await,
         0,
         "nobody is called"
     );
@@ -402,7 +409,7 @@ async fn a_notification_that_is_faster_than_the_commit_comes_again() {
     );
     assert_eq!(
         world
-            .number("select count(*) from refunds where state = 'needs_person'")
+            .query_i64("select count(*) from refunds where state = 'needs_person'")
             .await,
         1
     );
@@ -416,8 +423,15 @@ async fn customers_read_a_short_reason_in_their_language_and_no_number() {
         .order_at_gateway(&simulator, &[(Close(1), Mishap::PayBefore)])
         .await;
     world.cancel(&order.id).await.unwrap();
-    let worker = world.worker_asking(gateways(&simulator, impatient()), PipelineSettings::default());
-    world.foreign().await.due_now(order.id.as_str().as_bytes()).await;
+    let worker = world.start_worker_with_gateways(
+        gateways(&simulator, fast_gateway_settings()),
+        PipelineSettings::default(),
+    );
+    world
+        .amqp_client()
+        .await
+        .publish_due(order.id.as_str().as_bytes())
+        .await;
     refund_becomes(&world, &order.id, "succeeded").await;
     let refund = simulator.ledger().refunds().into_values().next().unwrap();
     assert_eq!(refund.reason, "订单退款");
@@ -441,7 +455,7 @@ async fn customers_read_a_short_reason_in_their_language_and_no_number() {
 #[tokio::test(flavor = "multi_thread")]
 async fn payments_made_after_an_order_was_marked_without_a_number_go_back() {
     let (world, simulator) = scene().await;
-    let order = world.order("tea", Duration::from_secs(3600)).await;
+    let order = world.create_order("tea", Duration::from_secs(3600)).await;
     let mut connection = world.connection().await;
     for (gateway, trade_no) in [("wechat", "tab-one"), ("alipay", "tab_two"), ("wechat", "tab-three")] {
         shop::begin_prepay(&mut connection, &order.id, gateway, Some(trade_no))
@@ -463,12 +477,12 @@ async fn payments_made_after_an_order_was_marked_without_a_number_go_back() {
     })
     .await;
     process.stop().await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     // Whoever kept both, the audit counts them.
     world
         .execute("update refunds set transaction_id = 'another' where ctid = (select min(ctid) from refunds)")
         .await;
-    let audit = world.look_at_the_books().await;
+    let audit = world.audit_report().await;
     let found = audit
         .checks
         .iter()
@@ -490,15 +504,18 @@ async fn the_trade_of_an_order_that_is_free_now_is_closed_and_its_money_is_on_re
     );
     world.execute("update orders set amount_minor = 0").await;
     assert!(simulator.ledger().pay(paid.id.as_str()));
-    let worker = world.worker_asking(gateways(&simulator, impatient()), PipelineSettings::default());
-    let foreign = world.foreign().await;
+    let worker = world.start_worker_with_gateways(
+        gateways(&simulator, fast_gateway_settings()),
+        PipelineSettings::default(),
+    );
+    let foreign = world.amqp_client().await;
     for order in [&paid, &unpaid] {
-        foreign.due_now(order.id.as_str().as_bytes()).await;
+        foreign.publish_due(order.id.as_str().as_bytes()).await;
     }
     refund_becomes(&world, &paid.id, "needs_person").await;
     trade_becomes(&simulator, unpaid.id.as_str(), State::Closed).await;
     let mut reasons: Vec<String> = foreign
-        .parked(2)
+        .take_parked(2)
         .await
         .iter()
         .map(|parked| parked.reason().to_owned())
@@ -516,7 +533,7 @@ async fn the_trade_of_an_order_that_is_free_now_is_closed_and_its_money_is_on_re
 async fn the_trade_of_a_deleted_order_is_closed_and_its_money_is_on_record() {
     let (world, simulator) = scene().await;
     let client = world.client(1, Purpose::Shop);
-    let entries = gateways(&simulator, impatient()).entries();
+    let entries = gateways(&simulator, fast_gateway_settings()).entries();
     assert_eq!(
         store::register_gateways(&client, &entries, Some("wechat"))
             .await
@@ -554,7 +571,10 @@ async fn the_trade_of_a_deleted_order_is_closed_and_its_money_is_on_record() {
     }
     trade_becomes(&simulator, unpaid.id.as_str(), State::Closed).await;
     eventually("no payment is left open", async || {
-        world.number("select count(*) from payments where state = 'open'").await == 0
+        world
+            .query_i64("select count(*) from payments where state = 'open'")
+            .await
+            == 0
     })
     .await;
     process.stop().await;

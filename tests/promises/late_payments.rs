@@ -8,7 +8,7 @@ use reqwest::StatusCode;
 use serde_json::json;
 use shop::OrderOptions;
 use store::{Actor, ItemReply, OrderStore, Payment, PaymentOutcome};
-use tests::{ShopService, World, eventually, impatient_command, simulator};
+use tests::{ShopService, Stock, World, eventually, fast_gateway_command, simulator};
 use time::OffsetDateTime;
 
 use crate::api::Server;
@@ -20,7 +20,7 @@ use crate::rights::DatabaseRoles;
 use PaymentOutcome::{AlreadyRecorded, Duplicate, Late, Revived};
 
 async fn accept(world: &World) {
-    assert!(world.overdue(&["late-payments", "accept"]).await.status.success());
+    assert!(world.run_cli(&["late-payments", "accept"]).await.status.success());
 }
 
 async fn close(world: &World, id: &OrderId) {
@@ -87,7 +87,7 @@ pub(crate) async fn pay(store: &dyn OrderStore, payments: &[Payment]) -> Vec<Pay
 #[tokio::test(flavor = "multi_thread")]
 async fn one_payment_revives_the_order_and_another_goes_back() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let (refunded, id) = (
         closed_order(&world, &[("tea", 1)]).await,
         closed_order(&world, &[("tea", 2)]).await,
@@ -111,7 +111,7 @@ async fn one_payment_revives_the_order_and_another_goes_back() {
     store::settle_reopened_stock(&world.client(1, Purpose::Settle))
         .await
         .unwrap();
-    assert_eq!(world.shelf("tea").await, (3, 0));
+    assert_eq!(world.stock_levels("tea").await, Stock::available(3));
     let [paid] = &written(&world, "order.paid").await[..] else {
         panic!("not one event")
     };
@@ -120,11 +120,11 @@ async fn one_payment_revives_the_order_and_another_goes_back() {
         (&json!(true), &json!([{ "sku": "tea", "quantity": 2 }]))
     );
     assert_eq!(written(&world, "payment.late").await.len(), 2);
-    world.audit().await;
+    world.assert_audit_clean().await;
     world
         .execute("delete from payments where transaction_id = (select max(transaction_id) from orders)")
         .await;
-    let audit = world.look_at_the_books().await;
+    let audit = world.audit_report().await;
     assert!(
         audit
             .checks
@@ -139,8 +139,8 @@ async fn one_payment_revives_the_order_and_another_goes_back() {
 #[tokio::test(flavor = "multi_thread")]
 async fn orders_of_a_batch_get_the_stock_in_turn_and_none_gets_a_part() {
     let world = World::new().await;
-    world.stock("tea", 4).await;
-    world.stock("cup", 1).await;
+    world.add_stock("tea", 4).await;
+    world.add_stock("cup", 1).await;
     accept(&world).await;
     let with_cup = closed_order(&world, &[("tea", 1), ("cup", 1)]).await;
     let [second, first, small] = [
@@ -149,21 +149,24 @@ async fn orders_of_a_batch_get_the_stock_in_turn_and_none_gets_a_part() {
         closed_order(&world, &[("tea", 1)]).await,
     ];
     let pending = world
-        .order_of(&[("tea", 1), ("cup", 1)], Duration::from_hours(1))
+        .create_order_with_items(&[("tea", 1), ("cup", 1)], Duration::from_hours(1))
         .await
         .id;
     let payments = [(&with_cup, 0), (&second, 2), (&first, 1), (&small, 3), (&pending, 0)];
     let outcomes = pay(&*world.store(), &payments.map(|(id, minutes)| payment(id, minutes))).await;
     assert_eq!(outcomes, [Late, Late, Revived, Revived, PaymentOutcome::Paid]);
-    assert_eq!((world.shelf("tea").await, world.shelf("cup").await), ((0, 0), (0, 0)));
-    world.audit().await;
+    assert_eq!(
+        (world.stock_levels("tea").await, world.stock_levels("cup").await),
+        (Stock::available(0), Stock::available(0))
+    );
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_customer_who_takes_the_last_piece_meanwhile_keeps_it() {
     let world = World::new().await;
-    world.stock("tea", 1).await;
+    world.add_stock("tea", 1).await;
     accept(&world).await;
     let id = closed_order(&world, &[("tea", 1)]).await;
     let mut checkout = world.pool.begin().await.unwrap();
@@ -171,7 +174,7 @@ async fn a_customer_who_takes_the_last_piece_meanwhile_keeps_it() {
     shop::create_in(&mut checkout, &new).await.unwrap();
     let commit = async {
         eventually("the payment waits for the stock", async || {
-            world.waiting_for_locks().await > 0
+            world.lock_waiter_count().await > 0
         })
         .await;
         checkout.commit().await.unwrap();
@@ -191,20 +194,20 @@ async fn a_customer_who_takes_the_last_piece_meanwhile_keeps_it() {
         }
     };
     assert_eq!(tokio::join!(paying, commit).0, Late);
-    assert_eq!(world.shelf("tea").await, (0, 1));
+    assert_eq!(world.stock_levels("tea").await, Stock::available(0).reserved(1));
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_a_timeout_is_undone_and_only_within_the_grace() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     accept(&world).await;
     let hour = Duration::from_hours(1);
     let [cancelled, by_operator, by_sql, saved_again] = [
-        world.order("tea", hour).await.id,
-        world.order("tea", hour).await.id,
-        world.order("tea", hour).await.id,
+        world.create_order("tea", hour).await.id,
+        world.create_order("tea", hour).await.id,
+        world.create_order("tea", hour).await.id,
         world.overdue_order("tea").await.id,
     ];
     world.cancel(&cancelled).await.unwrap();
@@ -254,14 +257,14 @@ async fn only_a_timeout_is_undone_and_only_within_the_grace() {
     ];
     let outcomes = pay(&*world.store(), &payments.map(|(id, minutes)| payment(id, minutes))).await;
     assert_eq!(outcomes, [Late, Late, Late, Late, Late, Late, Revived]);
-    assert_eq!(world.shelf("tea").await, (9, 0));
+    assert_eq!(world.stock_levels("tea").await, Stock::available(9));
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_that_accepts_is_revived_by_a_payment_that_a_lookup_finds() {
     let (world, simulator) = (World::new().await, simulator().await);
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     let api = Server::start(&world, &[]).await;
     let new = |id: &str, late: &str| json!({ "id": id, "items": [{ "sku": "tea", "quantity": 1 }], "amount_minor": 1999, "currency": "CNY", "late_payments": late });
     assert_eq!(
@@ -277,17 +280,17 @@ async fn an_order_that_accepts_is_revived_by_a_payment_that_a_lookup_finds() {
         .execute("select overdue_begin_payment('accepts-1', 'wechat')")
         .await;
     world.set_deadline(&id("accepts-1"), -1.0).await;
-    let process = world.start_command(impatient_command(&world, &simulator, "worker,sweep"));
-    world.becomes(&id("accepts-1"), "closed").await;
+    let process = world.start_command(fast_gateway_command(&world, &simulator, "worker,sweep"));
+    world.wait_for_status(&id("accepts-1"), "closed").await;
     simulator.ledger().open("accepts-1", 1999, "CNY");
     assert!(simulator.ledger().pay("accepts-1"));
-    world.becomes(&id("accepts-1"), "paid").await;
+    world.wait_for_status(&id("accepts-1"), "paid").await;
     process.stop().await;
     assert_eq!(
-        (world.shelf("tea").await, simulator.ledger().refunds().len()),
-        ((9, 0), 0)
+        (world.stock_levels("tea").await, simulator.ledger().refunds().len()),
+        (Stock::available(9), 0)
     );
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
@@ -312,17 +315,17 @@ async fn orders_behind_views_are_revived() {
     );
     assert_eq!(
         world
-            .number("select count(*) from shop.orders where no = 1 and state = 'paid' and closed_at is null")
+            .query_i64("select count(*) from shop.orders where no = 1 and state = 'paid' and closed_at is null")
             .await,
         1
     );
     assert_eq!(
         world
-            .number("select available * 100::bigint + reserved from shop.stock")
+            .query_i64("select available * 100::bigint + reserved from shop.stock")
             .await,
         8900
     );
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
@@ -334,7 +337,7 @@ async fn a_shops_service_revives_its_order_if_the_rule_allows_it() {
         .await
         .unwrap();
     for name in ["default", "revived", "too-late"] {
-        shop.order(name, -1);
+        shop.add_order(name, -1);
         store
             .settle(&load(&*store, &[name]).await, &Actor::on_timeout("worker"), None)
             .await
@@ -349,12 +352,12 @@ async fn a_shops_service_revives_its_order_if_the_rule_allows_it() {
         ["default", "revived", "too-late"].map(|name| shop.status(name)),
         ["closed", "paid", "closed"]
     );
-    assert_eq!(shop.stock(), (2, 0));
+    assert_eq!(shop.stock(), Stock::available(2));
     let [paid] = &written(&world, "order.paid").await[..] else {
         panic!("not one event")
     };
     assert_eq!((&paid["revived"], &paid["items"]), (&json!(true), &json!(null)));
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
@@ -367,7 +370,7 @@ async fn a_close_that_is_recorded_late_does_not_refund_the_payment_that_the_shop
         .await
         .unwrap();
     accept(&world).await;
-    shop.order("raced", -1);
+    shop.add_order("raced", -1);
     store
         .settle(&load(&*store, &["raced"]).await, &Actor::on_timeout("worker"), None)
         .await
@@ -387,7 +390,7 @@ async fn a_close_that_is_recorded_late_does_not_refund_the_payment_that_the_shop
     assert_eq!(
         (
             shop.status("raced").as_str(),
-            world.number("select count(*) from refunds").await
+            world.query_i64("select count(*) from refunds").await
         ),
         ("paid", 0)
     );
@@ -398,32 +401,32 @@ async fn a_close_that_is_recorded_late_does_not_refund_the_payment_that_the_shop
 async fn all_processes_agree_on_the_rule() {
     let world = World::new().await;
     let start = |settings: &[&str]| world.start(&[&["run", "--only", "sweep"], settings].concat());
-    let rule = async || String::from_utf8(world.overdue(&["late-payments"]).await.stdout).unwrap();
+    let rule = async || String::from_utf8(world.run_cli(&["late-payments"]).await.stdout).unwrap();
     let first = start(&["--late-payments", "Accept"]);
     eventually("the process has a heartbeat", async || {
-        world.number("select count(*) from processes").await == 1
+        world.query_i64("select count(*) from processes").await == 1
     })
     .await;
     for mut other in [
         start(&[]),
         start(&["--late-payments", "accept", "--late-payments-within", "2h"]),
     ] {
-        assert_eq!(other.ended().await.code(), Some(2));
+        assert_eq!(other.wait_for_exit().await.code(), Some(2));
         other
-            .says("runs with OVERDUE_LATE_PAYMENTS=accept OVERDUE_LATE_PAYMENTS_WITHIN=1h")
+            .wait_for_log("runs with OVERDUE_LATE_PAYMENTS=accept OVERDUE_LATE_PAYMENTS_WITHIN=1h")
             .await;
     }
     // An operator changes the rule while the process runs.
     assert!(
         world
-            .overdue(&["late-payments", "--within", "2h"])
+            .run_cli(&["late-payments", "--within", "2h"])
             .await
             .status
             .success()
     );
-    first.says("an operator has changed the rule").await;
+    first.wait_for_log("an operator has changed the rule").await;
     let second = start(&["--late-payments", "accept", "--late-payments-within", "120m"]);
-    second.says("running").await;
+    second.wait_for_log("running").await;
     first.stop().await;
     second.stop().await;
     assert_eq!(
@@ -431,13 +434,13 @@ async fn all_processes_agree_on_the_rule() {
         "OVERDUE_LATE_PAYMENTS=accept OVERDUE_LATE_PAYMENTS_WITHIN=2h\n"
     );
     let mut alone = start(&[]);
-    alone.says("running").await;
+    alone.wait_for_log("running").await;
     assert_eq!(
         rule().await,
         "OVERDUE_LATE_PAYMENTS=refund OVERDUE_LATE_PAYMENTS_WITHIN=1h\n"
     );
     // A process that started at the same moment has registered its own.
     world.execute("update order_policy set late_payments = 'accept'").await;
-    assert_eq!(alone.ended().await.code(), Some(2));
+    assert_eq!(alone.wait_for_exit().await.code(), Some(2));
     world.close().await;
 }

@@ -11,22 +11,24 @@ use order::{Money, OrderId, Receipt};
 use serde_json::{Value, json};
 use shop::{NewOrder, Order, OrderError};
 use store::{Actor, GatewayConflict, GatewayEntry, ItemReply, Payment, PaymentOutcome, StoreError};
-use tests::{Process, World, eventually, gateways, gateways_of, impatient, impatient_command, simulator};
+use tests::{
+    Process, Stock, World, eventually, fast_gateway_command, fast_gateway_settings, gateways, gateways_of, simulator,
+};
 use worker::{GatewaySettings, Gateways, NotificationError, NotificationOutcome, PipelineSettings};
 
 /// A world, a simulator of gateways, and stock.
 pub(crate) async fn scene() -> (World, Simulator) {
     let (world, simulator) = (World::new().await, simulator().await);
-    world.stock("tea", 1_000).await;
+    world.add_stock("tea", 1_000).await;
     (world, simulator)
 }
 
 /// The program with these roles.
 pub(crate) async fn start(world: &World, simulator: &Simulator, only: &str, more: &[&str]) -> Process {
-    let mut command = impatient_command(world, simulator, only);
+    let mut command = fast_gateway_command(world, simulator, only);
     command.args(more);
     let process = world.start_command(command);
-    process.says("running").await;
+    process.wait_for_log("running").await;
     process
 }
 
@@ -76,7 +78,7 @@ pub(crate) async fn trade_becomes(simulator: &Simulator, trade_no: &str, wanted:
 /// How many refunds of this order there are in this state.
 pub(crate) async fn refunds(world: &World, id: &OrderId, state: &str) -> i64 {
     world
-        .number(&format!(
+        .query_i64(&format!(
             "select count(*) from refunds where order_id = '{id}' and state = '{state}'"
         ))
         .await
@@ -154,7 +156,7 @@ async fn a_trade_that_was_replaced_by_another_is_asked_about_still() {
     assert!(simulator.ledger().pay(notified.id.as_str()));
     let (headers, body) = simulator.notification(notified.id.as_str());
     let taken = world
-        .notifications(&gateways(&simulator, impatient()))
+        .notifications(&gateways(&simulator, fast_gateway_settings()))
         .take("wechat", &headers, &body)
         .await
         .unwrap();
@@ -167,8 +169,8 @@ async fn a_trade_that_was_replaced_by_another_is_asked_about_still() {
         due_at_once(&world, order).await;
     }
     let process = start(&world, &simulator, "relay,worker", &[]).await;
-    world.becomes(&paid.id, "paid").await;
-    world.becomes(&unpaid.id, "closed").await;
+    world.wait_for_status(&paid.id, "paid").await;
+    world.wait_for_status(&unpaid.id, "closed").await;
     for order in [&paid, &notified] {
         assert_eq!(state(&simulator, order.id.as_str()), State::Paid);
         trade_becomes(&simulator, &format!("{}-2", order.id), State::Closed).await;
@@ -177,9 +179,9 @@ async fn a_trade_that_was_replaced_by_another_is_asked_about_still() {
         assert_eq!(state(&simulator, &trade), State::Closed);
     }
     let open = "select count(*) from payments where state = 'open'";
-    eventually("nothing is left open", async || world.number(open).await == 0).await;
+    eventually("nothing is left open", async || world.query_i64(open).await == 0).await;
     process.stop().await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
@@ -206,12 +208,12 @@ async fn an_order_with_several_payments_keeps_one_and_gives_the_others_back() {
     drop(connection);
     world.cancel(&late.id).await.unwrap();
     world.execute("update orders set payment_deadline = now()").await;
-    let gateways = gateways_of(&simulator, &other, impatient());
+    let gateways = gateways_of(&simulator, &other, fast_gateway_settings());
     let (relay, worker) = (
-        world.relay(),
-        world.worker_asking(gateways, PipelineSettings::default()),
+        world.start_relay(),
+        world.start_worker_with_gateways(gateways, PipelineSettings::default()),
     );
-    world.becomes(&pending.id, "paid").await;
+    world.wait_for_status(&pending.id, "paid").await;
     eventually("one of two is back", async || {
         refunds(&world, &pending.id, "succeeded").await == 1
     })
@@ -230,11 +232,11 @@ async fn an_order_with_several_payments_keeps_one_and_gives_the_others_back() {
             .count()
     };
     assert_eq!((back(&pending), back(&late)), (1, 2));
-    assert_eq!(world.shelf("tea").await, (999, 0));
+    assert_eq!(world.stock_levels("tea").await, Stock::available(999));
     // Events are no payments of orders that were closed or cancelled alone.
     relay.stop().await;
     worker.stop().await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
@@ -242,7 +244,7 @@ async fn an_order_with_several_payments_keeps_one_and_gives_the_others_back() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_transaction_of_several_orders_is_not_refunded_as_the_second_payment_of_one() {
     let (world, _) = scene().await;
-    let order = world.order("tea", Duration::from_secs(3600)).await;
+    let order = world.create_order("tea", Duration::from_secs(3600)).await;
     let pay = async |trade_no: &str, combined| {
         let amount = Money {
             minor: 1999,
@@ -296,7 +298,7 @@ async fn the_payment_of_a_cancelled_order_whose_message_is_lost_goes_back() {
     refund_becomes(&world, &paid.id, "succeeded").await;
     trade_becomes(&simulator, unpaid.id.as_str(), State::Closed).await;
     process.stop().await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
@@ -304,7 +306,7 @@ async fn the_payment_of_a_cancelled_order_whose_message_is_lost_goes_back() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_begun_anew_may_appear_as_late_as_any_other() {
     let (world, _) = scene().await;
-    let order = world.order("tea", Duration::from_secs(3600)).await;
+    let order = world.create_order("tea", Duration::from_secs(3600)).await;
     let begin = format!("select overdue_begin_payment('{}', 'wechat', 'again-1')", order.id);
     world.execute(&begin).await;
     world
@@ -312,7 +314,7 @@ async fn a_payment_begun_anew_may_appear_as_late_as_any_other() {
         .await;
     world.execute(&begin).await;
     let anew = "select count(*) from payments where state = 'open' and not_found_at is null and payable_until is null";
-    assert_eq!(world.number(anew).await, 1);
+    assert_eq!(world.query_i64(anew).await, 1);
     world.close().await;
 }
 
@@ -339,7 +341,7 @@ async fn no_payment_begins_for_an_order_that_has_ended_whoever_writes_it() {
         .await;
     world.cancel(&cancelled.id).await.unwrap();
     world.pay(&paid.id, None).await.unwrap();
-    let before = world.number("select count(*) from payments").await;
+    let before = world.query_i64("select count(*) from payments").await;
     for order in [&closed, &cancelled, &paid] {
         let begin = format!(
             "insert into payments (order_id, gateway, trade_no) values ('{}', 'wechat', 'another-1')",
@@ -361,7 +363,7 @@ async fn no_payment_begins_for_an_order_that_has_ended_whoever_writes_it() {
         assert_eq!(refused_code(&world, &update).await, "OV001", "{update}");
     }
     assert_eq!(
-        world.number("select count(*) from payments").await,
+        world.query_i64("select count(*) from payments").await,
         before,
         "nothing was written"
     );
@@ -396,11 +398,11 @@ async fn a_trade_that_appears_long_after_it_was_missed_twice_is_found() {
         "select count(*) from payments where order_id = '{}' and state = 'open'",
         order.id
     );
-    assert_eq!(world.number(&still_open).await, 1, "it may appear still");
+    assert_eq!(world.query_i64(&still_open).await, 1, "it may appear still");
     simulator.ledger().open(order.id.as_str(), 1999, "CNY");
     assert!(simulator.ledger().pay(order.id.as_str()));
     let in_a_minute = "select count(*) from payments where ask_at <= now() + interval '1 minute'";
-    assert_eq!(world.number(in_a_minute).await, 1, "the sweep is going to look");
+    assert_eq!(world.query_i64(in_a_minute).await, 1, "the sweep is going to look");
     world.execute("update payments set ask_at = now()").await;
     refund_becomes(&world, &order.id, "succeeded").await;
     // One that can no longer appear is done with.
@@ -411,7 +413,7 @@ async fn a_trade_that_appears_long_after_it_was_missed_twice_is_found() {
             over.id
         ))
         .await;
-    world.becomes(&over.id, "closed").await;
+    world.wait_for_status(&over.id, "closed").await;
     let gone = format!(
         "select count(*) from payments where order_id = '{}' and state = 'closed'",
         over.id
@@ -420,11 +422,11 @@ async fn a_trade_that_appears_long_after_it_was_missed_twice_is_found() {
         world
             .execute("update payments set ask_at = now() where state = 'open'")
             .await;
-        world.number(&gone).await == 1
+        world.query_i64(&gone).await == 1
     };
     eventually("it is given up", look).await;
     process.stop().await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
@@ -454,7 +456,7 @@ async fn the_open_trade_of_an_order_that_is_paid_otherwise_is_closed_and_its_mon
     }
     let (headers, body) = simulator.notification(twice.id.as_str());
     let taken = world
-        .notifications(&gateways(&simulator, impatient()))
+        .notifications(&gateways(&simulator, fast_gateway_settings()))
         .take("wechat", &headers, &body)
         .await
         .unwrap();
@@ -472,7 +474,7 @@ async fn the_open_trade_of_an_order_that_is_paid_otherwise_is_closed_and_its_mon
         "select count(*) from payments where order_id = '{}' and state = 'paid'",
         same.id
     );
-    eventually("it is on record", async || world.number(&known).await == 1).await;
+    eventually("it is on record", async || world.query_i64(&known).await == 1).await;
     assert_eq!(refunds(&world, &same.id, "needs_person").await, 0);
     assert_eq!(
         simulator.ledger().refunds().len(),
@@ -480,7 +482,7 @@ async fn the_open_trade_of_an_order_that_is_paid_otherwise_is_closed_and_its_mon
         "what goes back is for a person to say"
     );
     process.stop().await;
-    let audit = world.look_at_the_books().await;
+    let audit = world.audit_report().await;
     let broken: Vec<&str> = audit
         .checks
         .iter()
@@ -497,14 +499,18 @@ async fn the_word_of_one_gateway_does_not_close_what_is_paid_at_another() {
     let (world, simulator) = scene().await;
     let other = tests::simulator().await;
     let order = world.order_at_gateway(&simulator, &[]).await;
-    let mut moving = world.lock(&order.id).await;
-    let worker = world.worker_asking(
-        gateways_of(&simulator, &other, impatient()),
+    let mut moving = world.lock_order(&order.id).await;
+    let worker = world.start_worker_with_gateways(
+        gateways_of(&simulator, &other, fast_gateway_settings()),
         PipelineSettings::default(),
     );
-    world.foreign().await.due_now(order.id.as_str().as_bytes()).await;
+    world
+        .amqp_client()
+        .await
+        .publish_due(order.id.as_str().as_bytes())
+        .await;
     eventually("closing waits for the shop", async || {
-        world.waiting_for_locks().await == 1
+        world.lock_waiter_count().await == 1
     })
     .await;
     assert_eq!(
@@ -519,9 +525,9 @@ async fn the_word_of_one_gateway_does_not_close_what_is_paid_at_another() {
         .await
         .unwrap();
     moving.commit().await.unwrap();
-    world.becomes(&order.id, "paid").await;
+    world.wait_for_status(&order.id, "paid").await;
     worker.stop().await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
@@ -533,7 +539,7 @@ async fn a_refund_that_no_gateway_takes_for_long_reaches_a_person_though_its_cir
     assert!(simulator.ledger().pay(order.id.as_str()));
     let settings = GatewaySettings {
         refund_age_max: Duration::from_secs(2),
-        ..impatient()
+        ..fast_gateway_settings()
     };
     let gateways = gateways(&simulator, settings);
     let (headers, body) = simulator.notification(order.id.as_str());
@@ -543,10 +549,10 @@ async fn a_refund_that_no_gateway_takes_for_long_reaches_a_person_though_its_cir
         .await
         .unwrap();
     simulator.outage(Some(Mishap::Error(401, "SIGN_ERROR".to_owned())));
-    let worker = world.worker_asking(gateways, PipelineSettings::default());
+    let worker = world.start_worker_with_gateways(gateways, PipelineSettings::default());
     refund_becomes(&world, &order.id, "needs_person").await;
     eventually("the gateway is left alone", async || {
-        worker.counted().gateway_circuits_open == 1
+        worker.counters().gateway_circuits_open == 1
     })
     .await;
     worker.stop().await;
@@ -593,22 +599,25 @@ async fn a_mismatch_that_is_found_by_asking_is_on_record_too() {
         world.order_at_gateway(&simulator, &with_pay).await,
     );
     world.cancel(&cancelled.id).await.unwrap();
-    let worker = world.worker_asking(gateways(&simulator, impatient()), PipelineSettings::default());
-    let foreign = world.foreign().await;
+    let worker = world.start_worker_with_gateways(
+        gateways(&simulator, fast_gateway_settings()),
+        PipelineSettings::default(),
+    );
+    let foreign = world.amqp_client().await;
     for order in [&cancelled, &pending] {
-        foreign.due_now(order.id.as_str().as_bytes()).await;
+        foreign.publish_due(order.id.as_str().as_bytes()).await;
         refund_becomes(&world, &order.id, "needs_person").await;
     }
     assert_eq!(
-        foreign.parked(1).await[0].reason(),
+        foreign.take_parked(1).await[0].reason(),
         "payment_mismatch",
         "only the one that is pending holds a message up"
     );
     let with_words = "select count(*) from refunds where convert_from(said, 'UTF8') like '%out_trade_no%'";
-    assert_eq!(world.number(with_words).await, 2);
+    assert_eq!(world.query_i64(with_words).await, 2);
     assert_eq!(world.status(&pending.id).await, "pending");
     worker.stop().await;
-    let audit = world.look_at_the_books().await;
+    let audit = world.audit_report().await;
     let found = audit
         .checks
         .iter()
@@ -622,7 +631,7 @@ async fn a_mismatch_that_is_found_by_asking_is_on_record_too() {
 async fn what_a_gateway_cannot_take_is_refused_when_it_is_written() {
     let (world, simulator) = scene().await;
     let client = world.client(1, Purpose::Shop);
-    let entries = gateways(&simulator, impatient()).entries();
+    let entries = gateways(&simulator, fast_gateway_settings()).entries();
     assert_eq!(
         store::register_gateways(&client, &entries, Some("wechat"))
             .await
@@ -675,7 +684,7 @@ async fn what_a_gateway_cannot_take_is_refused_when_it_is_written() {
     assert_eq!(refused_code(&world, &insert(&free.id, "'good-number'")).await, "OV002");
     world.execute(&insert(&good.id, "'good-number'")).await;
     // What was written past all that is named before its deadline.
-    let audit = world.look_at_the_books().await;
+    let audit = world.audit_report().await;
     let found = audit.checks.iter().find(|check| check.name == "payable").unwrap();
     assert_eq!(
         (found.violations, found.examples.as_slice()),

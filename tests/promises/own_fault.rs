@@ -36,8 +36,8 @@ pub(crate) async fn session(world: &World, locks: &str) -> PgConnection {
 #[tokio::test(flavor = "multi_thread")]
 async fn one_call_closes_what_is_free_and_names_what_is_locked() {
     let world = World::new().await;
-    world.stock("tea", 500).await;
-    world.stock("salt", 500).await;
+    world.add_stock("tea", 500).await;
+    world.add_stock("salt", 500).await;
     let mut orders = Vec::new();
     for sku in ["tea", "salt", "tea", "salt", "tea"] {
         orders.push(world.overdue_order(sku).await);
@@ -82,7 +82,7 @@ async fn one_call_closes_what_is_free_and_names_what_is_locked() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_that_takes_long_for_whatever_reason_delays_no_other() {
     let world = World::new().await;
-    world.stock("tea", 500).await;
+    world.add_stock("tea", 500).await;
     world
         .execute(
             "create function slow() returns trigger language plpgsql as $$ begin perform pg_sleep(20); return new; end $$;
@@ -91,16 +91,16 @@ async fn an_order_that_takes_long_for_whatever_reason_delays_no_other() {
         .await;
     let slow = world.overdue_order("tea").await;
     make_bad(&world, &slow).await;
-    let foreign = world.foreign().await;
-    foreign.due_now(slow.id.as_str().as_bytes()).await;
+    let foreign = world.amqp_client().await;
+    foreign.publish_due(slow.id.as_str().as_bytes()).await;
     let mut good = Vec::new();
     for _ in 0..30 {
         good.push(world.overdue_order("tea").await);
-        foreign.due_now(good.last().unwrap().id.as_str().as_bytes()).await;
+        foreign.publish_due(good.last().unwrap().id.as_str().as_bytes()).await;
     }
-    let worker = world.worker();
+    let worker = world.start_worker();
     for order in &good {
-        world.becomes(&order.id, "closed").await;
+        world.wait_for_status(&order.id, "closed").await;
     }
     // Had they waited for it, it would be closed, too: a statement may take longer than the trigger does.
     assert_eq!(world.status(&slow.id).await, "pending");
@@ -111,7 +111,7 @@ async fn an_order_that_takes_long_for_whatever_reason_delays_no_other() {
 #[tokio::test(flavor = "multi_thread")]
 async fn columns_of_other_types_work_or_are_named_at_the_start() {
     let world = World::new().await;
-    world.stock("tea", 100).await;
+    world.add_stock("tea", 100).await;
     world
         .execute(
             "create type order_state as enum ('pending', 'paid', 'cancelled', 'closed');
@@ -132,10 +132,10 @@ async fn columns_of_other_types_work_or_are_named_at_the_start() {
                  update inventory set available = available - 1.2, reserved = reserved + 1.2";
     world.execute(order).await;
     let process = world.start(&["run", "--only", "worker"]);
-    world.foreign().await.due_now(b"A-1").await;
+    world.amqp_client().await.publish_due(b"A-1").await;
     eventually("it closes, and every fraction comes back", async || {
         world
-            .number(
+            .query_i64(
                 "select count(*) from orders, inventory where status = 'closed' and available = 100 and reserved = 0",
             )
             .await
@@ -143,7 +143,7 @@ async fn columns_of_other_types_work_or_are_named_at_the_start() {
     })
     .await;
     process.terminate().await;
-    assert_eq!(world.overdue(&["audit"]).await.status.code(), Some(0));
+    assert_eq!(world.run_cli(&["audit"]).await.status.code(), Some(0));
 
     for (change, name) in [
         (
@@ -161,7 +161,7 @@ async fn columns_of_other_types_work_or_are_named_at_the_start() {
     ] {
         world.execute(change).await;
         for arguments in [&["run", "--only", "worker"][..], &["audit"]] {
-            let output = world.overdue(arguments).await;
+            let output = world.run_cli(arguments).await;
             let said = String::from_utf8_lossy(&output.stderr);
             assert_eq!(output.status.code(), Some(4), "{arguments:?}: {said}");
             assert!(said.contains(name), "{arguments:?}: {said}");
@@ -174,12 +174,12 @@ async fn columns_of_other_types_work_or_are_named_at_the_start() {
 #[tokio::test(flavor = "multi_thread")]
 async fn orders_with_deadlines_at_the_edge_of_time_close() {
     let world = World::new().await;
-    world.stock("tea", 100).await;
+    world.add_stock("tea", 100).await;
     world
         .execute("alter table orders drop constraint orders_payment_deadline_check")
         .await;
-    let foreign = world.foreign().await;
-    let worker = world.worker();
+    let foreign = world.amqp_client().await;
+    let worker = world.start_worker();
     for deadline in ["-infinity", "0001-01-01", "4712-01-01 BC", "1900-01-01", "1999-12-31"] {
         let order = world.overdue_order("tea").await;
         let sql = "update orders set payment_deadline = $2::text::timestamptz where id = $1";
@@ -189,8 +189,8 @@ async fn orders_with_deadlines_at_the_edge_of_time_close() {
             .execute(&world.pool)
             .await
             .unwrap();
-        foreign.due_now(order.id.as_str().as_bytes()).await;
-        world.becomes(&order.id, "closed").await;
+        foreign.publish_due(order.id.as_str().as_bytes()).await;
+        world.wait_for_status(&order.id, "closed").await;
     }
     worker.stop().await;
     world.close().await;

@@ -4,7 +4,7 @@ use order::OrderId;
 use sqlx::AssertSqlSafe;
 use sqlx::postgres::PgDatabaseError;
 use tests::manual::{code_blocks, section, statements};
-use tests::{World, eventually};
+use tests::{Stock, World, eventually};
 
 use crate::rights::NOTHING_FOR_PUBLIC;
 use crate::schema::plan;
@@ -83,11 +83,11 @@ async fn an_order_of_which_its_gateway_could_not_know_closes_by_its_own_status()
         let id = order(&world, "842", -1).await;
         // One that it could know, for the audit.
         order(&world, "842317", 3600).await;
-        let worker = world.worker();
-        world.foreign().await.due_now(b"842").await;
-        world.becomes(&id, "closed").await;
+        let worker = world.start_worker();
+        world.amqp_client().await.publish_due(b"842").await;
+        world.wait_for_status(&id, "closed").await;
         worker.stop().await;
-        world.audit().await;
+        world.assert_audit_clean().await;
         world.close().await;
     }
 }
@@ -98,15 +98,15 @@ async fn an_old_row_that_is_saved_again_returns_no_stock_twice() {
     let world = world_over("bigint").await;
     order(&world, "842316", 3600).await;
     let id = order(&world, "842317", -60).await;
-    let (worker, foreign) = (world.worker(), world.foreign().await);
+    let (worker, foreign) = (world.start_worker(), world.amqp_client().await);
     for _ in 0..2 {
         world
             .execute("update shop.orders set state = 'pending', closed_at = null where no = 842317")
             .await;
-        foreign.due_now(id.as_str().as_bytes()).await;
-        world.becomes(&id, "closed").await;
+        foreign.publish_due(id.as_str().as_bytes()).await;
+        world.wait_for_status(&id, "closed").await;
         assert_eq!(
-            world.number("select sum(reserved) from inventory").await,
+            world.query_i64("select sum(reserved) from inventory").await,
             1,
             "that of the other order"
         );
@@ -129,8 +129,8 @@ async fn what_a_view_shows_twice_is_left_alone_and_named() {
     let once = order(&world, "842318", -60).await;
     let shelf = async || {
         (
-            world.number("select sum(available) from inventory").await,
-            world.number("select sum(reserved) from inventory").await,
+            world.query_i64("select sum(available) from inventory").await,
+            world.query_i64("select sum(reserved) from inventory").await,
         )
     };
     let before = shelf().await;
@@ -139,17 +139,17 @@ async fn what_a_view_shows_twice_is_left_alone_and_named() {
     for refusal in [paid, cancelled] {
         assert!(refusal.contains("orders has more than one row for 842317"), "{refusal}");
     }
-    let worker = world.worker();
-    let foreign = world.foreign().await;
-    foreign.due_now(b"842317").await;
-    let parked = foreign.parked(1).await.remove(0);
+    let worker = world.start_worker();
+    let foreign = world.amqp_client().await;
+    foreign.publish_due(b"842317").await;
+    let parked = foreign.take_parked(1).await.remove(0);
     assert!(
         parked.header("x-overdue-detail").unwrap().contains("more than one row"),
         "{:?}",
         parked.reason()
     );
-    foreign.due_now(b"842318").await;
-    world.becomes(&once, "closed").await;
+    foreign.publish_due(b"842318").await;
+    world.wait_for_status(&once, "closed").await;
     assert_eq!(world.status(&twice).await, "pending");
     assert_eq!(shelf().await, (before.0 + 1, before.1 - 1));
     // The statement that settles has a guard of its own, for a row that comes between.
@@ -163,8 +163,8 @@ async fn what_a_view_shows_twice_is_left_alone_and_named() {
     assert!(refusal.hint().unwrap().contains("docs/own-tables.md"), "{refusal:?}");
     world.execute("insert into shop.stock values ('tea', 5, 0, 2)").await;
     let other = order(&world, "842319", -60).await;
-    foreign.due_now(b"842319").await;
-    let parked = foreign.parked(1).await.remove(0);
+    foreign.publish_due(b"842319").await;
+    let parked = foreign.take_parked(1).await.remove(0);
     assert!(
         parked
             .header("x-overdue-detail")
@@ -173,7 +173,7 @@ async fn what_a_view_shows_twice_is_left_alone_and_named() {
     );
     assert_eq!(world.status(&other).await, "pending");
     worker.stop().await;
-    let doctor = world.overdue(&["doctor"]).await;
+    let doctor = world.run_cli(&["doctor"]).await;
     let text = String::from_utf8_lossy(&doctor.stdout).into_owned();
     assert!(
         text.contains("orders.id: is not unique") && text.contains("inventory.sku_id: is not unique"),
@@ -203,19 +203,19 @@ async fn other_statuses_and_orders_without_a_deadline_are_left_alone() {
     let (status, problem) = server.post("/orders/1/cancel", serde_json::json!({})).await;
     assert_eq!(status.as_u16(), 409, "{problem}");
     assert!(problem["detail"].as_str().unwrap().contains("\"shipped\""), "{problem}");
-    server.process.says("orders.status is \"PENDING\"").await;
+    server.process.wait_for_log("orders.status is \"PENDING\"").await;
     server.process.kill().await;
-    let worker = world.worker();
-    let foreign = world.foreign().await;
+    let worker = world.start_worker();
+    let foreign = world.amqp_client().await;
     for id in [&b"1"[..], b"2", b"3", b"4"] {
-        foreign.due_now(id).await;
+        foreign.publish_due(id).await;
     }
-    world.becomes(&OrderId::new("4").unwrap(), "closed").await;
-    let parked = foreign.parked(1).await.remove(0);
+    world.wait_for_status(&OrderId::new("4").unwrap(), "closed").await;
+    let parked = foreign.take_parked(1).await.remove(0);
     assert_eq!(parked.body, b"3");
     assert!(parked.header("x-overdue-detail").unwrap().contains("write \"pending\""));
-    foreign.queue_holds("overdue.v1.due.payment", 0).await;
-    foreign.queue_holds("overdue.v1.parked", 0).await;
+    foreign.wait_for_message_count("overdue.v1.due.payment", 0).await;
+    foreign.wait_for_message_count("overdue.v1.parked", 0).await;
     worker.stop().await;
     world.close().await;
 }
@@ -258,7 +258,7 @@ async fn a_uuid_is_one_order_in_every_spelling() {
         ))
         .await;
     let payments = "select count(*) from payments p join orders o on o.id = p.order_id where p.trade_no = upper(o.id)";
-    assert_eq!(world.number(payments).await, 2);
+    assert_eq!(world.query_i64(payments).await, 2);
     // Paths.
     let server = crate::api::Server::start(&world, &[]).await;
     let (status, found) = server.get(&format!("/orders/{}", capitals[2])).await;
@@ -266,11 +266,11 @@ async fn a_uuid_is_one_order_in_every_spelling() {
     server.process.kill().await;
     // Messages.
     world.execute("update shop.orders set pay_until = now()").await;
-    let worker = world.worker();
-    let foreign = world.foreign().await;
-    foreign.due_now(capitals[2].as_bytes()).await;
-    world.becomes(&OrderId::new(ids[2]).unwrap(), "closed").await;
-    foreign.queue_holds("overdue.v1.due.payment", 0).await;
+    let worker = world.start_worker();
+    let foreign = world.amqp_client().await;
+    foreign.publish_due(capitals[2].as_bytes()).await;
+    world.wait_for_status(&OrderId::new(ids[2]).unwrap(), "closed").await;
+    foreign.wait_for_message_count("overdue.v1.due.payment", 0).await;
     worker.stop().await;
     world.close().await;
 }
@@ -323,7 +323,7 @@ async fn the_example_of_the_manual_closes_an_order_of_the_shop() {
     let process = world.start_command(command(&["run"]));
     let is_closed = "select count(*) from public.orders o cross join public.stock s
                      where o.state = 'closed' and o.closed_at is not null and s.available = 10 and s.reserved = 0";
-    eventually("the order is closed", async || world.number(is_closed).await == 1).await;
+    eventually("the order is closed", async || world.query_i64(is_closed).await == 1).await;
     let audit = command(&["audit"]).output().await.unwrap();
     assert!(audit.status.success(), "{audit:?}");
     process.stop().await;
@@ -344,7 +344,7 @@ async fn as_shop(world: &World, rights: &str, statements: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_shop_creates_and_pays_orders_by_the_sql_and_with_the_rights_of_the_manual() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     let blocks = code_blocks(
         &section("docs/contract.md", "Create a timeout in your transaction"),
         "sql",
@@ -354,23 +354,23 @@ async fn a_shop_creates_and_pays_orders_by_the_sql_and_with_the_rights_of_the_ma
     as_shop(&world, &rights, &create.replace("begin;", "").replace("commit;", "")).await;
     let id = OrderId::new("842317").unwrap();
     assert_eq!(
-        (world.status(&id).await.as_str(), world.shelf("tea").await),
-        ("pending", (8, 2))
+        (world.status(&id).await.as_str(), world.stock_levels("tea").await),
+        ("pending", Stock::available(8).reserved(2))
     );
-    assert_eq!(world.number("select count(*) from outbox").await, 1);
+    assert_eq!(world.query_i64("select count(*) from outbox").await, 1);
     as_shop(&world, &rights, &pay).await;
     assert_eq!(
-        (world.status(&id).await.as_str(), world.shelf("tea").await),
-        ("paid", (8, 0))
+        (world.status(&id).await.as_str(), world.stock_levels("tea").await),
+        ("paid", Stock::available(8))
     );
     assert_eq!(
         world
-            .number("select count(*) from outbox where event is not null")
+            .query_i64("select count(*) from outbox where event is not null")
             .await,
         0,
         "the shop announces it"
     );
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
@@ -378,7 +378,7 @@ async fn a_shop_creates_and_pays_orders_by_the_sql_and_with_the_rights_of_the_ma
 #[tokio::test(flavor = "multi_thread")]
 async fn the_sql_of_the_manual_pays_no_order_that_has_just_closed_and_takes_no_stock_of_others() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     let blocks = code_blocks(
         &section("docs/contract.md", "Create a timeout in your transaction"),
         "sql",
@@ -393,12 +393,12 @@ async fn the_sql_of_the_manual_pays_no_order_that_has_just_closed_and_takes_no_s
     world.execute(closed).await;
     world.execute(&format!("begin; {pay} {announce} commit")).await;
     assert_eq!(
-        (world.status(&late).await.as_str(), world.shelf("tea").await),
-        ("closed", (8, 2))
+        (world.status(&late).await.as_str(), world.stock_levels("tea").await),
+        ("closed", Stock::available(8).reserved(2))
     );
     assert_eq!(
         world
-            .number("select count(*) from outbox where event is not null")
+            .query_i64("select count(*) from outbox where event is not null")
             .await,
         0
     );
@@ -407,11 +407,11 @@ async fn the_sql_of_the_manual_pays_no_order_that_has_just_closed_and_takes_no_s
         world
             .execute(&format!("begin; {pay} {announce} commit").replace("842317", "842318"))
             .await;
-        assert_eq!(world.shelf("tea").await, (8, 0));
+        assert_eq!(world.stock_levels("tea").await, Stock::available(8));
     }
     assert_eq!(
         world
-            .number("select count(distinct event_id) from outbox where event = 'order.paid'")
+            .query_i64("select count(distinct event_id) from outbox where event = 'order.paid'")
             .await,
         1
     );
@@ -421,9 +421,9 @@ async fn the_sql_of_the_manual_pays_no_order_that_has_just_closed_and_takes_no_s
     assert_eq!(
         (
             world.status(&OrderId::new("1").unwrap()).await.as_str(),
-            world.shelf("tea").await
+            world.stock_levels("tea").await
         ),
-        ("paid", (8, 0))
+        ("paid", Stock::available(8))
     );
     world.close().await;
 }

@@ -6,34 +6,34 @@ use database::Purpose;
 use lapin::BasicProperties;
 use serde_json::Value;
 use store::{ParkRecord, ParkedFilter, ParkedState, ParkedTable};
-use tests::{Foreign, Proxy, World, eventually};
+use tests::{AmqpClient, Proxy, World, eventually};
 use url::Url;
 use worker::{PipelineSettings, UnknownOrders};
 
 /// Parks an order that nobody knows, one that is none, and one whose lane there is not.
-pub(crate) async fn park_three(world: &World) -> Foreign {
-    let foreign = world.foreign().await;
+pub(crate) async fn park_three(world: &World) -> AmqpClient {
+    let foreign = world.amqp_client().await;
     let unknown = UnknownOrders {
         attempts_max: 1,
         ..UnknownOrders::default()
     };
-    let worker = world.worker_with(PipelineSettings {
+    let worker = world.start_worker_with(PipelineSettings {
         unknown,
         ..PipelineSettings::default()
     });
-    foreign.due_now(b"o-0").await;
-    foreign.due_now(b"not an\tID").await;
+    foreign.publish_due(b"o-0").await;
+    foreign.publish_due(b"not an\tID").await;
     foreign
         .publish("overdue.delay", "17m.payment", b"o-0", BasicProperties::default())
         .await;
-    foreign.queue_holds("overdue.v1.parked", 3).await;
+    foreign.wait_for_message_count("overdue.v1.parked", 3).await;
     worker.stop().await;
     foreign
 }
 
 pub(crate) async fn list(world: &World, arguments: &[&str]) -> Vec<Value> {
     let output = world
-        .overdue(&[&["parked", "list", "--json"], arguments].concat())
+        .run_cli(&[&["parked", "list", "--json"], arguments].concat())
         .await;
     assert_eq!(output.status.code(), Some(0), "{output:?}");
     serde_json::from_slice(&output.stdout).unwrap()
@@ -52,16 +52,16 @@ pub(crate) fn reasons(messages: &[Value]) -> Vec<&str> {
 #[tokio::test(flavor = "multi_thread")]
 async fn what_is_sent_in_again_is_settled_and_what_is_not_stays() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let foreign = park_three(&world).await;
     assert_eq!(
-        world.overdue(&["parked", "requeue"]).await.status.code(),
+        world.run_cli(&["parked", "requeue"]).await.status.code(),
         Some(2),
         "say which"
     );
     assert_eq!(
         world
-            .overdue(&["parked", "requeue", "--reason", "nonsense"])
+            .run_cli(&["parked", "requeue", "--reason", "nonsense"])
             .await
             .status
             .code(),
@@ -69,23 +69,23 @@ async fn what_is_sent_in_again_is_settled_and_what_is_not_stays() {
     );
     let order = world.overdue_order("tea").await;
     assert_eq!(order.id.as_str(), "o-0", "now it is known");
-    let worker = world.worker();
-    let output = world.overdue(&["parked", "requeue", "--order", "o-0"]).await;
+    let worker = world.start_worker();
+    let output = world.run_cli(&["parked", "requeue", "--order", "o-0"]).await;
     assert_eq!(
         String::from_utf8_lossy(&output.stdout),
         "2 messages requeued\n",
         "{output:?}"
     );
-    world.becomes(&order.id, "closed").await;
-    eventually("both are handled", async || worker.counted().messages == 2).await;
+    world.wait_for_status(&order.id, "closed").await;
+    eventually("both are handled", async || worker.counters().messages == 2).await;
     assert_eq!(reasons(&list(&world, &[]).await), ["illegal_order_id"]);
     // What nobody can understand comes back to where it was.
     assert_eq!(
-        world.overdue(&["parked", "requeue", "--all"]).await.status.code(),
+        world.run_cli(&["parked", "requeue", "--all"]).await.status.code(),
         Some(0)
     );
-    eventually("it is parked again", async || worker.counted().parked == 1).await;
-    foreign.queue_holds("overdue.v1.parked", 1).await;
+    eventually("it is parked again", async || worker.counters().parked == 1).await;
+    foreign.wait_for_message_count("overdue.v1.parked", 1).await;
     let again = list(&world, &[]).await;
     assert_eq!((again.len(), &again[0]["body"]), (1, &Value::from("not an\tID")));
     worker.stop().await;
@@ -103,7 +103,7 @@ async fn a_message_that_cannot_be_sent_in_again_stays_parked() {
         .queue_unbind(lane.into(), "overdue.lanes".into(), "1s.payment".into(), nothing())
         .await
         .unwrap();
-    let output = world.overdue(&["parked", "requeue", "--all"]).await;
+    let output = world.run_cli(&["parked", "requeue", "--all"]).await;
     assert_eq!(output.status.code(), Some(4), "{output:?}");
     assert_eq!(list(&world, &[]).await.len(), 3);
     world.close().await;
@@ -112,9 +112,9 @@ async fn a_message_that_cannot_be_sent_in_again_stays_parked() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_kind_that_this_version_does_not_know_is_not_sent_in_as_another() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let order = world.overdue_order("tea").await;
-    let foreign = world.foreign().await;
+    let foreign = world.amqp_client().await;
     foreign
         .publish(
             "overdue.delay",
@@ -126,8 +126,8 @@ async fn a_kind_that_this_version_does_not_know_is_not_sent_in_as_another() {
     foreign
         .publish("overdue.delay", "17m.payment", b"o-0", BasicProperties::default())
         .await;
-    foreign.queue_holds("overdue.v1.parked", 2).await;
-    let output = world.overdue(&["parked", "requeue", "--all"]).await;
+    foreign.wait_for_message_count("overdue.v1.parked", 2).await;
+    let output = world.run_cli(&["parked", "requeue", "--all"]).await;
     let (out, error) = (
         String::from_utf8_lossy(&output.stdout),
         String::from_utf8_lossy(&output.stderr),
@@ -139,7 +139,7 @@ async fn a_kind_that_this_version_does_not_know_is_not_sent_in_as_another() {
         "{error}"
     );
     assert_eq!(reasons(&list(&world, &[]).await), ["unknown_kind"]);
-    foreign.queue_holds("overdue.v1.due.payment", 1).await;
+    foreign.wait_for_message_count("overdue.v1.due.payment", 1).await;
     world.close().await;
 }
 
@@ -159,7 +159,7 @@ async fn dropping_needs_a_yes() {
     assert_eq!(list(&world, &[]).await.len(), 3);
     tokio::time::sleep(Duration::from_millis(1100)).await;
     let dropped = world
-        .overdue(&[
+        .run_cli(&[
             "parked",
             "drop",
             "--reason",
@@ -175,14 +175,14 @@ async fn dropping_needs_a_yes() {
     assert_eq!(reasons(&list(&world, &["--dropped"]).await), ["unknown_order"]);
     assert_eq!(
         world
-            .overdue(&["parked", "restore", "--reason", "unknown_order"])
+            .run_cli(&["parked", "restore", "--reason", "unknown_order"])
             .await
             .status
             .code(),
         Some(0)
     );
     assert_eq!(list(&world, &[]).await.len(), 3);
-    foreign.queue_holds("overdue.v1.parked", 0).await;
+    foreign.wait_for_message_count("overdue.v1.parked", 0).await;
     world.close().await;
 }
 
@@ -190,12 +190,12 @@ async fn dropping_needs_a_yes() {
 async fn sending_in_again_does_not_chase_what_comes_back() {
     const MESSAGES: u32 = 60;
     let world = World::new().await;
-    let foreign = world.foreign().await;
-    let worker = world.worker();
+    let foreign = world.amqp_client().await;
+    let worker = world.start_worker();
     for number in 0..MESSAGES {
-        foreign.due_now(format!("not an\tID {number}").as_bytes()).await;
+        foreign.publish_due(format!("not an\tID {number}").as_bytes()).await;
     }
-    foreign.queue_holds("overdue.v1.parked", MESSAGES).await;
+    foreign.wait_for_message_count("overdue.v1.parked", MESSAGES).await;
     // Each takes some 80 ms, and comes back after a second: most of them come back while the command is at work.
     let slow = Proxy::to(&server(&world.amqp_url)).await;
     slow.delay(Duration::from_millis(20));
@@ -212,7 +212,7 @@ async fn sending_in_again_does_not_chase_what_comes_back() {
         format!("{MESSAGES} messages requeued\n"),
         "{output:?}"
     );
-    foreign.queue_holds("overdue.v1.parked", MESSAGES).await;
+    foreign.wait_for_message_count("overdue.v1.parked", MESSAGES).await;
     worker.stop().await;
     world.close().await;
 }
@@ -222,7 +222,7 @@ async fn sending_in_again_does_not_chase_what_comes_back() {
 #[tokio::test(flavor = "multi_thread")]
 async fn all_of_a_message_is_kept_shown_escaped_and_not_believed() {
     let world = World::new().await;
-    let foreign = world.foreign().await;
+    let foreign = world.amqp_client().await;
     let mut headers = lapin::types::FieldTable::default();
     for (name, value) in [
         ("x-overdue-reason", "not_closed"),
@@ -251,7 +251,10 @@ async fn all_of_a_message_is_kept_shown_escaped_and_not_believed() {
         .publish("overdue.due", "30m.payment", b"\x1b]0;x\x07", properties())
         .await;
     eventually("all are in the table", async || {
-        world.number("select coalesce(sum(times), 0)::bigint from parked").await == 3
+        world
+            .query_i64("select coalesce(sum(times), 0)::bigint from parked")
+            .await
+            == 3
     })
     .await;
     let all = list(&world, &[]).await;
@@ -278,7 +281,7 @@ async fn all_of_a_message_is_kept_shown_escaped_and_not_believed() {
     }
     for message in &all {
         let shown = world
-            .overdue(&["parked", "show", message["id"].as_str().unwrap()])
+            .run_cli(&["parked", "show", message["id"].as_str().unwrap()])
             .await;
         let shown = String::from_utf8(shown.stdout).unwrap();
         assert!(
@@ -290,7 +293,7 @@ async fn all_of_a_message_is_kept_shown_escaped_and_not_believed() {
             "{shown}"
         );
     }
-    let groups = String::from_utf8(world.overdue(&["parked", "groups"]).await.stdout).unwrap();
+    let groups = String::from_utf8(world.run_cli(&["parked", "groups"]).await.stdout).unwrap();
     assert!(
         groups.contains("unroutable") && groups.contains("topology declare"),
         "{groups}"
@@ -311,20 +314,20 @@ async fn while_the_table_takes_nothing_messages_stay_in_their_queue() {
         )
         .await;
     let process = world.start(&["run", "--only", "worker"]);
-    process.says("parked messages cannot be stored").await;
-    let listed = world.overdue(&["parked", "list"]).await;
+    process.wait_for_log("parked messages cannot be stored").await;
+    let listed = world.run_cli(&["parked", "list"]).await;
     assert!(
         String::from_utf8_lossy(&listed.stderr).contains("are missing"),
         "{listed:?}"
     );
-    foreign.queue_holds("overdue.v1.parked", 3).await;
-    foreign.queue_holds("overdue.v1.unreadable", 0).await;
+    foreign.wait_for_message_count("overdue.v1.parked", 3).await;
+    foreign.wait_for_message_count("overdue.v1.unreadable", 0).await;
     world.execute("drop trigger full_up on parked").await;
     eventually("all are taken in", async || {
-        world.number("select count(*) from parked").await == 3
+        world.query_i64("select count(*) from parked").await == 3
     })
     .await;
-    foreign.queue_holds("overdue.v1.unreadable", 0).await;
+    foreign.wait_for_message_count("overdue.v1.unreadable", 0).await;
     process.terminate().await;
     world.close().await;
 }
@@ -333,7 +336,7 @@ async fn while_the_table_takes_nothing_messages_stay_in_their_queue() {
 #[tokio::test(flavor = "multi_thread")]
 async fn rows_of_the_outbox_that_cannot_be_sent_are_parked_and_the_others_go_out() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     world
         .execute(
             "insert into outbox (order_id, due_at) values (E'a\tb', now()), ((select string_agg(md5(n::text), '') from generate_series(1, 300) n), now()), ('', 'infinity'), ('x', '-infinity'), ('y', '0001-01-01');
@@ -343,18 +346,18 @@ async fn rows_of_the_outbox_that_cannot_be_sent_are_parked_and_the_others_go_out
              insert into outbox (order_id, due_at, event, event_id, data) values ('e', 'infinity', 'order.closed', 'e-2', '{}'), (E'e\te', now(), 'order.closed', 'e-3', '{}')",
         )
         .await;
-    let relay = world.relay();
-    let order = world.order("tea", Duration::from_secs(1)).await;
-    let worker = world.worker();
-    world.becomes(&order.id, "closed").await;
+    let relay = world.start_relay();
+    let order = world.create_order("tea", Duration::from_secs(1)).await;
+    let worker = world.start_worker();
+    world.wait_for_status(&order.id, "closed").await;
     eventually("nothing is left", async || {
-        world.number("select count(*) from outbox").await == 0
+        world.query_i64("select count(*) from outbox").await == 0
     })
     .await;
     let parked = |reason: &str| format!("select count(*) from parked where reason = '{reason}'");
-    assert_eq!(world.number(&parked("illegal_order_id")).await, 4);
-    assert_eq!(world.number(&parked("unknown_kind")).await, 1);
-    assert_eq!(world.number(&parked("event_too_large")).await, 1);
+    assert_eq!(world.query_i64(&parked("illegal_order_id")).await, 4);
+    assert_eq!(world.query_i64(&parked("unknown_kind")).await, 1);
+    assert_eq!(world.query_i64(&parked("event_too_large")).await, 1);
     worker.stop().await;
     relay.stop().await;
     world.close().await;
@@ -365,20 +368,20 @@ async fn equal_rows_of_the_outbox_that_cannot_be_sent_are_parked_as_one() {
     let world = World::new().await;
     let twice = "insert into outbox (order_id, due_at) values ('', '2026-11-22Z'), ('', '2026-11-22Z'), (E'a\tb', '2026-11-22Z'), ('fine', now())";
     world.execute(twice).await;
-    let relay = world.relay();
+    let relay = world.start_relay();
     eventually("nothing is left", async || {
-        world.number("select count(*) from outbox").await == 0
+        world.query_i64("select count(*) from outbox").await == 0
     })
     .await;
-    assert_eq!(world.number("select times from parked where body = ''").await, 2);
+    assert_eq!(world.query_i64("select times from parked where body = ''").await, 2);
     world
         .execute("insert into outbox (order_id, due_at) values ('', '2026-11-22Z')")
         .await;
     eventually("it came again", async || {
-        world.number("select times from parked where body = ''").await == 3
+        world.query_i64("select times from parked where body = ''").await == 3
     })
     .await;
-    assert_eq!(world.number("select count(*) from parked").await, 2);
+    assert_eq!(world.query_i64("select count(*) from parked").await, 2);
     relay.stop().await;
     world.close().await;
 }
@@ -390,14 +393,17 @@ async fn rows_that_can_be_neither_sent_nor_parked_hold_up_no_others() {
     // A lock on the table, and then a trigger of the shop that refuses one of the rows.
     let mut locked = world.pool.begin().await.unwrap();
     sqlx::query("lock table parked").execute(&mut *locked).await.unwrap();
-    let relay = world.relay();
+    let relay = world.start_relay();
     world
         .execute("insert into outbox (order_id, due_at) values (E'a\tb', now()), ('first', now())")
         .await;
-    eventually("the good row is sent", async || relay.relayed() == (1, 0)).await;
+    eventually("the good row is sent", async || {
+        relay.published_orders() == 1 && relay.failures() == 0
+    })
+    .await;
     locked.rollback().await.unwrap();
     eventually("the other is parked", async || {
-        world.number("select count(*) from parked").await == 1
+        world.query_i64("select count(*) from parked").await == 1
     })
     .await;
     world
@@ -413,22 +419,25 @@ async fn rows_that_can_be_neither_sent_nor_parked_hold_up_no_others() {
              insert into outbox (order_id, due_at) values ('second', now())",
         )
         .await;
-    eventually("the good row is sent", async || relay.relayed() == (2, 0)).await;
+    eventually("the good row is sent", async || {
+        relay.published_orders() == 2 && relay.failures() == 0
+    })
+    .await;
     eventually("all but one are parked", async || {
-        world.number("select count(*) from parked").await == 9
+        world.query_i64("select count(*) from parked").await == 9
     })
     .await;
     eventually("it waits", async || {
         world
-            .number("select count(*) from outbox where claimed_until > created_at + interval '4 s'")
+            .query_i64("select count(*) from outbox where claimed_until > created_at + interval '4 s'")
             .await
             == 1
     })
     .await;
     world.execute("drop trigger refuse on parked").await;
-    world.end_leases().await;
+    world.expire_leases().await;
     eventually("it is parked as well", async || {
-        world.number("select count(*) from outbox").await == 0
+        world.query_i64("select count(*) from outbox").await == 0
     })
     .await;
     relay.stop().await;
@@ -439,12 +448,12 @@ async fn rows_that_can_be_neither_sent_nor_parked_hold_up_no_others() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_message_of_unknown_orders_is_parked_as_one() {
     let world = World::new().await;
-    let foreign = world.foreign().await;
+    let foreign = world.amqp_client().await;
     let unknown = UnknownOrders {
         attempts_max: 1,
         ..UnknownOrders::default()
     };
-    let worker = world.worker_with(PipelineSettings {
+    let worker = world.start_worker_with(PipelineSettings {
         unknown,
         ..PipelineSettings::default()
     });
@@ -452,9 +461,9 @@ async fn a_message_of_unknown_orders_is_parked_as_one() {
         .map(|number| format!(r#"{{"id":"nobody-{number}"}}"#))
         .collect();
     foreign
-        .due_now(format!(r#"{{"v":1,"orders":[{}]}}"#, entries.join(",")).as_bytes())
+        .publish_due(format!(r#"{{"v":1,"orders":[{}]}}"#, entries.join(",")).as_bytes())
         .await;
-    foreign.queue_holds("overdue.v1.parked", 1).await;
+    foreign.wait_for_message_count("overdue.v1.parked", 1).await;
     let parked = list(&world, &["--order", "nobody-200"]).await;
     assert_eq!(parked[0]["orders"].as_array().unwrap().len(), 256);
     worker.stop().await;
@@ -483,7 +492,7 @@ fn parking(text: &str) -> ParkRecord {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_one_operator_sends_in_again_no_other_sends_or_drops_meanwhile() {
-    let world = World::bare(&[]).await;
+    let world = World::without_topology(&[]).await;
     let table = ParkedTable::new(world.client(4, Purpose::Settle));
     table.add(&[parking("a"), parking("b"), parking("c")]).await.unwrap();
     let all = ParkedFilter::default();
@@ -504,7 +513,7 @@ async fn what_one_operator_sends_in_again_no_other_sends_or_drops_meanwhile() {
         ));
         let attendant = table.clone();
         parking_again = Some(tokio::spawn(async move { attendant.add(&[parking("a")]).await }));
-        eventually("both wait", async || world.waiting_for_locks().await == 2).await;
+        eventually("both wait", async || world.lock_waiter_count().await == 2).await;
         // The broker takes one of them.
         vec![ids[0]]
     });
@@ -515,7 +524,11 @@ async fn what_one_operator_sends_in_again_no_other_sends_or_drops_meanwhile() {
         "the one that was not sent"
     );
     parking_again.unwrap().await.unwrap().unwrap();
-    let of = async |what: &str| world.number(&format!("select count(*) from parked where {what}")).await;
+    let of = async |what: &str| {
+        world
+            .query_i64(&format!("select count(*) from parked where {what}"))
+            .await
+    };
     assert_eq!(
         of("state = 'requeued' and changed_by = 'alice' and body = 'a'").await,
         1
@@ -561,7 +574,7 @@ async fn much_is_sent_in_again_in_portions() {
     assert_eq!(portions, [1, 1, 1], "never two of them, which are more than 8 MiB");
     assert_eq!(
         world
-            .number("select count(*) from parked where state = 'requeued'")
+            .query_i64("select count(*) from parked where state = 'requeued'")
             .await,
         3
     );
@@ -579,7 +592,7 @@ async fn whoever_has_seen_a_message_has_seen_all_with_lower_numbers() {
     let other = table.clone();
     let second = tokio::spawn(async move { other.add(&[parking("second")]).await });
     eventually("the second waits for its turn", async || {
-        world.waiting_for_locks().await == 1
+        world.lock_waiter_count().await == 1
     })
     .await;
     assert!(
@@ -591,7 +604,9 @@ async fn whoever_has_seen_a_message_has_seen_all_with_lower_numbers() {
     second.await.unwrap().unwrap();
     let group = table.groups_up_to(10).await.unwrap().remove(0);
     assert_eq!(
-        world.number("select max(id) from parked where body = 'second'").await,
+        world
+            .query_i64("select max(id) from parked where body = 'second'")
+            .await,
         group.last_id
     );
     world.close().await;
@@ -610,7 +625,7 @@ async fn an_order_is_parked_once_whichever_messages_name_it() {
     };
     let held = async |order: &str| {
         let rows = format!("select count(*) from parked where state = 'held' and '{order}' = any (orders)");
-        world.number(&rows).await
+        world.query_i64(&rows).await
     };
     table
         .add(&[of("payment_unknown", &["a"], "a"), of("payment_mismatch", &["a"], "{}")])
@@ -619,7 +634,7 @@ async fn an_order_is_parked_once_whichever_messages_name_it() {
     assert_eq!(held("a").await, 1);
     assert_eq!(
         world
-            .number("select times from parked where reason = 'payment_mismatch'")
+            .query_i64("select times from parked where reason = 'payment_mismatch'")
             .await,
         2,
         "the last reason"

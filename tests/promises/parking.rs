@@ -3,7 +3,7 @@
 use broker::wire;
 use lapin::BasicProperties;
 use lapin::types::{AMQPValue, FieldArray, FieldTable, LongString};
-use tests::{World, eventually};
+use tests::{Stock, World, eventually};
 use worker::{PipelineSettings, UnknownOrders};
 
 pub(crate) fn headers(pairs: &[(&str, AMQPValue)]) -> BasicProperties {
@@ -33,7 +33,7 @@ fn at_once() -> PipelineSettings {
 #[tokio::test(flavor = "multi_thread")]
 async fn each_kind_of_bad_message_is_parked_whole() {
     let world = World::new().await;
-    let foreign = world.foreign().await;
+    let foreign = world.amqp_client().await;
     let entries = vec![r#"{"id":"1"}"#; wire::ORDERS_MAX + 1].join(",");
     let cases: Vec<(&str, Vec<u8>)> = vec![
         ("not_utf8", b"84\xff\xfe".to_vec()),
@@ -59,11 +59,11 @@ async fn each_kind_of_bad_message_is_parked_whole() {
         ("too_large", vec![b'9'; wire::BODY_BYTES_MAX + 1]),
         ("unknown_order", b"nobody-knows-me".to_vec()),
     ];
-    let worker = world.worker_with(at_once());
+    let worker = world.start_worker_with(at_once());
     for (number, (reason, body)) in cases.iter().enumerate() {
         let properties = headers(&[("case", text(&number.to_string()))]).with_message_id("m-1".into());
         foreign.publish("overdue.due", "30m.payment", body, properties).await;
-        let parked = foreign.parked(1).await.remove(0);
+        let parked = foreign.take_parked(1).await.remove(0);
         assert_eq!(parked.reason(), *reason, "case {number}");
         assert_eq!(parked.body, *body, "case {number}: the bytes are the original ones");
         assert_eq!(parked.header("case"), Some(number.to_string()), "the headers are kept");
@@ -76,11 +76,11 @@ async fn each_kind_of_bad_message_is_parked_whole() {
         assert_eq!(parked.routing_key, "30m.payment");
     }
     eventually("all are acked", async || {
-        worker.counted().messages == cases.len() as u64
+        worker.counters().messages == cases.len() as u64
     })
     .await;
-    assert_eq!(worker.counted().parked, cases.len() as u64);
-    foreign.queue_holds("overdue.v1.due.payment", 0).await;
+    assert_eq!(worker.counters().parked, cases.len() as u64);
+    foreign.wait_for_message_count("overdue.v1.due.payment", 0).await;
     worker.stop().await;
     world.close().await;
 }
@@ -88,9 +88,9 @@ async fn each_kind_of_bad_message_is_parked_whole() {
 #[tokio::test(flavor = "multi_thread")]
 async fn bad_entries_park_alone_while_the_rest_settles() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let (first, last) = (world.overdue_order("tea").await, world.overdue_order("tea").await);
-    let foreign = world.foreign().await;
+    let foreign = world.amqp_client().await;
     let body = format!(
         r#"{{"v":1,"orders":[{{"id":"{}"}},{{"id":"b\tb", "note": "kept"}},7.5,{{"id":"unknown-1"}},{{"id":"{}"}}]}}"#,
         first.id, last.id
@@ -103,11 +103,11 @@ async fn bad_entries_park_alone_while_the_rest_settles() {
             BasicProperties::default(),
         )
         .await;
-    let worker = world.worker_with(at_once());
-    world.becomes(&first.id, "closed").await;
-    world.becomes(&last.id, "closed").await;
+    let worker = world.start_worker_with(at_once());
+    world.wait_for_status(&first.id, "closed").await;
+    world.wait_for_status(&last.id, "closed").await;
     let mut parked: Vec<(String, String)> = foreign
-        .parked(3)
+        .take_parked(3)
         .await
         .into_iter()
         .map(|parked| (parked.reason(), String::from_utf8(parked.body).unwrap()))
@@ -132,7 +132,7 @@ async fn bad_entries_park_alone_while_the_rest_settles() {
 #[tokio::test(flavor = "multi_thread")]
 async fn parked_messages_go_nowhere_else() {
     let world = World::new().await;
-    let foreign = world.foreign().await;
+    let foreign = world.amqp_client().await;
     // A CC header tells the broker to send the message to other keys as well. Were it kept when the message is
     // parked, a malformed one would even close the channel, each time anew.
     let mut elsewhere = FieldArray::default();
@@ -141,15 +141,15 @@ async fn parked_messages_go_nowhere_else() {
     foreign
         .publish("overdue.due", "30m.payment", b"not an\tid", properties)
         .await;
-    let worker = world.worker();
-    let parked = foreign.parked(1).await.remove(0);
+    let worker = world.start_worker();
+    let parked = foreign.take_parked(1).await.remove(0);
     assert_eq!(
         (parked.reason().as_str(), parked.header("tenant").as_deref()),
         ("illegal_order_id", Some("shop-7"))
     );
     assert!(!parked.headers.contains_key("CC") && parked.headers.contains_key("x-overdue-original-cc"));
-    eventually("it is acked", async || worker.counted().messages == 1).await;
-    assert_eq!(worker.counted().held, 0);
+    eventually("it is acked", async || worker.counters().messages == 1).await;
+    assert_eq!(worker.counters().server_waits, 0);
     worker.stop().await;
     world.close().await;
 }
@@ -157,11 +157,11 @@ async fn parked_messages_go_nowhere_else() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_key_that_no_lane_wants_is_rescued() {
     let world = World::new().await;
-    let foreign = world.foreign().await;
+    let foreign = world.amqp_client().await;
     foreign
         .publish("overdue.delay", "31m.payment", b"842317", BasicProperties::default())
         .await;
-    let parked = foreign.parked(1).await.remove(0);
+    let parked = foreign.take_parked(1).await.remove(0);
     assert_eq!(
         (parked.body.as_slice(), parked.routing_key.as_str()),
         (&b"842317"[..], "31m.payment")
@@ -173,14 +173,14 @@ async fn a_key_that_no_lane_wants_is_rescued() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_kind_that_is_not_known_is_parked_where_it_enters() {
     let world = World::new().await;
-    let foreign = world.foreign().await;
+    let foreign = world.amqp_client().await;
     for key in ["30m.receipt", "30m.PAYMENT", "30m", "30m.payments.1"] {
         foreign
             .publish("overdue.delay", key, b"842317", BasicProperties::default())
             .await;
-        foreign.queue_holds("overdue.v1.parked", 1).await;
-        foreign.queue_holds("overdue.v2.foreign.30m", 0).await;
-        let listed = world.overdue(&["parked", "list", "--json"]).await;
+        foreign.wait_for_message_count("overdue.v1.parked", 1).await;
+        foreign.wait_for_message_count("overdue.v2.foreign.30m", 0).await;
+        let listed = world.run_cli(&["parked", "list", "--json"]).await;
         let listed: serde_json::Value = serde_json::from_slice(&listed.stdout).unwrap();
         assert_eq!(listed.as_array().unwrap().len(), 1, "{listed}");
         assert_eq!(listed[0]["reason"], "unknown_kind", "{key}");
@@ -190,14 +190,14 @@ async fn a_kind_that_is_not_known_is_parked_where_it_enters() {
         );
         assert!(
             world
-                .overdue(&["parked", "drop", "--all", "--yes"])
+                .run_cli(&["parked", "drop", "--all", "--yes"])
                 .await
                 .status
                 .success()
         );
     }
     // One that came past the lanes, into a queue of another kind, is not taken for that kind.
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let order = world.overdue_order("tea").await;
     let (queue, exchange) = ("overdue.v1.due.payment", "overdue.due");
     let (options, nothing) = (lapin::options::QueueBindOptions::default(), FieldTable::default());
@@ -206,7 +206,7 @@ async fn a_kind_that_is_not_known_is_parked_where_it_enters() {
         .queue_bind(queue.into(), exchange.into(), "*.receipt".into(), options, nothing)
         .await
         .unwrap();
-    let worker = world.worker();
+    let worker = world.start_worker();
     foreign
         .publish(
             exchange,
@@ -215,7 +215,7 @@ async fn a_kind_that_is_not_known_is_parked_where_it_enters() {
             BasicProperties::default(),
         )
         .await;
-    let parked = foreign.parked(1).await.remove(0);
+    let parked = foreign.take_parked(1).await.remove(0);
     assert_eq!(
         (parked.reason().as_str(), parked.routing_key.as_str()),
         ("unknown_kind", "30m.receipt")
@@ -225,7 +225,7 @@ async fn a_kind_that_is_not_known_is_parked_where_it_enters() {
     foreign
         .publish("", queue, order.id.as_str().as_bytes(), BasicProperties::default())
         .await;
-    world.becomes(&order.id, "closed").await;
+    world.wait_for_status(&order.id, "closed").await;
     worker.stop().await;
     world.close().await;
 }
@@ -233,7 +233,7 @@ async fn a_kind_that_is_not_known_is_parked_where_it_enters() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_that_nothing_closes_is_parked_and_does_not_spin() {
     let world = World::new().await;
-    world.stock("tea", 50).await;
+    world.add_stock("tea", 50).await;
     let order = world.overdue_order("tea").await;
     world
         .execute(
@@ -241,13 +241,13 @@ async fn an_order_that_nothing_closes_is_parked_and_does_not_spin() {
              create trigger never before update on orders for each row execute function never()",
         )
         .await;
-    let foreign = world.foreign().await;
-    foreign.due_now(order.id.as_str().as_bytes()).await;
-    let worker = world.worker();
-    assert_eq!(foreign.parked(1).await[0].reason(), "not_closed");
+    let foreign = world.amqp_client().await;
+    foreign.publish_due(order.id.as_str().as_bytes()).await;
+    let worker = world.start_worker();
+    assert_eq!(foreign.take_parked(1).await[0].reason(), "not_closed");
     assert_eq!(
-        (world.status(&order.id).await.as_str(), world.shelf("tea").await),
-        ("pending", (49, 1))
+        (world.status(&order.id).await.as_str(), world.stock_levels("tea").await),
+        ("pending", Stock::available(49).reserved(1))
     );
     worker.stop().await;
     world.close().await;
@@ -257,8 +257,8 @@ async fn an_order_that_nothing_closes_is_parked_and_does_not_spin() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_message_with_large_headers_harms_itself_alone() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
-    let foreign = world.foreign().await;
+    world.add_stock("tea", 10).await;
+    let foreign = world.amqp_client().await;
     let large = |bytes: usize| headers(&[("note", text(&"x".repeat(bytes))), ("tenant", text("shop-7"))]);
     let mut orders = Vec::new();
     for bytes in [40_000, 90_000, 130_900] {
@@ -286,17 +286,17 @@ async fn a_message_with_large_headers_harms_itself_alone() {
     foreign
         .publish("overdue.parked", "whatever", b"", BasicProperties::default())
         .await;
-    let listed = world.overdue(&["parked", "list"]).await;
+    let listed = world.run_cli(&["parked", "list"]).await;
     let said = String::from_utf8_lossy(&listed.stdout).into_owned();
     assert!(
         listed.status.success() && said.matches("unknown_kind").count() == 4,
         "{said}"
     );
     let kept = "select count(*) from parked where length(headers ->> 'note') in (40000, 90000) and headers ->> 'tenant' = 'shop-7'";
-    assert_eq!(world.number(kept).await, 2, "what fits into a frame is kept");
-    let worker = world.worker();
+    assert_eq!(world.query_i64(kept).await, 2, "what fits into a frame is kept");
+    let worker = world.start_worker();
     for order in orders.iter().chain([&behind]) {
-        world.becomes(&order.id, "closed").await;
+        world.wait_for_status(&order.id, "closed").await;
     }
     worker.stop().await;
     world.close().await;

@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use tests::{World, eventually};
+use tests::{Stock, World, eventually};
 use worker::PipelineSettings;
 
 use crate::refunds::{late_payment, notify, refund_becomes, refund_no, refund_state, scene};
 
 async fn wait_for(world: &World, count: i64, rows: &str) {
     eventually(rows, async || {
-        world.number(&format!("select count(*) from {rows}")).await == count
+        world.query_i64(&format!("select count(*) from {rows}")).await == count
     })
     .await;
 }
@@ -42,10 +42,14 @@ async fn a_payment_whose_order_cannot_be_changed_is_stored_and_goes_to_an_operat
     world
         .execute("update received_payments set decide_by = now() - interval '1 day'")
         .await;
-    assert_eq!(world.look_at_the_books().await.balances[0].remainder_minor, 2 * 1999);
+    assert_eq!(world.audit_report().await.balances[0].remainder_minor, 2 * 1999);
 
-    let worker = world.worker_asking(gateways.clone(), PipelineSettings::default());
-    world.foreign().await.due_now(queried.id.as_str().as_bytes()).await;
+    let worker = world.start_worker_with_gateways(gateways.clone(), PipelineSettings::default());
+    world
+        .amqp_client()
+        .await
+        .publish_due(queried.id.as_str().as_bytes())
+        .await;
     wait_for(&world, 3, "received_payments").await;
     wait_for(
         &world,
@@ -60,7 +64,7 @@ async fn a_payment_whose_order_cannot_be_changed_is_stored_and_goes_to_an_operat
     world.execute("alter table orders drop constraint broken").await;
     notify(&world, &gateways, simulator.notification(notified.id.as_str())).await;
     wait_for(&world, 1, &format!("{entry} and resolution = 'matched'")).await;
-    let balance = world.look_at_the_books().await.balances.remove(0);
+    let balance = world.audit_report().await.balances.remove(0);
     assert_eq!((balance.applied_minor, balance.remainder_minor), (1999, 0));
     world.close().await;
 }
@@ -69,7 +73,7 @@ async fn a_payment_whose_order_cannot_be_changed_is_stored_and_goes_to_an_operat
 async fn one_notification_pays_all_orders_of_its_trade() {
     let (world, simulator, gateways) = scene().await;
     for _ in 0..3 {
-        let order = world.order("tea", Duration::from_hours(1)).await;
+        let order = world.create_order("tea", Duration::from_hours(1)).await;
         shop::begin_prepay(&mut *world.connection().await, &order.id, "wechat", Some("joint-1"))
             .await
             .unwrap();
@@ -79,9 +83,9 @@ async fn one_notification_pays_all_orders_of_its_trade() {
 
     notify(&world, &gateways, simulator.notification("joint-1")).await;
 
-    assert_eq!(world.shelf("tea").await, (997, 0));
-    assert_eq!(world.look_at_the_books().await.balances[0].applied_minor, 3 * 1999);
-    world.audit().await;
+    assert_eq!(world.stock_levels("tea").await, Stock::available(997));
+    assert_eq!(world.audit_report().await.balances[0].applied_minor, 3 * 1999);
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
@@ -90,7 +94,7 @@ async fn a_refund_that_fails_after_its_success_needs_an_operator_whatever_is_rep
     let (world, simulator, gateways) = scene().await;
     let order = late_payment(&world, &simulator, &[]).await;
     notify(&world, &gateways, simulator.notification(order.id.as_str())).await;
-    let worker = world.worker_asking(gateways.clone(), PipelineSettings::default());
+    let worker = world.start_worker_with_gateways(gateways.clone(), PipelineSettings::default());
     refund_becomes(&world, &order.id, "succeeded").await;
     worker.stop().await;
     let number = refund_no(&world, &order.id).await;

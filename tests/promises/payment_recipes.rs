@@ -1,8 +1,8 @@
 //! The recipes of `docs/payments.md` for bank transfers and for orders paid in parts work as written.
 
 use store::Actor;
-use tests::World;
 use tests::manual::{code_blocks, section};
+use tests::{Stock, World};
 
 use crate::remote_orders::id;
 
@@ -24,14 +24,14 @@ async fn time_out(world: &World, order: &str) {
 }
 
 async fn run(world: &World, arguments: &[&str]) {
-    let output = world.overdue(arguments).await;
+    let output = world.run_cli(arguments).await;
     assert!(output.status.success(), "{output:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_transfer_has_days_needs_no_gateway_and_may_come_late() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     world
         .execute("insert into gateways (name, is_default, default_since) values ('wechat', true, now())")
         .await;
@@ -45,7 +45,7 @@ async fn a_transfer_has_days_needs_no_gateway_and_may_come_late() {
     }
     assert_eq!(
         world
-            .number("select count(*) from orders where payment_deadline > now() + '6 days'")
+            .query_i64("select count(*) from orders where payment_deadline > now() + '6 days'")
             .await,
         1
     );
@@ -60,8 +60,8 @@ async fn a_transfer_has_days_needs_no_gateway_and_may_come_late() {
         &["order", "pay", "842317", "--transaction-id", "bank:2026-1187"],
     )
     .await;
-    assert_eq!(world.shelf("tea").await, (8, 0));
-    world.audit().await;
+    assert_eq!(world.stock_levels("tea").await, Stock::available(8));
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
@@ -69,18 +69,18 @@ async fn a_transfer_has_days_needs_no_gateway_and_may_come_late() {
 async fn the_stock_of_an_order_in_parts_returns_whichever_part_is_not_paid() {
     for is_deposit_paid in [false, true] {
         let world = World::new().await;
-        world.stock("tea", 10).await;
+        world.add_stock("tea", 10).await;
         follow(&world, "Orders paid in parts").await;
         if is_deposit_paid {
             run(&world, &["order", "pay", "842318_deposit"]).await;
-            assert_eq!(world.shelf("tea").await, (8, 2));
+            assert_eq!(world.stock_levels("tea").await, Stock::available(8).reserved(2));
             time_out(&world, "842318_balance").await;
         } else {
             time_out(&world, "842318_deposit").await;
             run(&world, &["order", "cancel", "842318_balance"]).await;
         }
-        assert_eq!(world.shelf("tea").await, (10, 0));
-        world.audit().await;
+        assert_eq!(world.stock_levels("tea").await, Stock::available(10));
+        world.assert_audit_clean().await;
         world.close().await;
     }
 }

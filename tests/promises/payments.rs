@@ -8,7 +8,7 @@ use gateway_sim::Call::{Close, Query};
 use gateway_sim::{Call, Mishap, Simulator, State};
 use order::{CloseRules, OrderId};
 use shop::Order;
-use tests::{Foreign, Roles, World, eventually, gateways, impatient, simulator};
+use tests::{AmqpClient, Roles, Stock, World, eventually, fast_gateway_settings, gateways, simulator};
 use worker::{GatewaySettings, Gateways, PipelineSettings};
 
 /// What goes wrong with which call.
@@ -18,20 +18,20 @@ type Plan = Vec<(Call, Mishap)>;
 pub(crate) struct Scene {
     pub(crate) world: World,
     pub(crate) simulator: Simulator,
-    pub(crate) foreign: Foreign,
+    pub(crate) foreign: AmqpClient,
     pub(crate) worker: Roles,
 }
 
 impl Scene {
     pub(crate) async fn open() -> Self {
-        Self::asking(impatient()).await
+        Self::asking(fast_gateway_settings()).await
     }
 
     pub(crate) async fn asking(settings: GatewaySettings) -> Self {
         let (world, simulator) = (World::new().await, simulator().await);
-        world.stock("tea", 100_000).await;
-        let foreign = world.foreign().await;
-        let worker = world.worker_asking(gateways(&simulator, settings), PipelineSettings::default());
+        world.add_stock("tea", 100_000).await;
+        let foreign = world.amqp_client().await;
+        let worker = world.start_worker_with_gateways(gateways(&simulator, settings), PipelineSettings::default());
         Self {
             world,
             simulator,
@@ -45,7 +45,7 @@ impl Scene {
     }
 
     pub(crate) async fn due(&self, order: &Order) {
-        self.foreign.due_now(order.id.as_str().as_bytes()).await;
+        self.foreign.publish_due(order.id.as_str().as_bytes()).await;
     }
 
     pub(crate) fn ledger(&self, id: &OrderId) -> (State, [u32; 4]) {
@@ -70,7 +70,7 @@ impl Scene {
                 trade.state
             );
         }
-        self.world.audit().await;
+        self.world.assert_audit_clean().await;
         self.world.close().await;
     }
 }
@@ -128,15 +128,15 @@ async fn a_payment_at_any_boundary_is_found_or_refused_by_the_gateway() {
     }
     let paid = cases.iter().filter(|(.., status)| *status == "paid").count();
     assert_eq!(
-        scene.world.shelf("tea").await,
-        (100_000 - i64::try_from(paid).unwrap(), 0),
+        scene.world.stock_levels("tea").await,
+        Stock::available(100_000 - i64::try_from(paid).unwrap()),
         "sold what was paid"
     );
     let with_payment =
         "select count(*) from orders where status = 'paid' and transaction_id is not null and paid_at is not null";
-    assert_eq!(scene.world.number(with_payment).await, i64::try_from(paid).unwrap());
+    assert_eq!(scene.world.query_i64(with_payment).await, i64::try_from(paid).unwrap());
     let logged = "select count(*) from order_log where to_status = 'paid' and reason = 'paid at the gateway' and actor = 'worker'";
-    assert_eq!(scene.world.number(logged).await, i64::try_from(paid).unwrap());
+    assert_eq!(scene.world.query_i64(logged).await, i64::try_from(paid).unwrap());
     assert_eq!(scene.simulator.ledger().refunds().len(), 0);
     scene.close().await;
 }
@@ -146,18 +146,18 @@ async fn an_order_closes_only_after_a_query_a_close_and_a_confirm() {
     let scene = Scene::open().await;
     let order = scene.order(&[]).await;
     scene.due(&order).await;
-    scene.world.becomes(&order.id, "closed").await;
+    scene.world.wait_for_status(&order.id, "closed").await;
     assert_eq!(scene.ledger(&order.id), (State::Closed, [2, 1, 0, 0]));
     // The gateway's word is written down after the close.
     let known = "select count(*) from payments where state = 'closed'";
     eventually("the trade is known to be closed", async || {
-        scene.world.number(known).await == 1
+        scene.world.query_i64(known).await == 1
     })
     .await;
     // A duplicate finds it closed and asks nobody.
     scene.due(&order).await;
     eventually("the duplicate is handled", async || {
-        scene.worker.counted().unchanged == 1
+        scene.worker.counters().unchanged == 1
     })
     .await;
     assert_eq!(scene.ledger(&order.id), (State::Closed, [2, 1, 0, 0]));
@@ -177,16 +177,16 @@ async fn answers_that_cannot_be_trusted_never_close_an_order() {
     ] {
         // The gateway has closed the trade, as far as anybody can say, and nobody can prove it.
         scene.simulator.outage(Some(lie.clone()));
-        let asked = scene.worker.counted().gateway_faults;
+        let asked = scene.worker.counters().gateway_errors;
         scene.due(&order).await;
         eventually("it was asked and believed nothing", async || {
-            scene.worker.counted().gateway_faults > asked
+            scene.worker.counters().gateway_errors > asked
         })
         .await;
         assert_eq!(scene.world.status(&order.id).await, "pending", "{lie:?}");
     }
     scene.simulator.outage(None);
-    scene.world.becomes(&order.id, "closed").await;
+    scene.world.wait_for_status(&order.id, "closed").await;
     scene.close().await;
 }
 
@@ -196,12 +196,12 @@ async fn an_answer_counts_once() {
     // The answer to this one's last query is kept; it says CLOSED, of another trade.
     let first = scene.order(&[]).await;
     scene.due(&first).await;
-    scene.world.becomes(&first.id, "closed").await;
+    scene.world.wait_for_status(&first.id, "closed").await;
     let order = scene
         .order(&[(Query(1), Mishap::Replay), (Query(2), Mishap::PayBefore)])
         .await;
     scene.due(&order).await;
-    scene.world.becomes(&order.id, "paid").await;
+    scene.world.wait_for_status(&order.id, "paid").await;
     // An answer about the very trade, from before the payment, replayed.
     let order = scene
         .order(&[(Query(2), Mishap::Replay), (Query(3), Mishap::PayBefore)])
@@ -211,8 +211,8 @@ async fn an_answer_counts_once() {
         .ledger()
         .plan(order.id.as_str(), Close(1), Mishap::PretendToClose);
     scene.due(&order).await;
-    scene.world.becomes(&order.id, "paid").await;
-    assert!(scene.worker.counted().gateway_faults >= 2);
+    scene.world.wait_for_status(&order.id, "paid").await;
+    assert!(scene.worker.counters().gateway_errors >= 2);
     scene.close().await;
 }
 
@@ -259,19 +259,19 @@ async fn no_such_trade_is_believed_by_what_the_shop_knows() {
     for order in [&never, &attempted, &shy, &paid, &denied] {
         scene.due(order).await;
     }
-    world.becomes(&never.id, "closed").await;
-    world.becomes(&attempted.id, "closed").await;
-    world.becomes(&shy.id, "closed").await;
-    world.becomes(&paid.id, "paid").await;
+    world.wait_for_status(&never.id, "closed").await;
+    world.wait_for_status(&attempted.id, "closed").await;
+    world.wait_for_status(&shy.id, "closed").await;
+    world.wait_for_status(&paid.id, "paid").await;
     assert_eq!(scene.ledger(&shy.id).0, State::Closed);
     // It was due a second after its deadline, and asked about twice.
     let apart = format!(
         "select count(*) from orders where id = '{}' and closed_at - payment_deadline >= interval '1500 ms'",
         attempted.id
     );
-    assert_eq!(world.number(&apart).await, 1, "the two answers were apart");
-    assert!(scene.worker.counted().retried >= 1);
-    let parked = scene.foreign.parked(1).await.remove(0);
+    assert_eq!(world.query_i64(&apart).await, 1, "the two answers were apart");
+    assert!(scene.worker.counters().retried >= 1);
+    let parked = scene.foreign.take_parked(1).await.remove(0);
     assert_eq!(parked.reason(), "trade_missing");
     assert_eq!(world.status(&denied.id).await, "pending");
     scene.close().await;
@@ -287,7 +287,7 @@ async fn a_trade_that_was_seen_cannot_be_denied() {
     let order = scene.order(&plan).await;
     scene.world.execute("update payments set prepay = 'none'").await;
     scene.due(&order).await;
-    assert_eq!(scene.foreign.parked(1).await[0].reason(), "trade_missing");
+    assert_eq!(scene.foreign.take_parked(1).await[0].reason(), "trade_missing");
     assert_eq!(scene.world.status(&order.id).await, "pending");
     scene.close().await;
 }
@@ -297,10 +297,10 @@ async fn a_trade_that_was_seen_cannot_be_denied() {
 async fn a_payment_that_begins_between_load_and_close_is_asked_for() {
     let scene = Scene::open().await;
     let order = scene.world.overdue_order("tea").await;
-    let mut beginning = scene.world.lock(&order.id).await;
+    let mut beginning = scene.world.lock_order(&order.id).await;
     scene.due(&order).await;
     eventually("closing waits for the shop", async || {
-        scene.world.waiting_for_locks().await == 1
+        scene.world.lock_waiter_count().await == 1
     })
     .await;
     // WeChat Pay would not know so short a number.
@@ -313,9 +313,9 @@ async fn a_payment_that_begins_between_load_and_close_is_asked_for() {
     scene.simulator.ledger().open("trade-of-late", 1999, "CNY");
     assert!(scene.simulator.ledger().pay("trade-of-late"));
     beginning.commit().await.unwrap();
-    scene.world.becomes(&order.id, "paid").await;
+    scene.world.wait_for_status(&order.id, "paid").await;
     scene.worker.stop().await;
-    scene.world.audit().await;
+    scene.world.assert_audit_clean().await;
     scene.world.close().await;
 }
 
@@ -330,8 +330,8 @@ async fn a_customer_who_is_just_paying_is_left_alone() {
         .await;
     scene.due(&order).await;
     scene.due(&paying).await;
-    scene.world.becomes(&order.id, "closed").await;
-    scene.world.becomes(&paying.id, "paid").await;
+    scene.world.wait_for_status(&order.id, "closed").await;
+    scene.world.wait_for_status(&paying.id, "paid").await;
     assert_eq!(
         scene.ledger(&order.id).1[..2],
         [4, 1],
@@ -345,23 +345,23 @@ async fn a_customer_who_is_just_paying_is_left_alone() {
 async fn a_trade_that_is_too_young_is_closed_later() {
     let rules = CloseRules {
         min_close_age: Duration::from_secs(2),
-        ..impatient().rules
+        ..fast_gateway_settings().rules
     };
     let later_max = Duration::from_secs(3600);
     let scene = Scene::asking(GatewaySettings {
         rules,
         attempts_max: 1,
         later_max,
-        ..impatient()
+        ..fast_gateway_settings()
     })
     .await;
     let order = scene.order(&[]).await;
     scene.due(&order).await;
     // It costs no attempt, of which there is only one.
-    scene.world.becomes(&order.id, "closed").await;
+    scene.world.wait_for_status(&order.id, "closed").await;
     let old_enough = "select count(*) from orders o join payments p on p.order_id = o.id
          where o.status = 'closed' and o.closed_at >= p.created_at + interval '2 seconds'";
-    assert_eq!(scene.world.number(old_enough).await, 1);
+    assert_eq!(scene.world.query_i64(old_enough).await, 1);
     scene.close().await;
 }
 
@@ -385,12 +385,12 @@ async fn an_order_that_was_cancelled_is_closed_at_the_gateway_too() {
     })
     .await;
     let noted = "select count(*) from payments where state = 'closed'";
-    eventually("that is on record", async || scene.world.number(noted).await == 1).await;
+    eventually("that is on record", async || scene.world.query_i64(noted).await == 1).await;
     // And once only.
     let calls = scene.simulator.statistics().calls;
     scene.due(&unpaid).await;
     eventually("the duplicate is handled", async || {
-        scene.worker.counted().unchanged >= 2
+        scene.worker.counters().unchanged >= 2
     })
     .await;
     assert_eq!(scene.ledger(&unpaid.id).1, [2, 1, 0, 0]);
@@ -405,7 +405,7 @@ async fn an_extension_while_the_gateway_is_asked_holds() {
     scene.due(&order).await;
     eventually("the gateway is being asked", async || scene.ledger(&order.id).1[0] == 1).await;
     scene.world.set_deadline(&order.id, 3600.0).await;
-    eventually("the order was sent on", async || scene.worker.counted().waiting == 1).await;
+    eventually("the order was sent on", async || scene.worker.counters().waiting == 1).await;
     assert_eq!(scene.world.status(&order.id).await, "pending");
     scene.worker.stop().await;
     scene.world.close().await;
@@ -426,10 +426,10 @@ async fn what_was_heard_of_one_trade_says_nothing_of_the_next() {
     scene.world.execute("update payments set trade_no = 'trade-two'").await;
     // The extension is over, too, when the answer comes.
     scene.world.set_deadline(&order.id, -0.5).await;
-    scene.world.becomes(&order.id, "paid").await;
+    scene.world.wait_for_status(&order.id, "paid").await;
     assert_eq!(scene.ledger(&order.id).0, State::Closed, "the first trade is closed");
     scene.worker.stop().await;
-    scene.world.audit().await;
+    scene.world.assert_audit_clean().await;
     scene.world.close().await;
 }
 
@@ -438,10 +438,10 @@ async fn what_was_heard_of_one_trade_says_nothing_of_the_next() {
 async fn a_payment_between_confirm_and_settle_wins() {
     let scene = Scene::open().await;
     let order = scene.order(&[]).await;
-    let mut payment = scene.world.lock(&order.id).await;
+    let mut payment = scene.world.lock_order(&order.id).await;
     scene.due(&order).await;
     eventually("closing waits for the shop", async || {
-        scene.world.waiting_for_locks().await == 1
+        scene.world.lock_waiter_count().await == 1
     })
     .await;
     assert_eq!(
@@ -458,9 +458,12 @@ async fn a_payment_between_confirm_and_settle_wins() {
     let sold = "update inventory set reserved = reserved - 1 where sku_id = 'tea'";
     sqlx::query(sold).execute(&mut *payment).await.unwrap();
     payment.commit().await.unwrap();
-    eventually("the worker has seen it", async || scene.worker.counted().unchanged == 1).await;
+    eventually("the worker has seen it", async || {
+        scene.worker.counters().unchanged == 1
+    })
+    .await;
     assert_eq!(scene.world.status(&order.id).await, "paid");
-    assert_eq!(scene.world.shelf("tea").await, (99_999, 0));
+    assert_eq!(scene.world.stock_levels("tea").await, Stock::available(99_999));
     scene.worker.stop().await;
     scene.world.close().await;
 }
@@ -471,7 +474,7 @@ async fn a_gateway_that_is_down_for_a_while_costs_no_attempts() {
     let scene = Scene::asking(GatewaySettings {
         attempts_max: 3,
         tries: 1,
-        ..impatient()
+        ..fast_gateway_settings()
     })
     .await;
     scene.simulator.outage(Some(Mishap::LoseRequest));
@@ -483,13 +486,13 @@ async fn a_gateway_that_is_down_for_a_while_costs_no_attempts() {
         .collect();
     scene
         .foreign
-        .due_now(serde_json::json!({ "v": 1, "orders": entries }).to_string().as_bytes())
+        .publish_due(serde_json::json!({ "v": 1, "orders": entries }).to_string().as_bytes())
         .await;
     eventually("every order was held several times", async || {
-        scene.worker.counted().gateway_held >= 400
+        scene.worker.counters().gateway_deferred >= 400
     })
     .await;
-    let held = scene.worker.counted();
+    let held = scene.worker.counters();
     assert_eq!((held.parked, held.closed, held.paid), (0, 0, 0));
     assert!(
         held.gateway_calls < 200,
@@ -498,7 +501,7 @@ async fn a_gateway_that_is_down_for_a_while_costs_no_attempts() {
     );
     scene.simulator.outage(None);
     for order in &orders {
-        scene.world.becomes(&order.id, "closed").await;
+        scene.world.wait_for_status(&order.id, "closed").await;
     }
     scene.close().await;
 }
@@ -506,29 +509,32 @@ async fn a_gateway_that_is_down_for_a_while_costs_no_attempts() {
 #[tokio::test(flavor = "multi_thread")]
 async fn orders_of_a_gateway_that_nobody_has_set_up_are_held() {
     let (world, simulator) = (World::new().await, simulator().await);
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     let order = world.order_at_gateway(&simulator, &[]).await;
-    let foreign = world.foreign().await;
+    let foreign = world.amqp_client().await;
     let asking = Gateways::new(
         [].into(),
         GatewaySettings {
             attempts_max: 1,
-            ..impatient()
+            ..fast_gateway_settings()
         },
     );
-    let without = world.worker_asking(asking, PipelineSettings::default());
-    foreign.due_now(order.id.as_str().as_bytes()).await;
+    let without = world.start_worker_with_gateways(asking, PipelineSettings::default());
+    foreign.publish_due(order.id.as_str().as_bytes()).await;
     eventually("it is held again and again", async || {
-        without.counted().gateway_held >= 2
+        without.counters().gateway_deferred >= 2
     })
     .await;
     assert_eq!(
-        (world.status(&order.id).await.as_str(), without.counted().parked),
+        (world.status(&order.id).await.as_str(), without.counters().parked),
         ("pending", 0)
     );
     without.stop().await;
-    let with = world.worker_asking(gateways(&simulator, impatient()), PipelineSettings::default());
-    world.becomes(&order.id, "closed").await;
+    let with = world.start_worker_with_gateways(
+        gateways(&simulator, fast_gateway_settings()),
+        PipelineSettings::default(),
+    );
+    world.wait_for_status(&order.id, "closed").await;
     with.stop().await;
     world.close().await;
 }
@@ -558,7 +564,7 @@ async fn a_payment_service_behind_the_signed_contract_is_asked_in_the_same_way()
         (&broken, "closed"),
         (&never, "closed"),
     ] {
-        world.becomes(&order.id, status).await;
+        world.wait_for_status(&order.id, status).await;
     }
     scene.close().await;
 }

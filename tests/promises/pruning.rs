@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ::store::{OrderStore as _, PaymentOutcome};
 use serde_json::{Value, json};
-use tests::{ShopService, World};
+use tests::{ShopService, Stock, World};
 
 use crate::event_items::written;
 use crate::late_payments::{pay, payment};
@@ -99,16 +99,16 @@ async fn an_order_stays_while_anything_is_left_to_do() {
              delete from orders where id = 'deleted'",
         )
         .await;
-    let (before, roles) = (world.digests().await, DatabaseRoles::create(&world).await);
+    let (before, roles) = (world.table_digests().await, DatabaseRoles::create(&world).await);
     let counted = prune(&world, &roles.url("operator"), &["--dry-run"]).await;
     let rows = json!({ "orders": 5, "order_log": 6, "payments": 6, "refunds": 6, "idempotency_keys": 6, "order_options": 5,
             "received_payments": 0 });
-    assert_eq!((&counted["rows"], world.digests().await), (&rows, before));
+    assert_eq!((&counted["rows"], world.table_digests().await), (&rows, before));
     assert_eq!(prune(&world, &roles.url("operator"), &[]).await["rows"], rows);
     for table in RECORDS.into_iter().chain(["orders", "order_items"]) {
         assert_eq!(ids_in(&world, table).await, stay, "{table}");
     }
-    assert_eq!(world.shelf("tea").await, (10, 0));
+    assert_eq!(world.stock_levels("tea").await, Stock::available(10));
     roles.drop().await;
     world.close().await;
 }
@@ -126,7 +126,7 @@ async fn the_sweep_empties_every_partition_around_orders_that_others_hold_or_ref
         )
         .await;
     let roles = DatabaseRoles::create(&world).await;
-    let held = world.lock(&"order_3".parse().unwrap()).await;
+    let held = world.lock_order(&"order_3".parse().unwrap()).await;
     let process = roles.start("worker", &["run", "--only", "sweep", "--keep-orders", "90days"]);
     // The run rests nine times as long as each page took, which multiplies every delay of a busy machine.
     let has_ended = async || {
@@ -135,7 +135,7 @@ async fn the_sweep_empties_every_partition_around_orders_that_others_hold_or_ref
             .contains("old orders stay, because the database refuses")
     };
     tests::eventually_within(Duration::from_mins(5), "the run has ended", has_ended).await;
-    assert_eq!(world.number("select count(*) from orders").await, 3);
+    assert_eq!(world.query_i64("select count(*) from orders").await, 3);
     process.stop().await;
     held.rollback().await.unwrap();
     for table in ["orders", "order_items", "order_log", "payments", "refunds"] {
@@ -172,9 +172,9 @@ async fn behind_views_only_overdues_records_go_and_no_old_payment_is_refunded_fo
         )
         .await;
     add_records(&world, "status = 'closed'").await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     let shop = "select (select count(*) from shop.orders) + (select count(*) from shop.items)";
-    let before = world.number(shop).await;
+    let before = world.query_i64(shop).await;
     assert_eq!(
         prune(&world, &world.database_url, &[]).await["rows"]["orders"],
         json!(null)
@@ -182,8 +182,8 @@ async fn behind_views_only_overdues_records_go_and_no_old_payment_is_refunded_fo
     for table in RECORDS {
         assert_eq!(ids_in(&world, table).await, ["2"], "{table}");
     }
-    assert_eq!(world.number(shop).await, before);
-    world.audit().await;
+    assert_eq!(world.query_i64(shop).await, before);
+    world.assert_audit_clean().await;
     // A new message makes a worker find a payment of that time.
     let old = payment(&"1".parse().unwrap(), -100 * 24 * 60);
     assert_eq!(pay(&*world.store(), &[old]).await, [PaymentOutcome::Disputed]);
@@ -240,9 +240,9 @@ async fn deleting_does_not_read_the_pending_orders_for_each_old_one() {
 async fn an_order_of_a_shop_whose_records_are_deleted_is_not_announced_as_paid_again() {
     let (world, shop) = (World::new().await, ShopService::default());
     let (store, old) = (store(&world, &shop), payment(&id("old"), -100 * 24 * 60));
-    shop.order("old", -100 * 86_400);
+    shop.add_order("old", -100 * 86_400);
     shop.change("old", |order| order.status = "paid".to_owned());
-    shop.has_recorded("old", &old.receipt.transaction_id);
+    shop.record_transaction("old", &old.receipt.transaction_id);
     world
         .execute("insert into order_policy (pruned_before) values (now() - interval '90 days')")
         .await;
@@ -254,14 +254,14 @@ async fn an_order_of_a_shop_whose_records_are_deleted_is_not_announced_as_paid_a
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_retention_that_is_missing_or_mistyped_deletes_nothing() {
-    let world = World::bare(&[]).await;
+    let world = World::without_topology(&[]).await;
     add_old_orders(&world, "select 'order_1'").await;
     for arguments in [
         &["prune"][..],
         &["prune", "--keep-orders", "3m"],
         &["run", "--keep-orders", "90"],
     ] {
-        let output = world.overdue(arguments).await;
+        let output = world.run_cli(arguments).await;
         assert_eq!(output.status.code(), Some(2));
         assert!(String::from_utf8_lossy(&output.stderr).contains("90days"), "{output:?}");
     }

@@ -2,13 +2,13 @@
 
 use sqlx::{AssertSqlSafe, Connection};
 use store::{Actor, CloseRequest, ItemReply};
-use tests::{Counted, World, eventually};
+use tests::{Stock, WorkerCounters, World, eventually};
 use worker::PipelineSettings;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_between_load_and_close_wins() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let order = world.overdue_order("tea").await;
     let mut shop = sqlx::PgConnection::connect(&world.database_url).await.unwrap();
     let mut payment = shop.begin().await.unwrap();
@@ -19,10 +19,14 @@ async fn a_payment_between_load_and_close_wins() {
         .execute(&mut *payment)
         .await
         .unwrap();
-    let worker = world.worker();
-    world.foreign().await.due_now(order.id.as_str().as_bytes()).await;
+    let worker = world.start_worker();
+    world
+        .amqp_client()
+        .await
+        .publish_due(order.id.as_str().as_bytes())
+        .await;
     eventually("closing waits for the payment", async || {
-        world.waiting_for_locks().await == 1
+        world.lock_waiter_count().await == 1
     })
     .await;
     sqlx::query("update inventory set reserved = reserved - 1 where sku_id = 'tea'")
@@ -32,15 +36,19 @@ async fn a_payment_between_load_and_close_wins() {
     payment.commit().await.unwrap();
 
     eventually("the worker has seen the payment", async || {
-        worker.counted().messages == 1
+        worker.counters().messages == 1
     })
     .await;
     assert_eq!(world.status(&order.id).await, "paid");
-    assert_eq!((worker.counted().unchanged, worker.counted().closed), (1, 0));
-    assert_eq!(world.shelf("tea").await, (4, 0), "sold, not released");
+    assert_eq!((worker.counters().unchanged, worker.counters().closed), (1, 0));
+    assert_eq!(
+        world.stock_levels("tea").await,
+        Stock::available(4),
+        "sold, not released"
+    );
     assert_eq!(
         world
-            .number("select count(*) from order_log where to_status = 'closed'")
+            .query_i64("select count(*) from order_log where to_status = 'closed'")
             .await,
         0
     );
@@ -51,7 +59,7 @@ async fn a_payment_between_load_and_close_wins() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_extension_between_load_and_close_wins() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let order = world.overdue_order("tea").await;
     let mut shop = sqlx::PgConnection::connect(&world.database_url).await.unwrap();
     let mut extension = shop.begin().await.unwrap();
@@ -61,19 +69,19 @@ async fn an_extension_between_load_and_close_wins() {
         .execute(&mut *extension)
         .await
         .unwrap();
-    let worker = world.worker();
-    let foreign = world.foreign().await;
-    foreign.due_now(order.id.as_str().as_bytes()).await;
+    let worker = world.start_worker();
+    let foreign = world.amqp_client().await;
+    foreign.publish_due(order.id.as_str().as_bytes()).await;
     eventually("closing waits for the extension", async || {
-        world.waiting_for_locks().await == 1
+        world.lock_waiter_count().await == 1
     })
     .await;
     extension.commit().await.unwrap();
 
-    eventually("the worker has sent it on", async || worker.counted().waiting == 1).await;
+    eventually("the worker has sent it on", async || worker.counters().waiting == 1).await;
     assert_eq!(world.status(&order.id).await, "pending");
-    assert_eq!(world.shelf("tea").await, (4, 1));
-    foreign.queue_holds("overdue.v1.delay.1h", 1).await;
+    assert_eq!(world.stock_levels("tea").await, Stock::available(4).reserved(1));
+    foreign.wait_for_message_count("overdue.v1.delay.1h", 1).await;
     worker.stop().await;
     world.close().await;
 }
@@ -81,9 +89,9 @@ async fn an_extension_between_load_and_close_wins() {
 #[tokio::test(flavor = "multi_thread")]
 async fn two_workers_at_one_order_close_it_once() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let order = world.overdue_order("tea").await;
-    let holder = world.lock(&order.id).await;
+    let holder = world.lock_order(&order.id).await;
 
     // One message for each: neither takes more than one at a time.
     let settings = PipelineSettings {
@@ -91,32 +99,36 @@ async fn two_workers_at_one_order_close_it_once() {
         prefetch_messages: 1,
         ..PipelineSettings::default()
     };
-    let workers = [world.worker_with(settings.clone()), world.worker_with(settings)];
-    let foreign = world.foreign().await;
-    foreign.due_now(order.id.as_str().as_bytes()).await;
-    foreign.due_now(order.id.as_str().as_bytes()).await;
+    let workers = [
+        world.start_worker_with(settings.clone()),
+        world.start_worker_with(settings),
+    ];
+    let foreign = world.amqp_client().await;
+    foreign.publish_due(order.id.as_str().as_bytes()).await;
+    foreign.publish_due(order.id.as_str().as_bytes()).await;
     eventually("both have loaded it and want to close it", async || {
-        world.waiting_for_locks().await == 2
+        world.lock_waiter_count().await == 2
     })
     .await;
     holder.commit().await.unwrap();
 
     // On a busy machine the lock lasts longer than one of them waits, and its message goes round once more.
-    let all = |counted: fn(&Counted) -> u64| workers.iter().map(|worker| counted(&worker.counted())).sum::<u64>();
+    let all =
+        |counted: fn(&WorkerCounters) -> u64| workers.iter().map(|worker| counted(&worker.counters())).sum::<u64>();
     eventually("both are through", async || {
         all(|counted| counted.closed + counted.unchanged) == 2
     })
     .await;
     let closed = all(|counted| counted.closed);
     assert_eq!(closed, 1, "one wins, the other finds it closed");
-    assert_eq!(world.shelf("tea").await, (5, 0));
+    assert_eq!(world.stock_levels("tea").await, Stock::available(5));
     assert_eq!(
         world
-            .number("select count(*) from order_log where to_status = 'closed'")
+            .query_i64("select count(*) from order_log where to_status = 'closed'")
             .await,
         1
     );
-    world.audit().await;
+    world.assert_audit_clean().await;
     for worker in workers {
         worker.stop().await;
     }
@@ -126,13 +138,17 @@ async fn two_workers_at_one_order_close_it_once() {
 #[tokio::test(flavor = "multi_thread")]
 async fn items_that_change_between_load_and_close_are_released_as_they_are() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     let order = world.overdue_order("tea").await;
-    let mut change = world.lock(&order.id).await;
-    let worker = world.worker();
-    world.foreign().await.due_now(order.id.as_str().as_bytes()).await;
+    let mut change = world.lock_order(&order.id).await;
+    let worker = world.start_worker();
+    world
+        .amqp_client()
+        .await
+        .publish_due(order.id.as_str().as_bytes())
+        .await;
     eventually("closing waits for the change", async || {
-        world.waiting_for_locks().await == 1
+        world.lock_waiter_count().await == 1
     })
     .await;
     for statement in [
@@ -142,9 +158,13 @@ async fn items_that_change_between_load_and_close_are_released_as_they_are() {
         sqlx::query(statement).execute(&mut *change).await.unwrap();
     }
     change.commit().await.unwrap();
-    world.becomes(&order.id, "closed").await;
-    assert_eq!(world.shelf("tea").await, (10, 0), "all three are back");
-    world.audit().await;
+    world.wait_for_status(&order.id, "closed").await;
+    assert_eq!(
+        world.stock_levels("tea").await,
+        Stock::available(10),
+        "all three are back"
+    );
+    world.assert_audit_clean().await;
     worker.stop().await;
     world.close().await;
 }
@@ -155,7 +175,7 @@ async fn items_that_change_between_load_and_close_are_released_as_they_are() {
 async fn rows_are_locked_in_the_order_of_their_keys() {
     let world = World::new().await;
     for sku in ["a", "z"] {
-        world.stock(sku, 5).await;
+        world.add_stock(sku, 5).await;
     }
     for held_up in ["orders where id = $1", "inventory where sku_id = $1"] {
         let orders = [world.overdue_order("z").await, world.overdue_order("a").await];
@@ -187,7 +207,7 @@ async fn rows_are_locked_in_the_order_of_their_keys() {
         let by = Actor::on_timeout("test");
         let settling = tokio::spawn(async move { store.settle(&closings, &by, None).await.unwrap().items });
         eventually("settling waits for the first", async || {
-            world.waiting_for_locks().await == 1
+            world.lock_waiter_count().await == 1
         })
         .await;
         sqlx::query(AssertSqlSafe(lock.as_str()))
@@ -202,6 +222,6 @@ async fn rows_are_locked_in_the_order_of_their_keys() {
             "{settled:?}"
         );
     }
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }

@@ -14,12 +14,12 @@ async fn get(base: &str, path: &str) -> (StatusCode, String) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_process_that_starts_before_its_servers_waits_for_them() {
     let world = World::with_timeouts(&["2s"]).await;
-    world.stock("tea", 1).await;
-    let order = world.order("tea", Duration::from_secs(2)).await;
+    world.add_stock("tea", 1).await;
+    let order = world.create_order("tea", Duration::from_secs(2)).await;
     let [mut database_url, mut amqp_url] = [&world.database_url, &world.amqp_url].map(Clone::clone);
     let (database, broker) = (
-        Proxy::before(&mut database_url).await,
-        Proxy::before(&mut amqp_url).await,
+        Proxy::intercept(&mut database_url).await,
+        Proxy::intercept(&mut amqp_url).await,
     );
     database.cut();
     broker.cut();
@@ -53,13 +53,13 @@ async fn a_process_that_starts_before_its_servers_waits_for_them() {
         status == StatusCode::SERVICE_UNAVAILABLE && !text.contains("127.0.0.1"),
         "{text}"
     );
-    database.pass();
+    database.restore();
     // The sweep needs no broker.
-    world.becomes(&order.id, "closed").await;
+    world.wait_for_status(&order.id, "closed").await;
     is_not_ready("broker").await;
-    broker.pass();
-    process.says("all roles are running").await;
-    process.says("consuming").await;
+    broker.restore();
+    process.wait_for_log("all roles are running").await;
+    process.wait_for_log("consuming").await;
     eventually("it is ready", async || get(&base, "/readyz").await.0 == StatusCode::OK).await;
     assert_eq!(get(&base, &format!("/orders/{}", order.id)).await.0, StatusCode::OK);
     process.stop().await;
@@ -69,7 +69,7 @@ async fn a_process_that_starts_before_its_servers_waits_for_them() {
     let mut command = world.command(&["run"]);
     command.env("OVERDUE_DATABASE_URL", &database_url);
     let process = world.start_command(command);
-    process.says("the process waits for a server").await;
+    process.wait_for_log("the process waits for a server").await;
     process.stop().await;
     world.close().await;
 }

@@ -10,7 +10,7 @@ use http::HeaderMap;
 use order::{Money, OrderId, PaymentFacts, PaymentState, Prepay};
 use shop::Order;
 use store::{Actor, CloseRequest, ItemReply, PaymentOutcome, RefundProgress, RefundStep, Refunds, StoreError};
-use tests::{World, eventually, gateways, impatient, simulator};
+use tests::{World, eventually, fast_gateway_settings, gateways, simulator};
 use worker::{Gateways, NotificationError, NotificationOutcome, Notifications, PipelineSettings};
 
 /// An order that the shop closed although its trade was open, and whose customer has paid since.
@@ -67,8 +67,8 @@ pub(crate) fn closing(order: &Order) -> CloseRequest {
 
 pub(crate) async fn scene() -> (World, Simulator, Gateways) {
     let (world, simulator) = (World::new().await, simulator().await);
-    world.stock("tea", 1_000).await;
-    let gateways = gateways(&simulator, impatient());
+    world.add_stock("tea", 1_000).await;
+    let gateways = gateways(&simulator, fast_gateway_settings());
     (world, simulator, gateways)
 }
 
@@ -175,7 +175,7 @@ async fn forged_stale_and_foreign_notifications_change_nothing() {
     assert!(matches!(wrong, NotificationOutcome::Mismatch(..)), "{wrong:?}");
     notify(&world, &gateways, simulator.notification(order.id.as_str())).await;
     let unplaced = "select count(*) from refunds where state = 'needs_person' and amount_minor in (1, 5)";
-    assert_eq!(world.number(unplaced).await, 2, "a person finds both, once");
+    assert_eq!(world.query_i64(unplaced).await, 2, "a person finds both, once");
     assert_eq!(world.status(&order.id).await, "pending");
     world.close().await;
 }
@@ -220,14 +220,14 @@ async fn a_crash_at_any_step_refunds_once() {
     );
 
     // The gateway has done it, and its answer is lost; then the worker dies as it writes the trouble down.
-    let gate = world.gate("update of attempts on refunds").await;
-    let first = world.worker_asking(gateways.clone(), PipelineSettings::default());
+    let gate = world.block_at("update of attempts on refunds").await;
+    let first = world.start_worker_with_gateways(gateways.clone(), PipelineSettings::default());
     eventually("the gateway was asked", async || {
         simulator.ledger().refunds().len() == 1
     })
     .await;
     eventually("the worker writes that down", async || {
-        world.waiting_for_locks().await == 1
+        world.lock_waiter_count().await == 1
     })
     .await;
     first.crash().await;
@@ -237,17 +237,17 @@ async fn a_crash_at_any_step_refunds_once() {
     world
         .execute("drop trigger gate on refunds; drop function pass_gate; update refunds set next_attempt_at = now()")
         .await;
-    let gate = world.gate("update of attempts on refunds").await;
-    let second = world.worker_asking(gateways.clone(), PipelineSettings::default());
+    let gate = world.block_at("update of attempts on refunds").await;
+    let second = world.start_worker_with_gateways(gateways.clone(), PipelineSettings::default());
     eventually("the worker writes that down", async || {
-        world.waiting_for_locks().await == 1
+        world.lock_waiter_count().await == 1
     })
     .await;
     second.crash().await;
     gate.open().await;
     world.execute("update refunds set next_attempt_at = now()").await;
 
-    let third = world.worker_asking(gateways, PipelineSettings::default());
+    let third = world.start_worker_with_gateways(gateways, PipelineSettings::default());
     refund_becomes(&world, &order.id, "succeeded").await;
     let refunds = simulator.ledger().refunds();
     assert_eq!(refunds.len(), 1, "{refunds:?}");
@@ -256,7 +256,7 @@ async fn a_crash_at_any_step_refunds_once() {
         "the others found it: {refunds:?}"
     );
     third.stop().await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
@@ -266,16 +266,16 @@ async fn a_refund_whose_row_is_locked_for_a_moment_goes_on_at_once() {
     let (world, simulator, gateways) = scene().await;
     let order = late_payment(&world, &simulator, &[]).await;
     notify(&world, &gateways, simulator.notification(order.id.as_str())).await;
-    let gate = world.gate("update of attempts on refunds").await;
-    let worker = world.worker_asking(gateways, PipelineSettings::default());
+    let gate = world.block_at("update of attempts on refunds").await;
+    let worker = world.start_worker_with_gateways(gateways, PipelineSettings::default());
     for waiting in [1, 0, 1] {
         let what = format!("{waiting} wait to write down what the gateway has said");
-        eventually(&what, async || world.waiting_for_locks().await == waiting).await;
+        eventually(&what, async || world.lock_waiter_count().await == waiting).await;
     }
     gate.open().await;
     refund_becomes(&world, &order.id, "succeeded").await;
     worker.stop().await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
@@ -284,7 +284,7 @@ async fn a_refund_that_has_arrived_is_counted_once_whoever_reports_it() {
     let (world, simulator, gateways) = scene().await;
     let order = late_payment(&world, &simulator, &[]).await;
     notify(&world, &gateways, simulator.notification(order.id.as_str())).await;
-    let worker = world.worker_asking(gateways.clone(), PipelineSettings::default());
+    let worker = world.start_worker_with_gateways(gateways.clone(), PipelineSettings::default());
     let arrived = || gateways.metrics().refunds_arrived.get();
     // The refund is recorded a moment before it is counted.
     eventually("the worker counts it", async || arrived() == 1).await;
@@ -314,9 +314,9 @@ async fn a_payment_of_an_order_that_was_paid_in_cash_is_for_a_person() {
             &[(Query(1), Mishap::PayBefore), (Query(1), Mishap::Slow(1_000))],
         )
         .await;
-    let foreign = world.foreign().await;
-    let worker = world.worker_asking(gateways, PipelineSettings::default());
-    foreign.due_now(order.id.as_str().as_bytes()).await;
+    let foreign = world.amqp_client().await;
+    let worker = world.start_worker_with_gateways(gateways, PipelineSettings::default());
+    foreign.publish_due(order.id.as_str().as_bytes()).await;
     eventually("the gateway is being asked", async || {
         simulator
             .ledger()
@@ -333,7 +333,7 @@ async fn a_payment_of_an_order_that_was_paid_in_cash_is_for_a_person() {
         .await;
     let for_a_person = "select count(*) from refunds where state = 'needs_person' and problem like '%cash%'";
     eventually("it is among the refunds", async || {
-        world.number(for_a_person).await == 1
+        world.query_i64(for_a_person).await == 1
     })
     .await;
     assert_eq!(
@@ -341,7 +341,7 @@ async fn a_payment_of_an_order_that_was_paid_in_cash_is_for_a_person() {
         0,
         "which one goes back is for a person to say"
     );
-    foreign.queue_holds("overdue.v1.parked", 0).await;
+    foreign.wait_for_message_count("overdue.v1.parked", 0).await;
     tokio::time::timeout(Duration::from_secs(60), worker.stop())
         .await
         .unwrap();

@@ -12,8 +12,8 @@ pub(crate) const LATER: Duration = Duration::from_secs(1800);
 #[tokio::test(flavor = "multi_thread")]
 async fn a_returned_message_does_not_count_as_published() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
-    let foreign = world.foreign().await;
+    world.add_stock("tea", 10).await;
+    let foreign = world.amqp_client().await;
     // A message that no queue wants is confirmed all the same, and returned.
     let (lane, parked) = ("overdue.v1.delay.30m", "overdue.v1.parked");
     foreign
@@ -26,11 +26,11 @@ async fn a_returned_message_does_not_count_as_published() {
         )
         .await
         .unwrap();
-    let relay = world.relay();
-    let lost = world.order("tea", LATER).await;
+    let relay = world.start_relay();
+    let lost = world.create_order("tea", LATER).await;
     // Sent together with it, and routed.
-    let fine = world.order("tea", Duration::from_secs(7200)).await;
-    eventually("the relay has noticed", async || relay.relayed().1 >= 1).await;
+    let fine = world.create_order("tea", Duration::from_secs(7200)).await;
+    eventually("the relay has noticed", async || relay.failures() >= 1).await;
     eventually("the other is sent", async || {
         let left: Vec<String> = sqlx::query_scalar("select order_id from outbox")
             .fetch_all(&world.pool)
@@ -45,11 +45,11 @@ async fn a_returned_message_does_not_count_as_published() {
         .await
         .unwrap();
     eventually("it is sent after all", async || {
-        world.number("select count(*) from outbox").await == 0
+        world.query_i64("select count(*) from outbox").await == 0
     })
     .await;
-    eventually("both are counted", async || relay.relayed().0 == 2).await;
-    foreign.queue_holds(parked, 0).await;
+    eventually("both are counted", async || relay.published_orders() == 2).await;
+    foreign.wait_for_message_count(parked, 0).await;
     relay.stop().await;
     world.close().await;
 }
@@ -57,9 +57,9 @@ async fn a_returned_message_does_not_count_as_published() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_abandoned_claim_is_taken_over() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
-    world.order("tea", LATER).await;
-    world.order("tea", LATER).await;
+    world.add_stock("tea", 10).await;
+    world.create_order("tea", LATER).await;
+    world.create_order("tea", LATER).await;
     // One was claimed by a relay that is gone, the other by one that is at it.
     world
         .execute("update outbox set claimed_until = clock_timestamp() - interval '1 second' where id = 1")
@@ -67,10 +67,13 @@ async fn an_abandoned_claim_is_taken_over() {
     world
         .execute("update outbox set claimed_until = clock_timestamp() + interval '1 hour' where id = 2")
         .await;
-    let relay = world.relay();
-    eventually("the first is sent", async || relay.relayed() == (1, 0)).await;
+    let relay = world.start_relay();
+    eventually("the first is sent", async || {
+        relay.published_orders() == 1 && relay.failures() == 0
+    })
+    .await;
     assert_eq!(
-        world.number("select id from outbox").await,
+        world.query_i64("select id from outbox").await,
         2,
         "the other is left alone"
     );
@@ -92,7 +95,7 @@ async fn arming_is_part_of_the_callers_transaction() {
         .await
         .unwrap();
     assert_eq!(
-        world.number("select count(*) from outbox").await,
+        world.query_i64("select count(*) from outbox").await,
         0,
         "nothing is visible before the commit"
     );
@@ -110,15 +113,18 @@ async fn arming_costs_the_shop_an_insert_and_no_more() {
     let world = World::new().await;
     // A notification would have all commits of the PostgreSQL cluster wait for one lock.
     let wakers = "select count(*) from pg_trigger where tgrelid = 'outbox'::regclass and not tgisinternal";
-    assert_eq!(world.number(wakers).await, 0);
-    world.stock("tea", 10).await;
-    let relay = world.relay();
+    assert_eq!(world.query_i64(wakers).await, 0);
+    world.add_stock("tea", 10).await;
+    let relay = world.start_relay();
     for sent in 1..=3 {
-        world.order("tea", LATER).await;
-        eventually("it is sent all the same", async || relay.relayed() == (sent, 0)).await;
+        world.create_order("tea", LATER).await;
+        eventually("it is sent all the same", async || {
+            relay.published_orders() == sent && relay.failures() == 0
+        })
+        .await;
     }
     let listens = "select count(*) from pg_stat_activity where datname = current_database() and query ilike 'listen %'";
-    assert_eq!(world.number(listens).await, 0);
+    assert_eq!(world.query_i64(listens).await, 0);
     relay.stop().await;
     world.close().await;
 }
@@ -126,8 +132,8 @@ async fn arming_costs_the_shop_an_insert_and_no_more() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_full_lane_refuses_and_the_order_stays_in_the_outbox() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
-    let foreign = world.foreign().await;
+    world.add_stock("tea", 10).await;
+    let foreign = world.amqp_client().await;
     // A limit that an administrator set on one lane: reject-publish then refuses, with a nack.
     tests::management(
         reqwest::Method::PUT,
@@ -135,20 +141,20 @@ async fn a_full_lane_refuses_and_the_order_stays_in_the_outbox() {
         Some(serde_json::json!({ "pattern": "30m$", "apply-to": "queues", "definition": { "max-length": 1 } })),
     )
     .await;
-    foreign.lane_refuses("30m".parse().unwrap()).await;
-    let relay = world.relay();
-    world.order("tea", LATER).await;
-    eventually("the relay has been refused", async || relay.relayed().1 >= 1).await;
-    assert_eq!(world.number("select count(*) from outbox").await, 1);
+    foreign.wait_until_lane_rejects("30m".parse().unwrap()).await;
+    let relay = world.start_relay();
+    world.create_order("tea", LATER).await;
+    eventually("the relay has been refused", async || relay.failures() >= 1).await;
+    assert_eq!(world.query_i64("select count(*) from outbox").await, 1);
     // Other lanes go on.
-    world.order("tea", Duration::from_secs(7200)).await;
-    eventually("the other is sent", async || relay.relayed().0 == 1).await;
+    world.create_order("tea", Duration::from_secs(7200)).await;
+    eventually("the other is sent", async || relay.published_orders() == 1).await;
     tests::management(reqwest::Method::DELETE, &["policies", &world.vhost, "full"], None).await;
     eventually("all are sent after all", async || {
-        world.number("select count(*) from outbox").await == 0
+        world.query_i64("select count(*) from outbox").await == 0
     })
     .await;
-    eventually("both are counted", async || relay.relayed().0 == 2).await;
+    eventually("both are counted", async || relay.published_orders() == 2).await;
     relay.stop().await;
     world.close().await;
 }
@@ -157,12 +163,12 @@ async fn a_full_lane_refuses_and_the_order_stays_in_the_outbox() {
 async fn a_message_is_persistent_and_leaves_its_lane_before_its_moment() {
     let mut world = World::with_timeouts(&["2s"]).await;
     world.lanes = world.lanes.clone().with_ours(["2s".parse().unwrap()]);
-    world.stock("tea", 10).await;
-    let order = world.order("tea", Duration::from_secs(20)).await;
-    let relay = world.relay();
-    eventually("it is sent", async || relay.relayed().0 == 1).await;
-    let foreign = world.foreign().await;
-    foreign.queue_holds("overdue.v1.due.payment", 1).await;
+    world.add_stock("tea", 10).await;
+    let order = world.create_order("tea", Duration::from_secs(20)).await;
+    let relay = world.start_relay();
+    eventually("it is sent", async || relay.published_orders() == 1).await;
+    let foreign = world.amqp_client().await;
+    foreign.wait_for_message_count("overdue.v1.due.payment", 1).await;
     let due = "overdue.v1.due.payment".into();
     let message = foreign
         .channel
@@ -198,10 +204,10 @@ async fn a_message_is_persistent_and_leaves_its_lane_before_its_moment() {
 #[tokio::test(flavor = "multi_thread")]
 async fn what_is_due_soon_goes_before_a_bulk_of_others() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     let later = "insert into outbox (order_id, due_at) select 'bulk-' || n, now() + interval '30 days' from generate_series(1, 400) n";
     world.execute(later).await;
-    let soon = world.order("tea", Duration::from_secs(30)).await;
+    let soon = world.create_order("tea", Duration::from_secs(30)).await;
     // Each time that the relay deletes what it has sent, it is written down what is left.
     world
         .execute(
@@ -214,16 +220,16 @@ async fn what_is_due_soon_goes_before_a_bulk_of_others() {
              create trigger note_left after delete on outbox for each statement execute function note_left()",
         )
         .await;
-    let relay = world.relay_with(relay::RelaySettings {
+    let relay = world.start_relay_with(relay::RelaySettings {
         claim_orders_max: 50,
         ..relay::RelaySettings::default()
     });
     eventually("all are sent", async || {
-        world.number("select count(*) from outbox").await == 0
+        world.query_i64("select count(*) from outbox").await == 0
     })
     .await;
     assert_eq!(
-        world.number("select max(bulk) from left_over where soon = 0").await,
+        world.query_i64("select max(bulk) from left_over where soon = 0").await,
         300,
         "{} went with the second pass",
         soon.id
@@ -236,7 +242,7 @@ async fn what_is_due_soon_goes_before_a_bulk_of_others() {
 #[tokio::test(flavor = "multi_thread")]
 async fn what_is_due_soon_is_sent_even_if_the_others_cannot_be_claimed() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     world
         .execute(
             "create function refuse() returns trigger language plpgsql as $$ begin raise exception 'not this one'; end $$;
@@ -244,12 +250,12 @@ async fn what_is_due_soon_is_sent_even_if_the_others_cannot_be_claimed() {
              insert into outbox (order_id, due_at) values ('later', now() + interval '1 day')",
         )
         .await;
-    world.order("tea", Duration::from_secs(30)).await;
-    let relay = world.relay();
-    eventually("it is sent", async || relay.relayed().0 == 1).await;
-    assert_eq!(world.number("select count(*) from outbox").await, 1);
+    world.create_order("tea", Duration::from_secs(30)).await;
+    let relay = world.start_relay();
+    eventually("it is sent", async || relay.published_orders() == 1).await;
+    assert_eq!(world.query_i64("select count(*) from outbox").await, 1);
     world.execute("drop trigger refuse on outbox").await;
-    eventually("the other is sent as well", async || relay.relayed().0 == 2).await;
+    eventually("the other is sent as well", async || relay.published_orders() == 2).await;
     relay.stop().await;
     world.close().await;
 }

@@ -7,7 +7,7 @@ use gateway_sim::{Call, Mishap};
 use reqwest::StatusCode;
 use serde_json::{Value, json};
 use store::{ReminderAction, ReminderSearch, Reminders};
-use tests::{EndpointFile, Receiver, ShopService, World, endpoint, eventually, impatient_command, simulator};
+use tests::{EndpointFile, Receiver, ShopService, World, endpoint, eventually, fast_gateway_command, simulator};
 
 use crate::api::Server;
 use crate::event_items::written;
@@ -38,7 +38,7 @@ async fn reminded(world: &World) -> Vec<String> {
 async fn has_done(world: &World, count: i64) {
     let done = format!("select (count(*) = {count} and count(next_attempt_at) = 0)::int::bigint from reminders");
     eventually(&format!("{count} reminders are done"), async || {
-        world.number(&done).await == 1
+        world.query_i64(&done).await == 1
     })
     .await;
 }
@@ -60,19 +60,19 @@ async fn step(reminders: &Reminders) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reminder_arrives_once_by_amqp_and_webhook_and_not_before_its_time() {
     let (world, receiver) = (World::new().await, Receiver::start().await);
-    let endpoints = EndpointFile::with(&world, &[endpoint("shop", &receiver.url(), "")]);
+    let endpoints = EndpointFile::create(&world, &[endpoint("shop", &receiver.url(), "")]);
     assert!(
         world
-            .overdue(&["topology", "declare", "--webhooks", endpoints.path()])
+            .run_cli(&["topology", "declare", "--webhooks", endpoints.path()])
             .await
             .status
             .success()
     );
-    let foreign = world.foreign().await;
+    let foreign = world.amqp_client().await;
     listen(&foreign).await;
     let start = || world.start(&["run", "--remind-before", "1h, 10m", "--webhooks", endpoints.path()]);
     let processes = [start(), start()];
-    processes[0].says("running").await;
+    processes[0].wait_for_log("running").await;
     insert(&world, "soon", "20 min", "603 s").await;
     let (_, event) = heard(&foreign, 1).await.remove(0);
     assert_message(&document(), "OrderExpiring", "payload", &event);
@@ -98,7 +98,7 @@ async fn a_reminder_arrives_once_by_amqp_and_webhook_and_not_before_its_time() {
         process.stop().await;
     }
     assert_eq!(
-        (reminded(&world).await.len(), foreign.messages("listener").await),
+        (reminded(&world).await.len(), foreign.message_count("listener").await),
         (0, 0)
     );
     world.close().await;
@@ -153,9 +153,9 @@ async fn only_pending_orders_get_one_that_had_their_deadline_at_its_time() {
     world
         .execute("insert into reminders values (now() - interval '11 min', 'old', 600, null)")
         .await;
-    let kept = world.number("select count(*) from reminders").await - 1;
+    let kept = world.query_i64("select count(*) from reminders").await - 1;
     reminders.delete_old().await.unwrap();
-    assert_eq!(world.number("select count(*) from reminders").await, kept);
+    assert_eq!(world.query_i64("select count(*) from reminders").await, kept);
     roles.drop().await;
     world.close().await;
 }
@@ -192,7 +192,7 @@ async fn a_claim_that_has_expired_or_whose_order_has_changed_publishes_nothing()
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_may_have_other_times_or_none() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     let api = Server::start(&world, &[]).await;
     let new = |id: &str, times: Value| json!({ "id": id, "items": [{ "sku": "tea", "quantity": 1 }], "amount_minor": 1, "currency": "CNY", "remind_before_s": times });
     for (id, times) in [
@@ -218,7 +218,7 @@ async fn an_order_may_have_other_times_or_none() {
     for (id, times) in [("none", "none"), ("command", "1m,11m")] {
         assert!(
             world
-                .overdue(&["order", "create", id, "--item", "tea=1", "--remind-before", times])
+                .run_cli(&["order", "create", id, "--item", "tea=1", "--remind-before", times])
                 .await
                 .status
                 .success()
@@ -254,7 +254,7 @@ async fn an_order_may_have_other_times_or_none() {
     world.execute("delete from orders where id = 'null'").await;
     assert_eq!(
         world
-            .number("select count(*) from order_options where order_id = 'null'")
+            .query_i64("select count(*) from order_options where order_id = 'null'")
             .await,
         0
     );
@@ -282,7 +282,7 @@ async fn a_customer_who_has_paid_or_is_paying_gets_none() {
     for id in ["not-paid", "unanswered"] {
         simulator.ledger().plan(id, Call::Query(1), Mishap::Html(502));
     }
-    let mut command = impatient_command(&world, &simulator, "worker");
+    let mut command = fast_gateway_command(&world, &simulator, "worker");
     command.env("OVERDUE_REMIND_BEFORE", "10m");
     let process = world.start_command(command);
     has_done(&world, 6).await;
@@ -290,7 +290,7 @@ async fn a_customer_who_has_paid_or_is_paying_gets_none() {
     assert_eq!(reminded(&world).await, ["not-paid 600", "not-scanned 600", "无 600"]);
     assert_eq!(
         world
-            .number("select count(*) from order_trail where subject = '无' and step = 'asked'")
+            .query_i64("select count(*) from order_trail where subject = '无' and step = 'asked'")
             .await,
         0
     );
@@ -340,7 +340,7 @@ async fn orders_of_a_shops_service_get_theirs_unless_overdue_only_watches() {
     let (world, shop) = (World::new().await, ShopService::default());
     let server = shop.listen().await;
     for id in ["paid", "unpaid"] {
-        shop.order(id, 650);
+        shop.add_order(id, 650);
     }
     let start = |mode| {
         let command = world.command(&["run", "--only", "sweep", "--remind-before", "10m", mode]);
@@ -348,7 +348,7 @@ async fn orders_of_a_shops_service_get_theirs_unless_overdue_only_watches() {
     };
     let process = start("--watch=false");
     eventually("the orders are known", async || {
-        world.number("select count(*) from orders").await == 2
+        world.query_i64("select count(*) from orders").await == 2
     })
     .await;
     process.stop().await;
@@ -365,11 +365,11 @@ async fn orders_of_a_shops_service_get_theirs_unless_overdue_only_watches() {
     world.execute(&format!("{pass}; delete from order_log")).await;
     let process = start("--watch");
     eventually("the watch has listed the orders", async || {
-        world.number("select count(*) from watched_orders").await > 0
+        world.query_i64("select count(*) from watched_orders").await > 0
     })
     .await;
     process.stop().await;
-    assert_eq!(world.number("select count(*) from reminders").await, 0);
+    assert_eq!(world.query_i64("select count(*) from reminders").await, 0);
     let process = start("--watch=false");
     has_done(&world, 2).await;
     process.stop().await;

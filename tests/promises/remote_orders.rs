@@ -11,7 +11,7 @@ use secrecy::SecretString;
 use serde_json::{Value, json};
 use signed::{Environment, RandomNonce, SystemClock};
 use store::{Actor, CloseRequest, ItemReply, OrderStore, RemoteOrderTable, StoreError};
-use tests::{Fault, Foreign, Receiver, Roles, SHOP_KEY, ShopService, World, eventually, read};
+use tests::{AmqpClient, Fault, Receiver, Roles, SHOP_KEY, ShopService, Stock, World, eventually, read};
 use tokio::process::Command;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -61,7 +61,7 @@ pub(crate) fn store_by(client: Client, shop: &ShopService) -> Arc<RemoteStore> {
 pub(crate) struct Scene {
     pub(crate) world: World,
     pub(crate) shop: ShopService,
-    pub(crate) foreign: Foreign,
+    pub(crate) foreign: AmqpClient,
     pub(crate) worker: Roles,
 }
 
@@ -108,7 +108,7 @@ impl Scene {
 
     pub(crate) async fn asking(gateways: Gateways) -> Self {
         let (world, shop) = (World::new().await, ShopService::default());
-        let foreign = world.foreign().await;
+        let foreign = world.amqp_client().await;
         let unknown = UnknownOrders {
             attempts_max: 1,
             ..UnknownOrders::default()
@@ -117,7 +117,7 @@ impl Scene {
             unknown,
             ..PipelineSettings::default()
         };
-        let worker = world.worker_settling(store(&world, &shop), gateways, settings);
+        let worker = world.start_worker_with_store(store(&world, &shop), gateways, settings);
         Self {
             world,
             shop,
@@ -127,7 +127,7 @@ impl Scene {
     }
 
     pub(crate) async fn due(&self, id: &str) {
-        self.foreign.due_now(id.as_bytes()).await;
+        self.foreign.publish_due(id.as_bytes()).await;
     }
 
     pub(crate) async fn is(&self, id: &str, status: &str) {
@@ -135,7 +135,7 @@ impl Scene {
     }
 
     pub(crate) async fn count(&self, query: &str) -> i64 {
-        self.world.number(query).await
+        self.world.query_i64(query).await
     }
 
     /// An event of this type about this order, under this many IDs.
@@ -150,7 +150,7 @@ impl Scene {
     pub(crate) async fn close(self) {
         self.worker.stop().await;
         self.world.execute("delete from outbox").await;
-        self.world.audit().await;
+        self.world.assert_audit_clean().await;
         self.world.close().await;
     }
 }
@@ -183,7 +183,7 @@ async fn a_thousand_orders_close_there_and_are_on_record_here() {
     let scene = Scene::open().await;
     let ids: Vec<String> = (0..1000).map(|number| format!("SO/{number}")).collect();
     for id in &ids {
-        scene.shop.order(id, -1);
+        scene.shop.add_order(id, -1);
     }
     scene.shop.change("SO/7", |order| order.status = "paid".to_owned());
     scene.shop.change("SO/8", |order| order.status = "cancelled".to_owned());
@@ -202,7 +202,11 @@ async fn a_thousand_orders_close_there_and_are_on_record_here() {
     scene.due("nobody-knows-me").await;
     let closed = "select count(*) from orders where status = 'closed'";
     eventually("all are closed", async || scene.count(closed).await == 998).await;
-    assert_eq!(scene.shop.stock(), (998, 2), "the stock is back, once for each");
+    assert_eq!(
+        scene.shop.stock(),
+        Stock::available(998).reserved(2),
+        "the stock is back, once for each"
+    );
     assert_eq!(
         scene
             .count(
@@ -225,14 +229,14 @@ async fn a_thousand_orders_close_there_and_are_on_record_here() {
     );
     let of = |id: &str| format!("select count(*) from orders where id = '{id}' and status = 'paid'");
     assert_eq!(scene.count(&of("SO/7")).await, 1);
-    assert_eq!(scene.foreign.parked(1).await[0].reason(), "unknown_order");
+    assert_eq!(scene.foreign.take_parked(1).await[0].reason(), "unknown_order");
     scene.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_that_changes_after_it_was_loaded_is_not_closed_on_what_was_known() {
     let scene = Scene::open().await;
-    scene.shop.order("paid", -1);
+    scene.shop.add_order("paid", -1);
     scene.shop.before_settle(|orders| {
         let order = orders.get_mut("paid").unwrap();
         (order.status, order.revision) = ("paid".to_owned(), order.revision + 1);
@@ -246,7 +250,7 @@ async fn an_order_that_changes_after_it_was_loaded_is_not_closed_on_what_was_kno
     })
     .await;
     assert_eq!(scene.shop.status("paid"), "paid");
-    scene.shop.order("extended", -1);
+    scene.shop.add_order("extended", -1);
     scene.shop.before_settle(|orders| {
         let order = orders.get_mut("extended").unwrap();
         order.payment_deadline += time::Duration::hours(1);
@@ -258,7 +262,7 @@ async fn an_order_that_changes_after_it_was_loaded_is_not_closed_on_what_was_kno
     eventually("the new deadline is known here", async || scene.count(later).await == 1).await;
     assert_eq!(scene.shop.status("extended"), "pending");
     // A touch that changes neither status nor deadline is a change.
-    scene.shop.order("touched", -1);
+    scene.shop.add_order("touched", -1);
     scene
         .shop
         .before_settle(|orders| orders.get_mut("touched").unwrap().revision += 1);
@@ -271,24 +275,27 @@ async fn an_order_that_changes_after_it_was_loaded_is_not_closed_on_what_was_kno
 #[tokio::test(flavor = "multi_thread")]
 async fn a_close_that_was_not_written_down_is_found_by_its_key() {
     let (world, shop) = (World::new().await, ShopService::default());
-    shop.order("ours", -1);
-    shop.order("theirs", -1);
+    shop.add_order("ours", -1);
+    shop.add_order("theirs", -1);
     let died = store(&world, &shop);
     let closings = load(&*died, &["ours", "theirs"]).await;
-    shop.fails("/orders/settle", Fault::AnswerLost, 1);
+    shop.inject_fault("/orders/settle", Fault::ResponseLost, 1);
     let by = Actor::on_timeout("worker");
     died.settle(&closings[..1], &by, None).await.unwrap_err();
     shop.change("theirs", |order| order.status = "closed".to_owned());
     assert_eq!(
         world
-            .number("select count(*) from orders where status = 'pending'")
+            .query_i64("select count(*) from orders where status = 'pending'")
             .await,
         2
     );
     let next = store(&world, &shop);
     // As long as the shop does not say whose it was, it is nobody's.
-    for fault in [Fault::Silent("ours".to_owned()), Fault::Word("later".to_owned())] {
-        shop.fails("/orders/settle", fault, 1);
+    for fault in [
+        Fault::OmitOrder("ours".to_owned()),
+        Fault::OverrideOutcome("later".to_owned()),
+    ] {
+        shop.inject_fault("/orders/settle", fault, 1);
         let loaded = next.load(&[id("ours")], None).await.unwrap();
         assert!(
             matches!(loaded.items[&id("ours")], ItemReply::Later(_) | ItemReply::Locked(_)),
@@ -296,7 +303,7 @@ async fn a_close_that_was_not_written_down_is_found_by_its_key() {
         );
         assert_eq!(
             world
-                .number("select count(*) from orders where id = 'ours' and status = 'pending'")
+                .query_i64("select count(*) from orders where id = 'ours' and status = 'pending'")
                 .await,
             1
         );
@@ -305,7 +312,7 @@ async fn a_close_that_was_not_written_down_is_found_by_its_key() {
     assert_eq!(loaded.items.len(), 2);
     let status = async |id: &str| {
         world
-            .number(&format!(
+            .query_i64(&format!(
                 "select count(*) from orders where id = '{id}' and status = 'closed'"
             ))
             .await
@@ -313,14 +320,14 @@ async fn a_close_that_was_not_written_down_is_found_by_its_key() {
     assert_eq!((status("ours").await, status("theirs").await), (1, 0));
     let log =
         "select count(*) from order_log where order_id = 'ours' and idempotency_key like 'payment-timeout:ours:%'";
-    assert_eq!(world.number(log).await, 1);
+    assert_eq!(world.query_i64(log).await, 1);
     let events = "select count(*) from outbox where event = 'order.closed' and order_id = 'ours' or data::text like '%payment-timeout:ours:%'";
-    assert_eq!(world.number(events).await, 1);
+    assert_eq!(world.query_i64(events).await, 1);
     // Those who ask again change nothing.
     next.load(&[id("ours"), id("theirs")], None).await.unwrap();
-    assert_eq!((world.number(log).await, world.number(events).await), (1, 1));
+    assert_eq!((world.query_i64(log).await, world.query_i64(events).await), (1, 1));
     world.execute("delete from outbox").await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
@@ -328,7 +335,7 @@ async fn a_close_that_was_not_written_down_is_found_by_its_key() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_that_is_opened_again_needs_another_deadline() {
     let (world, shop) = (World::new().await, ShopService::default());
-    shop.order("a", -5);
+    shop.add_order("a", -5);
     let store = store(&world, &shop);
     let by = Actor::on_timeout("worker");
     let closings = load(&*store, &["a"]).await;
@@ -351,7 +358,7 @@ async fn an_order_that_is_opened_again_needs_another_deadline() {
     assert_eq!(shop.status("a"), "closed");
     assert_eq!(
         world
-            .number("select count(*) from orders where status = 'closed'")
+            .query_i64("select count(*) from orders where status = 'closed'")
             .await,
         1
     );
@@ -381,12 +388,12 @@ async fn an_order_that_is_opened_again_needs_another_deadline() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_that_the_shop_closed_and_does_not_explain_waits_like_any_other() {
     let (world, shop) = (World::new().await, ShopService::default());
-    shop.order("a", -5);
+    shop.add_order("a", -5);
     let store = store(&world, &shop);
     load(&*store, &["a"]).await;
     shop.change("a", |order| order.status = "closed".to_owned());
     let told = async |fault| {
-        shop.fails("/orders/settle", fault, 1);
+        shop.inject_fault("/orders/settle", fault, 1);
         store
             .load(&[id("a")], None)
             .await
@@ -396,31 +403,31 @@ async fn an_order_that_the_shop_closed_and_does_not_explain_waits_like_any_other
             .unwrap()
     };
     assert!(matches!(
-        told(Fault::Word("locked".to_owned())).await,
+        told(Fault::OverrideOutcome("locked".to_owned())).await,
         ItemReply::Locked(_)
     ));
     assert!(matches!(
-        told(Fault::Word("refused".to_owned())).await,
+        told(Fault::OverrideOutcome("refused".to_owned())).await,
         ItemReply::Refused(_)
     ));
     assert!(matches!(
-        told(Fault::Word("twice".to_owned())).await,
+        told(Fault::OverrideOutcome("twice".to_owned())).await,
         ItemReply::Locked(_)
     ));
     assert!(matches!(
-        told(Fault::Silent("a".to_owned())).await,
+        told(Fault::OmitOrder("a".to_owned())).await,
         ItemReply::Locked(_)
     ));
     assert_eq!(
         world
-            .number("select count(*) from orders where status = 'pending'")
+            .query_i64("select count(*) from orders where status = 'pending'")
             .await,
         1
     );
     load(&*store, &["a"]).await;
     assert_eq!(
         world
-            .number("select count(*) from orders where status = 'cancelled'")
+            .query_i64("select count(*) from orders where status = 'cancelled'")
             .await,
         1
     );
@@ -432,34 +439,34 @@ async fn an_order_that_the_shop_closed_and_does_not_explain_waits_like_any_other
 async fn an_order_that_the_shop_has_no_more_is_overdue_nowhere() {
     let (world, shop) = (World::new().await, ShopService::default());
     for id in ["a", "b"] {
-        shop.order(id, -100);
+        shop.add_order(id, -100);
     }
     let store = store(&world, &shop);
     load(&*store, &["a", "b"]).await;
     assert_eq!(
         world
-            .number("select count(*) from orders where status = 'pending'")
+            .query_i64("select count(*) from orders where status = 'pending'")
             .await,
         2
     );
-    let order = shop.forget("a");
+    let order = shop.remove_order("a");
     assert!(matches!(
         store.load(&[id("a"), id("b")], None).await.unwrap().items[&id("a")],
         ItemReply::Unknown
     ));
     assert_eq!(
         world
-            .number("select count(*) from orders where status = 'pending' and id = 'b'")
+            .query_i64("select count(*) from orders where status = 'pending' and id = 'b'")
             .await,
         1
     );
     assert_eq!(
         world
-            .number("select count(*) from orders where status = 'cancelled' and id = 'a'")
+            .query_i64("select count(*) from orders where status = 'cancelled' and id = 'a'")
             .await,
         1
     );
-    shop.knows_again("a", order);
+    shop.restore_order("a", order);
     let closings = load(&*store, &["a"]).await;
     let closed = store
         .settle(&closings, &Actor::on_timeout("worker"), None)
@@ -468,7 +475,7 @@ async fn an_order_that_the_shop_has_no_more_is_overdue_nowhere() {
     assert!(matches!(closed.items[&id("a")], ItemReply::Done(_)), "{closed:?}");
     assert_eq!(
         world
-            .number("select count(*) from orders where status = 'closed' and id = 'a'")
+            .query_i64("select count(*) from orders where status = 'closed' and id = 'a'")
             .await,
         1
     );
@@ -479,10 +486,10 @@ async fn an_order_that_the_shop_has_no_more_is_overdue_nowhere() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_call_without_an_answer_is_not_made_again_blindly() {
     let (world, shop) = (World::new().await, ShopService::default());
-    shop.order("a", -1);
+    shop.add_order("a", -1);
     let store = store(&world, &shop);
     let closings = load(&*store, &["a"]).await;
-    shop.fails("/orders/settle", Fault::Hangs, 1);
+    shop.inject_fault("/orders/settle", Fault::Timeout, 1);
     let by = Actor::on_timeout("worker");
     store.settle(&closings, &by, None).await.unwrap_err();
     // The shop opens it anew meanwhile: the same call would close it on what was known before.
@@ -504,10 +511,10 @@ async fn what_the_service_has_answered_counts_although_another_call_failed() {
     let (world, shop) = (World::new().await, ShopService::default());
     shop.items_max(10);
     let names: Vec<String> = (0..30).map(|number| format!("o-{number}")).collect();
-    names.iter().for_each(|id| shop.order(id, -1));
+    names.iter().for_each(|id| shop.add_order(id, -1));
     let store = store(&world, &shop);
     // It takes fewer calls at a time.
-    shop.fails("/orders/load", Fault::Status(429), 1);
+    shop.inject_fault("/orders/load", Fault::Status(429), 1);
     let ids: Vec<OrderId> = names.iter().map(|name| id(name)).collect();
     let loaded = store.load(&ids, None).await.unwrap();
     let later = loaded
@@ -523,14 +530,14 @@ async fn what_the_service_has_answered_counts_although_another_call_failed() {
     assert_eq!((later, done), (10, 20));
     // It fails over one order. Fewer are to be settled at a time then, until that one stands alone.
     let closings = load(&*store, &names.iter().map(String::as_str).collect::<Vec<_>>()).await;
-    shop.fails("/orders/settle", Fault::Poisoned(500, "o-15".to_owned()), usize::MAX);
+    shop.inject_fault("/orders/settle", Fault::Poisoned(500, "o-15".to_owned()), usize::MAX);
     let by = Actor::on_timeout("worker");
     let failed = store.settle(&closings, &by, None).await;
     assert!(matches!(failed, Err(StoreError::Slow(_))), "{failed:?}");
     let closed = "select count(*) from orders where status = 'closed'";
     assert_eq!(
-        (shop.stock(), world.number(closed).await),
-        ((20, 10), 20),
+        (shop.stock(), world.query_i64(closed).await),
+        (Stock::available(20).reserved(10), 20),
         "what was done is on record"
     );
     let others: Vec<CloseRequest> = closings
@@ -542,7 +549,11 @@ async fn what_the_service_has_answered_counts_although_another_call_failed() {
         settled.items.values().all(|item| matches!(item, ItemReply::Done(_))),
         "{settled:?}"
     );
-    assert_eq!((shop.stock(), world.number(closed).await), ((29, 1), 29), "each once");
+    assert_eq!(
+        (shop.stock(), world.query_i64(closed).await),
+        (Stock::available(29).reserved(1), 29),
+        "each once"
+    );
     world.close().await;
 }
 
@@ -598,11 +609,11 @@ pub(crate) fn as_described(shop: &ShopService) {
 async fn an_order_that_spoils_a_page_of_the_sweep_spoils_itself_alone() {
     let (world, shop) = (World::new().await, ShopService::default());
     for number in 0..9 {
-        shop.order(&format!("o-{number}"), -5);
+        shop.add_order(&format!("o-{number}"), -5);
     }
-    shop.fails("/orders/overdue", Fault::Garbled("o-4".to_owned()), usize::MAX);
+    shop.inject_fault("/orders/overdue", Fault::MissingDeadline("o-4".to_owned()), usize::MAX);
     let sweep = sweeping(&world, &shop, &Gateways::none());
-    eventually("all are closed", async || shop.stock() == (9, 0)).await;
+    eventually("all are closed", async || shop.stock() == Stock::available(9)).await;
     sweep.stop().await;
     world.close().await;
 }
@@ -611,14 +622,14 @@ async fn an_order_that_spoils_a_page_of_the_sweep_spoils_itself_alone() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_process_that_looks_for_orders_elsewhere_than_the_others_does_not_start() {
     let world = World::new().await;
-    world.stock("tea", 2).await;
+    world.add_stock("tea", 2).await;
     let elsewhere = [
         ("OVERDUE_SHOP_URL", "http://127.0.0.1:9/shop"),
         ("OVERDUE_SHOP_SECRET", SHOP_KEY.1),
     ];
     drop(Server::start(&world, &elsewhere).await);
     let told = async |arguments: &[&str], code: i32| {
-        let output = world.overdue(arguments).await;
+        let output = world.run_cli(arguments).await;
         let said = String::from_utf8_lossy(&output.stderr).into_owned();
         assert_eq!(output.status.code(), Some(code), "{arguments:?}: {said}");
         said
@@ -635,18 +646,18 @@ async fn a_process_that_looks_for_orders_elsewhere_than_the_others_does_not_star
     }
     let said = told(&["order", "cancel", "A-1"], 2).await;
     assert!(said.contains("in the shop's service"), "{said}");
-    world.order("tea", Duration::from_secs(3600)).await;
+    world.create_order("tea", Duration::from_secs(3600)).await;
     let said = told(&["book", "forget"], 1).await;
     assert!(said.contains("1 orders of the shop's service are pending"), "{said}");
     told(&["book", "forget", "--cancel-pending"], 0).await;
     assert_eq!(
         world
-            .number("select count(*) from orders where status = 'cancelled'")
+            .query_i64("select count(*) from orders where status = 'cancelled'")
             .await,
         1
     );
     // Nobody takes orders of the database for orders of the shop.
-    world.order("tea", Duration::from_secs(3600)).await;
+    world.create_order("tea", Duration::from_secs(3600)).await;
     let mut run = world.command(&["run", "--only", "sweep"]);
     let refused = run.envs(elsewhere).output().await.unwrap();
     let said = String::from_utf8_lossy(&refused.stderr).into_owned();
@@ -705,7 +716,7 @@ async fn orders_of_the_shop_are_not_created_or_changed_here() {
             "{said}"
         );
     }
-    let refused = world.overdue(&["stock", "add", "tea", "1"]).await;
+    let refused = world.run_cli(&["stock", "add", "tea", "1"]).await;
     let said = String::from_utf8_lossy(&refused.stderr).into_owned();
     assert!(
         refused.status.code() == Some(2) && said.contains("stores the orders and their stock"),

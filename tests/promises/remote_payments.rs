@@ -7,7 +7,7 @@ use database::Purpose;
 use gateway_sim::{Call, Mishap, Simulator};
 use serde_json::json;
 use store::{Actor, ItemReply, OrderStore as _, TradeFinding, TradeNote};
-use tests::{Fault, ShopOrder, ShopService, World, eventually, gateways, impatient, simulator};
+use tests::{Fault, ShopOrder, ShopService, Stock, World, eventually, fast_gateway_settings, gateways, simulator};
 use time::OffsetDateTime;
 use worker::{NotificationError, NotificationOutcome, Notifications, SharedStore};
 
@@ -15,12 +15,12 @@ use crate::remote_orders::{Scene, as_described, id, load, store, sweeping};
 
 pub(crate) async fn with_gateway() -> (Scene, Simulator) {
     let simulator = simulator().await;
-    let scene = Scene::asking(gateways(&simulator, impatient())).await;
+    let scene = Scene::asking(gateways(&simulator, fast_gateway_settings())).await;
     (scene, simulator)
 }
 
 pub(crate) fn trade(shop: &ShopService, simulator: &Simulator, id: &str) {
-    shop.order(id, -1);
+    shop.add_order(id, -1);
     let trade_no = format!("trade-{id}");
     shop.change(id, |order| {
         order.payment = json!({ "gateway": "wechat", "trade_no": trade_no, "prepay": "created" })
@@ -32,7 +32,7 @@ pub(crate) fn notifications(scene: &Scene, simulator: &Simulator) -> Notificatio
     let client = scene.world.client(4, Purpose::Settle);
     let shared = SharedStore::new(store(&scene.world, &scene.shop));
     let (trades, refunds) = (store::Trades::new(client.clone()), store::Refunds::new(client));
-    Notifications::new(gateways(simulator, impatient()), shared, trades, refunds)
+    Notifications::new(gateways(simulator, fast_gateway_settings()), shared, trades, refunds)
 }
 
 /// As processes register it that are set up so.
@@ -124,7 +124,7 @@ async fn a_close_is_announced_although_a_late_payment_is_told_of_first() {
     trade(&scene.shop, &simulator, "a");
     let died = store(&scene.world, &scene.shop);
     let closings = load(&*died, &["a"]).await;
-    scene.shop.fails("/orders/settle", Fault::AnswerLost, 1);
+    scene.shop.inject_fault("/orders/settle", Fault::ResponseLost, 1);
     died.settle(&closings, &Actor::on_timeout("worker"), None)
         .await
         .unwrap_err();
@@ -170,7 +170,7 @@ async fn a_payment_of_one_order_is_not_taken_for_another_that_is_called_like_its
         .await;
     let told = |trade_no: &str| json!([{ "gateway": "wechat", "trade_no": trade_no, "prepay": "created" }]);
     for (id, trade_no) in [("order-950", "order-842317"), ("order-842317", "trade-1")] {
-        scene.shop.order(id, 1800);
+        scene.shop.add_order(id, 1800);
         scene.shop.change(id, |order| order.payments = told(trade_no));
         simulator.ledger().open(trade_no, 1999, "CNY");
     }
@@ -198,7 +198,7 @@ async fn an_order_whose_id_is_no_trade_number_closes_where_no_payment_was_told()
     let (scene, _simulator) = with_gateway().await;
     wechat_is_default(&scene).await;
     for id in ["#1001", "订单-1"] {
-        scene.shop.order(id, -1);
+        scene.shop.add_order(id, -1);
         scene.due(id).await;
         scene.is(id, "closed").await;
     }
@@ -215,24 +215,24 @@ async fn a_gateway_that_nobody_knows_is_named_and_holds_no_order_once_it_is_corr
         .world
         .execute("insert into order_book (is_elsewhere) values (true)")
         .await;
-    let unseen = scene.world.overdue(&["order", "show", "order-1001"]).await;
+    let unseen = scene.world.run_cli(&["order", "show", "order-1001"]).await;
     assert!(
         String::from_utf8_lossy(&unseen.stderr).contains("has not been seen here"),
         "{unseen:?}"
     );
-    let audit = scene.world.overdue(&["audit"]).await;
+    let audit = scene.world.run_cli(&["audit"]).await;
     assert!(
         String::from_utf8_lossy(&audit.stdout).contains("stock was not checked"),
         "{audit:?}"
     );
-    scene.shop.order("order-1001", -1);
+    scene.shop.add_order("order-1001", -1);
     scene.shop.change("order-1001", |order| {
         order.payments = json!([{ "gateway": "paypal", "trade_no": "P-1" }])
     });
     scene.due("order-1001").await;
     let waits = "select count(*) from payments where gateway = 'paypal' and state = 'open'";
     eventually("it waits for its gateway", async || scene.count(waits).await == 1).await;
-    let doctor = scene.world.overdue(&["doctor"]).await;
+    let doctor = scene.world.run_cli(&["doctor"]).await;
     let found = String::from_utf8_lossy(&doctor.stdout).into_owned();
     assert!(found.contains("payment gateway paypal"), "{doctor:?}");
     scene
@@ -248,7 +248,7 @@ async fn a_gateway_that_nobody_knows_is_named_and_holds_no_order_once_it_is_corr
 async fn an_order_that_was_opened_again_is_asked_about_although_no_payment_was_told() {
     let (scene, simulator) = with_gateway().await;
     wechat_is_default(&scene).await;
-    scene.shop.order("order-1001", -1);
+    scene.shop.add_order("order-1001", -1);
     scene.due("order-1001").await;
     scene.is("order-1001", "closed").await;
     let on_record = "select count(*) from payments where order_id = 'order-1001'";
@@ -293,7 +293,7 @@ async fn what_the_shop_has_taken_and_given_back_needs_no_person() {
         payment::PaymentGateway::refund(&tests::wechat(&simulator), &refund)
             .await
             .unwrap();
-        scene.shop.has_recorded(name, &transaction);
+        scene.shop.record_transaction(name, &transaction);
         scene.shop.change(name, |order| order.status = status.to_owned());
         scene.due(name).await;
         let recorded = format!("select count(*) from payments where order_id = '{name}' and state = 'paid'");
@@ -363,7 +363,7 @@ async fn an_order_that_is_opened_again_while_its_refund_needs_a_person_needs_one
         (order.status, order.payment_deadline) = ("pending".to_owned(), OffsetDateTime::now_utc());
     });
     scene.due("late").await;
-    assert_eq!(scene.foreign.parked(1).await[0].reason(), "refused_by_database");
+    assert_eq!(scene.foreign.take_parked(1).await[0].reason(), "refused_by_database");
     assert_eq!(scene.shop.status("late"), "pending");
     scene.worker.stop().await;
     scene.world.close().await;
@@ -376,7 +376,7 @@ async fn a_payment_that_the_shop_has_recorded_does_not_go_back() {
     trade(&scene.shop, &simulator, "own");
     simulator.ledger().pay("trade-own");
     let transaction = simulator.ledger().trade("trade-own").unwrap().transaction_id.unwrap();
-    scene.shop.has_recorded("own", &transaction);
+    scene.shop.record_transaction("own", &transaction);
     scene.shop.change("own", |order| order.status = "cancelled".to_owned());
     scene.due("own").await;
     let recorded = "select count(*) from payments where order_id = 'own' and state = 'paid'";
@@ -435,7 +435,7 @@ async fn an_order_that_was_paid_here_and_is_pending_again_needs_a_person() {
     eventually("the payment is on record", async || scene.count(paid).await == 1).await;
     scene.shop.change("paid", |order| order.status = "pending".to_owned());
     scene.due("paid").await;
-    assert_eq!(scene.foreign.parked(1).await[0].reason(), "unreadable_order");
+    assert_eq!(scene.foreign.take_parked(1).await[0].reason(), "unreadable_order");
     assert_eq!(
         (scene.count(paid).await, scene.announced("order.paid", "paid").await),
         (1, 1)
@@ -447,7 +447,7 @@ async fn an_order_that_was_paid_here_and_is_pending_again_needs_a_person() {
 #[tokio::test(flavor = "multi_thread")]
 async fn when_a_trade_was_missed_is_told_by_the_clock_that_decides() {
     let (world, shop) = (World::new().await, ShopService::default());
-    shop.order("a", -1);
+    shop.add_order("a", -1);
     shop.change("a", |order| {
         order.payment = json!({ "gateway": "wechat", "trade_no": "t" })
     });
@@ -480,7 +480,7 @@ async fn when_a_trade_was_missed_is_told_by_the_clock_that_decides() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_service_that_is_too_busy_for_notes_closes_orders_all_the_same() {
     let (scene, simulator) = with_gateway().await;
-    scene.shop.fails("/orders/note", Fault::Busy, usize::MAX);
+    scene.shop.inject_fault("/orders/note", Fault::RateLimited, usize::MAX);
     for id in ["one", "two"] {
         trade(&scene.shop, &simulator, id);
         scene.due(id).await;
@@ -496,14 +496,14 @@ async fn a_payment_whose_answer_is_lost_is_recorded_once() {
     let (scene, simulator) = with_gateway().await;
     trade(&scene.shop, &simulator, "paid");
     simulator.ledger().pay("trade-paid");
-    scene.shop.fails("/orders/settle", Fault::AnswerLost, 2);
+    scene.shop.inject_fault("/orders/settle", Fault::ResponseLost, 2);
     scene.due("paid").await;
     let paid = "select count(*) from orders where id = 'paid' and status = 'paid' and transaction_id is not null";
     eventually("the payment is on record", async || scene.count(paid).await == 1).await;
     assert_eq!(scene.announced("order.paid", "paid").await, 1);
     assert_eq!(
         (scene.shop.status("paid").as_str(), scene.shop.stock()),
-        ("paid", (0, 0))
+        ("paid", Stock::available(0))
     );
     assert_eq!(scene.count("select count(*) from refunds").await, 0);
     scene.close().await;
@@ -518,7 +518,7 @@ async fn the_sweep_closes_the_trades_of_orders_that_the_shop_has_ended() {
     load(&*store(&world, &shop), &["ended"]).await;
     shop.change("ended", |order| order.status = "cancelled".to_owned());
     load(&*store(&world, &shop), &["ended"]).await;
-    let sweep = sweeping(&world, &shop, &gateways(&simulator, impatient()));
+    let sweep = sweeping(&world, &shop, &gateways(&simulator, fast_gateway_settings()));
     eventually("its trade is closed", async || {
         format!("{:?}", simulator.ledger().trade("trade-ended").unwrap().state) == "Closed"
     })

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use sqlx::AssertSqlSafe;
 use tests::manual::{code_blocks, section};
-use tests::{World, eventually};
+use tests::{Stock, World, eventually};
 
 /// The commands under this heading of the runbook, in their order.
 fn commands(heading: &str) -> Vec<String> {
@@ -20,7 +20,7 @@ pub(crate) async fn type_in(world: &World, heading: &str, order: &str) {
         let command = command.replace("O-1", order);
         match command.strip_prefix("overdue ") {
             Some(arguments) => {
-                let output = world.overdue(&words(arguments)).await;
+                let output = world.run_cli(&words(arguments)).await;
                 assert!(output.status.success(), "{command}: {output:?}");
             }
             None => drop(
@@ -49,18 +49,22 @@ fn words(line: &str) -> Vec<&str> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_closed_order_is_opened_again_and_closes_again() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     let order = world.overdue_order("tea").await;
-    let (relay, worker) = (world.relay(), world.worker());
-    world.foreign().await.due_now(order.id.as_str().as_bytes()).await;
-    world.becomes(&order.id, "closed").await;
+    let (relay, worker) = (world.start_relay(), world.start_worker());
+    world
+        .amqp_client()
+        .await
+        .publish_due(order.id.as_str().as_bytes())
+        .await;
+    world.wait_for_status(&order.id, "closed").await;
     type_in(&world, "Reopen a closed order", order.id.as_str()).await;
     assert_eq!(
-        (world.status(&order.id).await.as_str(), world.shelf("tea").await),
-        ("pending", (9, 1))
+        (world.status(&order.id).await.as_str(), world.stock_levels("tea").await),
+        ("pending", Stock::available(9).reserved(1))
     );
-    world.audit().await;
-    let shown = world.overdue(&["order", "show", order.id.as_str()]).await;
+    world.assert_audit_clean().await;
+    let shown = world.run_cli(&["order", "show", order.id.as_str()]).await;
     let text = String::from_utf8_lossy(&shown.stdout).into_owned();
     assert!(
         text.contains("customer called") && text.contains("support alice"),
@@ -68,7 +72,7 @@ async fn a_closed_order_is_opened_again_and_closes_again() {
     );
     // Again, while it is open: no.
     let again = world
-        .overdue(&["order", "reopen", order.id.as_str(), "--reason", "x"])
+        .run_cli(&["order", "reopen", order.id.as_str(), "--reason", "x"])
         .await;
     let text = String::from_utf8_lossy(&again.stderr).into_owned();
     assert!(
@@ -77,12 +81,12 @@ async fn a_closed_order_is_opened_again_and_closes_again() {
     );
     // A second later it is due again.
     world.execute("update orders set payment_deadline = now()").await;
-    world.becomes(&order.id, "closed").await;
-    assert_eq!(world.shelf("tea").await, (10, 0));
+    world.wait_for_status(&order.id, "closed").await;
+    assert_eq!(world.stock_levels("tea").await, Stock::available(10));
     // Not without stock, and not with a trade that was begun.
     world.execute("update inventory set available = 0").await;
     let out = world
-        .overdue(&["order", "reopen", order.id.as_str(), "--reason", "x"])
+        .run_cli(&["order", "reopen", order.id.as_str(), "--reason", "x"])
         .await;
     assert!(
         String::from_utf8_lossy(&out.stderr).contains("not enough stock"),
@@ -95,35 +99,35 @@ async fn a_closed_order_is_opened_again_and_closes_again() {
     );
     world.execute(&trade).await;
     let gone = world
-        .overdue(&["order", "reopen", order.id.as_str(), "--reason", "x"])
+        .run_cli(&["order", "reopen", order.id.as_str(), "--reason", "x"])
         .await;
     assert!(
         String::from_utf8_lossy(&gone.stderr).contains("create a new order"),
         "{gone:?}"
     );
-    let unknown = world.overdue(&["order", "reopen", "nowhere", "--reason", "x"]).await;
+    let unknown = world.run_cli(&["order", "reopen", "nowhere", "--reason", "x"]).await;
     assert!(
         String::from_utf8_lossy(&unknown.stderr).contains("there is no order nowhere"),
         "{unknown:?}"
     );
     assert_eq!(
-        (world.status(&order.id).await.as_str(), world.shelf("tea").await),
-        ("closed", (10, 0))
+        (world.status(&order.id).await.as_str(), world.stock_levels("tea").await),
+        ("closed", Stock::available(10))
     );
     relay.stop().await;
     worker.stop().await;
     world.execute("delete from payments").await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn deadlines_move_both_ways_and_no_alarm_is_raised() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
-    let order = world.order("tea", Duration::from_secs(3600)).await;
+    world.add_stock("tea", 10).await;
+    let order = world.create_order("tea", Duration::from_secs(3600)).await;
     type_in(&world, "Move deadlines", order.id.as_str()).await;
-    let (relay, worker) = (world.relay(), world.worker());
+    let (relay, worker) = (world.start_relay(), world.start_worker());
     // Two days back, so into the past: by message or by the sweep, whichever is first.
     let sweep = world.start(&[
         "run",
@@ -136,13 +140,13 @@ async fn deadlines_move_both_ways_and_no_alarm_is_raised() {
         "--listen",
         "127.0.0.1:0",
     ]);
-    sweep.says("sweeping").await;
+    sweep.wait_for_log("sweeping").await;
     relay.stop().await;
     worker.stop().await;
     world
         .execute("update orders set payment_deadline = payment_deadline - interval '2 days'")
         .await;
-    world.becomes(&order.id, "closed").await;
+    world.wait_for_status(&order.id, "closed").await;
     let base = sweep.http_base().await;
     eventually("it counts as moved", async || {
         let metrics = reqwest::get(format!("{base}/metrics"))
@@ -157,12 +161,12 @@ async fn deadlines_move_both_ways_and_no_alarm_is_raised() {
     .await;
     sweep.kill().await;
     // Sent at last, its message finds it closed.
-    let (relay, worker) = (world.relay(), world.worker());
+    let (relay, worker) = (world.start_relay(), world.start_worker());
     eventually("all is sent", async || {
-        world.number("select count(*) from outbox").await == 0
+        world.query_i64("select count(*) from outbox").await == 0
     })
     .await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     relay.stop().await;
     worker.stop().await;
     world.close().await;
@@ -171,33 +175,33 @@ async fn deadlines_move_both_ways_and_no_alarm_is_raised() {
 #[tokio::test(flavor = "multi_thread")]
 async fn what_was_done_by_plain_sql_is_put_right() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
-    let by_hand = world.order("tea", Duration::from_secs(3600)).await;
+    world.add_stock("tea", 10).await;
+    let by_hand = world.create_order("tea", Duration::from_secs(3600)).await;
     world.execute("update orders set status = 'closed', closed_at = payment_deadline + interval '1 second', payment_deadline = payment_deadline").await;
     // Typed twice, it returns the stock once.
     for _ in 0..2 {
         type_in(&world, "An order was closed by plain SQL", by_hand.id.as_str()).await;
-        assert_eq!(world.shelf("tea").await, (10, 0));
+        assert_eq!(world.stock_levels("tea").await, Stock::available(10));
     }
     // Imported orders, and queues that were purged.
-    let imported = world.order("tea", Duration::from_secs(2)).await;
-    let purged = world.order("tea", Duration::from_secs(2)).await;
+    let imported = world.create_order("tea", Duration::from_secs(2)).await;
+    let purged = world.create_order("tea", Duration::from_secs(2)).await;
     world.execute("delete from outbox").await;
     type_in(&world, "Orders were inserted without", imported.id.as_str()).await;
-    assert_eq!(world.number("select count(*) from outbox").await, 1);
+    assert_eq!(world.query_i64("select count(*) from outbox").await, 1);
     type_in(&world, "A queue with waiting messages", "").await;
     let look = commands("A session holds rows locked").remove(0);
     sqlx::raw_sql(AssertSqlSafe(look)).execute(&world.pool).await.unwrap();
-    let (relay, worker) = (world.relay(), world.worker());
+    let (relay, worker) = (world.start_relay(), world.start_worker());
     for order in [&imported, &purged] {
-        world.becomes(&order.id, "closed").await;
+        world.wait_for_status(&order.id, "closed").await;
     }
     eventually("all is sent", async || {
-        world.number("select count(*) from outbox").await == 0
+        world.query_i64("select count(*) from outbox").await == 0
     })
     .await;
     relay.stop().await;
     worker.stop().await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use lapin::BasicProperties;
 use lapin::types::AMQPValue;
 use support::retry::Policy;
-use tests::{Proxy, World, eventually};
+use tests::{Proxy, Stock, World, eventually};
 use worker::{PipelineSettings, UnknownOrders};
 
 fn soon(attempts_max: u32) -> PipelineSettings {
@@ -22,19 +22,19 @@ fn soon(attempts_max: u32) -> PipelineSettings {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_whose_message_was_faster_than_its_commit_is_closed() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
-    let foreign = world.foreign().await;
-    let worker = world.worker_with(soon(1000));
-    foreign.due_now(b"o-0").await;
+    world.add_stock("tea", 5).await;
+    let foreign = world.amqp_client().await;
+    let worker = world.start_worker_with(soon(1000));
+    foreign.publish_due(b"o-0").await;
     eventually("it was looked for twice", async || {
-        worker.counted().looked_at_again >= 2
+        worker.counters().reloaded_later >= 2
     })
     .await;
     let order = world.overdue_order("tea").await;
     assert_eq!(order.id.as_str(), "o-0");
-    world.becomes(&order.id, "closed").await;
-    assert_eq!(worker.counted().parked, 0);
-    assert_eq!(world.shelf("tea").await, (5, 0));
+    world.wait_for_status(&order.id, "closed").await;
+    assert_eq!(worker.counters().parked, 0);
+    assert_eq!(world.stock_levels("tea").await, Stock::available(5));
     worker.stop().await;
     world.close().await;
 }
@@ -42,13 +42,13 @@ async fn an_order_whose_message_was_faster_than_its_commit_is_closed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_that_nobody_knows_is_parked_with_its_history_and_its_bytes() {
     let world = World::new().await;
-    let foreign = world.foreign().await;
-    let worker = world.worker_with(soon(4));
+    let foreign = world.amqp_client().await;
+    let worker = world.start_worker_with(soon(4));
     let properties = BasicProperties::default().with_message_id("m-1".into());
     foreign
         .publish("overdue.due", "30m.payment", b"nobody-knows-me", properties)
         .await;
-    let parked = foreign.parked(1).await.remove(0);
+    let parked = foreign.take_parked(1).await.remove(0);
     assert_eq!(
         (parked.reason().as_str(), parked.body.as_slice()),
         ("unknown_order", &b"nobody-knows-me"[..])
@@ -67,7 +67,7 @@ async fn an_order_that_nobody_knows_is_parked_with_its_history_and_its_bytes() {
     };
     assert_eq!(history.as_slice().len(), 3);
     eventually("the worker has counted its looks", async || {
-        worker.counted().looked_at_again == 3
+        worker.counters().reloaded_later == 3
     })
     .await;
     worker.stop().await;
@@ -77,10 +77,10 @@ async fn an_order_that_nobody_knows_is_parked_with_its_history_and_its_bytes() {
 #[tokio::test(flavor = "multi_thread")]
 async fn only_the_unknown_orders_of_a_message_go_round_again() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let known = world.overdue_order("tea").await;
-    let foreign = world.foreign().await;
-    let worker = world.worker_with(soon(3));
+    let foreign = world.amqp_client().await;
+    let worker = world.start_worker_with(soon(3));
     let body = format!(
         r#"{{"v":1,"orders":[{{"id":"u-1"}},{{"id":"{}"}},{{"id":"u-2"}},{{"id":"u-1"}}]}}"#,
         known.id
@@ -93,14 +93,14 @@ async fn only_the_unknown_orders_of_a_message_go_round_again() {
             BasicProperties::default(),
         )
         .await;
-    let parked = foreign.parked(1).await.remove(0);
+    let parked = foreign.take_parked(1).await.remove(0);
     assert_eq!(
         String::from_utf8(parked.body).unwrap(),
         r#"{"v":1,"orders":[{"id":"u-1"},{"id":"u-2"}]}"#
     );
     assert_eq!(world.status(&known.id).await, "closed");
     eventually("the worker has counted its looks", async || {
-        worker.counted().looked_at_again == 4
+        worker.counters().reloaded_later == 4
     })
     .await;
     worker.stop().await;
@@ -110,12 +110,12 @@ async fn only_the_unknown_orders_of_a_message_go_round_again() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_batch_that_was_held_for_too_long_goes_back_and_comes_again_when_the_database_is_back() {
     let mut world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let order = world.overdue_order("tea").await;
     let direct = world.database_url.clone();
-    let proxy = Proxy::before(&mut world.database_url).await;
-    let foreign = world.foreign().await;
-    let worker = world.worker_with(PipelineSettings {
+    let proxy = Proxy::intercept(&mut world.database_url).await;
+    let foreign = world.amqp_client().await;
+    let worker = world.start_worker_with(PipelineSettings {
         pipelines: 1,
         gateway_pipelines: 0,
         timer_pipelines: 0,
@@ -123,17 +123,17 @@ async fn a_batch_that_was_held_for_too_long_goes_back_and_comes_again_when_the_d
         ..PipelineSettings::default()
     });
     eventually("it consumes both due queues", async || {
-        worker.counted().consumers_open == 2
+        worker.counters().consumers_open == 2
     })
     .await;
     proxy.cut();
-    foreign.due_now(order.id.as_str().as_bytes()).await;
+    foreign.publish_due(order.id.as_str().as_bytes()).await;
     // Given back, and not taken again: nobody consumes while the database is away.
-    eventually("it does not consume", async || worker.counted().consumers_open == 0).await;
-    foreign.queue_holds("overdue.v1.due.payment", 1).await;
-    proxy.pass();
-    world.becomes(&order.id, "closed").await;
-    assert_eq!(worker.counted().parked, 0);
+    eventually("it does not consume", async || worker.counters().consumers_open == 0).await;
+    foreign.wait_for_message_count("overdue.v1.due.payment", 1).await;
+    proxy.restore();
+    world.wait_for_status(&order.id, "closed").await;
+    assert_eq!(worker.counters().parked, 0);
     worker.stop().await;
     world.database_url = direct;
     world.close().await;

@@ -9,7 +9,7 @@ use order::OrderId;
 use payment::PaymentGateway as _;
 use shop::{NewOrder, Order};
 use store::PaymentOutcome;
-use tests::{World, eventually, gateways, impatient, simulator, wechat};
+use tests::{World, eventually, fast_gateway_settings, gateways, simulator, wechat};
 use worker::{NotificationOutcome, PipelineSettings};
 
 use crate::alipay::order as order_at_alipay;
@@ -30,7 +30,7 @@ fn transaction(simulator: &Simulator, order: &Order) -> String {
 pub(crate) async fn notify(world: &World, simulator: &Simulator, order: &Order) -> NotificationOutcome {
     let (headers, body) = simulator.notification(order.id.as_str());
     world
-        .notifications(&gateways(simulator, impatient()))
+        .notifications(&gateways(simulator, fast_gateway_settings()))
         .take("wechat", &headers, &body)
         .await
         .unwrap()
@@ -62,8 +62,8 @@ async fn the_payment_of_an_order_that_the_shop_cancels_later_is_left_to_the_shop
         notify(&world, &simulator, &order).await,
         credited(&order, PaymentOutcome::AlreadyRecorded)
     );
-    assert_eq!(world.number("select count(*) from refunds").await, 0);
-    let audit = world.look_at_the_books().await;
+    assert_eq!(world.query_i64("select count(*) from refunds").await, 0);
+    let audit = world.audit_report().await;
     assert!(
         audit
             .checks
@@ -88,9 +88,9 @@ async fn money_that_the_shop_has_returned_for_a_cancelled_order_needs_nobody() {
     world.cancel(&order.id).await.unwrap();
     let process = start(&world, &simulator, "relay,worker", &[]).await;
     let open = "select count(*) from payments where state = 'open'";
-    eventually("the gateway was queried", async || world.number(open).await == 0).await;
+    eventually("the gateway was queried", async || world.query_i64(open).await == 0).await;
     process.stop().await;
-    assert_eq!(world.number("select count(*) from refunds").await, 0);
+    assert_eq!(world.query_i64("select count(*) from refunds").await, 0);
     world.close().await;
 }
 
@@ -108,15 +108,18 @@ async fn a_payment_that_is_older_than_its_order_goes_back_only_if_a_person_decid
         credited(&order, PaymentOutcome::Disputed)
     );
     let explained = "select count(*) from refunds where state = 'needs_person' and problem like 'it was made before the order was created%'";
-    assert_eq!(world.number(explained).await, 1);
+    assert_eq!(world.query_i64(explained).await, 1);
     assert!(
         world
-            .overdue(&["order", "return-payment", order.id.as_str(), "--reason", "it is ours"])
+            .run_cli(&["order", "return-payment", order.id.as_str(), "--reason", "it is ours"])
             .await
             .status
             .success()
     );
-    let worker = world.worker_asking(gateways(&simulator, impatient()), PipelineSettings::default());
+    let worker = world.start_worker_with_gateways(
+        gateways(&simulator, fast_gateway_settings()),
+        PipelineSettings::default(),
+    );
     trade_becomes(&simulator, order.id.as_str(), State::Refunded).await;
     worker.stop().await;
     world.close().await;
@@ -146,7 +149,7 @@ async fn a_payment_that_is_older_than_its_order_is_no_second_payment() {
     );
     let (headers, body) = simulator.notification(&own);
     world
-        .notifications(&gateways(&simulator, impatient()))
+        .notifications(&gateways(&simulator, fast_gateway_settings()))
         .take("wechat", &headers, &body)
         .await
         .unwrap();
@@ -171,7 +174,7 @@ async fn a_refund_that_waits_is_not_made_if_the_shop_has_decided_otherwise() {
     }
     let process = start(&world, &simulator, "relay,worker", &[]).await;
     let delayed = "select count(*) from refunds where state = 'requested' and problem is not null";
-    eventually("all wait", async || world.number(delayed).await == 3).await;
+    eventually("all wait", async || world.query_i64(delayed).await == 3).await;
     let paid_with = format!(
         "status = 'paid', paid_at = now(), transaction_id = '{}'",
         transaction(&simulator, &named)
@@ -184,14 +187,14 @@ async fn a_refund_that_waits_is_not_made_if_the_shop_has_decided_otherwise() {
         refund_becomes(&world, &order.id, "needs_person").await;
         let refund_no = refund_no(&world, &order.id).await;
         let resolved = world
-            .overdue(&["refunds", "resolve", &refund_no, "--note", "the customer keeps it"])
+            .run_cli(&["refunds", "resolve", &refund_no, "--note", "the customer keeps it"])
             .await;
         assert!(resolved.status.success());
         assert_eq!(state(&simulator, order.id.as_str()), State::Paid);
     }
     process.stop().await;
     assert!(simulator.ledger().refunds().is_empty());
-    let audit = world.look_at_the_books().await;
+    let audit = world.audit_report().await;
     let is_kept = audit
         .checks
         .iter()
@@ -220,10 +223,10 @@ async fn an_order_closes_if_a_restored_database_has_lost_the_refund_of_its_payme
     }
     let process = start(&world, &simulator, "relay,worker", &[]).await;
     for order in &orders {
-        world.becomes(&order.id, "closed").await;
+        world.wait_for_status(&order.id, "closed").await;
     }
     process.stop().await;
-    assert_eq!(world.number("select count(*) from refunds").await, 0);
+    assert_eq!(world.query_i64("select count(*) from refunds").await, 0);
     world.close().await;
 }
 
@@ -234,7 +237,7 @@ async fn a_refund_whose_earlier_number_another_shop_has_used_gets_a_number_of_it
     let mut shops = Vec::new();
     for shop in ["first-shop", "second-shop"] {
         let world = World::new().await;
-        world.stock("tea", 10).await;
+        world.add_stock("tea", 10).await;
         let new = world.new_order(&[("tea", 1)], Duration::from_hours(1));
         let order = world
             .create(&NewOrder {
@@ -251,13 +254,16 @@ async fn a_refund_whose_earlier_number_another_shop_has_used_gets_a_number_of_it
         world.cancel(&order.id).await.unwrap();
         let (headers, body) = simulator.notification(shop);
         world
-            .notifications(&gateways(&simulator, impatient()))
+            .notifications(&gateways(&simulator, fast_gateway_settings()))
             .take("wechat", &headers, &body)
             .await
             .unwrap();
         // As an earlier version has written it down.
         world.execute("update refunds set refund_no = 'overdue-100123'").await;
-        let worker = world.worker_asking(gateways(&simulator, impatient()), PipelineSettings::default());
+        let worker = world.start_worker_with_gateways(
+            gateways(&simulator, fast_gateway_settings()),
+            PipelineSettings::default(),
+        );
         refund_becomes(&world, &order.id, "succeeded").await;
         worker.stop().await;
         assert_eq!(state(&simulator, shop), State::Refunded);
@@ -273,7 +279,7 @@ async fn a_refund_whose_earlier_number_another_shop_has_used_gets_a_number_of_it
 #[tokio::test(flavor = "multi_thread")]
 async fn a_second_payment_goes_back_once_the_first_is_known_too() {
     let (world, simulator) = scene().await;
-    let gateways = gateways(&simulator, impatient());
+    let gateways = gateways(&simulator, fast_gateway_settings());
     let order = world.order_at_gateway(&simulator, &[]).await;
     let second = format!("{}-2", order.id);
     simulator.ledger().open(&second, 1999, "CNY");
@@ -305,9 +311,12 @@ async fn what_is_left_of_a_payment_can_be_accepted_after_its_entry_was_resolved(
     let (world, simulator) = scene().await;
     let order = world.order_at("http", &simulator, &[]).await;
     assert!(simulator.ledger().pay(order.id.as_str()) && simulator.ledger().return_part(order.id.as_str(), 500));
-    let worker = world.worker_asking(gateways(&simulator, impatient()), PipelineSettings::default());
-    let foreign = world.foreign().await;
-    foreign.due_now(order.id.as_str().as_bytes()).await;
+    let worker = world.start_worker_with_gateways(
+        gateways(&simulator, fast_gateway_settings()),
+        PipelineSettings::default(),
+    );
+    let foreign = world.amqp_client().await;
+    foreign.publish_due(order.id.as_str().as_bytes()).await;
     refund_becomes(&world, &order.id, "needs_person").await;
     let refund_no: String = sqlx::query_scalar("select refund_no from refunds")
         .fetch_one(&world.pool)
@@ -315,14 +324,14 @@ async fn what_is_left_of_a_payment_can_be_accepted_after_its_entry_was_resolved(
         .unwrap();
     assert!(
         world
-            .overdue(&["refunds", "resolve", &refund_no, "--note", "seen"])
+            .run_cli(&["refunds", "resolve", &refund_no, "--note", "seen"])
             .await
             .status
             .success()
     );
     let decide = async |command| {
         world
-            .overdue(&[
+            .run_cli(&[
                 "order",
                 command,
                 order.id.as_str(),
@@ -337,7 +346,7 @@ async fn what_is_left_of_a_payment_can_be_accepted_after_its_entry_was_resolved(
     assert!(decide("accept-payment").await);
     assert_eq!(world.status(&order.id).await, "paid");
     let announced = "select (data->>'amount_minor')::bigint from outbox where event = 'order.paid'";
-    assert_eq!(world.number(announced).await, 1499);
+    assert_eq!(world.query_i64(announced).await, 1499);
     worker.stop().await;
     world.close().await;
 }
@@ -366,11 +375,11 @@ async fn a_late_report_about_an_order_that_ended_long_ago_needs_nobody() {
     simulator.ledger().set_paid_at("SO1", Some(paid_at));
     let (headers, body) = simulator.alipay_notification("SO1");
     let taken = world
-        .notifications(&gateways(&simulator, impatient()))
+        .notifications(&gateways(&simulator, fast_gateway_settings()))
         .take("alipay", &headers, &body)
         .await
         .unwrap();
     assert_eq!(taken, NotificationOutcome::Nothing);
-    assert_eq!(world.number("select count(*) from refunds").await, 0);
+    assert_eq!(world.query_i64("select count(*) from refunds").await, 0);
     world.close().await;
 }

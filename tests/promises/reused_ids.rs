@@ -4,7 +4,7 @@ use gateway_sim::{Simulator, State};
 use order::OrderId;
 use serde_json::json;
 use store::{ItemReply, OrderStore as _, Refunds, Trades};
-use tests::{ShopService, World, eventually, gateways, impatient, impatient_command, simulator};
+use tests::{ShopService, World, eventually, fast_gateway_command, fast_gateway_settings, gateways, simulator};
 use time::{Duration, OffsetDateTime};
 use worker::{NotificationOutcome, Notifications, SharedStore};
 
@@ -14,7 +14,7 @@ use crate::returned_money::notify;
 /// Creates or replaces an order of the service, with one trade.
 fn place(shop: &ShopService, simulator: &Simulator, id: &str, trade_no: &str, age_s: i64) {
     simulator.ledger().open(trade_no, 1999, "CNY");
-    shop.order(id, 3600 - age_s);
+    shop.add_order(id, 3600 - age_s);
     shop.change(id, |order| {
         order.created_at = Some(OffsetDateTime::now_utc() - Duration::seconds(age_s));
         order.payments = json!([{ "gateway": "wechat", "trade_no": trade_no }]);
@@ -24,7 +24,7 @@ fn place(shop: &ShopService, simulator: &Simulator, id: &str, trade_no: &str, ag
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_from_before_a_pending_order_waits_for_an_operator() {
     let (world, simulator) = (World::new().await, simulator().await);
-    world.stock("tea", 1).await;
+    world.add_stock("tea", 1).await;
     let order = world.order_at_gateway(&simulator, &[]).await;
     assert!(simulator.ledger().pay(order.id.as_str()));
     simulator
@@ -33,20 +33,24 @@ async fn a_payment_from_before_a_pending_order_waits_for_an_operator() {
 
     let outcome = notify(&world, &simulator, &order).await;
     assert!(matches!(outcome, NotificationOutcome::Mismatch(..)), "{outcome:?}");
-    let process = world.start_command(impatient_command(&world, &simulator, "relay,worker"));
-    world.foreign().await.due_now(order.id.as_str().as_bytes()).await;
+    let process = world.start_command(fast_gateway_command(&world, &simulator, "relay,worker"));
+    world
+        .amqp_client()
+        .await
+        .publish_due(order.id.as_str().as_bytes())
+        .await;
     let parked = "select count(*) from parked where reason = 'payment_mismatch'";
-    eventually("the order is parked", async || world.number(parked).await > 0).await;
+    eventually("the order is parked", async || world.query_i64(parked).await > 0).await;
     assert_eq!(world.status(&order.id).await, "pending");
     assert_eq!(
         world
-            .number("select count(*) from refunds where state = 'needs_person'")
+            .query_i64("select count(*) from refunds where state = 'needs_person'")
             .await,
         1
     );
 
     let accepted = world
-        .overdue(&["order", "accept-payment", order.id.as_str(), "--reason", "imported"])
+        .run_cli(&["order", "accept-payment", order.id.as_str(), "--reason", "imported"])
         .await;
     assert_eq!(world.status(&order.id).await, "paid", "{accepted:?}");
     assert!(simulator.ledger().refunds().is_empty());
@@ -57,7 +61,7 @@ async fn a_payment_from_before_a_pending_order_waits_for_an_operator() {
 #[tokio::test(flavor = "multi_thread")]
 async fn trades_of_a_replaced_order_are_closed_or_left_to_an_operator() {
     let (world, simulator, shop) = (World::new().await, simulator().await, ShopService::default());
-    let (gateways, orders) = (gateways(&simulator, impatient()), store(&world, &shop));
+    let (gateways, orders) = (gateways(&simulator, fast_gateway_settings()), store(&world, &shop));
     world
         .execute("insert into order_book (is_elsewhere) values (true)")
         .await;
@@ -85,7 +89,7 @@ async fn trades_of_a_replaced_order_are_closed_or_left_to_an_operator() {
     .await;
     let waiting = "select count(*) from refunds join replaced_orders using (order_id) where state = 'needs_person'";
     eventually("the payment waits for an operator", async || {
-        world.number(waiting).await == 1
+        world.query_i64(waiting).await == 1
     })
     .await;
     sweep.stop().await;
@@ -102,7 +106,7 @@ async fn trades_of_a_replaced_order_are_closed_or_left_to_an_operator() {
 async fn a_paid_order_without_a_known_transaction_is_not_reopened() {
     let (world, shop) = (World::new().await, ShopService::default());
     let (orders, ids) = (store(&world, &shop), [OrderId::new("1").unwrap()]);
-    shop.order("1", -1);
+    shop.add_order("1", -1);
     shop.change("1", |order| order.status = "paid".to_owned());
     orders.load(&ids, None).await.unwrap();
 

@@ -15,8 +15,8 @@ use serde_json::{Value, json};
 use sqlx::{AssertSqlSafe, Connection as _, PgConnection};
 use store::{OrderStore as _, StoreError};
 use tests::{
-    EndpointFile, Process, Receiver, Reply, ShopService, World, endpoint, eventually, gateways, impatient, management,
-    read, simulator,
+    EndpointFile, Process, Receiver, Reply, ShopService, World, endpoint, eventually, fast_gateway_settings, gateways,
+    management, read, simulator,
 };
 use url::Url;
 use worker::PipelineSettings;
@@ -121,7 +121,7 @@ pub(crate) async fn is_refused(url: &str, deed: &Deed) -> bool {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn all_works_under_the_users_of_the_broker() {
-    let (world, simulator) = (World::bare(&["2s"]).await, simulator().await);
+    let (world, simulator) = (World::without_topology(&["2s"]).await, simulator().await);
     let [publisher, relay_user, worker, operator] = [
         "overdue-publisher",
         "overdue-relay",
@@ -163,18 +163,18 @@ async fn all_works_under_the_users_of_the_broker() {
         );
     }
     // The roles work: an early order waits on, an unpaid one closes, one at a gateway is asked for, nonsense is parked.
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     let relay = world.start_command(command(&relay_user, &["run", "--only", "relay"]));
     let mut with_gateway = command(&worker, &["run", "--only", "worker"]);
     with_gateway.envs(tests::wechat_environment(&simulator));
     let worker_process = world.start_command(with_gateway);
     let at_gateway = world.order_at_gateway(&simulator, &[]).await;
-    let order = world.order("tea", Duration::from_secs(2)).await;
-    let foreign = world.foreign().await;
-    foreign.due_now(at_gateway.id.as_str().as_bytes()).await;
-    foreign.due_now(b"not an\tID").await;
+    let order = world.create_order("tea", Duration::from_secs(2)).await;
+    let foreign = world.amqp_client().await;
+    foreign.publish_due(at_gateway.id.as_str().as_bytes()).await;
+    foreign.publish_due(b"not an\tID").await;
     world.set_deadline(&order.id, 3.0).await;
-    let again = world.order("tea", Duration::from_secs(2)).await;
+    let again = world.create_order("tea", Duration::from_secs(2)).await;
     let arm = br#"{"v":1,"arm":[{"kind":"sms","subject":"1","due":"2020-01-01T00:00:00Z"}]}"#;
     let connection = Connection::connect(&timers, ConnectionProperties::default())
         .await
@@ -188,16 +188,23 @@ async fn all_works_under_the_users_of_the_broker() {
             .unwrap(),
     );
     eventually("a timer that was commanded fires", async || {
-        world.number("select count(*) from timers where state = 'fired'").await == 1
+        world
+            .query_i64("select count(*) from timers where state = 'fired'")
+            .await
+            == 1
     })
     .await;
-    world.becomes(&at_gateway.id, "closed").await;
-    world.becomes(&order.id, "closed").await;
-    world.becomes(&again.id, "closed").await;
-    let held = async || world.number("select count(*) from parked where state = 'held'").await;
+    world.wait_for_status(&at_gateway.id, "closed").await;
+    world.wait_for_status(&order.id, "closed").await;
+    world.wait_for_status(&again.id, "closed").await;
+    let held = async || {
+        world
+            .query_i64("select count(*) from parked where state = 'held'")
+            .await
+    };
     eventually("nonsense is parked", async || held().await == 1).await;
     eventually("events and timeouts are sent", async || {
-        world.number("select count(*) from outbox").await == 0
+        world.query_i64("select count(*) from outbox").await == 0
     })
     .await;
     // And the operator sends in again, and drops.
@@ -209,20 +216,20 @@ async fn all_works_under_the_users_of_the_broker() {
         let output = command(&operator, arguments).output().await.unwrap();
         assert!(output.status.success(), "{arguments:?}: {output:?}");
         if arguments[1] == "requeue" {
-            worker_process.says("settled").await;
+            worker_process.wait_for_log("settled").await;
         }
     }
     // Events are delivered, come back by a lane, and are parked.
     let receiver = Receiver::start().await;
-    receiver.answers(|received| Reply::status(if received.event()["id"] == "refused" { 422 } else { 204 }));
-    let file = EndpointFile::with(&world, &[endpoint("shop", &receiver.url(), "")]);
+    receiver.respond_with(|received| Reply::status(if received.event()["id"] == "refused" { 422 } else { 204 }));
+    let file = EndpointFile::create(&world, &[endpoint("shop", &receiver.url(), "")]);
     let mut declare = command(&operator, &["topology", "declare", "--webhooks", file.path()]);
     assert!(declare.output().await.unwrap().status.success());
     let webhooks = world.start_command(command(
         &webhooks_user,
         &["run", "--only", "webhooks", "--webhooks", file.path()],
     ));
-    webhooks.says("running").await;
+    webhooks.wait_for_log("running").await;
     for event in [
         r#"{"id":"refused","type":"order.closed"}"#,
         r#"{"id":"fine","type":"order.closed"}"#,
@@ -237,7 +244,7 @@ async fn all_works_under_the_users_of_the_broker() {
             .await;
     }
     eventually("both were sent", async || receiver.received().len() == 2).await;
-    foreign.queue_holds("overdue.v1.webhook.shop", 0).await;
+    foreign.wait_for_message_count("overdue.v1.webhook.shop", 0).await;
     for process in [relay, worker_process, webhooks] {
         assert!(!process.log_text().contains("refused access"), "{}", process.log_text());
         process.kill().await;
@@ -433,8 +440,12 @@ async fn orders_of_a_shops_service_need_the_role_of_the_mirror_and_no_more() {
     world.execute(&format!("grant {}_mirror to {login}", world.vhost)).await;
     store.ready().await.unwrap();
 
-    let worker = world.worker_settling(store, gateways(&simulator, impatient()), PipelineSettings::default());
-    let foreign = world.foreign().await;
+    let worker = world.start_worker_with_store(
+        store,
+        gateways(&simulator, fast_gateway_settings()),
+        PipelineSettings::default(),
+    );
+    let foreign = world.amqp_client().await;
     for id in ["closed", "paid", "late", "cancelled"] {
         trade(&shop, &simulator, id);
     }
@@ -443,10 +454,10 @@ async fn orders_of_a_shops_service_need_the_role_of_the_mirror_and_no_more() {
     simulator.ledger().pay("trade-late");
     shop.change("cancelled", |order| order.status = "cancelled".to_owned());
     for id in ["closed", "paid", "late", "cancelled"] {
-        foreign.due_now(id.as_bytes()).await;
+        foreign.publish_due(id.as_bytes()).await;
     }
     let counts = async |query: &str, count| {
-        eventually(query, async || world.number(query).await == count).await;
+        eventually(query, async || world.query_i64(query).await == count).await;
     };
     counts(
         "select count(*) from orders where id = 'closed' and status = 'closed'",
@@ -471,7 +482,7 @@ async fn orders_of_a_shops_service_need_the_role_of_the_mirror_and_no_more() {
                 order.payment_deadline + time::Duration::milliseconds(500),
             );
         });
-        foreign.due_now(id.as_bytes()).await;
+        foreign.publish_due(id.as_bytes()).await;
     }
     counts(
         "select count(*) from order_log where to_status = 'closed' and order_id in ('closed', 'cancelled')",
@@ -479,11 +490,11 @@ async fn orders_of_a_shops_service_need_the_role_of_the_mirror_and_no_more() {
     )
     .await;
     // A new order takes the ID of the paid one.
-    shop.order("paid", -1);
+    shop.add_order("paid", -1);
     shop.change("paid", |order| {
         order.created_at = Some(order.payment_deadline - time::Duration::days(2))
     });
-    foreign.due_now(b"paid").await;
+    foreign.publish_due(b"paid").await;
     counts("select count(*) from orders where id = 'paid' and status = 'closed'", 1).await;
     worker.stop().await;
     for statement in [

@@ -34,8 +34,8 @@ async fn counted_by_sqlx(pool: &SqlxPool) -> Result<i64, String> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_session_sees_all_rows_or_names_the_table_that_hides_them() {
     let world = World::new().await;
-    world.stock("tea", 1).await;
-    let order = world.order("tea", Duration::from_secs(3600)).await;
+    world.add_stock("tea", 1).await;
+    let order = world.create_order("tea", Duration::from_secs(3600)).await;
     world
         .execute(&format!(
             "insert into payments (order_id, gateway) values ('{}', 'http')",
@@ -117,7 +117,7 @@ async fn a_session_sees_all_rows_or_names_the_table_that_hides_them() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_trigger_of_the_shop_may_write_to_a_table_with_policies() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     let order = world.overdue_order("tea").await;
     let roles = DatabaseRoles::create(&world).await;
     world
@@ -130,9 +130,13 @@ async fn a_trigger_of_the_shop_may_write_to_a_table_with_policies() {
         ))
         .await;
     let process = roles.start("worker", &["run", "--only", "worker"]);
-    world.foreign().await.due_now(order.id.as_str().as_bytes()).await;
-    world.becomes(&order.id, "closed").await;
-    assert_eq!(world.number("select count(*) from notes").await, 1);
+    world
+        .amqp_client()
+        .await
+        .publish_due(order.id.as_str().as_bytes())
+        .await;
+    world.wait_for_status(&order.id, "closed").await;
+    assert_eq!(world.query_i64("select count(*) from notes").await, 1);
     process.kill().await;
     roles.drop().await;
     world.close().await;
@@ -141,28 +145,28 @@ async fn a_trigger_of_the_shop_may_write_to_a_table_with_policies() {
 #[tokio::test(flavor = "multi_thread")]
 async fn orders_wait_while_a_table_hides_rows_and_close_afterwards() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     let (first, second) = (world.overdue_order("tea").await, world.overdue_order("tea").await);
     let roles = DatabaseRoles::create(&world).await;
     let (foreign, only) = (
-        world.foreign().await,
+        world.amqp_client().await,
         ["run", "--only", "worker", "--listen", "127.0.0.1:0"],
     );
     let process = roles.start("worker", &only);
-    foreign.due_now(first.id.as_str().as_bytes()).await;
-    world.becomes(&first.id, "closed").await;
+    foreign.publish_due(first.id.as_str().as_bytes()).await;
+    world.wait_for_status(&first.id, "closed").await;
 
     world.execute("alter table payments enable row level security").await;
-    foreign.due_now(second.id.as_str().as_bytes()).await;
+    foreign.publish_due(second.id.as_str().as_bytes()).await;
     let hidden = "row security hides rows of public.payments from the user";
-    process.says(hidden).await;
+    process.wait_for_log(hidden).await;
     let ready = reqwest::get(format!("{}/readyz", process.http_base().await))
         .await
         .unwrap();
     assert_eq!(ready.status().as_u16(), 503);
     assert!(ready.text().await.unwrap().contains(hidden));
     let mut another = roles.start("worker", &["run", "--only", "sweep"]);
-    assert_eq!(another.ended().await.code(), Some(3));
+    assert_eq!(another.wait_for_exit().await.code(), Some(3));
     assert!(another.log_text().contains(hidden), "{}", another.log_text());
     let mut command = doctor(&world);
     command.env("OVERDUE_DATABASE_URL", roles.url("worker"));
@@ -176,10 +180,10 @@ async fn orders_wait_while_a_table_hides_rows_and_close_afterwards() {
     assert_eq!(world.status(&second.id).await, "pending");
 
     world.execute("alter table payments disable row level security").await;
-    world.becomes(&second.id, "closed").await;
-    assert_eq!(world.number("select count(*) from parked").await, 0);
+    world.wait_for_status(&second.id, "closed").await;
+    assert_eq!(world.query_i64("select count(*) from parked").await, 0);
     process.kill().await;
     roles.drop().await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }

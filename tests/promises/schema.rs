@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use database::Purpose;
 use sqlx::AssertSqlSafe;
-use tests::{World, eventually, sql_files};
+use tests::{Stock, World, eventually, sql_files};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nonsense_is_refused() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
-    let order = world.order("tea", Duration::from_secs(3600)).await;
+    world.add_stock("tea", 5).await;
+    let order = world.create_order("tea", Duration::from_secs(3600)).await;
     let cases = [
         "update orders set status = 'closed'",
         "update orders set closed_at = now()",
@@ -135,20 +135,20 @@ async fn closes_as_ever(world: &World) {
     for _ in 0..20 {
         orders.push(world.overdue_order("tea").await);
     }
-    let paid = world.order("tea", Duration::from_secs(3600)).await;
+    let paid = world.create_order("tea", Duration::from_secs(3600)).await;
     world.pay(&paid.id, None).await.unwrap();
-    let worker = world.worker();
-    let foreign = world.foreign().await;
+    let worker = world.start_worker();
+    let foreign = world.amqp_client().await;
     for order in orders.iter().chain([&paid]) {
-        foreign.due_now(order.id.as_str().as_bytes()).await;
+        foreign.publish_due(order.id.as_str().as_bytes()).await;
     }
     eventually("all are settled", async || {
-        worker.counted().closed == 20 && worker.counted().unchanged == 1
+        worker.counters().closed == 20 && worker.counters().unchanged == 1
     })
     .await;
-    assert_eq!(world.shelf("tea").await, (99, 0));
-    assert_eq!(worker.counted().held, 0);
-    world.audit().await;
+    assert_eq!(world.stock_levels("tea").await, Stock::available(99));
+    assert_eq!(worker.counters().server_waits, 0);
+    world.assert_audit_clean().await;
     worker.stop().await;
 }
 
@@ -156,7 +156,7 @@ async fn closes_as_ever(world: &World) {
 async fn hash_partitioned_tables_serve_as_well() {
     let world = World::new().await;
     world.execute(include_str!("../../docs/partitioned-tables.sql")).await;
-    world.stock("tea", 100).await;
+    world.add_stock("tea", 100).await;
     closes_as_ever(&world).await;
     world.close().await;
 }
@@ -205,7 +205,7 @@ async fn an_upgrade_finds_its_way_where_orders_is_a_view() {
         world.execute(migration).await;
     }
     world.execute("select overdue_find_tables()").await;
-    world.stock("tea", 100).await;
+    world.add_stock("tea", 100).await;
     closes_as_ever(&world).await;
     world.close().await;
 }
@@ -223,20 +223,20 @@ async fn a_database_may_be_shared_with_a_shop() {
              drop table overdue_migrations",
         )
         .await;
-    let behind = world.overdue(&["audit"]).await;
+    let behind = world.run_cli(&["audit"]).await;
     assert_eq!(behind.status.code(), Some(4), "{behind:?}");
     assert!(String::from_utf8_lossy(&behind.stderr).contains("run `overdue migrate`"));
     for _ in 0..2 {
-        assert_eq!(world.overdue(&["migrate"]).await.status.code(), Some(0));
+        assert_eq!(world.run_cli(&["migrate"]).await.status.code(), Some(0));
     }
     assert_eq!(
         world
-            .number("select count(*) from _sqlx_migrations where version = 20260101")
+            .query_i64("select count(*) from _sqlx_migrations where version = 20260101")
             .await,
         1
     );
-    assert_eq!(world.number("select count(*) from _sqlx_migrations").await, 1);
-    assert_eq!(world.overdue(&["audit"]).await.status.code(), Some(0));
+    assert_eq!(world.query_i64("select count(*) from _sqlx_migrations").await, 1);
+    assert_eq!(world.run_cli(&["audit"]).await.status.code(), Some(0));
 
     // A search path that leads elsewhere.
     let mut command = world.command(&["audit"]);
@@ -251,13 +251,13 @@ async fn a_database_may_be_shared_with_a_shop() {
     world
         .execute("drop schema public cascade; create schema public; create table orders (no int)")
         .await;
-    let refused = world.overdue(&["migrate"]).await;
+    let refused = world.run_cli(&["migrate"]).await;
     let said = String::from_utf8_lossy(&refused.stderr).into_owned();
     assert_eq!(refused.status.code(), Some(4), "{said}");
     assert!(said.contains("search_path=overdue") && said.contains("views"), "{said}");
     assert_eq!(
         world
-            .number("select count(*) from pg_tables where schemaname = 'public'")
+            .query_i64("select count(*) from pg_tables where schemaname = 'public'")
             .await,
         1,
         "nothing was made"
@@ -275,7 +275,7 @@ async fn a_database_may_be_shared_with_a_shop() {
         let output = command.env("OVERDUE_DATABASE_URL", &url).output().await.unwrap();
         assert!(output.status.success(), "{arguments:?}: {output:?}");
     }
-    assert_eq!(world.number("select count(*) from overdue.orders").await, 1);
+    assert_eq!(world.query_i64("select count(*) from overdue.orders").await, 1);
     world.close().await;
 }
 
@@ -283,35 +283,35 @@ async fn a_database_may_be_shared_with_a_shop() {
 #[tokio::test(flavor = "multi_thread")]
 async fn what_is_changed_by_hand_is_written_down_and_armed() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
-    let (relay, worker) = (world.relay(), world.worker());
-    let order = world.order("tea", Duration::from_secs(3600)).await;
+    world.add_stock("tea", 5).await;
+    let (relay, worker) = (world.start_relay(), world.start_worker());
+    let order = world.create_order("tea", Duration::from_secs(3600)).await;
     eventually("it is armed", async || {
-        world.number("select count(*) from outbox").await == 0
+        world.query_i64("select count(*) from outbox").await == 0
     })
     .await;
     world
         .execute("update orders set payment_deadline = clock_timestamp() + interval '1 s'")
         .await;
-    world.becomes(&order.id, "closed").await;
+    world.wait_for_status(&order.id, "closed").await;
     let moved = "select count(*) from order_log where from_status = 'pending' and to_status = 'pending' and reason like 'deadline moved by hand%'";
-    assert_eq!(world.number(moved).await, 1);
+    assert_eq!(world.query_i64(moved).await, 1);
     world.execute("update orders set status = 'pending', closed_at = null, payment_deadline = clock_timestamp() + interval '1 s'; update inventory set available = 4, reserved = 1").await;
-    world.becomes(&order.id, "closed").await;
+    world.wait_for_status(&order.id, "closed").await;
     assert_eq!(
         world
-            .number("select count(*) from order_log where to_status = 'pending' and from_status = 'closed'")
+            .query_i64("select count(*) from order_log where to_status = 'pending' and from_status = 'closed'")
             .await,
         1
     );
     // As the process does that leads the sweep.
     world.execute("select overdue_settle_revived(10)").await;
-    assert_eq!(world.shelf("tea").await, (5, 0));
+    assert_eq!(world.stock_levels("tea").await, Stock::available(5));
     // The audit judges what is, and takes what is explained for explained.
     world
         .execute("update orders set payment_deadline = payment_deadline + interval '1 day'")
         .await;
-    let audit = world.overdue(&["audit"]).await;
+    let audit = world.run_cli(&["audit"]).await;
     assert_eq!(
         audit.status.code(),
         Some(0),

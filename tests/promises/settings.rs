@@ -26,10 +26,10 @@ async fn what_stands_around_a_setting_counts_for_nothing() {
         .env("OVERDUE_SWEEP_GRACE", " 0s\n")
         .env("OVERDUE_LOG", "info\n");
     let process = world.start_command(command);
-    process.says("sweeping").await;
-    world.stock("tea", 5).await;
+    process.wait_for_log("sweeping").await;
+    world.add_stock("tea", 5).await;
     let overdue = world.overdue_order("tea").await;
-    world.becomes(&overdue.id, "closed").await;
+    world.wait_for_status(&overdue.id, "closed").await;
     process.stop().await;
     world.close().await;
 }
@@ -99,10 +99,10 @@ async fn passwords_that_change_are_read_again() {
             "select pg_terminate_backend(pid) from pg_stat_activity where usename = '{name}'"
         ))
         .await;
-    world.disconnect_everybody().await;
-    world.stock("tea", 5).await;
-    let order = world.order("tea", Duration::from_millis(500)).await;
-    world.becomes(&order.id, "closed").await;
+    world.terminate_database_sessions().await;
+    world.add_stock("tea", 5).await;
+    let order = world.create_order("tea", Duration::from_millis(500)).await;
+    world.wait_for_status(&order.id, "closed").await;
     eventually("the new token opens, and the old one does not", async || {
         looks("a-token-of-two-and-more").await == 404 && looks("a-token-of-one-and-more").await == 401
     })
@@ -119,7 +119,7 @@ async fn passwords_that_change_are_read_again() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_log_that_nobody_reads_keeps_nothing_from_being_done() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let path = std::env::temp_dir().join(format!("{}.log", world.vhost));
     assert!(Command::new("mkfifo").arg(&path).status().await.unwrap().success());
     // Somebody has it open, and does not read.
@@ -137,12 +137,12 @@ async fn a_log_that_nobody_reads_keeps_nothing_from_being_done() {
         .stdout(Stdio::null());
     let mut process = command.spawn().unwrap();
     for _ in 0..3 {
-        let order = world.order("tea", Duration::from_millis(100)).await;
-        world.becomes(&order.id, "closed").await;
+        let order = world.create_order("tea", Duration::from_millis(100)).await;
+        world.wait_for_status(&order.id, "closed").await;
     }
     let dropped = "select count(*) from processes where (counters->>'log_lines_dropped')::bigint > 0";
-    eventually("the lines are counted", async || world.number(dropped).await == 1).await;
-    let doctor = world.overdue(&["doctor"]).await;
+    eventually("the lines are counted", async || world.query_i64(dropped).await == 1).await;
+    let doctor = world.run_cli(&["doctor"]).await;
     assert!(
         String::from_utf8_lossy(&doctor.stdout).contains("lines of its log"),
         "{doctor:?}"
@@ -186,7 +186,7 @@ async fn this_machine_is_not_called_through_the_proxy() {
 #[tokio::test(flavor = "multi_thread")]
 async fn lists_of_ids_are_read_as_people_save_them() {
     let world = World::new().await;
-    let foreign = world.foreign().await;
+    let foreign = world.amqp_client().await;
     let publish = async |arguments: &[&str], input: &[u8]| {
         let mut command = world.command(&[&["publish", "--after", "0s", "--bare"], arguments].concat());
         let mut process = command
@@ -228,7 +228,7 @@ async fn lists_of_ids_are_read_as_people_save_them() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_parked_message_is_read_anew_once_its_field_is_named() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let order = world.overdue_order("tea").await;
     let worker = world.start(&["run", "--only", "worker"]);
     // As Celery sends it, with `task_compression = 'gzip'`.
@@ -241,12 +241,12 @@ async fn a_parked_message_is_read_anew_once_its_field_is_named() {
         .with_content_encoding("utf-8".into())
         .with_headers(headers);
     world
-        .foreign()
+        .amqp_client()
         .await
         .publish("overdue.lanes", "now.payment", &body, properties)
         .await;
     let held = "select count(*) from parked where state = 'held'";
-    eventually("it is parked", async || world.number(held).await == 1).await;
+    eventually("it is parked", async || world.query_i64(held).await == 1).await;
     let kept: Vec<u8> = sqlx::query_scalar("select body from parked")
         .fetch_one(&world.pool)
         .await
@@ -256,15 +256,15 @@ async fn a_parked_message_is_read_anew_once_its_field_is_named() {
     let mut command = world.command(&["run", "--only", "worker"]);
     command.env("OVERDUE_ORDER_ID_FIELD", "/0/0");
     let worker = world.start_command(command);
-    assert!(world.overdue(&["parked", "requeue", "--all"]).await.status.success());
-    world.becomes(&order.id, "closed").await;
+    assert!(world.run_cli(&["parked", "requeue", "--all"]).await.status.success());
+    world.wait_for_status(&order.id, "closed").await;
     worker.stop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn in_a_log_of_json_the_last_error_is_json_too() {
-    let world = World::bare(&[]).await;
+    let world = World::without_topology(&[]).await;
     for (arguments, variable, code) in [
         (&["run", "--pipelines", "many"][..], ("OVERDUE_LOG", "info"), 2),
         (&["run", "--wrong"], ("OVERDUE_LOG", "off"), 2),

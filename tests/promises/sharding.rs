@@ -16,13 +16,13 @@ const DUE: [&str; 3] = [
 #[tokio::test(flavor = "multi_thread")]
 async fn orders_are_spread_over_all_shards_and_each_is_worked_on() {
     let world = World::sharded(3).await;
-    world.stock("tea", 1000).await;
+    world.add_stock("tea", 1000).await;
     let mut orders = Vec::new();
     for _ in 0..60 {
-        orders.push(world.order("tea", Duration::from_millis(200)).await);
+        orders.push(world.create_order("tea", Duration::from_millis(200)).await);
     }
-    let relay = world.relay();
-    let foreign = world.foreign().await;
+    let relay = world.start_relay();
+    let foreign = world.amqp_client().await;
     // Each order waits in the queue of its shard, once, and nowhere else.
     let mut found = Vec::new();
     eventually("all are due", async || {
@@ -64,12 +64,12 @@ async fn orders_are_spread_over_all_shards_and_each_is_worked_on() {
     }
     // What was looked at goes back.
     drop(foreign);
-    let worker = world.worker();
+    let worker = world.start_worker();
     for order in &orders {
-        world.becomes(&order.id, "closed").await;
+        world.wait_for_status(&order.id, "closed").await;
     }
-    eventually("the worker has counted them", async || worker.counted().closed == 60).await;
-    world.audit().await;
+    eventually("the worker has counted them", async || worker.counters().closed == 60).await;
+    world.assert_audit_clean().await;
     worker.stop().await;
     relay.stop().await;
     world.close().await;

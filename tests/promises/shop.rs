@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use shop::OrderError;
-use tests::World;
+use tests::{Stock, World};
 
 const LATER: Duration = Duration::from_secs(3600);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn too_little_stock_is_a_clear_error_and_changes_nothing() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
-    world.stock("cup", 1).await;
+    world.add_stock("tea", 10).await;
+    world.add_stock("cup", 1).await;
     let wanted = world.new_order(&[("tea", 2), ("cup", 1), ("cup", 1)], LATER);
     let error = world.create(&wanted).await.unwrap_err();
     assert!(
@@ -24,23 +24,26 @@ async fn too_little_stock_is_a_clear_error_and_changes_nothing() {
     assert!(matches!(world.create(&unknown).await, Err(OrderError::UnknownSku(sku)) if sku == "moon"));
     for table in ["orders", "order_items", "order_log", "outbox"] {
         assert_eq!(
-            world.number(&format!("select count(*) from {table}")).await,
+            world.query_i64(&format!("select count(*) from {table}")).await,
             0,
             "{table}"
         );
     }
-    assert_eq!((world.shelf("tea").await, world.shelf("cup").await), ((10, 0), (1, 0)));
+    assert_eq!(
+        (world.stock_levels("tea").await, world.stock_levels("cup").await),
+        (Stock::available(10), Stock::available(1))
+    );
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_id_is_used_once_and_a_settled_order_stays_settled() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     let new = world.new_order(&[("tea", 1)], LATER);
     world.create(&new).await.unwrap();
     assert!(matches!(world.create(&new).await, Err(OrderError::Exists(_))));
-    assert_eq!(world.shelf("tea").await, (9, 1));
+    assert_eq!(world.stock_levels("tea").await, Stock::available(9).reserved(1));
     world.pay(&new.id, None).await.unwrap();
     assert!(matches!(
         world.pay(&new.id, None).await,
@@ -50,22 +53,22 @@ async fn an_id_is_used_once_and_a_settled_order_stays_settled() {
         world.cancel(&new.id).await,
         Err(OrderError::NotPending { .. })
     ));
-    assert_eq!(world.shelf("tea").await, (9, 0));
+    assert_eq!(world.stock_levels("tea").await, Stock::available(9));
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn after_the_deadline_no_payment_is_taken() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     let order = world.overdue_order("tea").await;
     assert!(matches!(
         world.pay(&order.id, None).await,
         Err(OrderError::Overdue { .. })
     ));
     assert_eq!(
-        (world.status(&order.id).await.as_str(), world.shelf("tea").await),
-        ("pending", (9, 1))
+        (world.status(&order.id).await.as_str(), world.stock_levels("tea").await),
+        ("pending", Stock::available(9).reserved(1))
     );
     world.close().await;
 }
@@ -73,11 +76,11 @@ async fn after_the_deadline_no_payment_is_taken() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_last_piece_is_sold_once() {
     let world = World::new().await;
-    world.stock("last", 1).await;
+    world.add_stock("last", 1).await;
     let new: Vec<_> = (0..8).map(|_| world.new_order(&[("last", 1)], LATER)).collect();
     let created = join_all(new.iter().map(|new| world.create(new))).await;
     assert_eq!(created.iter().filter(|created| created.is_ok()).count(), 1);
-    assert_eq!(world.shelf("last").await, (0, 1));
+    assert_eq!(world.stock_levels("last").await, Stock::available(0).reserved(1));
     world.close().await;
 }
 
@@ -85,8 +88,11 @@ async fn the_last_piece_is_sold_once() {
 #[tokio::test(flavor = "multi_thread")]
 async fn two_lines_of_one_sku_release_the_stock_of_both() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
-    let (cancelled, paid) = (world.order("tea", LATER).await, world.order("tea", LATER).await);
+    world.add_stock("tea", 10).await;
+    let (cancelled, paid) = (
+        world.create_order("tea", LATER).await,
+        world.create_order("tea", LATER).await,
+    );
     world
         .execute(
             "alter table order_items drop constraint order_items_pkey;
@@ -94,10 +100,10 @@ async fn two_lines_of_one_sku_release_the_stock_of_both() {
              update inventory set available = available - 4, reserved = reserved + 4",
         )
         .await;
-    assert_eq!(world.shelf("tea").await, (4, 6));
+    assert_eq!(world.stock_levels("tea").await, Stock::available(4).reserved(6));
     world.cancel(&cancelled.id).await.unwrap();
-    assert_eq!(world.shelf("tea").await, (7, 3));
+    assert_eq!(world.stock_levels("tea").await, Stock::available(7).reserved(3));
     world.pay(&paid.id, None).await.unwrap();
-    assert_eq!(world.shelf("tea").await, (7, 0));
+    assert_eq!(world.stock_levels("tea").await, Stock::available(7));
     world.close().await;
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use database::Purpose;
 use shop::NewOrder;
 use store::Timers;
-use tests::{Counted, Process, World, eventually, gateways, impatient, simulator};
+use tests::{Process, Stock, WorkerCounters, World, eventually, fast_gateway_settings, gateways, simulator};
 use tokio_util::sync::CancellationToken;
 use worker::{GatewaySettings, Gateways, SharedTimers, Sweep, SweepSettings, WorkerMetrics};
 
@@ -47,8 +47,8 @@ impl Sweeping {
         }
     }
 
-    pub(crate) fn counted(&self) -> Counted {
-        Counted::by(&self.metrics)
+    pub(crate) fn counted(&self) -> WorkerCounters {
+        WorkerCounters::from_metrics(&self.metrics)
     }
 
     pub(crate) async fn stop(self) {
@@ -69,8 +69,8 @@ pub(crate) async fn rounds(sweep: &Sweeping, count: u64) {
 #[tokio::test(flavor = "multi_thread")]
 async fn orders_that_no_message_brings_are_closed_page_by_page() {
     let world = World::new().await;
-    world.stock("tea", 1_000).await;
-    let not_due = world.order("tea", Duration::from_secs(3600)).await;
+    world.add_stock("tea", 1_000).await;
+    let not_due = world.create_order("tea", Duration::from_secs(3600)).await;
     // More of the same instant than a page holds, so that a page ends in the middle of them.
     world
         .execute(
@@ -85,7 +85,7 @@ async fn orders_that_no_message_brings_are_closed_page_by_page() {
     let sweep = Sweeping::start(&world, Gateways::none(), AT_ONCE);
     eventually("all are closed", async || {
         world
-            .number("select count(*) from orders where status = 'closed'")
+            .query_i64("select count(*) from orders where status = 'closed'")
             .await
             == 500
     })
@@ -95,20 +95,20 @@ async fn orders_that_no_message_brings_are_closed_page_by_page() {
     assert_eq!(world.status(&not_due.id).await, "pending");
     assert_eq!(
         world
-            .number("select count(*) from order_log where actor = 'sweep'")
+            .query_i64("select count(*) from order_log where actor = 'sweep'")
             .await,
         500
     );
-    assert_eq!(world.shelf("tea").await, (999, 1));
+    assert_eq!(world.stock_levels("tea").await, Stock::available(999).reserved(1));
     sweep.stop().await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn within_the_grace_an_order_is_left_to_its_message() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let order = world.overdue_order("tea").await;
     let sweep = Sweeping::start(
         &world,
@@ -121,7 +121,7 @@ async fn within_the_grace_an_order_is_left_to_its_message() {
     rounds(&sweep, 3).await;
     assert_eq!(world.status(&order.id).await, "pending");
     world.set_deadline(&order.id, -601.0).await;
-    world.becomes(&order.id, "closed").await;
+    world.wait_for_status(&order.id, "closed").await;
     sweep.stop().await;
     world.close().await;
 }
@@ -144,35 +144,35 @@ fn sweeper(world: &World) -> Process {
 #[tokio::test(flavor = "multi_thread")]
 async fn one_process_sweeps_at_a_time_and_another_takes_over_when_it_is_killed() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let first = sweeper(&world);
-    first.says("sweeping").await;
+    first.wait_for_log("sweeping").await;
     let second = sweeper(&world);
-    second.says("running").await;
+    second.wait_for_log("running").await;
     let order = world.overdue_order("tea").await;
-    world.becomes(&order.id, "closed").await;
+    world.wait_for_status(&order.id, "closed").await;
     assert!(!second.log_text().contains("sweeping as the leader"), "one at a time");
     first.kill().await;
-    second.says("sweeping as the leader").await;
+    second.wait_for_log("sweeping as the leader").await;
     let order = world.overdue_order("tea").await;
-    world.becomes(&order.id, "closed").await;
+    world.wait_for_status(&order.id, "closed").await;
     second.kill().await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lost_lead_is_taken_up_again() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let sweep = Sweeping::start(&world, Gateways::none(), AT_ONCE);
     rounds(&sweep, 1).await;
-    world.disconnect_everybody().await;
+    world.terminate_database_sessions().await;
     let order: shop::Order = {
         let new: NewOrder = world.new_order(&[("tea", 1)], Duration::from_millis(1));
         world.create(&new).await.unwrap()
     };
-    world.becomes(&order.id, "closed").await;
+    world.wait_for_status(&order.id, "closed").await;
     sweep.stop().await;
     world.close().await;
 }
@@ -180,21 +180,27 @@ async fn a_lost_lead_is_taken_up_again() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_second_look_is_armed_with_the_close_itself() {
     let (world, simulator) = (World::new().await, simulator().await);
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let order = world.order_without_trade("wechat").await;
     // Whatever comes after the close never happens.
-    let gate = world.gate("update on payments").await;
+    let gate = world.block_at("update on payments").await;
     let doomed = tokio::spawn({
         let shutdown = CancellationToken::new();
-        sweep(&world, &gateways(&simulator, impatient()), AT_ONCE, shutdown).run()
+        sweep(
+            &world,
+            &gateways(&simulator, fast_gateway_settings()),
+            AT_ONCE,
+            shutdown,
+        )
+        .run()
     });
-    world.becomes(&order.id, "closed").await;
+    world.wait_for_status(&order.id, "closed").await;
     doomed.abort();
     let armed = format!(
         "select count(*) from outbox where event is null and order_id = '{}'",
         order.id
     );
-    assert_eq!(world.number(&armed).await, 1);
+    assert_eq!(world.query_i64(&armed).await, 1);
     gate.open().await;
     world.close().await;
 }
@@ -202,7 +208,7 @@ async fn the_second_look_is_armed_with_the_close_itself() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_page_of_rows_that_are_no_orders_of_ours_is_passed_over() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let order = world.overdue_order("tea").await;
     world
         .execute(
@@ -212,7 +218,7 @@ async fn a_page_of_rows_that_are_no_orders_of_ours_is_passed_over() {
         )
         .await;
     let sweep = Sweeping::start(&world, Gateways::none(), AT_ONCE);
-    world.becomes(&order.id, "closed").await;
+    world.wait_for_status(&order.id, "closed").await;
     sweep.stop().await;
     world.close().await;
 }
@@ -220,17 +226,17 @@ async fn a_page_of_rows_that_are_no_orders_of_ours_is_passed_over() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_slow_gateway_delays_the_sweep_of_nobody_else() {
     let (world, simulator) = (World::new().await, simulator().await);
-    world.stock("tea", 500).await;
+    world.add_stock("tea", 500).await;
     let slow = world.order_at_gateway(&simulator, &[]).await;
     simulator.delay(Duration::from_secs(20));
     let settings = GatewaySettings {
         call_timeout: Duration::from_secs(30),
-        ..impatient()
+        ..fast_gateway_settings()
     };
     let sweep = Sweeping::start(&world, gateways(&simulator, settings), AT_ONCE);
     eventually("the gateway is being asked", async || simulator.statistics().calls == 1).await;
     let plain = world.overdue_order("tea").await;
-    world.becomes(&plain.id, "closed").await;
+    world.wait_for_status(&plain.id, "closed").await;
     assert_eq!(world.status(&slow.id).await, "pending");
     sweep.stop().await;
     world.close().await;

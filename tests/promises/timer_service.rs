@@ -86,7 +86,7 @@ async fn timers_are_armed_moved_fired_and_cancelled_over_http() {
     assert_eq!(again, (StatusCode::OK, fired), "it has fired");
     assert_eq!(
         world
-            .number("select sum(events) from outbox where event is not null")
+            .query_i64("select sum(events) from outbox where event is not null")
             .await,
         1
     );
@@ -190,7 +190,7 @@ async fn what_is_no_timer_is_refused_with_what_to_do() {
     for query in ["/timers", "/timers?subject=1&state=gone", "/timers?subject=1&limit=9"] {
         problem(&server.get(query).await, 422, "invalid-request");
     }
-    assert_eq!(world.number("select count(*) from timers").await, 0);
+    assert_eq!(world.query_i64("select count(*) from timers").await, 0);
     // In the past: at once.
     assert_eq!(
         put("/timers/receipt/2", json!({ "due_at": "2000-01-01T00:00:00Z" }))
@@ -205,7 +205,7 @@ async fn what_is_no_timer_is_refused_with_what_to_do() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_command_about_a_timer_that_is_held_holds_up_no_other() {
     let world = World::new().await;
-    let foreign = world.foreign().await;
+    let foreign = world.amqp_client().await;
     let armed = TimerDue::After(Duration::from_secs(3600));
     let mut connection = world.connection().await;
     arm_timer(&mut connection, &"held:1".parse().unwrap(), armed, None)
@@ -240,7 +240,7 @@ async fn a_command_about_a_timer_that_is_held_holds_up_no_other() {
     assert_eq!(look(&world, "held:1").await.unwrap().state, TimerState::Armed);
     transaction.rollback().await.unwrap();
     becomes(&world, "held:1", TimerState::Cancelled).await;
-    assert_eq!(world.number("select count(*) from parked").await, 0);
+    assert_eq!(world.query_i64("select count(*) from parked").await, 0);
     worker.kill().await;
     drop(connection);
     world.close().await;
@@ -274,9 +274,9 @@ async fn the_sweep_fires_what_no_message_brings_and_deletes_what_ended_long_ago(
     let store = worker::SharedStore::new(world.store());
     let sweep = tokio::spawn(Sweep::new(store, timers, client, &gateways, settings, shutdown.clone()).run());
     let left = "select count(*) from timers where state = 'armed'";
-    eventually("all are fired but one", async || world.number(left).await == 1).await;
+    eventually("all are fired but one", async || world.query_i64(left).await == 1).await;
     eventually("the old are deleted", async || {
-        world.number("select count(*) from timers").await == 401
+        world.query_i64("select count(*) from timers").await == 401
     })
     .await;
     let metrics = gateways.metrics();
@@ -288,8 +288,8 @@ async fn the_sweep_fires_what_no_message_brings_and_deletes_what_ended_long_ago(
     let different = "select count(distinct e->>'id') from outbox, json_array_elements(data) e";
     assert_eq!(
         (
-            world.number("select sum(events) from outbox").await,
-            world.number(different).await
+            world.query_i64("select sum(events) from outbox").await,
+            world.query_i64(different).await
         ),
         (400, 400)
     );

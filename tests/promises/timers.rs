@@ -9,7 +9,7 @@ use order::{Deadline, TimerId, TimerState};
 use outbox::{Timer, TimerDue, arm_timer, cancel_timer, timer};
 use serde_json::{Value, json};
 use store::{FireRequest, Timers};
-use tests::{Foreign, Roles, World, eventually};
+use tests::{AmqpClient, Roles, World, eventually};
 use time::OffsetDateTime;
 use worker::OutcomeKind;
 
@@ -43,7 +43,7 @@ const WAITING: &str =
     "select count(*) from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'";
 
 pub(crate) async fn outbox(world: &World) -> i64 {
-    world.number("select count(*) from outbox").await
+    world.query_i64("select count(*) from outbox").await
 }
 
 /// The IDs of events in the outbox, in their order.
@@ -56,14 +56,14 @@ async fn event_ids(world: &World) -> Vec<String> {
 }
 
 /// A subscriber of all events of timers.
-pub(crate) async fn listening(world: &World) -> Foreign {
-    let foreign = world.foreign().await;
+pub(crate) async fn listening(world: &World) -> AmqpClient {
+    let foreign = world.amqp_client().await;
     foreign.subscribe(SUBSCRIBER, "timer.*").await;
     foreign
 }
 
 /// The next events.
-pub(crate) async fn events(foreign: &Foreign, count: usize) -> Vec<Value> {
+pub(crate) async fn events(foreign: &AmqpClient, count: usize) -> Vec<Value> {
     let messages = foreign.take(SUBSCRIBER, count).await;
     messages
         .iter()
@@ -74,7 +74,7 @@ pub(crate) async fn events(foreign: &Foreign, count: usize) -> Vec<Value> {
 pub(crate) struct Working(Roles, Roles);
 
 pub(crate) fn working(world: &World) -> Working {
-    Working(world.relay(), world.worker())
+    Working(world.start_relay(), world.start_worker())
 }
 
 impl Working {
@@ -127,7 +127,7 @@ async fn a_timer_fires_when_it_is_due_and_tells_of_it_once() {
             .await;
     }
     eventually("the duplicates are looked at", async || {
-        working.1.counted().messages == 11
+        working.1.counters().messages == 11
     })
     .await;
     assert!(working.timers(OutcomeKind::Unchanged) > 0);
@@ -135,9 +135,9 @@ async fn a_timer_fires_when_it_is_due_and_tells_of_it_once() {
     working.stop().await;
     drop(connection);
     // What travels is as the document says, too.
-    let relay = world.relay();
+    let relay = world.start_relay();
     arm(&world, "sms:1", Duration::from_secs(1800)).await;
-    foreign.queue_holds("overdue.v1.delay.30m", 1).await;
+    foreign.wait_for_message_count("overdue.v1.delay.30m", 1).await;
     let timeout = foreign.take("overdue.v1.delay.30m", 1).await.remove(0);
     assert_message(
         &document(),
@@ -336,7 +336,7 @@ async fn arming_at_the_moment_of_firing_gives_each_revision_one_event() {
     let first = id("first:1");
     let arming = arm_timer(&mut connection, &first, due, None);
     let committing = async {
-        eventually("the owner waits", async || world.number(WAITING).await == 1).await;
+        eventually("the owner waits", async || world.query_i64(WAITING).await == 1).await;
         firing.commit().await.unwrap();
     };
     let (revision, ()) = tokio::join!(arming, committing);
@@ -371,7 +371,7 @@ async fn a_crowd_that_arms_cancels_and_fires_loses_no_revision_and_tells_none_tw
     // They are counted after they are committed.
     let all_sent = async || {
         let fired = working.timers(OutcomeKind::Fired);
-        fired > 0 && outbox(&world).await == 0 && u64::from(foreign.messages(SUBSCRIBER).await) == fired
+        fired > 0 && outbox(&world).await == 0 && u64::from(foreign.message_count(SUBSCRIBER).await) == fired
     };
     eventually("all is sent, and counted", all_sent).await;
     let fired = working.timers(OutcomeKind::Fired);
@@ -408,7 +408,7 @@ async fn a_timer_that_is_armed_for_the_past_is_late_from_its_arming_on_and_no_ca
         orders_max: 10,
     };
     assert!(timers.overdue(&page).await.unwrap().ids.is_empty());
-    world.audit().await;
+    world.assert_audit_clean().await;
     let loaded = timers.load(&[id("past:1")]).await.unwrap();
     let store::ItemReply::Done(facts) = loaded.items[&id("past:1")] else {
         panic!("it is there")

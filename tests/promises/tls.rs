@@ -33,7 +33,7 @@ async fn a_server_that_cannot_prove_who_it_is_is_refused() {
     );
     let run = async |database: &str, amqp: &str| {
         let output = world
-            .overdue(&["run", "--database-url", database, "--amqp-url", amqp])
+            .run_cli(&["run", "--database-url", database, "--amqp-url", amqp])
             .await;
         (
             output.status.code(),
@@ -147,7 +147,7 @@ async fn man_in_the_middle(database: String) -> u16 {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_login_that_is_bound_to_its_channel_is_made_with_nobody_but_the_server() {
     let world = World::with_timeouts(&["2s"]).await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let mut url: Url = world.database_url.parse().unwrap();
     url.set_query(Some("sslmode=require&channel_binding=require"));
     assert!(
@@ -159,13 +159,13 @@ async fn a_login_that_is_bound_to_its_channel_is_made_with_nobody_but_the_server
     let mut run = world.command(&["run"]);
     run.env("OVERDUE_DATABASE_URL", url.as_str());
     let program = world.start_command(run);
-    let order = world.order("tea", Duration::from_secs(2)).await;
-    world.becomes(&order.id, "closed").await;
+    let order = world.create_order("tea", Duration::from_secs(2)).await;
+    world.wait_for_status(&order.id, "closed").await;
     program.terminate().await;
 
     url.set_port(Some(man_in_the_middle(server(&world.database_url)).await))
         .unwrap();
-    let migrate = async |url: &Url| world.overdue(&["migrate", "--database-url", url.as_str()]).await;
+    let migrate = async |url: &Url| world.run_cli(&["migrate", "--database-url", url.as_str()]).await;
     let refused = migrate(&url).await;
     let said = String::from_utf8_lossy(&refused.stderr).into_owned();
     assert!(
@@ -246,7 +246,7 @@ async fn every_client_trusts_the_authorities_of_the_company() {
     let of_the_broker = std::fs::read_to_string(env("OVERDUE_TEST_TLS_CA_FILE")).unwrap();
     std::fs::write(&file, company.read("ca.pem") + &of_the_broker).unwrap();
     let service = company.https(&receiver.url()).await;
-    let endpoints = EndpointFile::with(&world, &[endpoint("shop", service.as_str(), "")]);
+    let endpoints = EndpointFile::create(&world, &[endpoint("shop", service.as_str(), "")]);
     let command = |arguments: &[&str]| {
         let mut command = world.command(arguments);
         command
@@ -270,7 +270,7 @@ async fn every_client_trusts_the_authorities_of_the_company() {
     assert!(verified.status.success(), "{verified:?}");
     // Webhooks.
     let process = world.start_command(command(&["run", "--only", "webhooks", "--webhooks", endpoints.path()]));
-    process.says("running").await;
+    process.wait_for_log("running").await;
     announce(&world, one("e-1")).await;
     eventually("the event has arrived", async || !receiver.received().is_empty()).await;
     process.stop().await;

@@ -38,7 +38,7 @@ pub(crate) async fn live(vhost: &str) -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn verify_changes_nothing() {
-    let world = World::bare(&[]).await;
+    let world = World::without_topology(&[]).await;
     let verification = verify(&standard(), &world.broker(), None).await.unwrap();
     assert_eq!(verification.findings.len(), 61, "{:?}", verification.findings);
     assert_eq!(

@@ -8,7 +8,7 @@ use tests::World;
 #[tokio::test(flavor = "multi_thread")]
 async fn a_context_that_a_foreign_service_gives_reaches_whoever_hears_of_the_close() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let order = world.overdue_order("tea").await;
     let context = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
     world
@@ -17,7 +17,7 @@ async fn a_context_that_a_foreign_service_gives_reaches_whoever_hears_of_the_clo
             order.id
         ))
         .await;
-    let foreign = world.foreign().await;
+    let foreign = world.amqp_client().await;
     let (options, nothing) = (
         lapin::options::QueueDeclareOptions::default(),
         lapin::types::FieldTable::default,
@@ -33,8 +33,8 @@ async fn a_context_that_a_foreign_service_gives_reaches_whoever_hears_of_the_clo
         .queue_bind("listener".into(), "overdue.events".into(), "#".into(), bind, nothing())
         .await
         .unwrap();
-    let (relay, worker) = (world.relay(), world.worker());
-    foreign.queue_holds("listener", 1).await;
+    let (relay, worker) = (world.start_relay(), world.start_worker());
+    foreign.wait_for_message_count("listener", 1).await;
     let event = foreign.take("listener", 1).await.remove(0);
     assert_eq!(
         event.header("traceparent").as_deref(),
@@ -56,7 +56,7 @@ async fn a_context_that_a_foreign_service_gives_reaches_whoever_hears_of_the_clo
 async fn logs_for_machines_are_one_object_a_line() {
     let world = World::new().await;
     let process = world.start(&["run", "--log-format", "json"]);
-    process.says("running").await;
+    process.wait_for_log("running").await;
     for line in process.log_text().lines() {
         let entry: Value = serde_json::from_str(line).unwrap_or_else(|error| panic!("{error}: {line}"));
         assert!(

@@ -26,7 +26,7 @@ async fn raw(server: &Server, request: &str) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn whatever_stands_in_path_and_body_the_answer_is_problem_details() {
     let world = World::new().await;
-    world.stock("tea", 100).await;
+    world.add_stock("tea", 100).await;
     let server = Server::start(&world, &[]).await;
     for path in [
         "/orders/%ff",
@@ -89,7 +89,7 @@ async fn whatever_stands_in_path_and_body_the_answer_is_problem_details() {
         .unwrap();
     assert_eq!(cancelled.status(), StatusCode::OK);
     // Numbers at the edge of what they can hold.
-    world.stock("lot", i64::MAX).await;
+    world.add_stock("lot", i64::MAX).await;
     for (quantity, amount, expected) in [
         (i64::MAX, i64::MAX, StatusCode::CREATED),
         (i64::MAX, 1, StatusCode::CONFLICT),
@@ -136,7 +136,7 @@ async fn a_request_has_a_name_in_its_answer_and_in_the_log() {
             .to_owned()
     };
     assert_eq!(name(Some("shop-7f3a")).await, "shop-7f3a");
-    server.process.says("a notification was refused").await;
+    server.process.wait_for_log("a notification was refused").await;
     let log = server.process.log_text();
     let line = log
         .lines()
@@ -161,7 +161,7 @@ async fn a_request_has_a_name_in_its_answer_and_in_the_log() {
 #[tokio::test(flavor = "multi_thread")]
 async fn without_a_token_no_web_page_may_order() {
     let world = World::new().await;
-    world.stock("tea", 100).await;
+    world.add_stock("tea", 100).await;
     let server = Server::start(&world, &[("OVERDUE_API_TOKEN", "")]).await;
     let client = Client::new();
     let send = async |headers: &[(&str, &str)]| {
@@ -188,7 +188,7 @@ async fn without_a_token_no_web_page_may_order() {
         send(&[("Content-Type", "text/plain")]).await,
         StatusCode::UNSUPPORTED_MEDIA_TYPE
     );
-    assert_eq!(world.number("select count(*) from orders").await, 0);
+    assert_eq!(world.query_i64("select count(*) from orders").await, 0);
     assert_eq!(send(&[json]).await, StatusCode::CREATED);
     server.process.kill().await;
     world.close().await;
@@ -209,7 +209,7 @@ async fn wrong_tokens_are_told_of_and_slowed_down_and_the_right_one_is_not() {
             .status()
     };
     assert_eq!(ask("wrong").await, StatusCode::UNAUTHORIZED);
-    server.process.says("a request came with a wrong token").await;
+    server.process.wait_for_log("a request came with a wrong token").await;
     // Forty at a time: the right one overtakes them all.
     let wrong: Vec<_> = (0..40)
         .map(|number| {
@@ -249,7 +249,7 @@ async fn one_address_keeps_nobody_out() {
         many.push(connect_from("127.0.0.1", server.address()).await);
     }
     // Those beyond its share are hung up on, and others are served.
-    server.process.says("an address has too many connections").await;
+    server.process.wait_for_log("an address has too many connections").await;
     let client = Client::builder()
         .local_address("127.0.0.2".parse::<IpAddr>().unwrap())
         .build()

@@ -7,7 +7,7 @@ use gateway_sim::Call::Query;
 use gateway_sim::{Mishap, State};
 use order::OrderId;
 use shop::NewOrder;
-use tests::{World, alipay_environment, eventually, gateways, impatient, impatient_command, simulator};
+use tests::{World, alipay_environment, eventually, fast_gateway_command, fast_gateway_settings, gateways, simulator};
 use worker::{GatewaySettings, NotificationOutcome, PipelineSettings};
 
 use crate::alipay::order as order_at_alipay;
@@ -30,10 +30,10 @@ async fn an_order_closes_although_the_shop_has_confirmed_a_trade_that_never_was(
         .execute("update payments set prepay = 'created' where gateway = 'wechat'")
         .await;
     let process = start(&world, &simulator, "relay,worker", &[]).await;
-    world.becomes(&order.id, "closed").await;
+    world.wait_for_status(&order.id, "closed").await;
     process.stop().await;
-    assert_eq!(world.number("select count(*) from parked").await, 0);
-    world.audit().await;
+    assert_eq!(world.query_i64("select count(*) from parked").await, 0);
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
@@ -71,7 +71,7 @@ async fn the_shop_sees_a_closed_trade_although_the_gateway_confirms_it_only_afte
         "select count(*) from payments where trade_no = '{}' and seen_at is not null",
         open.id
     );
-    eventually("the other is seen", async || world.number(&seen).await == 1).await;
+    eventually("the other is seen", async || world.query_i64(&seen).await == 1).await;
     process.stop().await;
     assert_eq!(payment_state(&world, open.id.as_str()).await, "open");
     assert_eq!(
@@ -97,7 +97,7 @@ async fn a_trade_is_not_queried_before_the_deadline_unless_that_was_moved() {
         .execute("delete from order_log where from_status = 'pending'")
         .await;
     let (headers, body) = simulator.alipay_notification(order.id.as_str());
-    let gateways = gateways(&simulator, impatient());
+    let gateways = gateways(&simulator, fast_gateway_settings());
     world
         .notifications(&gateways)
         .take("alipay", &headers, &body)
@@ -106,7 +106,7 @@ async fn a_trade_is_not_queried_before_the_deadline_unless_that_was_moved() {
     world.execute("update payments set ask_at = now()").await;
     let process = start(&world, &simulator, "sweep", &[]).await;
     let put_off = "select count(*) from payments where ask_at > now() + interval '1 hour'";
-    eventually("the sweep has seen it", async || world.number(put_off).await == 1).await;
+    eventually("the sweep has seen it", async || world.query_i64(put_off).await == 1).await;
     process.stop().await;
     assert_eq!(simulator.statistics().calls, 0);
     world.close().await;
@@ -123,11 +123,15 @@ async fn an_extended_order_closes_only_after_two_new_answers() {
         .await;
     let settings = GatewaySettings {
         look_again_after: Duration::from_hours(1),
-        ..impatient()
+        ..fast_gateway_settings()
     };
-    let worker = world.worker_asking(gateways(&simulator, settings), PipelineSettings::default());
-    world.foreign().await.due_now(order.id.as_str().as_bytes()).await;
-    world.becomes(&order.id, "closed").await;
+    let worker = world.start_worker_with_gateways(gateways(&simulator, settings), PipelineSettings::default());
+    world
+        .amqp_client()
+        .await
+        .publish_due(order.id.as_str().as_bytes())
+        .await;
+    world.wait_for_status(&order.id, "closed").await;
     worker.stop().await;
     assert_eq!(simulator.statistics().calls, 2);
     world.close().await;
@@ -139,7 +143,7 @@ async fn a_code_that_has_expired_at_alipay_is_closed_for_the_shop_too() {
     let order = order_at_alipay(&world, &simulator, &[]).await;
     assert_eq!(simulator.ledger().close(order.id.as_str()), Some(State::NotPaid));
     let (headers, body) = simulator.alipay_notification(order.id.as_str());
-    let gateways = gateways(&simulator, impatient());
+    let gateways = gateways(&simulator, fast_gateway_settings());
     let taken = world
         .notifications(&gateways)
         .take("alipay", &headers, &body)
@@ -169,7 +173,7 @@ async fn an_order_whose_trade_never_was_can_be_opened_again_and_paid() {
         .await;
     let process = start(&world, &simulator, "relay,worker", &[]).await;
     for order in [&never_begun, &begun, &had_trade] {
-        world.becomes(&order.id, "closed").await;
+        world.wait_for_status(&order.id, "closed").await;
     }
     let reopen = async |id: &OrderId| {
         let reopen = [
@@ -181,7 +185,7 @@ async fn an_order_whose_trade_never_was_can_be_opened_again_and_paid() {
             "--reason",
             "a call",
         ];
-        world.overdue(&reopen).await.status.success()
+        world.run_cli(&reopen).await.status.success()
     };
     assert!(!reopen(&had_trade.id).await, "its trade is closed at the gateway");
     for order in [&never_begun, &begun] {
@@ -191,7 +195,7 @@ async fn an_order_whose_trade_never_was_can_be_opened_again_and_paid() {
         assert!(reopen(&order.id).await);
         let anew =
             "select count(*) from payments where created_at > now() - interval '1 hour' and payable_until is null";
-        assert_eq!(world.number(anew).await, 1);
+        assert_eq!(world.query_i64(anew).await, 1);
         simulator.ledger().open(order.id.as_str(), 1999, "CNY");
         assert!(simulator.ledger().pay(order.id.as_str()));
         world
@@ -200,10 +204,10 @@ async fn an_order_whose_trade_never_was_can_be_opened_again_and_paid() {
                 order.id
             ))
             .await;
-        world.becomes(&order.id, "paid").await;
+        world.wait_for_status(&order.id, "paid").await;
     }
     process.stop().await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
@@ -211,7 +215,7 @@ async fn an_order_whose_trade_never_was_can_be_opened_again_and_paid() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_doctor_names_a_gateway_for_which_orders_wait_in_silence() {
     let (world, simulator) = (World::new().await, simulator().await);
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     let refused: Vec<_> = (1..200)
         .map(|call| (Query(call), Mishap::Error(403, "ACCOUNT_ERROR".to_owned())))
         .collect();
@@ -225,7 +229,7 @@ async fn the_doctor_names_a_gateway_for_which_orders_wait_in_silence() {
     for _ in 0..2 {
         world.order_at_gateway(&simulator, &refused).await;
     }
-    let registered = gateways(&simulator, impatient());
+    let registered = gateways(&simulator, fast_gateway_settings());
     let client = world.client(1, database::Purpose::Shop);
     assert_eq!(
         store::register_gateways(&client, &registered.entries(), None)
@@ -233,18 +237,18 @@ async fn the_doctor_names_a_gateway_for_which_orders_wait_in_silence() {
             .unwrap(),
         []
     );
-    let mut command = impatient_command(&world, &simulator, "relay,worker,sweep");
+    let mut command = fast_gateway_command(&world, &simulator, "relay,worker,sweep");
     for (name, _) in alipay_environment(&simulator) {
         command.env_remove(name);
     }
     let process = world.start_command(command);
-    process.says("running").await;
+    process.wait_for_log("running").await;
     for finding in [
         "alipay: 1 orders past their deadline wait for it, but no worker has its settings",
         "ACCOUNT_ERROR",
     ] {
         eventually(&format!("the doctor says {finding}"), async || {
-            let said = world.overdue(&["doctor"]).await;
+            let said = world.run_cli(&["doctor"]).await;
             String::from_utf8_lossy(&said.stdout).contains(finding) && !said.status.success()
         })
         .await;

@@ -9,7 +9,7 @@ async fn stuck_at_the_twelfth() -> World {
     world
         .execute("drop schema public cascade; create schema public; create table timers (of text)")
         .await;
-    let refused = world.overdue(&["migrate"]).await;
+    let refused = world.run_cli(&["migrate"]).await;
     let said = String::from_utf8_lossy(&refused.stderr).into_owned();
     assert_eq!(refused.status.code(), Some(4), "{said}");
     assert!(
@@ -27,17 +27,17 @@ async fn each_migration_that_was_applied_says_who_may_run() {
     let world = stuck_at_the_twelfth().await;
     assert_eq!(
         world
-            .number("select count(*) from overdue_migrations where oldest_program is not null")
+            .query_i64("select count(*) from overdue_migrations where oldest_program is not null")
             .await,
         11
     );
     assert_eq!(
         world
-            .number("select count(*) from overdue_migrations where oldest_program is null")
+            .query_i64("select count(*) from overdue_migrations where oldest_program is null")
             .await,
         0
     );
-    assert!(world.overdue(&["migrate"]).await.status.success());
+    assert!(world.run_cli(&["migrate"]).await.status.success());
     world.close().await;
 }
 
@@ -52,7 +52,9 @@ async fn a_migration_that_waits_for_a_table_holds_nobody_up() {
         .await
         .unwrap();
     let mut migrating = world.start(&["migrate"]);
-    migrating.says("a table that this migration changes is in use").await;
+    migrating
+        .wait_for_log("a table that this migration changes is in use")
+        .await;
     for _ in 0..3 {
         world
             .execute("set statement_timeout = '30s'; insert into outbox (order_id, due_at) values ('x', now())")
@@ -60,7 +62,7 @@ async fn a_migration_that_waits_for_a_table_holds_nobody_up() {
     }
     reading.commit().await.unwrap();
     drop(report);
-    assert!(migrating.ended().await.success(), "{}", migrating.log_text());
+    assert!(migrating.wait_for_exit().await.success(), "{}", migrating.log_text());
     world.close().await;
 }
 
@@ -75,7 +77,7 @@ async fn who_migrates_second_waits_for_the_first() {
     let waits = "select count(*) from pg_stat_activity where datname = current_database() and wait_event = 'advisory'
                  and clock_timestamp() - query_start > interval '11 s'";
     eventually("it waits for longer than a statement may take", async || {
-        world.number(waits).await == 1
+        world.query_i64(waits).await == 1
     })
     .await;
     sqlx::raw_sql("select pg_advisory_unlock_all()")
@@ -83,7 +85,7 @@ async fn who_migrates_second_waits_for_the_first() {
         .await
         .unwrap();
     drop(first);
-    assert!(second.ended().await.success(), "{}", second.log_text());
+    assert!(second.wait_for_exit().await.success(), "{}", second.log_text());
     world.close().await;
 }
 
@@ -120,15 +122,15 @@ async fn migrate_replaces_older_functions_and_keeps_their_rights() {
         world
             .execute(&format!("{CALLER}; update overdue_migrations set {older}"))
             .await;
-        let refused = world.overdue(&["audit"]).await;
+        let refused = world.run_cli(&["audit"]).await;
         assert_eq!(refused.status.code(), Some(4), "{refused:?}");
         assert!(
             String::from_utf8_lossy(&refused.stderr).contains("run `overdue migrate`"),
             "{refused:?}"
         );
         let mut migrating = world.start(&["migrate"]);
-        assert!(migrating.ended().await.success(), "{}", migrating.log_text());
-        assert_eq!(world.number(HAS_OTHER_CALLER).await, 0, "{older}");
+        assert!(migrating.wait_for_exit().await.success(), "{}", migrating.log_text());
+        assert_eq!(world.query_i64(HAS_OTHER_CALLER).await, 0, "{older}");
         assert_eq!(functions(&world).await, current, "{older}");
     }
     dumping.commit().await.unwrap();
@@ -148,10 +150,10 @@ async fn an_older_program_replaces_no_newer_function_and_runs_on_it() {
             .execute(&format!("{CALLER}; update overdue_migrations set {newer}"))
             .await;
         for command in ["migrate", "audit"] {
-            let output = world.overdue(&[command]).await;
+            let output = world.run_cli(&[command]).await;
             assert!(output.status.success(), "{newer}: {output:?}");
         }
-        assert_eq!(world.number(HAS_OTHER_CALLER).await, 1, "{newer}");
+        assert_eq!(world.query_i64(HAS_OTHER_CALLER).await, 1, "{newer}");
         world.close().await;
     }
 }
@@ -168,7 +170,7 @@ async fn functions_are_replaced_together_or_not_at_all() {
         ))
         .await;
     let before = functions(&world).await;
-    let refused = world.overdue(&["migrate"]).await;
+    let refused = world.run_cli(&["migrate"]).await;
     assert_eq!(refused.status.code(), Some(4), "{refused:?}");
     assert!(
         String::from_utf8_lossy(&refused.stderr).contains("stay as they were"),

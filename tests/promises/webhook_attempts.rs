@@ -7,7 +7,7 @@ use futures_util::StreamExt;
 use lapin::options::{BasicConsumeOptions, BasicGetOptions, QueueBindOptions, QueueDeclareOptions};
 use lapin::types::{AMQPValue, FieldTable};
 use lapin::{BasicProperties, Consumer};
-use tests::{EndpointFile, Foreign, Process, Receiver, World, endpoint, eventually};
+use tests::{AmqpClient, EndpointFile, Process, Receiver, World, endpoint, eventually};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
@@ -22,7 +22,7 @@ struct Shop {
     world: World,
     process: Process,
     listener: TcpListener,
-    foreign: Foreign,
+    foreign: AmqpClient,
     /// Copies of the messages that retry or park events.
     follow_ups: Consumer,
 }
@@ -32,18 +32,18 @@ impl Shop {
         let (world, listener) = (World::new().await, TcpListener::bind("127.0.0.1:0").await.unwrap());
         let url = format!("http://{}/", listener.local_addr().unwrap());
         let settings = format!("timeout_s = 30\nconcurrency = {concurrency}");
-        let file = EndpointFile::with(&world, &[endpoint("shop", &url, &settings)]);
+        let file = EndpointFile::create(&world, &[endpoint("shop", &url, &settings)]);
         assert!(
             world
-                .overdue(&["topology", "declare", "--webhooks", file.path()])
+                .run_cli(&["topology", "declare", "--webhooks", file.path()])
                 .await
                 .status
                 .success()
         );
         let role = ["run", "--only", "webhooks", "--webhooks", file.path()];
         let process = world.start(&[&role[..], &["--probe-every", "1h", "--listen", "127.0.0.1:0"]].concat());
-        process.says("running").await;
-        let foreign = world.foreign().await;
+        process.wait_for_log("running").await;
+        let foreign = world.amqp_client().await;
         foreign.subscribe("copies", "no.event").await;
         let (channel, none) = (&foreign.channel, FieldTable::default);
         for exchange in ["overdue.lanes", "overdue.parked"] {
@@ -158,7 +158,7 @@ async fn answer(mut request: TcpStream, head: &str) {
     request.write_all(response.as_bytes()).await.unwrap();
 }
 
-async fn is_not_consumed(foreign: &Foreign, queue: &str) {
+async fn is_not_consumed(foreign: &AmqpClient, queue: &str) {
     let options = QueueDeclareOptions {
         passive: true,
         ..Default::default()
@@ -227,7 +227,7 @@ async fn after_ten_failures_in_a_row_events_wait_and_use_no_attempts() {
     );
     assert_eq!(shop.fail(failed, "500 X").await, "attempt 2 at once");
     is_not_consumed(&shop.foreign, QUEUE).await;
-    shop.foreign.queue_holds(QUEUE, 1).await;
+    shop.foreign.wait_for_message_count(QUEUE, 1).await;
     shop.close().await;
 }
 
@@ -237,7 +237,7 @@ async fn an_endpoint_that_requests_a_pause_completes_its_deliveries_and_receives
     let (slow, busy) = (shop.request(1).await, shop.request(1).await);
     // The process receives the third event in advance, and could deliver it as soon as one of the others is done.
     shop.publish(1).await;
-    shop.foreign.queue_holds(QUEUE, 0).await;
+    shop.foreign.wait_for_message_count(QUEUE, 0).await;
     assert_eq!(
         shop.fail(busy, "429 X\r\nretry-after: 7200").await,
         "attempt 3 in hours"
@@ -248,7 +248,7 @@ async fn an_endpoint_that_requests_a_pause_completes_its_deliveries_and_receives
         () = is_not_consumed(&shop.foreign, QUEUE) => {}
         _ = shop.listener.accept() => panic!("an event was sent during the pause"),
     }
-    shop.foreign.queue_holds(QUEUE, 1).await;
+    shop.foreign.wait_for_message_count(QUEUE, 1).await;
     shop.close().await;
 }
 
@@ -260,12 +260,12 @@ async fn after_a_410_deliveries_wait_for_resume_and_not_for_the_next_probe() {
     tokio::select! {
         biased;
         _ = shop.listener.accept() => panic!("an event was sent after the 410"),
-        () = shop.process.says("an endpoint is stopped") => {}
+        () = shop.process.wait_for_log("an endpoint is stopped") => {}
     }
 
     assert!(
         shop.world
-            .overdue(&["webhook", "resume", "shop"])
+            .run_cli(&["webhook", "resume", "shop"])
             .await
             .status
             .success()
@@ -277,7 +277,7 @@ async fn after_a_410_deliveries_wait_for_resume_and_not_for_the_next_probe() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_rate_limit_of_an_endpoint_is_kept() {
     let (world, receiver) = (World::new().await, Receiver::start().await);
-    let file = EndpointFile::with(&world, &[endpoint("shop", &receiver.url(), "per_second = 1")]);
+    let file = EndpointFile::create(&world, &[endpoint("shop", &receiver.url(), "per_second = 1")]);
     let process = start(&world, &file, &[]).await;
     let begun = Instant::now();
     announce(&world, (0..5).map(|number| format!("e-{number}"))).await;
@@ -306,7 +306,7 @@ async fn only_the_beginning_of_a_long_answer_is_read() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_events_of_a_stopped_endpoint_stay_in_their_queue_and_the_stop_is_logged_once() {
     let (world, receiver) = (World::new().await, Receiver::start().await);
-    let file = EndpointFile::with(&world, &["shop", "crm"].map(|name| endpoint(name, &receiver.url(), "")));
+    let file = EndpointFile::create(&world, &["shop", "crm"].map(|name| endpoint(name, &receiver.url(), "")));
     let stop = async |name: &str| {
         let insert = "insert into webhook_endpoints (name, reason, stopped_by)";
         world
@@ -322,17 +322,17 @@ async fn the_events_of_a_stopped_endpoint_stay_in_their_queue_and_the_stop_is_lo
     .await;
     // The second stop shows that the process has read the first one again.
     stop("crm").await;
-    let foreign = world.foreign().await;
+    let foreign = world.amqp_client().await;
     is_not_consumed(&foreign, "overdue.v1.webhook.crm").await;
     process.terminate().await;
-    process.ended().await;
+    process.wait_for_exit().await;
     assert_eq!(
         process.log_text().matches("an endpoint is stopped").count(),
         2,
         "{}",
         process.log_text()
     );
-    foreign.queue_holds(QUEUE, 1).await;
+    foreign.wait_for_message_count(QUEUE, 1).await;
     let event = foreign
         .channel
         .basic_get(QUEUE.into(), BasicGetOptions { no_ack: true })

@@ -4,7 +4,7 @@ use std::time::Duration;
 use reqwest::Method;
 use tokio::time::sleep;
 
-use crate::{World, management, script, use_servers};
+use crate::{World, management, run_script, use_servers};
 
 /// Three RabbitMQ nodes on this machine, called 1 to 3. Worlds that are made while they stand have their broker there.
 pub struct Cluster {
@@ -15,8 +15,8 @@ pub struct Cluster {
 impl Cluster {
     /// Starts it. Worlds declare their queues over this node, which leads them then.
     pub async fn start(declares: &str) -> Self {
-        script("cluster", &["up"]).await;
-        let settings = script("cluster", &["env"]).await;
+        run_script("cluster", &["up"]).await;
+        let settings = run_script("cluster", &["env"]).await;
         let settings = settings.lines().filter_map(|line| line.split_once('='));
         let cluster = Self {
             settings: settings
@@ -73,17 +73,17 @@ impl Cluster {
 
     /// Ends a node as a crash would.
     pub async fn kill(&self, node: &str) {
-        script("cluster", &["kill", node]).await;
+        run_script("cluster", &["kill", node]).await;
     }
 
     /// Starts a node that was killed.
     pub async fn restart(&self, node: &str) {
-        script("cluster", &["start", node]).await;
+        run_script("cluster", &["start", node]).await;
     }
 
     /// Ends all nodes and deletes them. New worlds have their broker where it was before.
-    pub async fn end(self) {
+    pub async fn stop(self) {
         use_servers(None);
-        script("cluster", &["down"]).await;
+        run_script("cluster", &["down"]).await;
     }
 }

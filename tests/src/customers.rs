@@ -35,7 +35,7 @@ impl Shop {
     /// # Panics
     /// If it is none.
     #[must_use]
-    pub fn at(url: &str) -> Self {
+    pub fn connect(url: &str) -> Self {
         let parsed = DatabaseUrl::parse(&url.into()).expect("a URL");
         let settings = PoolSettings {
             connections_max: 4,
@@ -52,7 +52,12 @@ impl Shop {
     ///
     /// # Panics
     /// If no server takes writes for a minute, or the shop refuses.
-    pub async fn order(&self, id: &str, gateway: Option<&str>, payment_timeout: Duration) -> Option<OrderId> {
+    pub async fn try_create_order(
+        &self,
+        id: &str,
+        gateway: Option<&str>,
+        payment_timeout: Duration,
+    ) -> Option<OrderId> {
         let new = NewOrder {
             id: OrderId::new(id).expect("an order ID"),
             amount_minor: 1999,
@@ -104,7 +109,7 @@ impl Shop {
     ///
     /// # Panics
     /// If it does not.
-    pub async fn overdue(&self, world: &World, arguments: &[&str]) {
+    pub async fn run_cli(&self, world: &World, arguments: &[&str]) {
         let mut command = world.command(arguments);
         let output = command
             .env("OVERDUE_DATABASE_URL", &self.url)
@@ -119,28 +124,29 @@ impl Shop {
     ///
     /// # Panics
     /// If no server answers for a minute.
-    pub async fn number(&self, query: &str) -> i64 {
+    pub async fn query_i64(&self, query: &str) -> i64 {
         self.rows::<(i64,)>(query).await[0].0
     }
 
     /// How many orders are closed.
-    pub async fn closed(&self) -> i64 {
-        self.number("select count(*) from orders where status = 'closed'").await
+    pub async fn closed_count(&self) -> i64 {
+        self.query_i64("select count(*) from orders where status = 'closed'")
+            .await
     }
 
     /// Waits until so many more orders have closed.
-    pub async fn closes(&self, more: i64) {
-        let before = self.closed().await;
-        eventually("orders close", async || self.closed().await >= before + more).await;
+    pub async fn wait_for_more_closes(&self, more: i64) {
+        let before = self.closed_count().await;
+        eventually("orders close", async || self.closed_count().await >= before + more).await;
     }
 
     /// Waits until every order is settled and all is sent: what a relay had in its hands when a server failed is sent again once
     /// its lease is over.
-    pub async fn is_quiet(&self) {
+    pub async fn wait_until_idle(&self) {
         let open = "select count(*) from orders where status = 'pending'";
-        eventually("every order is settled", async || self.number(open).await == 0).await;
+        eventually("every order is settled", async || self.query_i64(open).await == 0).await;
         eventually("all is sent", async || {
-            self.number("select count(*) from outbox").await == 0
+            self.query_i64("select count(*) from outbox").await == 0
         })
         .await;
     }
@@ -181,7 +187,7 @@ impl Shop {
 
 impl Customers {
     /// Some fifty a second. Their orders are called `name` and a number.
-    pub fn come(shop: &Shop, name: &'static str) -> Self {
+    pub fn start(shop: &Shop, name: &'static str) -> Self {
         let (shop, orders, leave) = (
             shop.clone(),
             Arc::<Mutex<Vec<OrderId>>>::default(),
@@ -193,7 +199,9 @@ impl Customers {
                 if left.is_cancelled() {
                     return;
                 }
-                let id = shop.order(&format!("{name}-{number}"), None, PAYMENT_TIMEOUT).await;
+                let id = shop
+                    .try_create_order(&format!("{name}-{number}"), None, PAYMENT_TIMEOUT)
+                    .await;
                 noted.lock().unwrap_or_else(PoisonError::into_inner).extend(id);
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
@@ -205,7 +213,7 @@ impl Customers {
     ///
     /// # Panics
     /// If no server takes writes for a minute, or the shop refuses.
-    pub async fn leave(self) -> Vec<OrderId> {
+    pub async fn stop(self) -> Vec<OrderId> {
         self.leave.cancel();
         self.task.await.expect("the customers leave");
         std::mem::take(&mut *self.orders.lock().unwrap_or_else(PoisonError::into_inner))

@@ -58,7 +58,7 @@ impl DevFolder {
         let mut process = Process::spawn(command, "dev");
 
         eventually_within(START_TIME_MAX, "overdue dev is ready", async || {
-            assert!(!process.has_ended(), "overdue dev has exited");
+            assert!(!process.has_exited(), "overdue dev has exited");
             process.log_text().contains("Press Ctrl-C")
         })
         .await;

@@ -14,7 +14,7 @@ impl EndpointFile {
     /// # Panics
     /// If it cannot be written.
     #[must_use]
-    pub fn with(world: &World, endpoints: &[String]) -> Self {
+    pub fn create(world: &World, endpoints: &[String]) -> Self {
         let path = std::env::temp_dir().join(format!("overdue-{}-endpoints.toml", world.vhost));
         std::fs::write(&path, endpoints.join("\n")).expect("the file can be written");
         Self(path)

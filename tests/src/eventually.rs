@@ -39,7 +39,7 @@ pub async fn eventually_within(limit: Duration, what: &str, mut condition: impl 
 ///
 /// # Panics
 /// After a minute without progress.
-pub async fn until_none_is_left(what: &str, mut left: impl AsyncFnMut() -> u64) {
+pub async fn wait_for_zero(what: &str, mut left: impl AsyncFnMut() -> u64) {
     let begun = Instant::now();
     let (mut least, mut deadline) = (u64::MAX, begun + LIMIT);
     loop {

@@ -42,7 +42,7 @@ pub async fn simulator() -> Simulator {
 
 /// Waits that suit a test.
 #[must_use]
-pub fn impatient() -> GatewaySettings {
+pub fn fast_gateway_settings() -> GatewaySettings {
     GatewaySettings {
         calls_in_flight_max: 64,
         calls_per_second_max: None,
@@ -132,7 +132,7 @@ fn settings_of(simulator: &Simulator, prefix: &str) -> Vec<(&'static str, String
 /// A client of the simulator's WeChat Pay.
 #[must_use]
 pub fn wechat(simulator: &Simulator) -> WeChatPay {
-    patient_wechat(simulator, impatient().call_timeout)
+    patient_wechat(simulator, fast_gateway_settings().call_timeout)
 }
 
 fn patient_wechat(simulator: &Simulator, call_timeout: Duration) -> WeChatPay {
@@ -231,7 +231,7 @@ pub fn wechat_v2_gateways(simulator: &Simulator, settings: GatewaySettings) -> G
 
 /// The program with these roles, all gateways of the simulator, and waits that suit a test.
 #[must_use]
-pub fn impatient_command(world: &World, simulator: &Simulator, only: &str) -> Command {
+pub fn fast_gateway_command(world: &World, simulator: &Simulator, only: &str) -> Command {
     let mut command = world.command(&["run", "--only", only]);
     command.envs(wechat_environment(simulator));
     command.envs(alipay_environment(simulator));

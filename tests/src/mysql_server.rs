@@ -182,7 +182,7 @@ impl MySqlServer {
     ///
     /// # Panics
     /// If it does not get a row.
-    pub async fn hold(&self, database: &str, query: &str) -> MySqlConnection {
+    pub async fn lock_rows(&self, database: &str, query: &str) -> MySqlConnection {
         let mut connection = self.connect(database).await;
         let lock = sqlx::raw_sql(AssertSqlSafe(format!("begin; {query}")));
         let held = lock.fetch_all(&mut connection).await.expect("the query is valid");

@@ -43,7 +43,7 @@ impl PgBouncer {
         }
         command.arg(&file);
         let process = Process::spawn(command, "pgbouncer");
-        process.says("process up").await;
+        process.wait_for_log("process up").await;
         url.set_port(Some(own_port)).expect("a port");
         Self {
             url: url.to_string(),

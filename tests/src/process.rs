@@ -76,7 +76,7 @@ impl Process {
     }
 
     /// Waits until the log says `text`.
-    pub async fn says(&self, text: &str) {
+    pub async fn wait_for_log(&self, text: &str) {
         eventually(&format!("the log says {text:?}"), async || {
             self.log_text().contains(text)
         })
@@ -99,7 +99,7 @@ impl Process {
     }
 
     /// Whether it has ended by itself.
-    pub fn has_ended(&mut self) -> bool {
+    pub fn has_exited(&mut self) -> bool {
         !matches!(self.child.try_wait(), Ok(None))
     }
 
@@ -108,7 +108,7 @@ impl Process {
     /// # Panics
     /// If they do not run within a minute.
     pub async fn http_base(&self) -> String {
-        self.says("running").await;
+        self.wait_for_log("running").await;
         self.http_base_before_roles().await
     }
 
@@ -118,7 +118,7 @@ impl Process {
     /// # Panics
     /// If the port does not respond within a minute.
     pub async fn http_base_before_roles(&self) -> String {
-        self.says("address=").await;
+        self.wait_for_log("address=").await;
         let log = self.log_text();
         let address = log
             .split("address=")
@@ -151,12 +151,12 @@ impl Process {
     /// Unless it exits with 0.
     pub async fn stop(mut self) {
         self.terminate().await;
-        let status = self.ended().await;
+        let status = self.wait_for_exit().await;
         assert!(status.success(), "{status}: {}", self.log_text());
     }
 
     /// Waits until it has ended by itself.
-    pub async fn ended(&mut self) -> ExitStatus {
+    pub async fn wait_for_exit(&mut self) -> ExitStatus {
         let ended = timeout(Duration::from_secs(60), self.child.wait()).await;
         ended
             .unwrap_or_else(|_| panic!("it did not end; its log:\n{}", self.log_text()))
@@ -177,7 +177,7 @@ impl Drop for Process {
 ///
 /// # Panics
 /// If it fails, with what it said.
-pub async fn script(name: &str, arguments: &[&str]) -> String {
+pub async fn run_script(name: &str, arguments: &[&str]) -> String {
     let path = repository("scripts").join(name);
     let output = Command::new(&path)
         .args(arguments)

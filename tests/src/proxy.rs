@@ -41,14 +41,14 @@ enum Mode {
 impl Proxy {
     /// A proxy to the server at `target`.
     pub async fn to(target: &str) -> Self {
-        Self::between("127.0.0.1", target).await
+        Self::bind("127.0.0.1", target).await
     }
 
     /// A proxy before the server that this URL names. The URL leads to the proxy from now on.
     ///
     /// # Panics
     /// If the URL names no host and port.
-    pub async fn before(url: &mut String) -> Self {
+    pub async fn intercept(url: &mut String) -> Self {
         let mut parsed: Url = url.parse().expect("a URL");
         let (host, port) = (parsed.host_str().expect("a host"), parsed.port().expect("a port"));
         let proxy = Self::to(&format!("{host}:{port}")).await;
@@ -62,7 +62,7 @@ impl Proxy {
     ///
     /// # Panics
     /// If the machine does not have the address.
-    pub async fn between(address: &str, target: &str) -> Self {
+    pub async fn bind(address: &str, target: &str) -> Self {
         let listener = TcpListener::bind((address, 0)).await.expect("a free port");
         let address = listener.local_addr().expect("an address");
         let shared = Arc::new(Shared {
@@ -80,12 +80,12 @@ impl Proxy {
     }
 
     /// New connections lead to another server.
-    pub fn lead_to(&self, target: &str) {
+    pub fn set_target(&self, target: &str) {
         target.clone_into(&mut self.shared.target.lock().unwrap_or_else(PoisonError::into_inner));
     }
 
     /// New connections flow again.
-    pub fn pass(&self) {
+    pub fn restore(&self) {
         self.shared.refuse(false);
     }
 
@@ -97,7 +97,7 @@ impl Proxy {
     }
 
     /// What the program sends from now on, over the connections that it has, does not arrive.
-    pub fn hold_requests(&self) {
+    pub fn block_requests(&self) {
         self.shared.set_all(Mode::HoldRequests);
     }
 

@@ -32,9 +32,9 @@ pub enum Reply {
     /// With a status, some headers and a body.
     Body(u16, Vec<(String, String)>, Vec<u8>),
     /// It hangs up without a word.
-    HangsUp,
+    Disconnect,
     /// With 200 and a body that has no end.
-    Floods,
+    EndlessBody,
 }
 
 type Script = Box<dyn Fn(&Received) -> Reply + Send>;
@@ -87,7 +87,7 @@ impl Receiver {
     }
 
     /// From now on it answers like this.
-    pub fn answers(&self, script: impl Fn(&Received) -> Reply + Send + 'static) {
+    pub fn respond_with(&self, script: impl Fn(&Received) -> Reply + Send + 'static) {
         lock(&self.state).script = Box::new(script);
     }
 
@@ -97,11 +97,16 @@ impl Receiver {
         lock(&self.state).received.clone()
     }
 
-    /// How many connections were made, and the most requests that were under way at a time.
+    /// Returns the number of connections that were accepted.
     #[must_use]
-    pub fn counts(&self) -> (usize, usize) {
-        let state = lock(&self.state);
-        (state.connections, state.under_way_max)
+    pub fn connection_count(&self) -> usize {
+        lock(&self.state).connections
+    }
+
+    /// Returns the highest number of concurrent requests.
+    #[must_use]
+    pub fn concurrent_requests_max(&self) -> usize {
+        lock(&self.state).under_way_max
     }
 }
 
@@ -161,7 +166,7 @@ async fn serve(mut stream: TcpStream, state: Arc<Mutex<State>>) {
 /// Whether the connection may serve again.
 async fn answer(stream: &mut TcpStream, reply: Reply) -> bool {
     match reply {
-        Reply::HangsUp => false,
+        Reply::Disconnect => false,
         Reply::Status(status, headers, delay) => {
             tokio::time::sleep(delay).await;
             let headers: String = headers
@@ -179,7 +184,7 @@ async fn answer(stream: &mut TcpStream, reply: Reply) -> bool {
             let head = format!("HTTP/1.1 {status} X\r\ncontent-length: {}\r\n{headers}\r\n", body.len());
             stream.write_all(&[head.into_bytes(), body].concat()).await.is_ok()
         }
-        Reply::Floods => {
+        Reply::EndlessBody => {
             let head = "HTTP/1.1 200 OK\r\ncontent-length: 1073741824\r\n\r\n";
             if stream.write_all(head.as_bytes()).await.is_err() {
                 return false;

@@ -10,7 +10,7 @@ use serde_json::Value;
 use sqlx::{Connection as _, PgConnection};
 use url::Url;
 
-use crate::script;
+use crate::run_script;
 
 /// A setting that tells where a server is.
 ///
@@ -38,11 +38,11 @@ pub fn use_servers(others: Option<HashMap<String, String>>) {
 ///
 /// # Panics
 /// As `breaking` does.
-pub async fn with_servers_put_back<T>(breaking: impl Future<Output = T>) -> T {
+pub async fn restore_servers_on_panic<T>(breaking: impl Future<Output = T>) -> T {
     match AssertUnwindSafe(breaking).catch_unwind().await {
         Ok(done) => done,
         Err(panic) => {
-            put_servers_back().await;
+            restore_servers().await;
             resume_unwind(panic)
         }
     }
@@ -52,11 +52,11 @@ pub async fn with_servers_put_back<T>(breaking: impl Future<Output = T>) -> T {
 ///
 /// # Panics
 /// If they do not start.
-pub async fn put_servers_back() {
+pub async fn restore_servers() {
     use_servers(None);
-    script("cluster", &["down"]).await;
-    script("local", &["standby-down"]).await;
-    script("local", &["up"]).await;
+    run_script("cluster", &["down"]).await;
+    run_script("local", &["standby-down"]).await;
+    run_script("local", &["up"]).await;
     set_consumer_timeout(1_800_000, 60_000).await;
     let mut connection = PgConnection::connect(&env("OVERDUE_DATABASE_URL"))
         .await
@@ -78,7 +78,7 @@ pub async fn set_consumer_timeout(timeout_ms: u32, look_every_ms: u32) {
     let settings = format!(
         "application:set_env(rabbit, consumer_timeout, {timeout_ms}), application:set_env(rabbit, channel_tick_interval, {look_every_ms})."
     );
-    script("local", &["rabbitmqctl", "--quiet", "eval", &settings]).await;
+    run_script("local", &["rabbitmqctl", "--quiet", "eval", &settings]).await;
 }
 
 /// Calls RabbitMQ's management API as the administrator. Returns the answer, or null where there is none.

@@ -14,7 +14,7 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 use tokio::sync::Notify;
 
-use crate::{Receiver, Reply};
+use crate::{Receiver, Reply, Stock};
 
 /// The name and the value of the secret. Known to everybody: it guards nothing.
 pub const SHOP_KEY: (&str, &str) = ("shop", "a-shops-secret-that-guards-nothing");
@@ -44,19 +44,19 @@ pub struct ShopOrder {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Fault {
     /// Nobody listens.
-    Gone,
+    ConnectionRefused,
     /// The call is done, and its answer is lost.
-    AnswerLost,
+    ResponseLost,
     /// No answer in time, and nothing done.
-    Hangs,
+    Timeout,
     /// This status, with nothing done.
     Status(u16),
     /// This status, with nothing done, as long as the request has more items than that.
     TooManyItems(u16, usize),
     /// 429, with a wish to be left alone for a minute.
-    Busy,
+    RateLimited,
     /// This order has no deadline in the answer.
-    Garbled(String),
+    MissingDeadline(String),
     /// 500, with nothing done, if this order is in the request.
     Poisoned(u16, String),
     /// The answer is not signed.
@@ -64,13 +64,13 @@ pub enum Fault {
     /// 200 in the place of 207.
     Plain200,
     /// The order is left out of the answer.
-    Silent(String),
+    OmitOrder(String),
     /// The order stands in the answer twice.
-    Twice(String),
+    DuplicateOrder(String),
     /// The word about each order is this one.
-    Word(String),
+    OverrideOutcome(String),
     /// If this order is in it, the answer is signed and no JSON.
-    Unreadable(String),
+    InvalidJson(String),
 }
 
 /// A shop with its service.
@@ -112,7 +112,7 @@ struct State {
 
 impl ShopService {
     /// Adds a pending order, due so many seconds from now, with one piece reserved.
-    pub fn order(&self, id: &str, due_in_s: i64) {
+    pub fn add_order(&self, id: &str, due_in_s: i64) {
         let mut state = self.state();
         state.reserved += 1;
         let order = ShopOrder {
@@ -131,12 +131,12 @@ impl ShopService {
     /// Serves the contract over HTTP below `/shop`, until the result is dropped.
     pub async fn listen(&self) -> Receiver {
         let (shop, server) = (self.clone(), Receiver::start().await);
-        server.answers(move |received| {
+        server.respond_with(move |received| {
             let headers = received.headers.iter();
             let request = headers.fold(Request::builder(), |request, (name, value)| request.header(name, value));
             let request = request.body(received.body.clone()).expect("a request");
             let Ok(answer) = shop.answer(received.target.trim_start_matches("/shop"), &request) else {
-                return Reply::HangsUp;
+                return Reply::Disconnect;
             };
             let headers = answer
                 .headers()
@@ -157,12 +157,12 @@ impl ShopService {
 
     /// It has no such order any more.
     #[must_use]
-    pub fn forget(&self, id: &str) -> ShopOrder {
+    pub fn remove_order(&self, id: &str) -> ShopOrder {
         self.state().orders.remove(id).expect("the order")
     }
 
     /// It has this order again.
-    pub fn knows_again(&self, id: &str, order: ShopOrder) {
+    pub fn restore_order(&self, id: &str, order: ShopOrder) {
         self.state().orders.insert(id.to_owned(), order);
     }
 
@@ -177,23 +177,23 @@ impl ShopService {
 
     /// Pieces available and reserved.
     #[must_use]
-    pub fn stock(&self) -> (i64, i64) {
+    pub fn stock(&self) -> Stock {
         let state = self.state();
-        (state.stock, state.reserved)
+        Stock::available(state.stock).reserved(state.reserved)
     }
 
     /// It keeps a payment by this transaction.
-    pub fn has_recorded(&self, id: &str, transaction: &str) {
+    pub fn record_transaction(&self, id: &str, transaction: &str) {
         self.change(id, |order| order.transaction_id = Some(transaction.to_owned()));
     }
 
     /// What goes wrong with calls to this path: so many times, then nothing.
-    pub fn fails(&self, path: &'static str, fault: Fault, times: usize) {
+    pub fn inject_fault(&self, path: &'static str, fault: Fault, times: usize) {
         self.state().faults.insert(path, (fault, times));
     }
 
     /// All is well from now on.
-    pub fn recovers(&self) {
+    pub fn clear_faults(&self) {
         self.state().faults.clear();
     }
 
@@ -246,7 +246,7 @@ impl ShopService {
     }
 
     /// Until a call to settle has come.
-    pub async fn is_asked_to_settle(&self) {
+    pub async fn wait_for_settle_request(&self) {
         self.0.settled.notified().await;
     }
 
@@ -274,11 +274,11 @@ impl ShopService {
             })
         };
         match &fault {
-            Some(Fault::Gone) => return gone("connection refused", NoAnswer::Lost),
-            Some(Fault::Hangs) => return gone("timed out", NoAnswer::TimedOut),
+            Some(Fault::ConnectionRefused) => return gone("connection refused", NoAnswer::Lost),
+            Some(Fault::Timeout) => return gone("timed out", NoAnswer::TimedOut),
             Some(Fault::Status(status)) => return Ok(reply(*status, Vec::new())),
             Some(Fault::TooManyItems(status, most)) if asked > *most => return Ok(reply(*status, Vec::new())),
-            Some(Fault::Busy) => {
+            Some(Fault::RateLimited) => {
                 let mut busy = reply(429, Vec::new());
                 busy.headers_mut()
                     .insert("retry-after", http::HeaderValue::from_static("60"));
@@ -306,15 +306,15 @@ impl ShopService {
         let mut answer = state.does(path, &body);
         if let (Some(fault), Some(items)) = (&fault, answer["items"].as_array_mut()) {
             match fault {
-                Fault::AnswerLost => return gone("connection reset", NoAnswer::Lost),
-                Fault::Garbled(id) => {
+                Fault::ResponseLost => return gone("connection reset", NoAnswer::Lost),
+                Fault::MissingDeadline(id) => {
                     for item in items.iter_mut().filter(|item| item["id"] == id.as_str()) {
                         item["payment_deadline"] = Value::Null;
                     }
                 }
-                Fault::Silent(id) => items.retain(|item| item["id"] != id.as_str()),
-                Fault::Twice(id) => items.extend(items.iter().find(|item| item["id"] == id.as_str()).cloned()),
-                Fault::Word(word) => {
+                Fault::OmitOrder(id) => items.retain(|item| item["id"] != id.as_str()),
+                Fault::DuplicateOrder(id) => items.extend(items.iter().find(|item| item["id"] == id.as_str()).cloned()),
+                Fault::OverrideOutcome(word) => {
                     for item in items.iter_mut() {
                         let field = if path == "/orders/load" { "status" } else { "outcome" };
                         item[field] = json!(word);
@@ -327,7 +327,7 @@ impl ShopService {
             state.exchanges.push((path.to_owned(), body.clone(), answer.clone()));
         }
         let mut text = answer.to_string();
-        if let Some(Fault::Unreadable(id)) = &fault
+        if let Some(Fault::InvalidJson(id)) = &fault
             && text.contains(&format!("\"{id}\""))
         {
             // Half of a pair, as services write it that cut a text in the middle of a character.

@@ -13,7 +13,7 @@ use reqwest::Method;
 use serde_json::Value;
 
 use crate::servers::with_path;
-use crate::{Foreign, env, management};
+use crate::{AmqpClient, env, management};
 
 /// A virtual host whose test has ended.
 struct Spare {
@@ -88,7 +88,7 @@ async fn restore(name: &str, topology: &Topology) -> bool {
         return false;
     }
 
-    let foreign = Foreign::connect(&with_path(&env("OVERDUE_AMQP_URL"), name)).await;
+    let foreign = AmqpClient::connect(&with_path(&env("OVERDUE_AMQP_URL"), name)).await;
     for (kind, object) in found.difference(&expected) {
         if !delete(&foreign.channel, kind, object).await {
             return false;
@@ -140,7 +140,7 @@ enum Emptied {
 
 async fn empty(name: &str, topology: &Topology) -> Emptied {
     let url = with_path(&env("OVERDUE_AMQP_URL"), name);
-    let foreign = Foreign::connect(&url).await;
+    let foreign = AmqpClient::connect(&url).await;
     let mut found = Emptied::Before;
     for queue in topology.definitions(name)["queues"].as_array().into_iter().flatten() {
         let queue = queue["name"].as_str().unwrap_or_default();

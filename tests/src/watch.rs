@@ -57,7 +57,7 @@ impl WatchReport {
 
     /// Returns the obstacles as text, but for slow closes, which depend on the load of the machine.
     #[must_use]
-    pub fn obstacles(&self) -> String {
+    pub fn blockers(&self) -> String {
         let all = self.0["obstacles"].as_array().expect("obstacles").iter();
         all.filter(|obstacle| obstacle["object"] != "closes")
             .map(|obstacle| format!("{obstacle}\n"))
@@ -68,7 +68,7 @@ impl WatchReport {
 impl World {
     /// Returns the number and a digest of the rows of every table in every schema, but for those about Overdue's own
     /// work.
-    pub async fn digests(&self) -> BTreeMap<String, String> {
+    pub async fn table_digests(&self) -> BTreeMap<String, String> {
         let tables = "select format('%I.%I', schemaname, tablename) from pg_tables
                       where schemaname not in ('pg_catalog', 'information_schema') and tablename <> all($1::text::name[])";
         let tables: Vec<String> = sqlx::query_scalar(tables)
@@ -93,7 +93,7 @@ impl World {
     }
 
     /// Moves the start of the watch back by a day, so that orders which were due since count as due during the watch.
-    pub async fn watch_began_yesterday(&self) {
+    pub async fn backdate_watch_start(&self) {
         self.execute("update watch_mode set begun_at = begun_at - interval '1 day'")
             .await;
     }

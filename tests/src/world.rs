@@ -27,7 +27,7 @@ use crate::provision::{
     create_database, delete_database, delete_vhost, execute, new_name, new_vhost, prepare_broker, prepare_servers,
 };
 use crate::servers::with_path;
-use crate::{Counted, Foreign, Process, env, eventually, management, vhosts};
+use crate::{AmqpClient, Process, Stock, WorkerCounters, env, eventually, management, vhosts};
 
 /// A virtual host with the topology in it and a database with the schema in it, for one test alone.
 pub struct World {
@@ -48,7 +48,7 @@ pub struct World {
     /// False if the world has only a database.
     has_vhost: bool,
     /// How long roles inside the test let the database be silent.
-    pub answer_timeout: Duration,
+    pub response_timeout: Duration,
     /// How long a statement of a worker inside the test may take.
     pub statement_timeout: Duration,
     orders: AtomicU32,
@@ -101,12 +101,12 @@ impl World {
     /// A world with the standard lanes, spread over so many queues each.
     pub async fn sharded(shards: u16) -> Self {
         let mut world = Self::new().await;
-        world.spread(shards).await;
+        world.reshard(shards).await;
         world
     }
 
     /// Spreads the lanes over so many queues each from now on.
-    pub async fn spread(&mut self, shards: u16) {
+    pub async fn reshard(&mut self, shards: u16) {
         self.lanes = self.lanes.clone().sharded(Shards::new(shards).expect("some shards"));
         broker::declare(&Topology::new(&self.lanes), &self.broker())
             .await
@@ -114,7 +114,7 @@ impl World {
     }
 
     /// A world without a topology.
-    pub async fn bare(timeouts: &[&str]) -> Self {
+    pub async fn without_topology(timeouts: &[&str]) -> Self {
         prepare_servers().await;
         prepare_broker(&Topology::new(&lanes(&[]))).await;
         Self::at(new_vhost().await, timeouts).await
@@ -150,7 +150,7 @@ impl World {
             timeouts,
             declared: None,
             has_vhost: true,
-            answer_timeout: Duration::from_secs(35),
+            response_timeout: Duration::from_secs(35),
             statement_timeout: Duration::from_secs(30),
             orders: AtomicU32::new(0),
         }
@@ -182,21 +182,21 @@ impl World {
     }
 
     /// A client of the broker that is not this project's.
-    pub async fn foreign(&self) -> Foreign {
-        Foreign::connect(&self.amqp_url).await
+    pub async fn amqp_client(&self) -> AmqpClient {
+        AmqpClient::connect(&self.amqp_url).await
     }
 
     /// Starts a relay inside the test.
     #[must_use]
-    pub fn relay(&self) -> Roles {
-        self.relay_with(RelaySettings::default())
+    pub fn start_relay(&self) -> Roles {
+        self.start_relay_with(RelaySettings::default())
     }
 
     /// Starts a relay inside the test.
     #[must_use]
-    pub fn relay_with(&self, settings: RelaySettings) -> Roles {
+    pub fn start_relay_with(&self, settings: RelaySettings) -> Roles {
         let settings = RelaySettings {
-            answer_timeout: self.answer_timeout,
+            answer_timeout: self.response_timeout,
             confirm_timeout: settings.confirm_timeout.min(Duration::from_secs(5)),
             ..settings
         };
@@ -230,7 +230,7 @@ impl World {
     #[must_use]
     pub fn client(&self, connections_max: usize, purpose: Purpose) -> Client {
         let client = Client::new(&self.url(), &self.bounds(connections_max, purpose)).expect("a pool");
-        client.answering_within(self.answer_timeout)
+        client.answering_within(self.response_timeout)
     }
 
     /// A connection for functions of the order service.
@@ -245,7 +245,7 @@ impl World {
     ///
     /// # Panics
     /// If the row cannot be locked.
-    pub async fn lock(&self, id: &OrderId) -> Transaction<'static, Postgres> {
+    pub async fn lock_order(&self, id: &OrderId) -> Transaction<'static, Postgres> {
         let mut transaction = self.pool.begin().await.expect("a transaction");
         let lock = sqlx::query("select from orders where id = $1 for update").bind(id.as_str());
         assert_eq!(
@@ -258,20 +258,20 @@ impl World {
 
     /// Starts a worker with two pipelines inside the test.
     #[must_use]
-    pub fn worker(&self) -> Roles {
-        self.worker_with(PipelineSettings::default())
+    pub fn start_worker(&self) -> Roles {
+        self.start_worker_with(PipelineSettings::default())
     }
 
     /// Starts a worker inside the test.
     #[must_use]
-    pub fn worker_with(&self, settings: PipelineSettings) -> Roles {
-        self.worker_asking(Gateways::none(), settings)
+    pub fn start_worker_with(&self, settings: PipelineSettings) -> Roles {
+        self.start_worker_with_gateways(Gateways::none(), settings)
     }
 
     /// Starts a worker inside the test that asks these gateways.
     #[must_use]
-    pub fn worker_asking(&self, gateways: Gateways, settings: PipelineSettings) -> Roles {
-        self.worker_settling(
+    pub fn start_worker_with_gateways(&self, gateways: Gateways, settings: PipelineSettings) -> Roles {
+        self.start_worker_with_store(
             Arc::new(PostgresStore::new(self.client(8, Purpose::Settle))),
             gateways,
             settings,
@@ -280,7 +280,12 @@ impl World {
 
     /// Starts a worker inside the test that settles orders in this store.
     #[must_use]
-    pub fn worker_settling(&self, store: Arc<dyn OrderStore>, gateways: Gateways, settings: PipelineSettings) -> Roles {
+    pub fn start_worker_with_store(
+        &self,
+        store: Arc<dyn OrderStore>,
+        gateways: Gateways,
+        settings: PipelineSettings,
+    ) -> Roles {
         let client = self.client(4, Purpose::Settle);
         let store = SharedStore::new(store);
         let refunder = Refunder::new(Refunds::new(client.clone()), store.clone(), gateways.clone());
@@ -359,7 +364,7 @@ impl World {
     ///
     /// # Panics
     /// If it comes to none within two minutes.
-    pub async fn overdue(&self, arguments: &[&str]) -> Output {
+    pub async fn run_cli(&self, arguments: &[&str]) -> Output {
         let ended = tokio::time::timeout(Duration::from_mins(2), self.command(arguments).output()).await;
         ended
             .unwrap_or_else(|_| panic!("`overdue {}` does not end", arguments.join(" ")))
@@ -379,19 +384,19 @@ impl World {
     }
 
     /// Puts stock on the shelf.
-    pub async fn stock(&self, sku: &str, quantity: i64) {
+    pub async fn add_stock(&self, sku: &str, quantity: i64) {
         shop::add_stock(&mut *self.connection().await, sku, quantity)
             .await
             .expect("stock can be added");
     }
 
     /// Creates an order for one piece of `sku`.
-    pub async fn order(&self, sku: &str, payment_timeout: Duration) -> Order {
-        self.order_of(&[(sku, 1)], payment_timeout).await
+    pub async fn create_order(&self, sku: &str, payment_timeout: Duration) -> Order {
+        self.create_order_with_items(&[(sku, 1)], payment_timeout).await
     }
 
     /// Creates an order.
-    pub async fn order_of(&self, items: &[(&str, i64)], payment_timeout: Duration) -> Order {
+    pub async fn create_order_with_items(&self, items: &[(&str, i64)], payment_timeout: Duration) -> Order {
         self.create(&self.new_order(items, payment_timeout))
             .await
             .expect("the order can be created")
@@ -493,7 +498,7 @@ impl World {
     }
 
     /// Waits until an order stands at `status`.
-    pub async fn becomes(&self, id: &OrderId, status: &str) {
+    pub async fn wait_for_status(&self, id: &OrderId, status: &str) {
         eventually(&format!("order {id} is {status}"), async || {
             self.status(id).await == status
         })
@@ -501,7 +506,7 @@ impl World {
     }
 
     /// A number from the database.
-    pub async fn number(&self, query: &str) -> i64 {
+    pub async fn query_i64(&self, query: &str) -> i64 {
         sqlx::query_scalar(AssertSqlSafe(query))
             .fetch_one(&self.pool)
             .await
@@ -517,14 +522,15 @@ impl World {
     }
 
     /// Available and reserved stock of a SKU.
-    pub async fn shelf(&self, sku: &str) -> (i64, i64) {
+    pub async fn stock_levels(&self, sku: &str) -> Stock {
         let stock = sqlx::query_as("select available, reserved from inventory where sku_id = $1");
-        stock.bind(sku).fetch_one(&self.pool).await.expect("the SKU")
+        let (available, reserved) = stock.bind(sku).fetch_one(&self.pool).await.expect("the SKU");
+        Stock { available, reserved }
     }
 
     /// Has the broker close its connections, as far as it lists them: it does so some seconds after they were opened. Returns how many
     /// there were.
-    pub async fn hang_up(&self) -> usize {
+    pub async fn close_broker_connections(&self) -> usize {
         let connections = management(Method::GET, &["vhosts", &self.vhost, "connections"], None).await;
         let names: Vec<&str> = (connections.as_array().into_iter().flatten())
             .filter_map(|connection| connection["name"].as_str())
@@ -536,15 +542,15 @@ impl World {
     }
 
     /// Ends the connections that processes have left behind when they were killed, and those of all who live.
-    pub async fn disconnect_everybody(&self) {
+    pub async fn terminate_database_sessions(&self) {
         let end = "select pg_terminate_backend(pid) from pg_stat_activity
                    where application_name = 'overdue' and datname = current_database()";
         self.execute(end).await;
     }
 
     /// How many statements of the worker wait for a lock in this world's database.
-    pub async fn waiting_for_locks(&self) -> i64 {
-        self.number(
+    pub async fn lock_waiter_count(&self) -> i64 {
+        self.query_i64(
             "select count(*) from pg_stat_activity
              where datname = current_database() and wait_event_type = 'Lock' and application_name = 'overdue'",
         )
@@ -552,7 +558,7 @@ impl World {
     }
 
     /// Makes every `event` (such as `insert on order_log`) wait until the gate is opened.
-    pub async fn gate(&self, event: &str) -> Gate {
+    pub async fn block_at(&self, event: &str) -> Gate {
         let mut holder = PgConnection::connect(&self.database_url).await.expect("a connection");
         execute(&mut holder, "select pg_advisory_lock(4711)").await;
         self.execute(&format!(
@@ -568,19 +574,19 @@ impl World {
     }
 
     /// What a relay that is gone had claimed is free for the next, as it is when the lease ends.
-    pub async fn end_leases(&self) {
+    pub async fn expire_leases(&self) {
         self.execute("update outbox set claimed_until = clock_timestamp()")
             .await;
     }
 
     /// Fails unless the books are clean.
-    pub async fn audit(&self) {
-        let audit = self.look_at_the_books().await;
+    pub async fn assert_audit_clean(&self) {
+        let audit = self.audit_report().await;
         assert!(audit.clean, "{audit:#?}");
     }
 
     /// What the audit says.
-    pub async fn look_at_the_books(&self) -> Audit {
+    pub async fn audit_report(&self) -> Audit {
         let client = self.client(1, Purpose::Shop);
         store::audit(&client, Duration::from_secs(3600))
             .await
@@ -588,9 +594,9 @@ impl World {
     }
 
     /// Fails unless the database has never seen a deadlock.
-    pub async fn no_deadlocks(&self) {
+    pub async fn assert_no_deadlocks(&self) {
         assert_eq!(
-            self.number("select deadlocks from pg_stat_database where datname = current_database()")
+            self.query_i64("select deadlocks from pg_stat_database where datname = current_database()")
                 .await,
             0
         );
@@ -599,7 +605,7 @@ impl World {
 
 impl Gate {
     /// Lets everybody through who waits now, and nobody who comes later: returns when they have committed.
-    pub async fn let_through(&mut self) {
+    pub async fn release_waiters(&mut self) {
         execute(&mut self.holder, "select pg_advisory_unlock(4711)").await;
         execute(&mut self.holder, "select pg_advisory_lock(4711)").await;
     }
@@ -616,8 +622,8 @@ impl Roles {
     /// # Panics
     /// If there is no worker among the roles.
     #[must_use]
-    pub fn counted(&self) -> Counted {
-        Counted::by(self.worker.as_ref().expect("a worker"))
+    pub fn counters(&self) -> WorkerCounters {
+        WorkerCounters::from_metrics(self.worker.as_ref().expect("a worker"))
     }
 
     /// How many timers ended like this.
@@ -629,14 +635,19 @@ impl Roles {
         self.worker.as_ref().expect("a worker").timers(kind)
     }
 
-    /// Orders that the relay has sent, and failures that it had.
+    /// Returns the number of orders that the relay has published.
     ///
     /// # Panics
     /// If there is no relay among the roles.
     #[must_use]
-    pub fn relayed(&self) -> (u64, u64) {
-        let relay = self.relay.as_ref().expect("a relay");
-        (relay.orders.get(), relay.failures.get())
+    pub fn published_orders(&self) -> u64 {
+        self.relay.as_ref().expect("a relay").orders.get()
+    }
+
+    /// Returns the number of the relay's failures.
+    #[must_use]
+    pub fn failures(&self) -> u64 {
+        self.relay.as_ref().expect("a relay").failures.get()
     }
 
     /// Drops them in the middle of whatever they do. Their subscriptions may linger: to see what a message does after a

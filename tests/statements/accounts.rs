@@ -211,7 +211,10 @@ async fn the_open_trades_of_a_gateway_are_those_that_may_be_paid_or_are_being_re
 async fn a_default_trade_is_recorded_at_each_gateway_that_accepts_its_number() {
     let world = World::without_broker().await;
     orders_at_two_gateways(&world).await;
-    assert_eq!(world.number("select overdue_record_trades('{wechat,alipay}')").await, 3);
+    assert_eq!(
+        world.query_i64("select overdue_record_trades('{wechat,alipay}')").await,
+        3
+    );
     assert_eq!(
         texts(
             &world,

@@ -97,7 +97,7 @@ async fn a_transaction_that_returns_very_many_skus_frees_none_twice_and_keeps_it
         bytes < 20_300,
         "the notes have {bytes} bytes, which is more than one SKU beyond their limit"
     );
-    assert_eq!(world.number("select count(*) from freed_stock").await, 0);
+    assert_eq!(world.query_i64("select count(*) from freed_stock").await, 0);
     world.close().await;
 }
 

@@ -31,7 +31,7 @@ async fn the_first_start_holds_an_overdue_order_unless_it_was_created_for_overdu
             "{id}"
         );
         assert_eq!(
-            world.number("select count(*) from outbox where event is null").await,
+            world.query_i64("select count(*) from outbox where event is null").await,
             timeouts,
             "{id}"
         );
@@ -71,7 +71,7 @@ async fn closing_old_orders_without_stock_concerns_only_those_that_are_held() {
              ('logged-while-watching', 'pending', 'created', 'shop', now() - interval '4 hours')",
     )
     .await;
-    assert_eq!(world.number("select overdue_close_held(false)").await, 2);
+    assert_eq!(world.query_i64("select overdue_close_held(false)").await, 2);
     assert_eq!(
         texts(&world, "select order_id from unreserved_orders").await,
         ["held", "logged-while-watching"]

@@ -255,6 +255,6 @@ async fn a_deleted_order_frees_its_reserved_items_and_returns_sold_ones_unless_i
     world.execute("delete from orders").await;
     assert_eq!(texts(&world, "select sku_id from freed_stock").await, ["reserved"]);
     assert_eq!(texts(&world, AVAILABLE).await, ["sold"]);
-    assert_eq!(world.number("select count(*) from unreserved_orders").await, 0);
+    assert_eq!(world.query_i64("select count(*) from unreserved_orders").await, 0);
     world.close().await;
 }

@@ -54,7 +54,7 @@ async fn during_requeue<T>(world: &World, work: impl Future<Output = T>) -> T {
     requeue.execute(&mut *operator).await.unwrap();
     let commit = async {
         eventually("the work waits for the operator", async || {
-            world.waiting_for_locks().await == 1
+            world.lock_waiter_count().await == 1
         })
         .await;
         operator.commit().await.unwrap();

@@ -105,7 +105,7 @@ async fn a_refunded_transaction_gets_no_second_entry_and_pays_only_if_it_is_reco
         texts(&world, "select id from orders where status = 'paid'").await,
         ["recorded"]
     );
-    assert_eq!(world.number("select count(*) from refunds").await, 3);
+    assert_eq!(world.query_i64("select count(*) from refunds").await, 3);
     world.close().await;
 }
 

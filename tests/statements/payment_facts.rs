@@ -90,7 +90,7 @@ pub(crate) async fn return_payment(world: &World, order: &str, payment: &str) ->
 }
 
 async fn assert_balanced(world: &World) {
-    let audit = world.look_at_the_books().await;
+    let audit = world.audit_report().await;
     let money_rules = ["payments_balance", "paid_once", "one_payment_kept", "no_refund_of_paid"];
     for check in audit.checks.iter().filter(|check| money_rules.contains(&check.name)) {
         assert_eq!(check.violations, 0, "{check:?}");
@@ -154,7 +154,7 @@ async fn a_payment_of_a_remote_order_is_refunded_only_if_it_is_certainly_surplus
     );
     assert_eq!(
         world
-            .number("select count(*) from outbox where order_id = 'only' and event is not null")
+            .query_i64("select count(*) from outbox where order_id = 'only' and event is not null")
             .await,
         1
     );
@@ -281,7 +281,7 @@ async fn a_joint_payment_counts_once_and_is_returned_only_if_it_pays_no_order() 
     ));
     return_payment(&world, "none-1", "none/1").await.unwrap();
 
-    let balance = world.look_at_the_books().await.balances.remove(0);
+    let balance = world.audit_report().await.balances.remove(0);
     let sums = [
         balance.received_minor,
         balance.applied_minor,
@@ -306,10 +306,10 @@ async fn the_balance_has_a_remainder_if_a_refund_is_missing_or_too_small() {
                   update refunds set amount_minor = 1990 where order_id = 'small'";
     world.execute(damage).await;
 
-    let balance = world.look_at_the_books().await.balances.remove(0);
+    let balance = world.audit_report().await.balances.remove(0);
     assert_eq!((balance.received_minor, balance.remainder_minor), (3 * 1999, 1999 + 9));
     assert_eq!(balance.examples, ["missing", "small"]);
-    let audit = world.overdue(&["audit"]).await;
+    let audit = world.run_cli(&["audit"]).await;
     assert!(
         !audit.status.success() && String::from_utf8_lossy(&audit.stdout).contains("20.08 CNY"),
         "{audit:?}"

@@ -116,7 +116,7 @@ async fn pruning_is_recorded_only_if_it_reaches_further_than_before() {
     let first = prune_one("now() - interval '40 days'").await;
     assert_eq!(prune_one("(select pruned_before from order_policy)").await, first);
     assert_ne!(prune_one("now() - interval '30 days'").await, first);
-    assert_eq!(world.number("select count(*) from orders").await, 0);
+    assert_eq!(world.query_i64("select count(*) from orders").await, 0);
     world.close().await;
 }
 
@@ -135,7 +135,7 @@ async fn a_trade_or_refund_that_was_opened_meanwhile_outlives_its_order() {
     world.execute("select overdue_delete_orders('{old}')").await;
     assert_eq!(texts(&world, "select trade_no from payments").await, ["open"]);
     assert_eq!(texts(&world, "select refund_no from refunds").await, ["open"]);
-    assert_eq!(world.number("select count(*) from orders").await, 0);
+    assert_eq!(world.query_i64("select count(*) from orders").await, 0);
     world.close().await;
 }
 
@@ -153,10 +153,10 @@ async fn orders_in_a_view_stay_with_their_items_and_lose_only_their_records() {
     world.execute("select overdue_delete_orders('{old}')").await;
     assert_eq!(
         world
-            .number("select count(*) from orders join order_items on order_id = id")
+            .query_i64("select count(*) from orders join order_items on order_id = id")
             .await,
         1
     );
-    assert_eq!(world.number("select count(*) from order_log").await, 0);
+    assert_eq!(world.query_i64("select count(*) from order_log").await, 0);
     world.close().await;
 }

@@ -118,7 +118,7 @@ async fn an_order_that_was_paid_gives_back_the_pieces_that_it_had_taken() {
         "unknown-sku 7 0",
     ];
     assert_eq!(texts(&world, STOCK).await, expected);
-    assert_eq!(world.number("select count(*) from missing_stock").await, 0);
+    assert_eq!(world.query_i64("select count(*) from missing_stock").await, 0);
     world.close().await;
 }
 

@@ -28,7 +28,7 @@ async fn a_copy_is_replaced_once_and_keeps_its_status_unless_it_is_pending() {
     );
     assert_eq!(
         world
-            .number("select count(*) from outbox o join replaced_orders r on r.shop_id = o.order_id")
+            .query_i64("select count(*) from outbox o join replaced_orders r on r.shop_id = o.order_id")
             .await,
         3
     );

@@ -14,7 +14,7 @@ async fn only_functions_of_overdue_that_need_a_search_path_and_lack_it_are_chang
              create function shops_own() returns int language sql as 'select 1'",
         )
         .await;
-    assert_eq!(world.number("select overdue_find_tables()").await, 2);
+    assert_eq!(world.query_i64("select overdue_find_tables()").await, 2);
     let with_path = "select proname from pg_proc where 'search_path=public, pg_temp' = any(proconfig)
                      and proname in ('overdue_arm', 'overdue_cancel', 'overdue_is_id', 'shops_own')";
     assert_eq!(texts(&world, with_path).await, ["overdue_arm", "overdue_cancel"]);

@@ -23,7 +23,9 @@ async fn arming_a_fired_timer_again_changes_it_only_if_the_call_differs_and_retu
         ("'other-data', '2020-01-01Z', '{}'", 21),
     ] {
         assert_eq!(
-            world.number(&format!("select overdue_arm('trial', {arguments})")).await,
+            world
+                .query_i64(&format!("select overdue_arm('trial', {arguments})"))
+                .await,
             revision,
             "{arguments}"
         );

@@ -186,7 +186,7 @@ async fn paid_and_parked_orders_do_not_count_as_closing_at_the_end_of_a_watch() 
     arrange(&world, records).await;
 
     switch(&world, Mode::Closing).await;
-    assert_eq!(world.number("select closed_at_once from watch_mode").await, 1);
+    assert_eq!(world.query_i64("select closed_at_once from watch_mode").await, 1);
     world.close().await;
 }
 
@@ -200,7 +200,7 @@ async fn a_process_that_has_not_yet_followed_the_end_of_a_watch_records_nothing(
     switch(&world, Mode::Closing).await;
 
     WatchLog::new(client.clone()).record_armed(&stale).await.unwrap();
-    assert_eq!(world.number("select count(armed_at) from watch_mode").await, 0);
+    assert_eq!(world.query_i64("select count(armed_at) from watch_mode").await, 0);
 
     let loaded = WatchingStore::for_messages(OrderReader::new(&client, None))
         .load(&["due".parse().unwrap()], None)

@@ -138,7 +138,7 @@ impl<'a> Contest<'a> {
     async fn finished(&self) -> Result<(i64, OffsetDateTime)> {
         let (mut left, mut since) = (i64::MAX, Instant::now());
         loop {
-            let pending = self.stage.world.number(PENDING).await;
+            let pending = self.stage.world.query_i64(PENDING).await;
             if pending < left {
                 (left, since) = (pending, Instant::now());
             }
@@ -260,7 +260,7 @@ async fn burst(
     more.insert("of these not paid any more", swallowed as f64);
     more.insert(
         "SKUs with wrong stock",
-        contest.stage.world.number(WRONG_STOCK).await as f64,
+        contest.stage.world.query_i64(WRONG_STOCK).await as f64,
     );
     contest.end().await;
     Ok((f64::from(count) - paid.len() as f64 - left as f64) / (last - deadline).as_seconds_f64())
@@ -304,11 +304,11 @@ async fn killed(
     let count = if kind.is_none() { count * 8 } else { count };
     let deadline = contest.ready_for(count).await?;
     contest.until_due(deadline).await?;
-    while contest.stage.world.number(PENDING).await > i64::from(count - count / 4) {
+    while contest.stage.world.query_i64(PENDING).await > i64::from(count - count / 4) {
         tokio::time::sleep(Duration::from_millis(2)).await;
     }
     contest.kill().await;
-    let at_kill = contest.stage.world.number(PENDING).await;
+    let at_kill = contest.stage.world.query_i64(PENDING).await;
     contest.start().await?;
     let (left, _) = contest.finished().await?;
     more.insert("pending at kill -9", at_kill as f64);

@@ -12,8 +12,8 @@ use super::stage::{ACTS, LOOKS, Stage, park, with_form};
 async fn who_may_look_changes_nothing_by_any_route_and_it_is_on_record() {
     let world = World::new().await;
     let stage = Stage::new(&world).await;
-    world.stock("tea", 5).await;
-    let order = world.order("tea", Duration::from_secs(3600)).await;
+    world.add_stock("tea", 5).await;
+    let order = world.create_order("tea", Duration::from_secs(3600)).await;
     park(&world, 1, "p").await;
     let form = [
         ("order", order.id.as_str()),
@@ -32,7 +32,7 @@ async fn who_may_look_changes_nothing_by_any_route_and_it_is_on_record() {
             "select count(*) from operator_actions where operator = 'bob' and role = 'look' and state = 'refused' and action = '{}'",
             action.name()
         );
-        assert_eq!(world.number(&refused).await, 1, "{}", action.name());
+        assert_eq!(world.query_i64(&refused).await, 1, "{}", action.name());
     }
     // Nor by pages, and with whatever method.
     for page in PAGES {
@@ -60,17 +60,19 @@ async fn who_may_look_changes_nothing_by_any_route_and_it_is_on_record() {
     }
     assert_eq!(world.status(&order.id).await, "pending");
     assert_eq!(
-        world.number("select count(*) from parked where state <> 'held'").await,
-        0
-    );
-    assert_eq!(
         world
-            .number("select count(*) from operator_actions where state <> 'refused'")
+            .query_i64("select count(*) from parked where state <> 'held'")
             .await,
         0
     );
     assert_eq!(
-        world.number("select count(*) from probes").await + world.number("select count(*) from checks").await,
+        world
+            .query_i64("select count(*) from operator_actions where state <> 'refused'")
+            .await,
+        0
+    );
+    assert_eq!(
+        world.query_i64("select count(*) from probes").await + world.query_i64("select count(*) from checks").await,
         0
     );
     let page = stage.page("/console/actions").await;
@@ -113,7 +115,7 @@ async fn nobody_comes_in_without_a_password_and_no_page_of_elsewhere_acts() {
     assert_eq!(status(act().header("origin", "http://evil.example")).await, 403);
     assert_eq!(
         world
-            .number("select count(*) from operator_actions where operator = 'alice' and state = 'refused'")
+            .query_i64("select count(*) from operator_actions where operator = 'alice' and state = 'refused'")
             .await,
         2
     );
@@ -158,7 +160,7 @@ async fn a_proxy_that_is_trusted_says_who_it_is_and_the_file_says_what_they_may(
     stage.end().await;
     // Where others can connect and nobody is named, there is no console.
     let refused = world
-        .overdue(&["run", "--only", "console", "--listen", "0.0.0.0:0"])
+        .run_cli(&["run", "--only", "console", "--listen", "0.0.0.0:0"])
         .await;
     assert_eq!(refused.status.code(), Some(2), "{refused:?}");
     assert!(String::from_utf8_lossy(&refused.stderr).contains("OVERDUE_CONSOLE_USERS_FILE"));
@@ -166,7 +168,7 @@ async fn a_proxy_that_is_trusted_says_who_it_is_and_the_file_says_what_they_may(
     let mut open = world.command(&["run", "--listen", "127.0.0.1:0"]);
     open.env("OVERDUE_API_TOKEN", "correct-horse-battery");
     let open = world.start_command(open);
-    open.says("there is no console at").await;
+    open.wait_for_log("there is no console at").await;
     let base = open.http_base().await;
     assert_eq!(stage_less_get(&format!("{base}/console")).await, 404);
     open.kill().await;
@@ -186,7 +188,7 @@ async fn stage_less_get(url: &str) -> u16 {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_group_is_sent_in_again_up_to_what_was_seen_while_new_ones_arrive() {
     let world = World::new().await;
-    world.stock("tea", 500).await;
+    world.add_stock("tea", 500).await;
     let stage = Stage::new(&world).await;
     // Orders that are there: sent in again, they settle.
     park(&world, 100, "m").await;
@@ -195,7 +197,7 @@ async fn a_group_is_sent_in_again_up_to_what_was_seen_while_new_ones_arrive() {
         .await;
     stage.shows("/console/parked", "not_json").await;
     let seen = world
-        .number("select max(id) from parked where reason = 'not_json'")
+        .query_i64("select max(id) from parked where reason = 'not_json'")
         .await;
     // They come after the operator has looked.
     park(&world, 7, "n").await;
@@ -222,7 +224,7 @@ async fn a_group_is_sent_in_again_up_to_what_was_seen_while_new_ones_arrive() {
     );
     let of = async |state: &str, reason: &str| {
         world
-            .number(&format!(
+            .query_i64(&format!(
                 "select count(*) from parked where state = '{state}' and reason = '{reason}'"
             ))
             .await
@@ -238,13 +240,13 @@ async fn a_group_is_sent_in_again_up_to_what_was_seen_while_new_ones_arrive() {
     );
     assert_eq!(
         world
-            .number("select count(*) from parked where changed_by like 'alice (action %'")
+            .query_i64("select count(*) from parked where changed_by like 'alice (action %'")
             .await,
         100
     );
     assert_eq!(
         world
-            .number("select total + handled from operator_actions where action = 'parked.requeue'")
+            .query_i64("select total + handled from operator_actions where action = 'parked.requeue'")
             .await,
         200
     );
@@ -271,24 +273,24 @@ async fn a_drop_is_undone_as_a_whole_and_nothing_else_with_it() {
         .done("parked-drop", &[("reason", "not_json"), ("until", "999")])
         .await;
     let dropped = world
-        .number("select count(*) from parked where state = 'dropped' and changed_by like 'alice%'")
+        .query_i64("select count(*) from parked where state = 'dropped' and changed_by like 'alice%'")
         .await;
     assert!(dropped >= 2 && page.contains(&format!("{dropped} dropped")), "{page}");
     let id = world
-        .number("select id from operator_actions where action = 'parked.drop'")
+        .query_i64("select id from operator_actions where action = 'parked.drop'")
         .await
         .to_string();
     let page = stage.done("parked-restore", &[("undo", &id)]).await;
     assert!(page.contains(&format!("{dropped} restored")), "{page}");
     assert_eq!(
         world
-            .number("select count(*) from parked where state = 'dropped'")
+            .query_i64("select count(*) from parked where state = 'dropped'")
             .await,
         1,
         "somebody else's stays dropped"
     );
     // Chosen ones.
-    let last = world.number("select max(id) from parked").await;
+    let last = world.query_i64("select max(id) from parked").await;
     let chosen = [last.to_string(), (last - 1).to_string()];
     let page = stage
         .done("parked-drop", &[("id", &chosen[0]), ("id", &chosen[1])])
@@ -328,11 +330,11 @@ async fn a_drop_is_undone_as_a_whole_and_nothing_else_with_it() {
 #[tokio::test(flavor = "multi_thread")]
 async fn orders_are_closed_extended_and_looked_at_again_with_the_operators_name() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let stage = Stage::new(&world).await;
     let (order, other) = (
-        world.order("tea", Duration::from_secs(600)).await,
-        world.order("tea", Duration::from_secs(600)).await,
+        world.create_order("tea", Duration::from_secs(600)).await,
+        world.create_order("tea", Duration::from_secs(600)).await,
     );
     let id = order.id.as_str();
     let page = stage.done("order-extend", &[("order", id), ("minutes", "60")]).await;
@@ -341,18 +343,18 @@ async fn orders_are_closed_extended_and_looked_at_again_with_the_operators_name(
         "{page}"
     );
     assert_eq!(
-        world.number(&format!("select round(extract(epoch from payment_deadline - created_at) / 60)::bigint from orders where id = '{id}'")).await,
+        world.query_i64(&format!("select round(extract(epoch from payment_deadline - created_at) / 60)::bigint from orders where id = '{id}'")).await,
         70
     );
     let page = stage
         .done("order-close", &[("order", id), ("why", "the customer called")])
         .await;
     assert!(page.contains("order.close"), "{page}");
-    world.becomes(&order.id, "closed").await;
+    world.wait_for_status(&order.id, "closed").await;
     let log = format!(
         "select count(*) from order_log where order_id = '{id}' and operator = 'alice' and reason like '%the customer called%'"
     );
-    assert!(world.number(&log).await >= 1, "a worker may be faster than the page");
+    assert!(world.query_i64(&log).await >= 1, "a worker may be faster than the page");
     assert!(
         stage
             .done("order-close", &[("order", id)])
@@ -400,7 +402,7 @@ async fn orders_are_closed_extended_and_looked_at_again_with_the_operators_name(
         page.contains("No problems found") || page.contains("Recommended action"),
         "{page}"
     );
-    world.audit().await;
+    world.assert_audit_clean().await;
     stage.end().await;
     world.close().await;
 }
@@ -435,7 +437,7 @@ async fn refunds_endpoints_timers_and_processes_are_acted_on() {
     stage.done("refund-retry", &[("refund_no", "overdue-2")]).await;
     assert_eq!(
         world
-            .number(
+            .query_i64(
                 "select count(*) from refunds where state = 'succeeded' and problem like '%paid back in cash (alice)%'"
             )
             .await,
@@ -443,7 +445,7 @@ async fn refunds_endpoints_timers_and_processes_are_acted_on() {
     );
     assert_eq!(
         world
-            .number("select count(*) from refunds where state = 'requested'")
+            .query_i64("select count(*) from refunds where state = 'requested'")
             .await,
         1
     );
@@ -457,17 +459,20 @@ async fn refunds_endpoints_timers_and_processes_are_acted_on() {
             .contains("stopped by alice: it floods us")
     );
     stage.done("endpoint-resume", &[("name", "shop")]).await;
-    assert_eq!(world.number("select count(*) from webhook_endpoints").await, 0);
+    assert_eq!(world.query_i64("select count(*) from webhook_endpoints").await, 0);
     world.execute("select overdue_arm('receipt', 'A-1', now() + interval '1 hour'), overdue_arm('receipt', 'A-2', now() + interval '1 hour')").await;
     stage.done("timer-cancel", &[("timer", "receipt:A-2")]).await;
     stage.done("timer-fire", &[("timer", "receipt:A-1")]).await;
     eventually("it fires", async || {
-        world.number("select count(*) from timers where state = 'fired'").await == 1
+        world
+            .query_i64("select count(*) from timers where state = 'fired'")
+            .await
+            == 1
     })
     .await;
     assert_eq!(
         world
-            .number("select count(*) from timers where state = 'cancelled'")
+            .query_i64("select count(*) from timers where state = 'cancelled'")
             .await,
         1
     );
@@ -478,12 +483,14 @@ async fn refunds_endpoints_timers_and_processes_are_acted_on() {
         .done("process-forget", &[("process", "00000000-0000-0000-0000-000000000001")])
         .await;
     assert_eq!(
-        world.number("select count(*) from processes where host = 'gone'").await,
+        world
+            .query_i64("select count(*) from processes where host = 'gone'")
+            .await,
         0
     );
     assert_eq!(
         world
-            .number("select count(*) from operator_actions where state = 'done' and operator = 'alice'")
+            .query_i64("select count(*) from operator_actions where state = 'done' and operator = 'alice'")
             .await,
         7
     );
@@ -511,12 +518,12 @@ async fn a_check_runs_once_at_a_time_and_ends_when_its_process_is_to_stop() {
         two.headers()["location"],
         "both are shown the one that runs"
     );
-    assert_eq!(world.number("select count(*) from operator_actions").await, 1);
+    assert_eq!(world.query_i64("select count(*) from operator_actions").await, 1);
     stage.process.terminate().await;
-    assert!(stage.process.ended().await.success());
+    assert!(stage.process.wait_for_exit().await.success());
     let ended =
         "select count(*) from operator_actions where state = 'failed' and after = 'the process is shutting down'";
-    assert_eq!(world.number(ended).await, 1);
+    assert_eq!(world.query_i64(ended).await, 1);
     sqlx::raw_sql("rollback").execute(&mut *locked).await.unwrap();
     drop(locked);
     // One whose process has died is in nobody's way for long.
@@ -527,7 +534,7 @@ async fn a_check_runs_once_at_a_time_and_ends_when_its_process_is_to_stop() {
     assert!(stage.done("audit-run", &[]).await.contains("All rules hold"));
     assert_eq!(
         world
-            .number("select count(*) from operator_actions where after like 'the result is unknown%'")
+            .query_i64("select count(*) from operator_actions where after like 'the result is unknown%'")
             .await,
         1
     );
@@ -567,8 +574,8 @@ async fn a_console_without_a_broker_looks_at_what_it_can() {
 #[tokio::test(flavor = "multi_thread")]
 async fn what_is_left_of_a_payment_is_accepted_with_its_amount() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
-    let order = world.order("tea", Duration::from_hours(1)).await;
+    world.add_stock("tea", 10).await;
+    let order = world.create_order("tea", Duration::from_hours(1)).await;
     world
         .execute(&format!(
             "insert into refunds (refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason, state, went_back)
@@ -590,7 +597,7 @@ async fn what_is_left_of_a_payment_is_accepted_with_its_amount() {
     stage.done("payment-accept", &form).await;
     assert_eq!(world.status(&order.id).await, "paid");
     let announced = "select count(*) from order_log where reason like 'payment 14.99 CNY accepted: %'";
-    assert_eq!(world.number(announced).await, 1);
+    assert_eq!(world.query_i64(announced).await, 1);
     stage.end().await;
     world.close().await;
 }

@@ -106,7 +106,7 @@ fn references(page: &str) -> impl Iterator<Item = (Method, String)> {
 #[tokio::test(flavor = "multi_thread")]
 async fn every_link_form_and_file_is_found_below_the_path_of_a_proxy() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let stage = Stage::with(&world, &["run", "--only", "console"], &[]).await;
     for id in ["A-1", "SO/2024/001"] {
         let order = OrderId::new(id).unwrap();

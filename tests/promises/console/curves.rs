@@ -28,18 +28,18 @@ fn values(page: &str) -> Vec<Vec<String>> {
 #[tokio::test(flavor = "multi_thread")]
 async fn closes_payments_and_backlogs_of_all_processes_are_in_the_curves() {
     let world = World::new().await;
-    world.stock("tea", 50).await;
+    world.add_stock("tea", 50).await;
     park(&world, 2, "x").await;
     for _ in 0..7 {
         world.overdue_order("tea").await;
     }
     for _ in 0..3 {
         world
-            .pay(&world.order("tea", Duration::from_secs(3600)).await.id, None)
+            .pay(&world.create_order("tea", Duration::from_secs(3600)).await.id, None)
             .await
             .unwrap();
     }
-    let waiting = world.number("select count(*) from outbox").await.to_string();
+    let waiting = world.query_i64("select count(*) from outbox").await.to_string();
     let stage = Stage::with(&world, &["run", "--only", "console"], &[]).await;
     eventually("the backlogs are shown, although only a console runs", async || {
         values(&stage.page("/console").await)
@@ -67,7 +67,7 @@ async fn closes_payments_and_backlogs_of_all_processes_are_in_the_curves() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_day_and_a_month_sum_up_their_minutes_which_are_kept_for_31_days() {
-    let world = World::bare(&[]).await;
+    let world = World::without_topology(&[]).await;
     // Twenty minutes from a full hour on: in the first ten, 100 orders per minute close, two of them late.
     let insert = "insert into minute_totals
          select date_trunc('hour', now(), 'UTC') - interval '3 hours' + n * interval '1 minute',
@@ -93,7 +93,7 @@ async fn a_day_and_a_month_sum_up_their_minutes_which_are_kept_for_31_days() {
     Processes::new(world.client(1, Purpose::Shop)).tidy().await.unwrap();
     assert_eq!(
         world
-            .number("select count(*) from minute_totals where paid = 3600 and minute < now()")
+            .query_i64("select count(*) from minute_totals where paid = 3600 and minute < now()")
             .await,
         1
     );
@@ -139,7 +139,7 @@ async fn the_work_of_a_minute_counts_once_before_and_after_it_is_summed_up() {
     assert_eq!(shown().await, all);
     assert_eq!(
         world
-            .number("select count(*) from minute_totals where outbox_rows = 5")
+            .query_i64("select count(*) from minute_totals where outbox_rows = 5")
             .await,
         3,
         "backlogs stay"

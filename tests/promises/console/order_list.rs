@@ -105,7 +105,7 @@ const FILTERS: [(&str, &str); 8] = [
 #[tokio::test(flavor = "multi_thread")]
 async fn each_filter_lists_its_orders_once_with_the_overdue_ones_on_top() {
     for tables in [String::new(), read("docs/partitioned-tables.sql")] {
-        let world = World::bare(&[]).await;
+        let world = World::without_topology(&[]).await;
         world.execute(&tables).await;
         insert_orders(&world, 400).await;
         let stage = Stage::with(&world, &["run", "--only", "console"], &[]).await;
@@ -132,7 +132,7 @@ async fn each_filter_lists_its_orders_once_with_the_overdue_ones_on_top() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_page_continues_after_its_last_order_when_new_ones_arrive() {
-    let world = World::bare(&[]).await;
+    let world = World::without_topology(&[]).await;
     insert_orders(&world, 200).await;
     let stage = Stage::with(&world, &["run", "--only", "console"], &[]).await;
     let before = walk(&stage, "show=all").await;
@@ -150,7 +150,7 @@ async fn a_page_continues_after_its_last_order_when_new_ones_arrive() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn parked_orders_are_listed_once_also_if_they_are_unknown() {
-    let world = World::bare(&[]).await;
+    let world = World::without_topology(&[]).await;
     insert_orders(&world, 200).await;
     world
         .execute(
@@ -209,7 +209,7 @@ async fn use_own_table(world: &World, count: u32) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn orders_behind_a_view_are_listed_whatever_their_status_and_deadline() {
-    let world = World::bare(&[]).await;
+    let world = World::without_topology(&[]).await;
     use_own_table(&world, 420).await;
     world
         .execute(&format!(
@@ -259,7 +259,7 @@ pub(super) async fn assert_pages_read_little(world: &World, table: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_large_table_of_a_shop_is_not_scanned_and_the_page_names_the_missing_index() {
-    let world = World::bare(&[]).await;
+    let world = World::without_topology(&[]).await;
     use_own_table(&world, 200_000).await;
     let stage = Stage::with(&world, &["run", "--only", "console"], &[]).await;
     let page = stage.page("/console/orders").await;
@@ -286,12 +286,12 @@ async fn a_large_table_of_a_shop_is_not_scanned_and_the_page_names_the_missing_i
 
 #[tokio::test(flavor = "multi_thread")]
 async fn pending_orders_of_a_shops_service_are_listed_by_that_service() {
-    let (world, shop) = (World::bare(&[]).await, ShopService::default());
+    let (world, shop) = (World::without_topology(&[]).await, ShopService::default());
     let server = shop.listen().await;
     let all: Vec<String> = (0..130).map(|n| format!("A-{n}")).collect();
     // Twelve are overdue, 60 are due within an hour, and the others later.
     for (n, id) in (0..).zip(&all) {
-        shop.order(
+        shop.add_order(
             id,
             n + [-600, 1_800, 7_200][usize::from(n >= 12) + usize::from(n >= 72)],
         );
@@ -330,18 +330,18 @@ async fn pending_orders_of_a_shops_service_are_listed_by_that_service() {
         calls,
         "a damaged link does not reach the service"
     );
-    shop.fails("/orders/load", Fault::Status(503), usize::MAX);
+    shop.inject_fault("/orders/load", Fault::Status(503), usize::MAX);
     assert_eq!(
         walk(&stage, "show=overdue").await,
         all[..12],
         "orders are listed without their amounts"
     );
     assert_eq!(
-        world.number("select count(*) from orders").await,
+        world.query_i64("select count(*) from orders").await,
         1,
         "a list stores nothing"
     );
-    shop.fails("/orders/overdue", Fault::Status(503), usize::MAX);
+    shop.inject_fault("/orders/overdue", Fault::Status(503), usize::MAX);
     let page = stage.page("/console/orders").await;
     assert!(
         page.contains("Cannot load") && ids(&page, "list") == ["A-closed"],

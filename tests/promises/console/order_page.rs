@@ -58,12 +58,12 @@ fn text(html: &str) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_message_is_published_before_it_is_received() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
-    let gate = world.gate("delete on outbox").await;
+    world.add_stock("tea", 5).await;
+    let gate = world.block_at("delete on outbox").await;
     let patient = [("OVERDUE_STATEMENT_TIMEOUT", "2m")];
     let stage = Stage::with(&world, &["run", "--only", "relay,worker,console"], &patient).await;
-    let order = world.order("tea", Duration::from_millis(1)).await;
-    world.becomes(&order.id, "closed").await;
+    let order = world.create_order("tea", Duration::from_millis(1)).await;
+    world.wait_for_status(&order.id, "closed").await;
     gate.open().await;
     let path = format!("/console/orders/{}", order.id);
     let expected = [
@@ -88,31 +88,31 @@ async fn a_message_is_published_before_it_is_received() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_message_is_forwarded_before_it_arrives_and_parked_after_it_was_received() {
     let mut world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let (order, foreign) = (
-        world.order("tea", Duration::from_hours(24)).await,
-        world.foreign().await,
+        world.create_order("tea", Duration::from_hours(24)).await,
+        world.amqp_client().await,
     );
     let mut url = world.amqp_url.clone();
-    let proxy = Proxy::before(&mut url).await;
+    let proxy = Proxy::intercept(&mut url).await;
     std::mem::swap(&mut world.amqp_url, &mut url);
     let stage = Stage::with(&world, &["run", "--only", "worker,console"], &[]).await;
     world.amqp_url = url;
-    stage.process.says("running").await;
+    stage.process.wait_for_log("running").await;
     proxy.delay(Duration::from_millis(400));
-    foreign.due_now(order.id.as_str().as_bytes()).await;
+    foreign.publish_due(order.id.as_str().as_bytes()).await;
     eventually("the message waits in a lane", async || {
         let mut waiting = 0;
         for queue in ["12h", "1d"] {
-            waiting += foreign.messages(&format!("overdue.v1.delay.{queue}")).await;
+            waiting += foreign.message_count(&format!("overdue.v1.delay.{queue}")).await;
         }
         waiting == 1
     })
     .await;
     let arrived = database::read_clock(&mut *world.connection().await).await.unwrap();
     let forwarded = "select count(*) from order_trail where step = 'sent_on'";
-    eventually("the step is stored", async || world.number(forwarded).await == 1).await;
-    assert_eq!(world.number(&format!("{forwarded} and at < '{arrived}'")).await, 1);
+    eventually("the step is stored", async || world.query_i64(forwarded).await == 1).await;
+    assert_eq!(world.query_i64(&format!("{forwarded} and at < '{arrived}'")).await, 1);
 
     // The timestamp of a parked message has only whole seconds.
     let parked = "insert into order_trail (subject, step, actor, detail, at) values ('lost', 'came', 'worker', '', '2026-01-01 10:00:00.3Z');
@@ -143,7 +143,7 @@ async fn a_parked_message_is_requeued_before_a_worker_can_receive_it() {
         .unwrap();
     assert_eq!(
         world
-            .number(&format!(
+            .query_i64(&format!(
                 "select count(*) from parked where changed_at < '{published_at}'"
             ))
             .await,
@@ -154,7 +154,7 @@ async fn a_parked_message_is_requeued_before_a_worker_can_receive_it() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_payment_has_a_row_and_money_under_way_is_a_next_step() {
-    let world = World::bare(&[]).await;
+    let world = World::without_topology(&[]).await;
     world
         .execute(
             "begin; set local overdue.keeps_attempt = on;
@@ -203,7 +203,7 @@ async fn each_payment_has_a_row_and_money_under_way_is_a_next_step() {
         .unwrap();
     let succeed = async {
         eventually("the page has read the timeline", async || {
-            world.waiting_for_locks().await > 0
+            world.lock_waiter_count().await > 0
         })
         .await;
         let update =

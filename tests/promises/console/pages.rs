@@ -14,7 +14,7 @@ use super::stage::{ACTS, Stage, park, redirect};
 #[tokio::test(flavor = "multi_thread")]
 async fn the_story_of_an_order_has_its_late_payment_and_its_refund_and_who_did_what() {
     let (world, simulator) = (World::with_timeouts(&["2s"]).await, simulator().await);
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let environment = tests::wechat_environment(&simulator);
     let environment: Vec<(&str, &str)> = environment
         .iter()
@@ -29,7 +29,7 @@ async fn the_story_of_an_order_has_its_late_payment_and_its_refund_and_who_did_w
             &[("order", order.id.as_str()), ("why", "asked by phone")],
         )
         .await;
-    world.becomes(&order.id, "closed").await;
+    world.wait_for_status(&order.id, "closed").await;
     // What the gateway has said is on record before anything comes after it.
     stage.shows(&path, "gateway queried").await;
     // The customer pays all the same.
@@ -46,7 +46,7 @@ async fn the_story_of_an_order_has_its_late_payment_and_its_refund_and_who_did_w
     .await;
     eventually("the money is back", async || {
         world
-            .number("select count(*) from refunds where state = 'succeeded'")
+            .query_i64("select count(*) from refunds where state = 'succeeded'")
             .await
             == 1
     })
@@ -85,7 +85,7 @@ async fn the_story_of_an_order_has_its_late_payment_and_its_refund_and_who_did_w
 #[tokio::test(flavor = "multi_thread")]
 async fn whatever_an_id_has_in_it_has_a_page() {
     let world = World::new().await;
-    world.stock("tea", 50).await;
+    world.add_stock("tea", 50).await;
     let stage = Stage::new(&world).await;
     for id in [".", "..", "a.b", "a:b", "close", "list", "-", "~x"] {
         let Ok(order) = OrderId::new(id) else { continue };
@@ -175,7 +175,7 @@ async fn what_others_write_is_text_and_nothing_else() {
         .act(ACTS, "endpoint-stop", &[("name", "shop"), ("note", evil)])
         .await;
     stage.act(ACTS, "order-look", &[("order", evil)]).await;
-    let message = format!("/console/parked/{}", world.number("select id from parked").await);
+    let message = format!("/console/parked/{}", world.query_i64("select id from parked").await);
     for path in [
         "/console",
         "/console/parked",
@@ -263,7 +263,7 @@ async fn while_the_database_is_away_the_page_says_since_when_and_shows_what_it_k
     );
     let refused = stage.act(ACTS, "doctor-run", &[]).await;
     assert_eq!(refused.status(), 409, "what cannot be written down is not done");
-    proxy.pass();
+    proxy.restore();
     eventually("it is back", async || {
         !stage.page("/console").await.contains("No response from the database")
     })
@@ -275,35 +275,38 @@ async fn while_the_database_is_away_the_page_says_since_when_and_shows_what_it_k
 #[tokio::test(flavor = "multi_thread")]
 async fn an_endpoint_that_was_given_up_is_shown_and_tried_when_an_operator_says_so() {
     let world = World::new().await;
-    world.stock("tea", 50).await;
+    world.add_stock("tea", 50).await;
     let receiver = Receiver::start().await;
-    receiver.answers(|_| Reply::status(503));
-    let file = EndpointFile::with(&world, &[endpoint("shop", &receiver.url(), "concurrency = 16")]);
+    receiver.respond_with(|_| Reply::status(503));
+    let file = EndpointFile::create(&world, &[endpoint("shop", &receiver.url(), "concurrency = 16")]);
     assert!(
         world
-            .overdue(&["topology", "declare", "--webhooks", file.path()])
+            .run_cli(&["topology", "declare", "--webhooks", file.path()])
             .await
             .status
             .success()
     );
     let stage = Stage::with(&world, &["run", "--webhooks", file.path()], &[]).await;
-    let order = world.order("tea", Duration::from_millis(300)).await;
+    let order = world.create_order("tea", Duration::from_millis(300)).await;
     for _ in 0..20 {
-        world.order("tea", Duration::from_millis(300)).await;
+        world.create_order("tea", Duration::from_millis(300)).await;
     }
     // Another look would be a minute later.
     stage.shows("/console/gateways", "circuit breaker open").await;
     stage
         .shows("/console", "Circuit breaker open for endpoint shop: HTTP 503")
         .await;
-    receiver.answers(|_| Reply::status(204));
+    receiver.respond_with(|_| Reply::status(204));
     stage
         .done("circuit-probe", &[("kind", "endpoint"), ("name", "shop")])
         .await;
     stage.shows("/console/gateways", "delivering").await;
     eventually("it is delivered to again", async || receiver.received().len() > 21).await;
     let delivered = "select count(*) from order_trail where step = 'delivered'";
-    eventually("deliveries are on record", async || world.number(delivered).await > 0).await;
+    eventually("deliveries are on record", async || {
+        world.query_i64(delivered).await > 0
+    })
+    .await;
     stage
         .shows(&format!("/console/orders/{}", order.id), "webhook failed")
         .await;
@@ -316,7 +319,7 @@ async fn an_endpoint_that_was_given_up_is_shown_and_tried_when_an_operator_says_
         &[],
     )
     .await;
-    world.order("tea", Duration::from_millis(300)).await;
+    world.create_order("tea", Duration::from_millis(300)).await;
     stage.shows("/console", "overdue.v1.webhook.shop").await;
     assert!(!stage.page("/console").await.contains("No problems"));
     stage.end().await;

@@ -168,7 +168,7 @@ async fn what_a_process_says_twice_counts_once() {
     assert_eq!(
         (
             processes.all().await.unwrap().len(),
-            world.number("select count(*) from process_minutes").await
+            world.query_i64("select count(*) from process_minutes").await
         ),
         (1, 0)
     );
@@ -178,26 +178,26 @@ async fn what_a_process_says_twice_counts_once() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_process_that_stops_says_so_and_one_that_dies_is_missed() {
     let world = World::new().await;
-    world.stock("tea", 50).await;
+    world.add_stock("tea", 50).await;
     let stage = Stage::with(&world, &["run", "--only", "console,sweep"], &[]).await;
     stage.shows("/console", "role relay: no process runs it").await;
     let mut relay = world.start(&["run", "--only", "relay"]);
     let worker: Process = world.start(&["run", "--only", "worker"]);
     stage.shows("/console", "No problems").await;
     for _ in 0..20 {
-        world.order("tea", Duration::from_millis(500)).await;
+        world.create_order("tea", Duration::from_millis(500)).await;
     }
     // Counted, though another process shows it.
     let closed = "select coalesce(sum((select sum(n) from unnest(late) n)), 0)::bigint from process_minutes";
-    eventually("the closes are counted", async || world.number(closed).await == 20).await;
+    eventually("the closes are counted", async || world.query_i64(closed).await == 20).await;
     stage
         .shows("/console", "<td class=\"n\" data-label=\"Closed\">20</td>")
         .await;
     relay.terminate().await;
-    assert!(relay.ended().await.success());
+    assert!(relay.wait_for_exit().await.success());
     assert_eq!(
         world
-            .number("select count(*) from processes where roles = '{relay}'")
+            .query_i64("select count(*) from processes where roles = '{relay}'")
             .await,
         0,
         "it has said so"
@@ -209,7 +209,7 @@ async fn a_process_that_stops_says_so_and_one_that_dies_is_missed() {
         .await;
     stage.shows("/console", "has sent no heartbeat for").await;
     stage.shows("/console/processes", "no heartbeat").await;
-    let output = world.overdue(&["doctor"]).await;
+    let output = world.run_cli(&["doctor"]).await;
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     assert!(
         text.contains("role relay: no process") && text.contains("role worker: no process"),
@@ -237,7 +237,7 @@ async fn a_step_that_waited_to_be_written_down_is_as_old_as_it_is() {
     };
     let written = async |subject: &str| {
         let query = format!("select count(*) from order_trail where subject = '{subject}'");
-        eventually("the step is written down", async || world.number(&query).await > 0).await;
+        eventually("the step is written down", async || world.query_i64(&query).await > 0).await;
         query
     };
     // What waits is the statement itself, and not its preparation.
@@ -253,7 +253,7 @@ async fn a_step_that_waited_to_be_written_down_is_as_old_as_it_is() {
                  where datname = current_database() and wait_event_type = 'Lock' and query like 'insert into order_trail%'
                    and query_start < clock_timestamp() - interval '0.5 s'";
     let query = format!("select count(*) {waits}");
-    eventually("the step waits for long", async || world.number(&query).await > 0).await;
+    eventually("the step waits for long", async || world.query_i64(&query).await > 0).await;
     let came: OffsetDateTime = sqlx::query_scalar(AssertSqlSafe(format!("select xact_start {waits}")))
         .fetch_one(&mut *locked)
         .await
@@ -262,7 +262,7 @@ async fn a_step_that_waited_to_be_written_down_is_as_old_as_it_is() {
     drop(locked);
     // It was told before its statement came, and the statement came before it had to wait.
     let late = format!("{} and at >= '{came}'", written("A-1").await);
-    assert_eq!(world.number(&late).await, 0);
+    assert_eq!(world.query_i64(&late).await, 0);
     stop.cancel();
     writing.await.unwrap();
     world.close().await;
@@ -286,7 +286,7 @@ async fn a_step_that_is_recorded_during_the_last_write_is_stored_before_the_stop
         ["A-1"].into_iter(),
         "requested",
     );
-    eventually("the first step waits", async || world.waiting_for_locks().await > 0).await;
+    eventually("the first step waits", async || world.lock_waiter_count().await > 0).await;
     step_log.record(
         OrderStep::Refund,
         Instant::now(),
@@ -299,7 +299,7 @@ async fn a_step_that_is_recorded_during_the_last_write_is_stored_before_the_stop
     writing.await.unwrap();
     assert_eq!(
         world
-            .number("select count(*) from order_trail where subject = 'A-2'")
+            .query_i64("select count(*) from order_trail where subject = 'A-2'")
             .await,
         1
     );
@@ -309,7 +309,7 @@ async fn a_step_that_is_recorded_during_the_last_write_is_stored_before_the_stop
 #[tokio::test(flavor = "multi_thread")]
 async fn whoever_locks_the_trail_holds_up_nothing_that_matters() {
     let world = World::new().await;
-    world.stock("tea", 50).await;
+    world.add_stock("tea", 50).await;
     let stage = Stage::new(&world).await;
     let mut locked = world.connection().await;
     sqlx::raw_sql("begin; lock table order_trail in access exclusive mode")
@@ -318,8 +318,8 @@ async fn whoever_locks_the_trail_holds_up_nothing_that_matters() {
         .unwrap();
     let mut orders = Vec::new();
     for _ in 0..5 {
-        orders.push(world.order("tea", Duration::from_millis(300)).await);
-        world.becomes(&orders[orders.len() - 1].id, "closed").await;
+        orders.push(world.create_order("tea", Duration::from_millis(300)).await);
+        world.wait_for_status(&orders[orders.len() - 1].id, "closed").await;
     }
     assert!(
         stage
@@ -334,12 +334,12 @@ async fn whoever_locks_the_trail_holds_up_nothing_that_matters() {
     // It goes on saying that it is at work.
     let seen = "select extract(epoch from max(seen_at))::bigint from processes";
     for _ in 0..2 {
-        let before = world.number(seen).await;
-        eventually("its next heartbeat", async || world.number(seen).await > before).await;
+        let before = world.query_i64(seen).await;
+        eventually("its next heartbeat", async || world.query_i64(seen).await > before).await;
     }
     stage
         .process
-        .says("the history of published orders cannot be recorded")
+        .wait_for_log("the history of published orders cannot be recorded")
         .await;
     sqlx::raw_sql("rollback").execute(&mut *locked).await.unwrap();
     drop(locked);

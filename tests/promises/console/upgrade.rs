@@ -41,22 +41,22 @@ async fn the_index_of_a_large_table_is_built_while_orders_change_and_again_after
         let building = "from pg_stat_activity
                         where datname = current_database() and wait_event = 'virtualxid' and query like 'create index concurrently%'";
         eventually("the build waits", async || {
-            world.number(&format!("select count(*) {building}")).await == 1
+            world.query_i64(&format!("select count(*) {building}")).await == 1
         })
         .await;
         world.execute(&insert(100_101, 100_200)).await;
         assert!(
-            world.overdue(&["migrate"]).await.status.success(),
+            world.run_cli(&["migrate"]).await.status.success(),
             "a second program does not wait for the build"
         );
         world
             .execute(&format!("select pg_terminate_backend(pid, 30000) {building}"))
             .await;
-        assert!(!interrupted.ended().await.success());
+        assert!(!interrupted.wait_for_exit().await.success());
         checkout.commit().await.unwrap();
         assert!(indexes(&world).await.is_empty());
         for is_built in [true, false] {
-            let output = world.overdue(&["migrate"]).await;
+            let output = world.run_cli(&["migrate"]).await;
             assert_eq!(
                 String::from_utf8_lossy(&output.stdout).contains("is built"),
                 is_built,
@@ -65,7 +65,9 @@ async fn the_index_of_a_large_table_is_built_while_orders_change_and_again_after
             assert_eq!(indexes(&world).await, expected);
         }
         assert_eq!(
-            world.number("select count(*) from pg_index where not indisvalid").await,
+            world
+                .query_i64("select count(*) from pg_index where not indisvalid")
+                .await,
             0
         );
         world.close().await;
@@ -80,7 +82,7 @@ async fn the_curves_begin_with_the_closes_and_the_rights_from_before_the_upgrade
                   select date_trunc('minute', now()) - interval '5 minutes', gen_random_uuid(), array[n, 1], n from generate_series(7, 8) n;
                   grant insert, update on process_minutes to pg_monitor";
     world.execute(before).await;
-    assert!(world.overdue(&["migrate"]).await.status.success());
+    assert!(world.run_cli(&["migrate"]).await.status.success());
     let client = world.client(1, Purpose::Shop);
     store::record_minute(&client).await.unwrap();
     world.execute("delete from process_minutes").await;
@@ -92,6 +94,6 @@ async fn the_curves_begin_with_the_closes_and_the_rights_from_before_the_upgrade
     );
     let rights = "select count(*) from unnest('{insert, update, delete}'::text[]) name
                   where has_table_privilege('pg_monitor', 'minute_totals', name)";
-    assert_eq!(world.number(rights).await, 2);
+    assert_eq!(world.query_i64(rights).await, 2);
     world.close().await;
 }

@@ -3,7 +3,7 @@
 use gateway_sim::Call::{Close, Query, Refund};
 use gateway_sim::{Mishap, Signer, State};
 use store::PaymentOutcome;
-use tests::{World, eventually, gateways, impatient, keys, simulator};
+use tests::{World, eventually, fast_gateway_settings, gateways, keys, simulator};
 use worker::{NotificationOutcome, PipelineSettings};
 
 use crate::alipay::{order, untold};
@@ -12,8 +12,11 @@ use crate::wechat::NOW;
 #[tokio::test(flavor = "multi_thread")]
 async fn orders_at_alipay_close_when_it_says_so_and_are_paid_when_they_were() {
     let (world, simulator) = (World::new().await, simulator().await);
-    world.stock("tea", 1_000).await;
-    let worker = world.worker_asking(gateways(&simulator, impatient()), PipelineSettings::default());
+    world.add_stock("tea", 1_000).await;
+    let worker = world.start_worker_with_gateways(
+        gateways(&simulator, fast_gateway_settings()),
+        PipelineSettings::default(),
+    );
     let fault = |code: &str| Mishap::Error(200, code.to_owned());
     let mut cases: Vec<(Vec<(gateway_sim::Call, Mishap)>, &str)> = vec![
         (vec![], "closed"),
@@ -46,9 +49,9 @@ async fn orders_at_alipay_close_when_it_says_so_and_are_paid_when_they_were() {
         orders.push(order(&world, &simulator, plan).await);
     }
     let unscanned = untold(&world).await;
-    let foreign = world.foreign().await;
+    let foreign = world.amqp_client().await;
     for order in orders.iter().chain([&unscanned]) {
-        foreign.due_now(order.id.as_str().as_bytes()).await;
+        foreign.publish_due(order.id.as_str().as_bytes()).await;
     }
     for ((plan, status), order) in cases.iter().zip(&orders) {
         eventually(&format!("{plan:?}: {status}"), async || {
@@ -62,32 +65,32 @@ async fn orders_at_alipay_close_when_it_says_so_and_are_paid_when_they_were() {
             "{plan:?}"
         );
     }
-    world.becomes(&unscanned.id, "closed").await;
+    world.wait_for_status(&unscanned.id, "closed").await;
     // The code can be scanned for days still.
     let open = format!(
         "select count(*) from payments where order_id = '{}' and state = 'open'",
         unscanned.id
     );
-    eventually("it is not given up", async || world.number(&open).await == 1).await;
+    eventually("it is not given up", async || world.query_i64(&open).await == 1).await;
     simulator.ledger().open(unscanned.id.as_str(), 1999, "CNY");
     assert!(simulator.ledger().pay(unscanned.id.as_str()));
-    foreign.due_now(unscanned.id.as_str().as_bytes()).await;
+    foreign.publish_due(unscanned.id.as_str().as_bytes()).await;
     let back = "select count(*) from refunds where state = 'succeeded'";
-    eventually("the late payment is back", async || world.number(back).await == 1).await;
+    eventually("the late payment is back", async || world.query_i64(back).await == 1).await;
     assert_eq!(
-        (worker.counted().parked, worker.counted().gateway_circuits_open),
+        (worker.counters().parked, worker.counters().gateway_circuits_open),
         (0, 0)
     );
     worker.stop().await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn alipay_notifies_and_refunds_once_whatever_is_lost() {
     let (world, simulator) = (World::new().await, simulator().await);
-    world.stock("tea", 1_000).await;
-    let gateways = gateways(&simulator, impatient());
+    world.add_stock("tea", 1_000).await;
+    let gateways = gateways(&simulator, fast_gateway_settings());
     let (paid, late) = (
         order(&world, &simulator, &[]).await,
         order(
@@ -110,9 +113,9 @@ async fn alipay_notifies_and_refunds_once_whatever_is_lost() {
             .unwrap();
         assert_eq!(taken, NotificationOutcome::Credited(order.id.clone(), credited));
     }
-    let worker = world.worker_asking(gateways.clone(), PipelineSettings::default());
+    let worker = world.start_worker_with_gateways(gateways.clone(), PipelineSettings::default());
     let back = "select count(*) from refunds where state = 'succeeded'";
-    eventually("the late payment is back", async || world.number(back).await == 1).await;
+    eventually("the late payment is back", async || world.query_i64(back).await == 1).await;
     assert_eq!(simulator.ledger().refunds().len(), 1);
     // What it tells of a refund that we made needs nobody.
     let (headers, body) = simulator.alipay_notification(late.id.as_str());
@@ -123,7 +126,7 @@ async fn alipay_notifies_and_refunds_once_whatever_is_lost() {
         .unwrap();
     assert_eq!(taken, NotificationOutcome::Nothing);
     worker.stop().await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
@@ -170,13 +173,13 @@ async fn settings_of_alipay_that_cannot_be_used_are_refused_with_a_sentence() {
         ),
     ];
     for (arguments, sentence) in cases {
-        let refused = world.overdue(&[&["run"], arguments].concat()).await;
+        let refused = world.run_cli(&[&["run"], arguments].concat()).await;
         let error = String::from_utf8_lossy(&refused.stderr).into_owned();
         assert_eq!(refused.status.code(), Some(2), "{arguments:?}: {error}");
         assert!(error.contains(sentence), "{arguments:?}: {error}");
     }
     let odd = world
-        .overdue(&[
+        .run_cli(&[
             "order",
             "create",
             "A-1",

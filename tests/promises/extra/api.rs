@@ -5,21 +5,21 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use reqwest::Method;
 use serde_json::{Value, json};
-use tests::{Proxy, World, eventually, read, simulator};
+use tests::{Proxy, Stock, World, eventually, read, simulator};
 
 use crate::api::{Server, TOKEN, order, order_of, problem};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_is_created_paid_and_told_of() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let server = Server::start(&world, &[]).await;
     let (status, created) = server.post("/orders", order("A-1", 2, 1800)).await;
     assert_eq!(
         (status.as_u16(), &created["status"], &created["overdue"]),
         (201, &json!("pending"), &json!(false))
     );
-    assert_eq!(world.shelf("tea").await, (3, 2));
+    assert_eq!(world.stock_levels("tea").await, Stock::available(3).reserved(2));
     problem(
         &server.post("/orders", order("A-1", 2, 1800)).await,
         409,
@@ -115,19 +115,19 @@ async fn an_order_is_created_paid_and_told_of() {
     server.post("/orders", order("A-3", 1, 1800)).await;
     let (status, cancelled) = server.post("/orders/A-3/cancel", json!({})).await;
     assert_eq!((status.as_u16(), &cancelled["status"]), (200, &json!("cancelled")));
-    assert_eq!(world.shelf("tea").await, (3, 0));
+    assert_eq!(world.stock_levels("tea").await, Stock::available(3));
     server.process.kill().await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_request_whose_server_died_may_be_taken_up_by_another() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
-    let order = world.order("tea", Duration::from_secs(3600)).await;
+    world.add_stock("tea", 5).await;
+    let order = world.create_order("tea", Duration::from_secs(3600)).await;
     let server = Server::start(&world, &[]).await;
-    let gate = world.gate("insert on order_log").await;
+    let gate = world.block_at("insert on order_log").await;
     let doomed = tokio::spawn({
         let request = server
             .client
@@ -136,10 +136,10 @@ async fn a_request_whose_server_died_may_be_taken_up_by_another() {
         let body = json!({ "operator_type": "merchant", "operator": "alice", "reason": "r" });
         request.header("Idempotency-Key", "k-1").json(&body).send()
     });
-    eventually("it is at work", async || world.waiting_for_locks().await == 1).await;
+    eventually("it is at work", async || world.lock_waiter_count().await == 1).await;
     server.process.kill().await;
     assert!(doomed.await.unwrap().is_err());
-    world.disconnect_everybody().await;
+    world.terminate_database_sessions().await;
     gate.open().await;
     let server = Server::start(&world, &[]).await;
     problem(
@@ -153,14 +153,14 @@ async fn a_request_whose_server_died_may_be_taken_up_by_another() {
     let (status, closed) = server.close(order.id.as_str(), "k-1", "r").await;
     assert_eq!((status.as_u16(), &closed["status"]), (200, &json!("closed")));
     server.process.kill().await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn without_the_token_nothing_under_orders_answers() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let order_id = world.overdue_order("tea").await.id;
     let server = Server::start(&world, &[]).await;
     let status = async |method: Method, path: &str, token: Option<&str>| {
@@ -229,7 +229,7 @@ async fn without_the_token_nothing_under_orders_answers() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_notification_makes_an_order_paid_and_a_forged_one_does_not() {
     let (world, simulator) = (World::new().await, simulator().await);
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let order = world.order_at_gateway(&simulator, &[]).await;
     assert!(simulator.ledger().pay(order.id.as_str()));
     let mut environment = tests::wechat_environment(&simulator);
@@ -277,7 +277,7 @@ async fn a_notification_makes_an_order_paid_and_a_forged_one_does_not() {
         (200, "success")
     );
     server.process.kill().await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
@@ -285,7 +285,7 @@ async fn a_notification_makes_an_order_paid_and_a_forged_one_does_not() {
 async fn a_process_is_ready_while_its_servers_answer() {
     let mut world = World::new().await;
     let direct = world.database_url.clone();
-    let proxy = Proxy::before(&mut world.database_url).await;
+    let proxy = Proxy::intercept(&mut world.database_url).await;
     let server = Server::start_with(&world, &["--only", "api"], &[]).await;
     assert_eq!(server.get("/readyz").await.0.as_u16(), 200);
     proxy.cut();
@@ -295,7 +295,7 @@ async fn a_process_is_ready_while_its_servers_answer() {
     .await;
     problem(&server.get("/orders/A-1").await, 503, "database-away");
     assert_eq!(server.get("/healthz").await.0.as_u16(), 200, "it lives all the same");
-    proxy.pass();
+    proxy.restore();
     eventually("it is ready again", async || {
         server.get("/readyz").await.0.as_u16() == 200
     })
@@ -308,12 +308,16 @@ async fn a_process_is_ready_while_its_servers_answer() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_metrics_tell_what_was_done() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let management = tests::env("OVERDUE_MANAGEMENT_URL");
     let server = Server::start_with(&world, &[], &[("OVERDUE_MANAGEMENT_URL", &management)]).await;
     let order = world.overdue_order("tea").await;
-    world.foreign().await.due_now(order.id.as_str().as_bytes()).await;
-    world.becomes(&order.id, "closed").await;
+    world
+        .amqp_client()
+        .await
+        .publish_due(order.id.as_str().as_bytes())
+        .await;
+    world.wait_for_status(&order.id, "closed").await;
     let page = async || server.get("/metrics").await.1.as_str().unwrap().to_owned();
     for line in [
         "overdue_orders_total{outcome=\"closed\"} 1",
@@ -338,10 +342,10 @@ async fn the_metrics_tell_what_was_done() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_change_that_was_made_is_not_refused_to_whoever_asks_for_it_again() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let server = Server::start(&world, &[]).await;
     // The answer cannot be kept: the server dies between the change and that.
-    let gate = world.gate("update of status on api_requests").await;
+    let gate = world.block_at("update of status on api_requests").await;
     // It waits there until it dies. Otherwise it would wait no longer than for a lock, and the test could come too late.
     world.execute("alter function pass_gate() set lock_timeout = 0").await;
     let send = async |server: &Server| {
@@ -362,16 +366,16 @@ async fn a_change_that_was_made_is_not_refused_to_whoever_asks_for_it_again() {
             .send()
     });
     eventually("the order is there", async || {
-        world.number("select count(*) from orders").await == 1
+        world.query_i64("select count(*) from orders").await == 1
     })
     .await;
     eventually("the answer is about to be kept", async || {
-        world.waiting_for_locks().await == 1
+        world.lock_waiter_count().await == 1
     })
     .await;
     server.process.kill().await;
     assert!(doomed.await.unwrap().is_err());
-    world.disconnect_everybody().await;
+    world.terminate_database_sessions().await;
     gate.open().await;
     world
         .execute("update api_requests set claimed_until = now() - interval '1 second'")
@@ -380,7 +384,11 @@ async fn a_change_that_was_made_is_not_refused_to_whoever_asks_for_it_again() {
     let (status, created) = send(&server).await;
     assert_eq!((status.as_u16(), &created["id"]), (201, &json!("A-1")));
     assert_eq!(send(&server).await, (status, created), "and from then on the same");
-    assert_eq!(world.shelf("tea").await, (4, 1), "reserved once");
+    assert_eq!(
+        world.stock_levels("tea").await,
+        Stock::available(4).reserved(1),
+        "reserved once"
+    );
     server.process.kill().await;
     world.close().await;
 }
@@ -411,15 +419,15 @@ async fn whoever_sends_its_body_byte_by_byte_is_shown_the_door() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_locked_order_keeps_nothing_from_others() {
     let world = World::new().await;
-    world.stock("tea", 50).await;
+    world.add_stock("tea", 50).await;
     for number in 0..20 {
-        world.stock(&format!("cup-{number}"), 1).await;
+        world.add_stock(&format!("cup-{number}"), 1).await;
     }
     let server = Server::start(&world, &[]).await;
     for id in ["A-1", "A-2"] {
         assert_eq!(server.post("/orders", order(id, 1, 3600)).await.0, 201);
     }
-    let session = world.lock(&"A-1".parse().unwrap()).await;
+    let session = world.lock_order(&"A-1".parse().unwrap()).await;
     // More than there are connections. Each of the others buys something of its own: stock is no lock that they share.
     let locked = (0..20).map(|_| server.post("/orders/A-1/pay", json!({})));
     let others = (0..20).map(|number| {
@@ -466,7 +474,7 @@ async fn a_locked_order_keeps_nothing_from_others() {
 #[tokio::test(flavor = "multi_thread")]
 async fn each_request_of_the_vectors_is_answered_as_they_say() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     let server = Server::start(&world, &[]).await;
     let file: Value = serde_json::from_str(&read("docs/vectors/requests.json")).unwrap();
     let tests = file["testGroups"][0]["tests"].as_array().unwrap();
@@ -489,8 +497,8 @@ async fn each_request_of_the_vectors_is_answered_as_they_say() {
     }
     assert!(tests.len() > 15);
     assert_eq!(
-        world.shelf("tea").await,
-        (8, 0),
+        world.stock_levels("tea").await,
+        Stock::available(8),
         "two are sold, and one order was made once"
     );
     world.close().await;

@@ -9,17 +9,17 @@ use crate::commands::{err, out, refused};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_missing_topology_is_refused_with_a_sentence() {
-    let world = World::bare(&[]).await;
-    refused(&world.overdue(&["run"]).await, 4, "overdue topology declare");
+    let world = World::without_topology(&[]).await;
+    refused(&world.run_cli(&["run"]).await, 4, "overdue topology declare");
     refused(
-        &world.overdue(&["topology", "verify"]).await,
+        &world.run_cli(&["topology", "verify"]).await,
         1,
         "problems in virtual host",
     );
-    assert_eq!(world.overdue(&["topology", "declare"]).await.status.code(), Some(0));
-    assert_eq!(world.overdue(&["topology", "verify"]).await.status.code(), Some(0));
+    assert_eq!(world.run_cli(&["topology", "declare"]).await.status.code(), Some(0));
+    assert_eq!(world.run_cli(&["topology", "verify"]).await.status.code(), Some(0));
     refused(
-        &world.overdue(&["run", "--payment-timeouts", "45m"]).await,
+        &world.run_cli(&["run", "--payment-timeouts", "45m"]).await,
         4,
         "overdue.v1.delay.45m",
     );
@@ -29,7 +29,7 @@ async fn a_missing_topology_is_refused_with_a_sentence() {
 #[tokio::test(flavor = "multi_thread")]
 async fn publish_names_bad_lines_and_sends_the_others() {
     let world = World::with_timeouts(&["2s"]).await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let (first, second) = (world.overdue_order("tea").await, world.overdue_order("tea").await);
     let mut command = world.command(&["publish", "--after", "0s"]);
     let mut child = command
@@ -43,15 +43,15 @@ async fn publish_names_bad_lines_and_sends_the_others() {
     let output = child.wait_with_output().await.unwrap();
     refused(&output, 1, "line 3: character '\\t'");
     assert!(err(&output).contains("2 orders published"));
-    let worker = world.worker();
+    let worker = world.start_worker();
     for order in [&first, &second] {
-        world.becomes(&order.id, "closed").await;
+        world.wait_for_status(&order.id, "closed").await;
     }
-    eventually("one message carried both", async || worker.counted().messages == 1).await;
+    eventually("one message carried both", async || worker.counters().messages == 1).await;
 
     let bare = [world.overdue_order("tea").await, world.overdue_order("tea").await];
     let output = world
-        .overdue(&[
+        .run_cli(&[
             "publish",
             "--bare",
             "--after",
@@ -62,10 +62,10 @@ async fn publish_names_bad_lines_and_sends_the_others() {
         .await;
     assert_eq!(output.status.code(), Some(0), "{}", err(&output));
     for order in &bare {
-        world.becomes(&order.id, "closed").await;
+        world.wait_for_status(&order.id, "closed").await;
     }
     eventually("each came in a message of its own", async || {
-        worker.counted().messages == 3
+        worker.counters().messages == 3
     })
     .await;
     worker.stop().await;
@@ -74,8 +74,8 @@ async fn publish_names_bad_lines_and_sends_the_others() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_small_demo_ends_clean() {
-    let world = World::bare(&[]).await;
-    let output = world.overdue(&["demo", "--orders", "60", "--skus", "7"]).await;
+    let world = World::without_topology(&[]).await;
+    let output = world.run_cli(&["demo", "--orders", "60", "--skus", "7"]).await;
     assert_eq!(output.status.code(), Some(0), "{}{}", out(&output), err(&output));
     let text = out(&output);
     assert!(
@@ -94,7 +94,7 @@ async fn a_small_demo_ends_clean() {
 
     let kinds = "select count(distinct (left(trade_no, 3), state)) from payments where gateway = 'stripe'";
     assert_eq!(
-        world.number(kinds).await,
+        world.query_i64(kinds).await,
         4,
         "PaymentIntents and sessions are both paid and closed"
     );
@@ -118,7 +118,7 @@ async fn a_small_demo_ends_clean() {
         "is not on this machine",
     );
     refused(
-        &world.overdue(&["demo", "--shop", "mall"]).await,
+        &world.run_cli(&["demo", "--shop", "mall"]).await,
         2,
         "a virtual host of its own",
     );

@@ -2,19 +2,19 @@
 //! database, or a network that holds up what is sent.
 
 use futures_util::future::join_all;
-use tests::{World, eventually};
+use tests::{Stock, World, eventually};
 
 use crate::crashes::LATER;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn sigterm_in_the_middle_finishes_acks_and_loses_nothing() {
     let world = World::new().await;
-    world.stock("tea", 1000).await;
-    let orders = join_all((0..300).map(|_| world.order("tea", LATER))).await;
+    world.add_stock("tea", 1000).await;
+    let orders = join_all((0..300).map(|_| world.create_order("tea", LATER))).await;
     world
         .execute("update orders set payment_deadline = clock_timestamp(); delete from outbox")
         .await;
-    let gate = world.gate("insert on order_log").await;
+    let gate = world.block_at("insert on order_log").await;
     let arguments = [
         "run",
         "--only",
@@ -27,21 +27,21 @@ async fn sigterm_in_the_middle_finishes_acks_and_loses_nothing() {
         "80",
     ];
     let mut stopped = world.start(&arguments);
-    let foreign = world.foreign().await;
+    let foreign = world.amqp_client().await;
     for order in &orders {
-        foreign.due_now(order.id.as_str().as_bytes()).await;
+        foreign.publish_due(order.id.as_str().as_bytes()).await;
     }
     eventually("both pipelines have a batch in hand", async || {
-        world.waiting_for_locks().await == 2
+        world.lock_waiter_count().await == 2
     })
     .await;
     stopped.terminate().await;
-    stopped.says("stopping: the roles finish").await;
+    stopped.wait_for_log("stopping: the roles finish").await;
     gate.open().await;
-    let status = stopped.ended().await;
+    let status = stopped.wait_for_exit().await;
     assert_eq!(status.code(), Some(0), "{}", stopped.log_text());
     let closed = world
-        .number("select count(*) from orders where status = 'closed'")
+        .query_i64("select count(*) from orders where status = 'closed'")
         .await;
     assert!(
         (1..300).contains(&closed),
@@ -49,16 +49,16 @@ async fn sigterm_in_the_middle_finishes_acks_and_loses_nothing() {
     );
     // What it closed, it acked; the rest is back in the queue.
     foreign
-        .queue_holds("overdue.v1.due.payment", 300 - u32::try_from(closed).unwrap())
+        .wait_for_message_count("overdue.v1.due.payment", 300 - u32::try_from(closed).unwrap())
         .await;
 
-    let worker = world.worker();
+    let worker = world.start_worker();
     eventually("the rest is closed", async || {
-        worker.counted().closed == 300 - closed.unsigned_abs()
+        worker.counters().closed == 300 - closed.unsigned_abs()
     })
     .await;
-    assert_eq!(world.shelf("tea").await, (1000, 0));
-    world.audit().await;
+    assert_eq!(world.stock_levels("tea").await, Stock::available(1000));
+    world.assert_audit_clean().await;
     worker.stop().await;
     world.close().await;
 }

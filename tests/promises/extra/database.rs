@@ -5,7 +5,7 @@ use std::time::Duration;
 use database::{DatabaseUrl, PoolSettings, Purpose, SqlxPool};
 use futures_util::future::join_all;
 use sqlx::{Connection as _, PgConnection};
-use tests::{PgBouncer, Process, Proxy, World, eventually, script};
+use tests::{PgBouncer, Process, Proxy, World, eventually, run_script};
 use url::Url;
 
 use crate::database::{ANSWER_TIMEOUT, create, execute, fact, login, number, seen, server};
@@ -24,7 +24,7 @@ async fn tables_are_found_where_the_search_path_says() {
             command.env("OVERDUE_DATABASE_URL", url.as_str());
             command
         });
-        program.says("consuming").await;
+        program.wait_for_log("consuming").await;
         let settings = PoolSettings {
             connections_max: 2,
             statement_timeout: ANSWER_TIMEOUT,
@@ -41,7 +41,7 @@ async fn tables_are_found_where_the_search_path_says() {
                 "select count(*) from shop.orders where id = '{}' and status = 'closed'",
                 order.id
             );
-            world.number(&closed).await == 1
+            world.query_i64(&closed).await == 1
         })
         .await;
         program.kill().await;
@@ -53,7 +53,7 @@ async fn tables_are_found_where_the_search_path_says() {
 #[tokio::test(flavor = "multi_thread")]
 async fn variables_of_libpq_are_honoured() {
     let world = World::with_timeouts(&["2s"]).await;
-    world.stock("tea", 1).await;
+    world.add_stock("tea", 1).await;
     let url: Url = world.database_url.parse().unwrap();
     let mut command = world.command(&["run"]);
     command
@@ -65,14 +65,14 @@ async fn variables_of_libpq_are_honoured() {
         .env("PGDATABASE", &world.vhost)
         .env("PGAPPNAME", "till");
     let program = world.start_command(command);
-    let order = world.order("tea", Duration::from_secs(2)).await;
-    world.becomes(&order.id, "closed").await;
+    let order = world.create_order("tea", Duration::from_secs(2)).await;
+    world.wait_for_status(&order.id, "closed").await;
     let named = "select count(*) from pg_stat_activity where datname = current_database() and application_name = ";
     assert!(
-        world.number(&format!("{named} 'till'")).await >= 3,
+        world.query_i64(&format!("{named} 'till'")).await >= 3,
         "relay, listener and worker"
     );
-    assert_eq!(world.number(&format!("{named} 'overdue'")).await, 0);
+    assert_eq!(world.query_i64(&format!("{named} 'overdue'")).await, 0);
     program.kill().await;
     world.close().await;
 }
@@ -81,14 +81,14 @@ async fn variables_of_libpq_are_honoured() {
 #[tokio::test(flavor = "multi_thread")]
 async fn of_several_hosts_the_one_that_takes_writes_is_used_wherever_it_moves() {
     let world = World::with_timeouts(&["2s"]).await;
-    world.stock("tea", 100).await;
-    let port = script("local", &["standby-up"]).await.trim().to_owned();
+    world.add_stock("tea", 100).await;
+    let port = run_script("local", &["standby-up"]).await.trim().to_owned();
     let primary = Proxy::to(&server(&world.database_url)).await;
     let (login, database) = (login(&world), &world.vhost);
     let standby = format!("postgres://{login}@127.0.0.1:{port}/{database}?sslmode=disable");
     // The standby may still be promoted.
     let process = world.start(&["run", "--database-url", &standby]);
-    process.says("does not accept writes").await;
+    process.wait_for_log("does not accept writes").await;
     process.stop().await;
 
     for (wanted, recovers) in [
@@ -122,16 +122,16 @@ async fn of_several_hosts_the_one_that_takes_writes_is_used_wherever_it_moves() 
     let mut command = world.command(&["run", "--sweep-grace", "60s", "--listen", "127.0.0.1:0"]);
     command.env("OVERDUE_DATABASE_URL", &both);
     let program = world.start_command(command);
-    program.says("consuming").await;
+    program.wait_for_log("consuming").await;
     let base = program.http_base().await;
     // As many requests as the pool has connections, so that all of them are made to the primary.
     let warm = (0..16).map(|_| ask(&base, "warm")).collect::<Vec<_>>();
     assert!(join_all(warm).await.iter().all(|status| *status == 404));
-    let first = world.order("tea", Duration::from_secs(2)).await;
-    world.becomes(&first.id, "closed").await;
+    let first = world.create_order("tea", Duration::from_secs(2)).await;
+    world.wait_for_status(&first.id, "closed").await;
 
     let mut promoted = PgConnection::connect(&standby).await.unwrap();
-    let behind = world.number("select (pg_current_wal_lsn() - '0/0')::bigint").await;
+    let behind = world.query_i64("select (pg_current_wal_lsn() - '0/0')::bigint").await;
     eventually("the standby has caught up", async || {
         number(&standby, "select (pg_last_wal_replay_lsn() - '0/0')::bigint").await >= behind
     })
@@ -154,10 +154,10 @@ async fn of_several_hosts_the_one_that_takes_writes_is_used_wherever_it_moves() 
     );
 
     execute(&mut promoted, "alter system set default_transaction_read_only = on").await;
-    primary.pass();
+    primary.restore();
     execute(&mut promoted, "select pg_reload_conf()").await;
-    let back = world.order("tea", Duration::from_secs(2)).await;
-    world.becomes(&back.id, "closed").await;
+    let back = world.create_order("tea", Duration::from_secs(2)).await;
+    world.wait_for_status(&back.id, "closed").await;
     for number in 0..16 {
         eventually("the old primary takes orders", async || {
             create(&base, &format!("b-{number}")).await == 201
@@ -165,12 +165,12 @@ async fn of_several_hosts_the_one_that_takes_writes_is_used_wherever_it_moves() 
         .await;
     }
     assert_eq!(
-        world.number("select count(*) from orders where id like 'b-%'").await,
+        world.query_i64("select count(*) from orders where id like 'b-%'").await,
         16
     );
     program.kill().await;
     drop(promoted);
-    script("local", &["standby-down"]).await;
+    run_script("local", &["standby-down"]).await;
     world.close().await;
 }
 
@@ -208,7 +208,7 @@ async fn closes_at(url: &str, id: &str, program: &Process) {
 #[tokio::test(flavor = "multi_thread")]
 async fn pgbouncer_serves_where_it_keeps_sessions_and_is_refused_by_name_where_not() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let by_way_of = |pooler: &PgBouncer, arguments: &[&str]| {
         let mut command = world.command(arguments);
         command.env("OVERDUE_DATABASE_URL", &pooler.url);
@@ -218,9 +218,9 @@ async fn pgbouncer_serves_where_it_keeps_sessions_and_is_refused_by_name_where_n
     let migrated = by_way_of(&pooler, &["migrate"]).output().await.unwrap();
     assert!(migrated.status.success(), "{migrated:?}");
     let roles = world.start_command(by_way_of(&pooler, &["run"]));
-    roles.says("running").await;
-    let order = world.order("tea", Duration::from_secs(1)).await;
-    world.becomes(&order.id, "closed").await;
+    roles.wait_for_log("running").await;
+    let order = world.create_order("tea", Duration::from_secs(1)).await;
+    world.wait_for_status(&order.id, "closed").await;
     roles.kill().await;
     let seen = seen(&pooler.url).await;
     assert_eq!(fact(&seen, "database"), world.vhost);

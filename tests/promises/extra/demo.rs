@@ -6,32 +6,32 @@ use tests::{Proxy, World, eventually};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_demo_repeats_a_declaration_that_an_outage_interrupts() {
-    let mut world = World::bare(&[]).await;
-    let network = Proxy::before(&mut world.amqp_url).await;
+    let mut world = World::without_topology(&[]).await;
+    let network = Proxy::intercept(&mut world.amqp_url).await;
 
     // The demo reads this table after its first connection to the broker, and before it declares queues.
     let mut lock = world.pool.begin().await.unwrap();
     sqlx::query("lock table processes").execute(&mut *lock).await.unwrap();
     let mut demo = world.start(&["demo", "--orders", "1"]);
     eventually("the demo waits for the table", async || {
-        world.waiting_for_locks().await > 0
+        world.lock_waiter_count().await > 0
     })
     .await;
 
     network.cut();
     lock.rollback().await.unwrap();
-    demo.says("the process waits for a server").await;
-    network.pass();
+    demo.wait_for_log("the process waits for a server").await;
+    network.restore();
 
-    assert!(demo.ended().await.success());
+    assert!(demo.wait_for_exit().await.success());
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_final_audit_waits_for_a_relay_that_is_behind() {
-    let world = World::bare(&[]).await;
-    world.stock("tea", 1).await;
-    world.order("tea", Duration::from_hours(1)).await;
+    let world = World::without_topology(&[]).await;
+    world.add_stock("tea", 1).await;
+    world.create_order("tea", Duration::from_hours(1)).await;
     world
         .execute("update outbox set created_at = now() - interval '1 minute'")
         .await;
@@ -40,9 +40,9 @@ async fn the_final_audit_waits_for_a_relay_that_is_behind() {
         .await;
 
     let mut demo = world.start(&["demo", "--orders", "1"]);
-    demo.says("Waiting for the relay").await;
-    world.end_leases().await;
+    demo.wait_for_log("Waiting for the relay").await;
+    world.expire_leases().await;
 
-    assert!(demo.ended().await.success());
+    assert!(demo.wait_for_exit().await.success());
     world.close().await;
 }

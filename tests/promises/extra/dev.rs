@@ -59,7 +59,7 @@ async fn the_printed_commands_close_an_order_and_ctrl_c_stops_everything() {
 
     // A terminal signals the whole process group.
     folder.shell(&format!("kill -s INT -- -{}", dev.id())).await;
-    assert!(dev.ended().await.success());
+    assert!(dev.wait_for_exit().await.success());
     assert_eq!(
         Server::ALL.map(|server| folder.servers().process_id(server)),
         [None, None]
@@ -157,7 +157,7 @@ async fn a_killed_demo_leaves_no_servers() {
     let mut command = folder.overdue(&["demo", "--orders", "20"]);
     command.env("TMPDIR", folder.path());
     let demo = Process::spawn(command, "demo");
-    demo.says("Console:").await;
+    demo.wait_for_log("Console:").await;
 
     let mut paths = std::fs::read_dir(folder.path())
         .unwrap()

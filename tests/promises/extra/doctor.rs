@@ -14,7 +14,7 @@ use crate::doctor::{doctor, findings, finds};
 async fn where_nothing_is_wrong_nothing_is_found() {
     let world = World::new().await;
     let roles = world.start(&["run"]);
-    roles.says("sweeping").await;
+    roles.wait_for_log("sweeping").await;
     eventually("all is well", async || {
         let found = findings(doctor(&world)).await;
         // Shown if the test fails.
@@ -22,7 +22,7 @@ async fn where_nothing_is_wrong_nothing_is_found() {
         found.is_empty()
     })
     .await;
-    let text = world.overdue(&["doctor"]).await;
+    let text = world.run_cli(&["doctor"]).await;
     assert!(
         String::from_utf8_lossy(&text.stdout).contains("no faults found"),
         "{text:?}"
@@ -122,7 +122,7 @@ async fn servers_that_do_not_answer_or_refuse_are_named_and_the_rest_is_looked_a
 #[tokio::test(flavor = "multi_thread")]
 async fn faults_of_the_broker_are_named() {
     let world = World::new().await;
-    let foreign = world.foreign().await;
+    let foreign = world.amqp_client().await;
     finds(&world, "queue overdue.v1.due.payment", "has no consumer").await;
     foreign
         .publish("overdue.delay", "17m.payment", b"o-0", BasicProperties::default())
@@ -133,7 +133,7 @@ async fn faults_of_the_broker_are_named() {
         "1 messages wait to be stored in the table",
     )
     .await;
-    assert!(world.overdue(&["parked", "list"]).await.status.success());
+    assert!(world.run_cli(&["parked", "list"]).await.status.success());
     finds(&world, "parked messages", "1 messages need an operator: unroutable").await;
     let nothing = FieldTable::default;
     foreign

@@ -89,7 +89,7 @@ async fn policies_are_named_with_their_harm_and_narrowing_them_helps() {
 #[tokio::test(flavor = "multi_thread")]
 async fn bindings_and_consumers_of_others_are_named() {
     let world = World::new().await;
-    let channel = world.foreign().await.channel;
+    let channel = world.amqp_client().await.channel;
     let nothing = FieldTable::default;
     // Round and round: what is due goes into its lane again.
     let (due, lanes) = ("overdue.due", "overdue.lanes");
@@ -234,8 +234,8 @@ async fn the_commands_that_it_advises_end_troubles_of_the_database() {
 #[tokio::test(flavor = "multi_thread")]
 async fn what_swallows_or_refuses_every_close_is_named_before_anything_is_late() {
     let world = World::new().await;
-    world.stock("tea", 1).await;
-    let order = world.order("tea", std::time::Duration::from_secs(3600)).await;
+    world.add_stock("tea", 1).await;
+    let order = world.create_order("tea", std::time::Duration::from_secs(3600)).await;
     let row = "create function shop_rule() returns trigger language plpgsql as $$ begin return null; end $$;
          create trigger shop_rule before update on orders for each row execute function shop_rule()";
     let rule = "create rule shop_rule as on update to orders do instead nothing";
@@ -267,7 +267,7 @@ async fn what_swallows_or_refuses_every_close_is_named_before_anything_is_late()
     assert_eq!(world.status(&order.id).await, "pending", "nothing was changed");
     assert_eq!(
         world
-            .number("select count(*) from order_log where to_status = 'closed'")
+            .query_i64("select count(*) from order_log where to_status = 'closed'")
             .await,
         0
     );
@@ -393,10 +393,10 @@ async fn views_over_other_types_work_and_a_look_up_without_an_index_is_named() {
     world.execute("analyze shop.orders").await;
     is_gone(&world, "orders.payment_deadline", "reads all of").await;
     let process = world.start(&["run", "--only", "worker"]);
-    world.foreign().await.due_now(b"842317").await;
+    world.amqp_client().await.publish_due(b"842317").await;
     let closed = "select count(*) from shop.orders, shop.stock where id = 842317 and state = 'closed' and available = 2 and reserved = 0";
     tests::eventually("it closes, and its stock is back", async || {
-        world.number(closed).await == 1
+        world.query_i64(closed).await == 1
     })
     .await;
     process.terminate().await;
@@ -407,7 +407,7 @@ async fn views_over_other_types_work_and_a_look_up_without_an_index_is_named() {
             pay_until as payment_deadline, created_at, paid_at, closed_at, transaction_id from shop.orders", "orders.payment_deadline is of the type timestamp without time zone"),
     ] {
         world.execute(change).await;
-        let refused = world.overdue(&["run", "--only", "worker"]).await;
+        let refused = world.run_cli(&["run", "--only", "worker"]).await;
         let said = String::from_utf8_lossy(&refused.stderr);
         assert_eq!(refused.status.code(), Some(4), "{said}");
         assert!(said.contains(words), "{said}");

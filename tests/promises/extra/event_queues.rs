@@ -5,14 +5,14 @@ use std::time::Duration;
 use lapin::options::{QueueBindOptions, QueueDeclareOptions};
 use lapin::types::{AMQPValue, FieldTable};
 use relay::RelaySettings;
-use tests::{Foreign, Process, World, env, eventually, script};
+use tests::{AmqpClient, Process, World, env, eventually, run_script};
 
 use crate::doctor::finds;
 use crate::event_queues::copies;
 use crate::events::listen;
 
 /// Declares a quorum queue and binds it to events.
-async fn subscribe_quorum(foreign: &Foreign, queue: &str, pattern: &str) {
+async fn subscribe_quorum(foreign: &AmqpClient, queue: &str, pattern: &str) {
     let mut arguments = FieldTable::default();
     arguments.insert("x-queue-type".into(), AMQPValue::LongString("quorum".into()));
     let options = QueueDeclareOptions {
@@ -36,7 +36,7 @@ async fn subscribe_quorum(foreign: &Foreign, queue: &str, pattern: &str) {
 async fn member(world: &World, queue: &str, action: &str) {
     let member = format!("sys:{action}({{list_to_atom(\"{}_{queue}\"), node()}}).", world.vhost);
     assert_eq!(
-        script("local", &["rabbitmqctl", "--quiet", "eval", &member])
+        run_script("local", &["rabbitmqctl", "--quiet", "eval", &member])
             .await
             .trim(),
         "ok"
@@ -54,7 +54,7 @@ fn relay(world: &World) -> Process {
 async fn events_for_a_queue_that_does_not_respond_hold_up_no_others() {
     const EVENTS: u32 = 700;
     let world = World::new().await;
-    let foreign = world.foreign().await;
+    let foreign = world.amqp_client().await;
     listen(&foreign).await;
     subscribe_quorum(&foreign, "stock", "order.*").await;
     subscribe_quorum(&foreign, "mailer", "order.paid").await;
@@ -68,7 +68,7 @@ async fn events_for_a_queue_that_does_not_respond_hold_up_no_others() {
     let process = relay(&world);
     let left = "select coalesce(sum(events), 0)::bigint from outbox where refused_type is distinct from 'order.paid'";
     eventually("only the events of the silent queue wait", async || {
-        world.number(left).await == 0
+        world.query_i64(left).await == 0
     })
     .await;
     finds(&world, "queue stock", "does not respond; 700 events wait in the outbox").await;
@@ -83,7 +83,7 @@ async fn events_for_a_queue_that_does_not_respond_hold_up_no_others() {
     let process = relay(&world);
     member(&world, "stock", "resume").await;
     eventually("all are sent", async || {
-        world.number("select count(*) from outbox").await == 0
+        world.query_i64("select count(*) from outbox").await == 0
     })
     .await;
     assert_eq!(copies(&foreign, "stock").await.len(), EVENTS as usize);
@@ -94,23 +94,23 @@ async fn events_for_a_queue_that_does_not_respond_hold_up_no_others() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lane_that_does_not_respond_delays_only_its_own_timeouts() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     member(&world, "overdue.v1.delay.30m", "suspend").await;
-    let silent = world.order("tea", Duration::from_mins(35)).await;
-    let fine = world.order("tea", Duration::from_hours(2)).await;
+    let silent = world.create_order("tea", Duration::from_mins(35)).await;
+    let fine = world.create_order("tea", Duration::from_hours(2)).await;
     let settings = RelaySettings {
         confirm_timeout: Duration::from_secs(2),
         ..RelaySettings::default()
     };
-    let relay = world.relay_with(settings);
-    eventually("the other is sent", async || relay.relayed().0 == 1).await;
+    let relay = world.start_relay_with(settings);
+    eventually("the other is sent", async || relay.published_orders() == 1).await;
     let left: Vec<String> = sqlx::query_scalar("select order_id from outbox")
         .fetch_all(&world.pool)
         .await
         .unwrap();
     assert_eq!(left, [silent.id.to_string()], "not {}", fine.id);
     member(&world, "overdue.v1.delay.30m", "resume").await;
-    eventually("both are sent", async || relay.relayed().0 == 2).await;
+    eventually("both are sent", async || relay.published_orders() == 2).await;
     relay.stop().await;
     world.close().await;
 }

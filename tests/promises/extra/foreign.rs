@@ -13,9 +13,9 @@ use crate::api::{Server, TOKEN};
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cache_of_a_shops_own_drops_an_order_when_an_event_tells_of_it() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
-    let order = world.order("tea", Duration::from_secs(1800)).await;
-    let (server, relay) = (Server::start(&world, &[]).await, world.relay());
+    world.add_stock("tea", 5).await;
+    let order = world.create_order("tea", Duration::from_secs(1800)).await;
+    let (server, relay) = (Server::start(&world, &[]).await, world.start_relay());
     let mut cache = Command::new("python3")
         .arg(repository("examples/python/cache.py"))
         .arg(&server.base)

@@ -7,7 +7,7 @@ use lapin::types::{AMQPValue, FieldTable};
 use order::{Deadline, Hop, Lanes, OrderId};
 use reqwest::Method;
 use serde_json::json;
-use tests::{Proxy, World, eventually, management, until_none_is_left};
+use tests::{Proxy, Stock, World, eventually, management, wait_for_zero};
 use time::OffsetDateTime;
 use worker::PipelineSettings;
 
@@ -32,32 +32,32 @@ async fn a_pipeline_receives_more_than_it_settles_itself() {
     const ORDERS: i64 = 8_192;
     const BATCH: usize = 256;
     let world = World::new().await;
-    world.stock("tea", ORDERS).await;
+    world.add_stock("tea", ORDERS).await;
     create_many(&world, ORDERS, "-10 seconds").await;
-    let relay = world.relay();
-    until_none_is_left("they are sent", async || {
-        (ORDERS as u64).saturating_sub(relay.relayed().0)
+    let relay = world.start_relay();
+    wait_for_zero("they are sent", async || {
+        (ORDERS as u64).saturating_sub(relay.published_orders())
     })
     .await;
     relay.stop().await;
-    let mut gate = world.gate("insert on order_log").await;
-    let worker = world.worker_with(PipelineSettings {
+    let mut gate = world.block_at("insert on order_log").await;
+    let worker = world.start_worker_with(PipelineSettings {
         batch_orders_max: BATCH,
         ..PipelineSettings::default()
     });
     // At first there may be one message, and several later.
     eventually("more is held than two pipelines have in hand", async || {
-        gate.let_through().await;
-        worker.counted().held_orders > 2 * BATCH as i64
+        gate.release_waiters().await;
+        worker.counters().buffered_orders > 2 * BATCH as i64
     })
     .await;
     gate.open().await;
-    until_none_is_left("all are closed", async || {
-        (ORDERS as u64).saturating_sub(worker.counted().closed)
+    wait_for_zero("all are closed", async || {
+        (ORDERS as u64).saturating_sub(worker.counters().closed)
     })
     .await;
     worker.stop().await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
@@ -65,18 +65,18 @@ async fn a_pipeline_receives_more_than_it_settles_itself() {
 async fn a_worker_killed_while_it_holds_tens_of_thousands_of_orders_loses_none() {
     const ORDERS: i64 = 50_000;
     let mut world = World::new().await;
-    world.stock("tea", ORDERS).await;
+    world.add_stock("tea", ORDERS).await;
     create_many(&world, ORDERS, "40 seconds").await;
     // They are in the due queue before the worker starts.
     world.lanes = world.lanes.clone().with_margin(MINUTES);
-    let relay = world.relay();
-    until_none_is_left("they are sent", async || {
-        (ORDERS as u64).saturating_sub(relay.relayed().0)
+    let relay = world.start_relay();
+    wait_for_zero("they are sent", async || {
+        (ORDERS as u64).saturating_sub(relay.published_orders())
     })
     .await;
     relay.stop().await;
     let near = "select count(*) from orders where payment_deadline < clock_timestamp() + interval '8 seconds'";
-    eventually("they are due soon", async || world.number(near).await > 0).await;
+    eventually("they are due soon", async || world.query_i64(near).await > 0).await;
     let doomed = world.start(&["run", "--only", "worker", "--listen", "127.0.0.1:0"]);
     let base = doomed.http_base().await;
     let held = async || {
@@ -95,23 +95,27 @@ async fn a_worker_killed_while_it_holds_tens_of_thousands_of_orders_loses_none()
     // Or, on a busy machine, what it has by the time that the first are due.
     let closed = "select count(*) from orders where status = 'closed'";
     eventually("it holds most", async || {
-        held().await > ORDERS / 2 || world.number(closed).await > 0
+        held().await > ORDERS / 2 || world.query_i64(closed).await > 0
     })
     .await;
     doomed.kill().await;
-    let worker = world.worker();
+    let worker = world.start_worker();
     let pending = "select count(*) from orders where status = 'pending'";
-    until_none_is_left("all are closed", async || world.number(pending).await.unsigned_abs()).await;
+    wait_for_zero("all are closed", async || world.query_i64(pending).await.unsigned_abs()).await;
     assert_eq!(
         world
-            .number("select count(*) from order_log where to_status = 'closed'")
+            .query_i64("select count(*) from order_log where to_status = 'closed'")
             .await,
         ORDERS
     );
-    assert_eq!(world.shelf("tea").await, (ORDERS, 0));
-    world.foreign().await.queue_holds("overdue.v1.parked", 0).await;
+    assert_eq!(world.stock_levels("tea").await, Stock::available(ORDERS));
+    world
+        .amqp_client()
+        .await
+        .wait_for_message_count("overdue.v1.parked", 0)
+        .await;
     worker.stop().await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
@@ -121,38 +125,42 @@ async fn a_worker_that_is_restarted_again_and_again_while_it_holds_parks_no_good
     const ORDERS: u32 = 12;
     let mut world = patient_world().await;
     for _ in 0..ORDERS {
-        world.order("tea", Duration::from_mins(10)).await;
+        world.create_order("tea", Duration::from_mins(10)).await;
     }
     // Each has a message of its own.
     world
         .execute("update outbox set due_at = due_at + id * interval '3 seconds'")
         .await;
-    let relay = world.relay();
-    let network = Proxy::before(&mut world.amqp_url).await;
+    let relay = world.start_relay();
+    let network = Proxy::intercept(&mut world.amqp_url).await;
     for _ in 0..25 {
-        let worker = world.worker();
+        let worker = world.start_worker();
         // A message that was sent on just before the break comes twice.
         eventually("it holds them", async || {
-            worker.counted().held_orders >= i64::from(ORDERS)
+            worker.counters().buffered_orders >= i64::from(ORDERS)
         })
         .await;
         // The broker sees what it sees of a process that dies: all its connections break at once.
         network.cut();
         worker.crash().await;
-        network.pass();
+        network.restore();
     }
     world
         .execute("update orders set payment_deadline = clock_timestamp()")
         .await;
-    let worker = world.worker();
+    let worker = world.start_worker();
     eventually("all are closed", async || {
         world
-            .number("select count(*) from orders where status = 'closed'")
+            .query_i64("select count(*) from orders where status = 'closed'")
             .await
             == i64::from(ORDERS)
     })
     .await;
-    world.foreign().await.queue_holds("overdue.v1.parked", 0).await;
+    world
+        .amqp_client()
+        .await
+        .wait_for_message_count("overdue.v1.parked", 0)
+        .await;
     relay.stop().await;
     worker.stop().await;
     world.close().await;
@@ -161,26 +169,29 @@ async fn a_worker_that_is_restarted_again_and_again_while_it_holds_parks_no_good
 #[tokio::test(flavor = "multi_thread")]
 async fn a_hundred_thousand_that_are_held_keep_no_order_waiting_that_is_due() {
     let mut world = patient_world().await;
-    let relay = world.relay();
+    let relay = world.start_relay();
     arm_unknown(&world, 200_000, "10 minutes").await;
-    until_none_is_left("they are sent", async || 200_000_u64.saturating_sub(relay.relayed().0)).await;
-    relay.stop().await;
-    let worker = world.worker();
-    until_none_is_left("what is over the bound goes on to a lane", async || {
-        let counted = worker.counted();
-        (200_000 - counted.held_orders - counted.sent_on as i64).unsigned_abs()
+    wait_for_zero("they are sent", async || {
+        200_000_u64.saturating_sub(relay.published_orders())
     })
     .await;
-    let held = worker.counted().held_orders;
+    relay.stop().await;
+    let worker = world.start_worker();
+    wait_for_zero("what is over the bound goes on to a lane", async || {
+        let counted = worker.counters();
+        (200_000 - counted.buffered_orders - counted.forwarded as i64).unsigned_abs()
+    })
+    .await;
+    let held = worker.counters().buffered_orders;
     // Each pipeline has received some batches ahead when it sees that it is full.
     assert!((131_072..131_072 + 2 * 4 * 2_048 + 256).contains(&held), "{held}");
     world.lanes = Lanes::standard(&[]);
-    let relay = world.relay();
-    let order = world.order("tea", Duration::from_secs(1)).await;
-    world.becomes(&order.id, "closed").await;
-    let counted = worker.counted();
+    let relay = world.start_relay();
+    let order = world.create_order("tea", Duration::from_secs(1)).await;
+    world.wait_for_status(&order.id, "closed").await;
+    let counted = worker.counters();
     assert_eq!(
-        (counted.orders, counted.closed, counted.held_orders),
+        (counted.orders, counted.closed, counted.buffered_orders),
         (1, 1, held),
         "{counted:?}"
     );
@@ -192,9 +203,9 @@ async fn a_hundred_thousand_that_are_held_keep_no_order_waiting_that_is_due() {
 #[tokio::test(flavor = "multi_thread")]
 async fn what_is_due_much_later_goes_on_without_a_look_if_the_message_is_ours() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
-    let worker = world.worker();
-    let foreign = world.foreign().await;
+    world.add_stock("tea", 10).await;
+    let worker = world.start_worker();
+    let foreign = world.amqp_client().await;
     let body = |id: &OrderId| {
         let due = Deadline::at(OffsetDateTime::now_utc() + Duration::from_mins(30));
         format!(r#"{{"v":1,"orders":[{{"id":"{id}","due":"{due}"}}]}}"#)
@@ -208,9 +219,9 @@ async fn what_is_due_much_later_goes_on_without_a_look_if_the_message_is_ours() 
     foreign
         .publish("overdue.lanes", &key, body(&ours.id).as_bytes(), written_by_us)
         .await;
-    foreign.queue_holds("overdue.v1.delay.30m", 1).await;
-    eventually("it has gone on", async || worker.counted().sent_on == 1).await;
-    assert_eq!(worker.counted().orders, 0);
+    foreign.wait_for_message_count("overdue.v1.delay.30m", 1).await;
+    eventually("it has gone on", async || worker.counters().forwarded == 1).await;
+    assert_eq!(worker.counters().orders, 0);
     assert_eq!(world.status(&ours.id).await, "pending");
     // What others say of the time counts for nothing, whichever way they make it look.
     let mut forged = FieldTable::default();
@@ -233,11 +244,11 @@ async fn what_is_due_much_later_goes_on_without_a_look_if_the_message_is_ours() 
         foreign
             .publish(exchange, "1s.payment", body(&order.id).as_bytes(), properties)
             .await;
-        world.becomes(&order.id, "closed").await;
+        world.wait_for_status(&order.id, "closed").await;
     }
     // Nor once it has gone round: its order was locked when it first came.
     let order = world.overdue_order("tea").await;
-    let transaction = world.lock(&order.id).await;
+    let transaction = world.lock_order(&order.id).await;
     foreign
         .publish(
             "overdue.delay",
@@ -246,9 +257,9 @@ async fn what_is_due_much_later_goes_on_without_a_look_if_the_message_is_ours() 
             BasicProperties::default(),
         )
         .await;
-    eventually("it goes round", async || worker.counted().looked_at_again >= 1).await;
+    eventually("it goes round", async || worker.counters().reloaded_later >= 1).await;
     transaction.rollback().await.unwrap();
-    world.becomes(&order.id, "closed").await;
+    world.wait_for_status(&order.id, "closed").await;
     worker.stop().await;
     world.close().await;
 }
@@ -257,14 +268,14 @@ async fn what_is_due_much_later_goes_on_without_a_look_if_the_message_is_ours() 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_comes_far_too_early_and_is_due_soon_is_held_and_not_sent_round() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     let policy = json!({ "pattern": "[.]delay[.]", "definition": { "message-ttl": 20 }, "apply-to": "queues" });
     management(Method::PUT, &["operator-policies", &world.vhost, "tidy"], Some(policy)).await;
-    let (relay, worker) = (world.relay(), world.worker());
+    let (relay, worker) = (world.start_relay(), world.start_worker());
     // Longer than the margin by less than a lane takes: it goes by a lane.
-    let order = world.order("tea", Duration::from_millis(10_400)).await;
-    world.becomes(&order.id, "closed").await;
-    let counted = worker.counted();
+    let order = world.create_order("tea", Duration::from_millis(10_400)).await;
+    world.wait_for_status(&order.id, "closed").await;
+    let counted = worker.counters();
     assert!(counted.messages <= 4, "{counted:?}");
     relay.stop().await;
     worker.stop().await;

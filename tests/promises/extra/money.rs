@@ -10,7 +10,7 @@ use order::OrderId;
 use serde_json::{Value, json};
 use shop::{NewOrder, Order};
 use store::{GatewayEntry, PaymentOutcome};
-use tests::{World, eventually, gateways, impatient, impatient_command, simulator};
+use tests::{World, eventually, fast_gateway_command, fast_gateway_settings, gateways, simulator};
 use worker::{GatewaySettings, NotificationOutcome, PipelineSettings};
 
 use crate::money::{refund_becomes, refunds, scene, start, state, take, trade_becomes};
@@ -18,7 +18,7 @@ use crate::money::{refund_becomes, refunds, scene, start, state, take, trade_bec
 #[tokio::test(flavor = "multi_thread")]
 async fn every_signed_word_about_money_leaves_a_row_however_little_it_tells() {
     let (world, simulator) = scene().await;
-    let gateways = gateways(&simulator, impatient());
+    let gateways = gateways(&simulator, fast_gateway_settings());
     let order = world.order_at("http", &simulator, &[]).await;
     world
         .execute("update orders set status = 'closed', closed_at = now(); update payments set state = 'closed'")
@@ -45,30 +45,30 @@ async fn every_signed_word_about_money_leaves_a_row_however_little_it_tells() {
             assert!(kept, "{case}: {outcome:?}");
         }
         let rows = world
-            .number("select count(*) from refunds where state = 'needs_person'")
+            .query_i64("select count(*) from refunds where state = 'needs_person'")
             .await;
         assert_eq!(rows, i64::try_from(number + 1).unwrap(), "{case}");
     }
     let said = "select count(*) from refunds where convert_from(said, 'UTF8') like '%\"state\":\"%'";
     assert_eq!(
-        world.number(said).await,
+        world.query_i64(said).await,
         i64::try_from(cases.len()).unwrap(),
         "with the gateway's own words"
     );
-    let listed = world.overdue(&["refunds", "list"]).await;
+    let listed = world.run_cli(&["refunds", "list"]).await;
     let table = String::from_utf8_lossy(&listed.stdout).into_owned();
     assert!(
         table.contains("unknown") && table.contains("t-3") && !table.contains(&long),
         "{table}"
     );
-    let listed = world.overdue(&["refunds", "list", "--json"]).await;
+    let listed = world.run_cli(&["refunds", "list", "--json"]).await;
     let listed: Vec<Value> = serde_json::from_slice(&listed.stdout).unwrap();
     assert!(
         listed
             .iter()
             .all(|refund| refund["said"].as_str().is_some_and(|said| said.contains("trade_no")))
     );
-    let audit = world.look_at_the_books().await;
+    let audit = world.audit_report().await;
     let found = audit
         .checks
         .iter()
@@ -85,7 +85,7 @@ async fn every_signed_word_about_money_leaves_a_row_however_little_it_tells() {
     );
     let resolved = "select count(*) from refunds where problem like '%is on record' and state = 'succeeded'";
     assert_eq!(
-        world.number(resolved).await,
+        world.query_i64(resolved).await,
         2,
         "the word without a number, and the one with this number"
     );
@@ -99,7 +99,7 @@ async fn refunds_that_are_not_possible_hold_up_no_other_and_reach_a_person() {
         &simulator,
         GatewaySettings {
             attempts_max: 3,
-            ..impatient()
+            ..fast_gateway_settings()
         },
     );
     let never: Vec<_> = (1..=9)
@@ -118,20 +118,20 @@ async fn refunds_that_are_not_possible_hold_up_no_other_and_reach_a_person() {
             .unwrap();
         orders.push(order);
     }
-    let worker = world.worker_asking(gateways, PipelineSettings::default());
+    let worker = world.start_worker_with_gateways(gateways, PipelineSettings::default());
     for order in &orders[..3] {
         refund_becomes(&world, &order.id, "needs_person").await;
     }
     refund_becomes(&world, &orders[3].id, "succeeded").await;
-    assert_eq!(worker.counted().gateway_circuits_open, 0);
+    assert_eq!(worker.counters().gateway_circuits_open, 0);
     // A person has made room at the gateway, and has one asked for again.
     let refund_no = crate::refunds::refund_no(&world, &orders[0].id).await;
-    let again = world.overdue(&["refunds", "retry", &refund_no]).await;
+    let again = world.run_cli(&["refunds", "retry", &refund_no]).await;
     assert_eq!(again.status.code(), Some(0), "{again:?}");
     refund_becomes(&world, &orders[0].id, "needs_person").await;
     assert_eq!(
         world
-            .overdue(&["refunds", "retry", "overdue-nothing"])
+            .run_cli(&["refunds", "retry", "overdue-nothing"])
             .await
             .status
             .code(),
@@ -174,7 +174,7 @@ async fn the_doctor_names_refunds_that_wait_for_long_and_settings_that_differ() 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_transaction_pays_two_orders_where_the_gateway_says_so_and_is_for_a_person_where_not() {
     let (world, simulator) = scene().await;
-    let gateways = gateways(&simulator, impatient());
+    let gateways = gateways(&simulator, fast_gateway_settings());
     let mut orders = Vec::new();
     for _ in 0..4 {
         orders.push(world.order_at("http", &simulator, &[]).await);
@@ -232,10 +232,10 @@ async fn one_transaction_pays_two_orders_where_the_gateway_says_so_and_is_for_a_
 #[tokio::test(flavor = "multi_thread")]
 async fn no_process_closes_unasked_what_the_others_ask_about() {
     let (world, simulator) = scene().await;
-    let mut command = impatient_command(&world, &simulator, "worker");
+    let mut command = fast_gateway_command(&world, &simulator, "worker");
     command.args(["--gateway", "wechat"]);
     let first = world.start_command(command);
-    first.says("running").await;
+    first.wait_for_log("running").await;
     first.stop().await;
     // Of neither order the database knows a payment; one of them was paid.
     let ids = ["trade-1", "trade-2"];
@@ -252,14 +252,14 @@ async fn no_process_closes_unasked_what_the_others_ask_about() {
     assert!(simulator.ledger().pay(ids[0]));
     let ids = ids.map(|id| OrderId::new(id).unwrap());
     // A worker that was set up before, or elsewhere, and knows of no gateway.
-    let foreign = world.foreign().await;
-    let blind = world.worker();
+    let foreign = world.amqp_client().await;
+    let blind = world.start_worker();
     for id in &ids {
-        foreign.due_now(id.as_str().as_bytes()).await;
+        foreign.publish_due(id.as_str().as_bytes()).await;
     }
-    eventually("they are held", async || blind.counted().gateway_held >= 2).await;
+    eventually("they are held", async || blind.counters().gateway_deferred >= 2).await;
     assert_eq!(
-        (blind.counted().closed, world.status(&ids[0]).await.as_str()),
+        (blind.counters().closed, world.status(&ids[0]).await.as_str()),
         (0, "pending")
     );
     blind.stop().await;
@@ -274,7 +274,7 @@ async fn no_process_closes_unasked_what_the_others_ask_about() {
         assert_eq!(refused.status.code(), Some(2), "{said}");
         assert!(said.contains(sentence), "{said}");
     }
-    let mut command = impatient_command(&world, &simulator, "worker");
+    let mut command = fast_gateway_command(&world, &simulator, "worker");
     let refused = command
         .env("OVERDUE_WECHAT_MCHID", "1900000001")
         .output()
@@ -288,15 +288,15 @@ async fn no_process_closes_unasked_what_the_others_ask_about() {
     let mut doctor = world.command(&["doctor", "--gateway", "none"]);
     let found = String::from_utf8_lossy(&doctor.output().await.unwrap().stdout).into_owned();
     assert!(found.contains("paid at wechat"), "{found}");
-    let listed = world.overdue(&["gateway", "list"]).await;
+    let listed = world.run_cli(&["gateway", "list"]).await;
     assert!(
         String::from_utf8_lossy(&listed.stdout).contains("merchant 1900009191"),
         "{listed:?}"
     );
     // The right settings, without a word about the default.
     let process = start(&world, &simulator, "relay,worker,sweep", &[]).await;
-    world.becomes(&ids[0], "paid").await;
-    world.becomes(&ids[1], "closed").await;
+    world.wait_for_status(&ids[0], "paid").await;
+    world.wait_for_status(&ids[1], "closed").await;
     assert_eq!(state(&simulator, ids[1].as_str()), State::Closed);
     // A cancelled order of which the store knows no payment is asked about, too.
     let cancelled = world.new_order(&[("tea", 1)], Duration::from_secs(3600));
@@ -312,7 +312,7 @@ async fn no_process_closes_unasked_what_the_others_ask_about() {
         (&["gateway", "forget", "http"][..], 0),
         (&["gateway", "forget", "none"][..], 1),
     ] {
-        let output = world.overdue(arguments).await;
+        let output = world.run_cli(arguments).await;
         assert_eq!(output.status.code(), Some(code), "{arguments:?}: {output:?}");
     }
     world.close().await;
@@ -331,19 +331,19 @@ async fn one_denial_parks_no_order_and_to_wait_for_a_customer_is_no_failure() {
     let settings = GatewaySettings {
         attempts_max: 3,
         later_max: Duration::from_secs(3600),
-        ..impatient()
+        ..fast_gateway_settings()
     };
-    let worker = world.worker_asking(gateways(&simulator, settings), PipelineSettings::default());
-    let foreign = world.foreign().await;
+    let worker = world.start_worker_with_gateways(gateways(&simulator, settings), PipelineSettings::default());
+    let foreign = world.amqp_client().await;
     for order in &orders {
-        foreign.due_now(order.id.as_str().as_bytes()).await;
+        foreign.publish_due(order.id.as_str().as_bytes()).await;
     }
     for order in &orders {
-        world.becomes(&order.id, "paid").await;
+        world.wait_for_status(&order.id, "paid").await;
     }
-    assert_eq!(worker.counted().parked, 0);
+    assert_eq!(worker.counters().parked, 0);
     worker.stop().await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
@@ -358,26 +358,28 @@ async fn parked_messages_of_orders_that_settle_in_another_way_are_dropped_with_a
         world.order_at_gateway(&simulator, &trouble).await,
     );
     let process = start(&world, &simulator, "worker", &["--gateway-attempts-max", "2"]).await;
-    let foreign = world.foreign().await;
+    let foreign = world.amqp_client().await;
     // One after the other, so that each is parked by itself.
     for (order, parked) in [(&paid, 1), (&stuck, 2)] {
-        foreign.due_now(order.id.as_str().as_bytes()).await;
+        foreign.publish_due(order.id.as_str().as_bytes()).await;
         let held = "select count(*) from parked where state = 'held'";
-        eventually("it is parked", async || world.number(held).await == parked).await;
+        eventually("it is parked", async || world.query_i64(held).await == parked).await;
     }
     // One of them is paid, as the next message finds.
     assert!(simulator.ledger().pay(paid.id.as_str()));
-    foreign.due_now(paid.id.as_str().as_bytes()).await;
-    world.becomes(&paid.id, "paid").await;
+    foreign.publish_due(paid.id.as_str().as_bytes()).await;
+    world.wait_for_status(&paid.id, "paid").await;
     let dropped = "select count(*) from parked where state = 'dropped' and changed_by = 'overdue' and note is not null";
-    eventually("its message is dropped", async || world.number(dropped).await == 1).await;
+    eventually("its message is dropped", async || world.query_i64(dropped).await == 1).await;
     assert_eq!(
-        world.number("select count(*) from parked where state = 'held'").await,
+        world
+            .query_i64("select count(*) from parked where state = 'held'")
+            .await,
         1,
         "the other stays"
     );
-    let id: i64 = world.number("select id from parked where state = 'dropped'").await;
-    let shown = world.overdue(&["parked", "show", &id.to_string()]).await;
+    let id: i64 = world.query_i64("select id from parked where state = 'dropped'").await;
+    let shown = world.run_cli(&["parked", "show", &id.to_string()]).await;
     assert!(
         String::from_utf8_lossy(&shown.stdout).contains("settled in another way"),
         "{shown:?}"

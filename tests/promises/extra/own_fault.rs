@@ -1,6 +1,6 @@
 //! One thing's fault is one thing's fault: a row, a lock, a trigger, a set-up.
 
-use tests::{World, eventually, until_none_is_left};
+use tests::{Stock, World, eventually, wait_for_zero};
 
 use crate::own_fault::{make_bad, session, trigger};
 
@@ -8,7 +8,7 @@ use crate::own_fault::{make_bad, session, trigger};
 async fn an_order_for_which_a_trigger_raises_whatever_code_is_parked_alone() {
     for code in ["SH001", "21000", "P0002", "42501", "42P01", "XX000", "54000", "0A000"] {
         let world = World::new().await;
-        world.stock("tea", 500).await;
+        world.add_stock("tea", 500).await;
         world.execute(&trigger(code)).await;
         let mut good = Vec::new();
         let first_bad = world.overdue_order("tea").await;
@@ -19,15 +19,15 @@ async fn an_order_for_which_a_trigger_raises_whatever_code_is_parked_alone() {
         for bad in [&first_bad, &second_bad] {
             make_bad(&world, bad).await;
         }
-        let foreign = world.foreign().await;
+        let foreign = world.amqp_client().await;
         for order in [&first_bad].into_iter().chain(&good).chain([&second_bad]) {
-            foreign.due_now(order.id.as_str().as_bytes()).await;
+            foreign.publish_due(order.id.as_str().as_bytes()).await;
         }
-        let worker = world.worker();
+        let worker = world.start_worker();
         for order in &good {
-            world.becomes(&order.id, "closed").await;
+            world.wait_for_status(&order.id, "closed").await;
         }
-        for parked in foreign.parked(2).await {
+        for parked in foreign.take_parked(2).await {
             assert_eq!(parked.reason(), "refused_by_database", "{code}");
             let detail = parked.header("x-overdue-detail").unwrap();
             assert!(
@@ -35,8 +35,16 @@ async fn an_order_for_which_a_trigger_raises_whatever_code_is_parked_alone() {
                 "{code}: {detail}"
             );
         }
-        assert_eq!(world.shelf("tea").await, (498, 2), "{code}");
-        assert_eq!(worker.counted().held, 0, "{code}: nothing was taken for an outage");
+        assert_eq!(
+            world.stock_levels("tea").await,
+            Stock::available(498).reserved(2),
+            "{code}"
+        );
+        assert_eq!(
+            worker.counters().server_waits,
+            0,
+            "{code}: nothing was taken for an outage"
+        );
         worker.stop().await;
         world.close().await;
     }
@@ -47,7 +55,7 @@ async fn an_order_for_which_a_trigger_raises_whatever_code_is_parked_alone() {
 async fn an_order_whose_trigger_pretends_an_outage_delays_no_other() {
     for code in ["40001", "53000", "58000", "57000"] {
         let world = World::new().await;
-        world.stock("tea", 500).await;
+        world.add_stock("tea", 500).await;
         world.execute(&trigger(code)).await;
         let bad = world.overdue_order("tea").await;
         make_bad(&world, &bad).await;
@@ -55,17 +63,17 @@ async fn an_order_whose_trigger_pretends_an_outage_delays_no_other() {
         for _ in 0..40 {
             good.push(world.overdue_order("tea").await);
         }
-        let foreign = world.foreign().await;
+        let foreign = world.amqp_client().await;
         for order in [&bad].into_iter().chain(&good) {
-            foreign.due_now(order.id.as_str().as_bytes()).await;
+            foreign.publish_due(order.id.as_str().as_bytes()).await;
         }
-        let worker = world.worker();
+        let worker = world.start_worker();
         for order in &good {
-            world.becomes(&order.id, "closed").await;
+            world.wait_for_status(&order.id, "closed").await;
         }
         assert_eq!(world.status(&bad.id).await, "pending");
         eventually("the bad one is looked at again", async || {
-            worker.counted().looked_at_again > 0
+            worker.counters().reloaded_later > 0
         })
         .await;
         worker.stop().await;
@@ -99,18 +107,18 @@ async fn where_every_order_fails_alike_nothing_is_parked_and_all_close_when_it_i
     ];
     for (breaks, mends) in broken {
         let world = World::new().await;
-        world.stock("tea", 500).await;
-        let foreign = world.foreign().await;
+        world.add_stock("tea", 500).await;
+        let foreign = world.amqp_client().await;
         let mut orders = Vec::new();
         for _ in 0..60 {
             orders.push(world.overdue_order("tea").await);
         }
         let process = world.start(&["run", "--only", "worker", "--listen", "127.0.0.1:0"]);
         let base = process.http_base().await;
-        process.says("consuming").await;
+        process.wait_for_log("consuming").await;
         world.execute(breaks).await;
         for order in &orders {
-            foreign.due_now(order.id.as_str().as_bytes()).await;
+            foreign.publish_due(order.id.as_str().as_bytes()).await;
         }
         let ready = async || {
             let answer = reqwest::get(format!("{base}/readyz")).await.unwrap();
@@ -124,15 +132,15 @@ async fn where_every_order_fails_alike_nothing_is_parked_and_all_close_when_it_i
                     .any(|word| text.contains(word))
         })
         .await;
-        let parked = async || world.number("select count(*) from parked").await;
+        let parked = async || world.query_i64("select count(*) from parked").await;
         assert_eq!(parked().await, 0);
         world.execute(mends).await;
         let pending = async || {
             world
-                .number("select count(*) from orders where status <> 'closed'")
+                .query_i64("select count(*) from orders where status <> 'closed'")
                 .await as u64
         };
-        until_none_is_left("all orders are closed", pending).await;
+        wait_for_zero("all orders are closed", pending).await;
         eventually("it is ready again", async || ready().await.0 == 200).await;
         assert_eq!(parked().await, 0);
         process.terminate().await;
@@ -143,33 +151,33 @@ async fn where_every_order_fails_alike_nothing_is_parked_and_all_close_when_it_i
 #[tokio::test(flavor = "multi_thread")]
 async fn orders_whose_stock_is_free_do_not_wait_for_those_whose_stock_is_locked() {
     let world = World::new().await;
-    world.stock("tea", 500).await;
-    world.stock("salt", 500).await;
-    let foreign = world.foreign().await;
+    world.add_stock("tea", 500).await;
+    world.add_stock("salt", 500).await;
+    let foreign = world.amqp_client().await;
     let (mut free, mut held) = (Vec::new(), Vec::new());
     for _ in 0..30 {
         free.push(world.overdue_order("tea").await);
         held.push(world.overdue_order("salt").await);
     }
     let mut session = session(&world, "select from inventory where sku_id = 'salt' for update").await;
-    let worker = world.worker();
+    let worker = world.start_worker();
     for (one, other) in free.iter().zip(&held) {
-        foreign.due_now(other.id.as_str().as_bytes()).await;
-        foreign.due_now(one.id.as_str().as_bytes()).await;
+        foreign.publish_due(other.id.as_str().as_bytes()).await;
+        foreign.publish_due(one.id.as_str().as_bytes()).await;
     }
     for order in &free {
-        world.becomes(&order.id, "closed").await;
+        world.wait_for_status(&order.id, "closed").await;
     }
     for order in &held {
         assert_eq!(world.status(&order.id).await, "pending", "{}", order.id);
     }
     sqlx::raw_sql("rollback").execute(&mut session).await.unwrap();
     for order in &held {
-        world.becomes(&order.id, "closed").await;
+        world.wait_for_status(&order.id, "closed").await;
     }
     assert_eq!(
-        (world.shelf("tea").await, world.shelf("salt").await),
-        ((500, 0), (500, 0))
+        (world.stock_levels("tea").await, world.stock_levels("salt").await),
+        (Stock::available(500), Stock::available(500))
     );
     drop(session);
     worker.stop().await;

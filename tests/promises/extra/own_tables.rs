@@ -19,7 +19,7 @@ async fn api_and_commands_work_on_them_too() {
                 (status, &shown["status"], &shown["amount_minor"]),
                 (StatusCode::OK, &json!("pending"), &json!(1999))
             );
-            let shown = world.overdue(&["order", "show", id]).await;
+            let shown = world.run_cli(&["order", "show", id]).await;
             assert!(String::from_utf8_lossy(&shown.stdout).contains("pending"), "{shown:?}");
         }
         assert_eq!(
@@ -57,8 +57,8 @@ async fn api_and_commands_work_on_them_too() {
             closed || (status, &answer["status"]) == (StatusCode::ACCEPTED, &json!("pending")),
             "{status}: {answer}"
         );
-        world.becomes(&"845".parse().unwrap(), "closed").await;
-        let stock = world.overdue(&["stock", "add", "tea", "10"]).await;
+        world.wait_for_status(&"845".parse().unwrap(), "closed").await;
+        let stock = world.run_cli(&["stock", "add", "tea", "10"]).await;
         assert!(stock.status.success(), "{stock:?}");
         let mut connection = world.connection().await;
         let found = shop::orders_like(&mut connection, "84", 10).await.unwrap();
@@ -68,12 +68,12 @@ async fn api_and_commands_work_on_them_too() {
         );
         assert!(shop::overdue_orders(&mut connection, 10).await.unwrap().is_empty());
         drop(connection);
-        let doctor = world.overdue(&["doctor"]).await;
+        let doctor = world.run_cli(&["doctor"]).await;
         assert!(
             matches!(doctor.status.code(), Some(0 | 1)),
             "it finds its way: {doctor:?}"
         );
-        world.audit().await;
+        world.assert_audit_clean().await;
         world.close().await;
     }
 }

@@ -23,22 +23,22 @@ async fn looking_takes_nothing_away() {
     assert!(list(&world, &["--older-than", "1h"]).await.is_empty());
     let illegal = list(&world, &["--reason", "illegal_order_id"]).await;
     let shown = world
-        .overdue(&["parked", "show", illegal[0]["id"].as_str().unwrap()])
+        .run_cli(&["parked", "show", illegal[0]["id"].as_str().unwrap()])
         .await;
     let shown = String::from_utf8(shown.stdout).unwrap();
     assert!(
         shown.contains("illegal_order_id") && shown.contains("body         not an\\tID"),
         "{shown}"
     );
-    assert_eq!(world.overdue(&["parked", "show", "4711"]).await.status.code(), Some(1));
-    let table = String::from_utf8(world.overdue(&["parked", "list"]).await.stdout).unwrap();
+    assert_eq!(world.run_cli(&["parked", "show", "4711"]).await.status.code(), Some(1));
+    let table = String::from_utf8(world.run_cli(&["parked", "list"]).await.stdout).unwrap();
     assert!(table.contains("unroutable"), "{table}");
     assert_eq!(
         world
-            .number("select count(*) from parked where state = 'held' and times = 1")
+            .query_i64("select count(*) from parked where state = 'held' and times = 1")
             .await,
         3
     );
-    foreign.queue_holds("overdue.v1.parked", 0).await;
+    foreign.wait_for_message_count("overdue.v1.parked", 0).await;
     world.close().await;
 }

@@ -1,12 +1,12 @@
 //! What cannot be understood is set aside with its reason, its bytes and its headers, and nothing else suffers.
 
-use tests::World;
+use tests::{Stock, World};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_message_that_breaks_the_session_is_parked_alone() {
     let world = World::new().await;
-    world.stock("tea", 50).await;
-    let foreign = world.foreign().await;
+    world.add_stock("tea", 50).await;
+    let foreign = world.amqp_client().await;
     // A property that is not UTF-8: the AMQP library hangs up when it is to read this, each time anew.
     let publish = "import pika, sys; c = pika.BlockingConnection(pika.URLParameters(sys.argv[1])); \
                    c.channel().basic_publish('overdue.due', '30m.payment', b'unreadable', pika.BasicProperties(correlation_id=b'\\xff\\xfe\\x01', delivery_mode=2)); c.close()";
@@ -19,16 +19,16 @@ async fn a_message_that_breaks_the_session_is_parked_alone() {
     let mut orders = Vec::new();
     for _ in 0..20 {
         let order = world.overdue_order("tea").await;
-        foreign.due_now(order.id.as_str().as_bytes()).await;
+        foreign.publish_due(order.id.as_str().as_bytes()).await;
         orders.push(order);
     }
-    let worker = world.worker();
+    let worker = world.start_worker();
     for order in &orders {
-        world.becomes(&order.id, "closed").await;
+        world.wait_for_status(&order.id, "closed").await;
     }
     // The broker parks it at its delivery limit. No client of ours can read it there, so it is only counted.
-    foreign.queue_holds("overdue.v1.parked", 1).await;
-    assert_eq!(world.shelf("tea").await, (50, 0));
+    foreign.wait_for_message_count("overdue.v1.parked", 1).await;
+    assert_eq!(world.stock_levels("tea").await, Stock::available(50));
     worker.stop().await;
     world.close().await;
 }
@@ -38,7 +38,7 @@ async fn a_message_that_breaks_the_session_is_parked_alone() {
 #[tokio::test(flavor = "multi_thread")]
 async fn no_message_breaks_a_session_or_a_process_whatever_its_bytes() {
     let world = World::new().await;
-    world.stock("tea", 50).await;
+    world.add_stock("tea", 50).await;
     let mut orders = Vec::new();
     for _ in 0..12 {
         orders.push(world.overdue_order("tea").await);
@@ -54,24 +54,24 @@ async fn no_message_breaks_a_session_or_a_process_whatever_its_bytes() {
              p(b'{named}', type=b'\\xff', headers=nested(2500, 'table'))"
         ))
         .await;
-    let foreign = world.foreign().await;
+    let foreign = world.amqp_client().await;
     for order in &orders[1..] {
-        foreign.due_now(order.id.as_str().as_bytes()).await;
+        foreign.publish_due(order.id.as_str().as_bytes()).await;
     }
     let mut process = world.start(&["run", "--only", "worker"]);
     for order in &orders {
-        world.becomes(&order.id, "closed").await;
+        world.wait_for_status(&order.id, "closed").await;
     }
-    foreign.queue_holds("overdue.v1.due.payment", 0).await;
-    assert!(!process.has_ended(), "{}", process.log_text());
+    foreign.wait_for_message_count("overdue.v1.due.payment", 0).await;
+    assert!(!process.has_exited(), "{}", process.log_text());
     assert!(
         !process.log_text().contains("cannot consume messages"),
         "{}",
         process.log_text()
     );
     process.terminate().await;
-    let listed = world.overdue(&["parked", "list", "--json"]).await;
+    let listed = world.run_cli(&["parked", "list", "--json"]).await;
     assert_eq!(listed.status.code(), Some(0), "{listed:?}");
-    assert_eq!(world.shelf("tea").await, (50, 0));
+    assert_eq!(world.stock_levels("tea").await, Stock::available(50));
     world.close().await;
 }

@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 use gateway_sim::Call::{Close, Query};
 use gateway_sim::{Call, Mishap, Signer, State};
 use order::OrderId;
-use tests::{eventually, impatient, until_none_is_left};
+use tests::{Stock, eventually, fast_gateway_settings, wait_for_zero};
 use worker::GatewaySettings;
 
 use crate::payments::Scene;
@@ -65,7 +65,7 @@ async fn a_fault_alone_changes_nothing() {
         eventually(&what, async || scene.world.status(&order.id).await == "closed").await;
         assert_eq!(scene.ledger(&order.id).0, State::Closed, "{what}");
     }
-    assert_eq!(scene.worker.counted().parked, 0);
+    assert_eq!(scene.worker.counters().parked, 0);
     scene.close().await;
 }
 
@@ -73,7 +73,7 @@ async fn a_fault_alone_changes_nothing() {
 async fn a_trade_that_appears_after_its_order_was_closed_is_found_all_the_same() {
     let scene = Scene::asking(GatewaySettings {
         look_again_after: Duration::from_secs(3),
-        ..impatient()
+        ..fast_gateway_settings()
     })
     .await;
     let world = &scene.world;
@@ -84,12 +84,12 @@ async fn a_trade_that_appears_after_its_order_was_closed_is_found_all_the_same()
     );
     for order in [&unpaid, &paid] {
         scene.due(order).await;
-        world.becomes(&order.id, "closed").await;
+        world.wait_for_status(&order.id, "closed").await;
     }
     // A duplicate finds the order closed and the trade missing still, and does not end the matter.
     scene.due(&unpaid).await;
     eventually("the duplicate is handled", async || {
-        scene.worker.counted().unchanged == 1
+        scene.worker.counters().unchanged == 1
     })
     .await;
     for order in [&unpaid, &paid] {
@@ -106,7 +106,7 @@ async fn a_trade_that_appears_after_its_order_was_closed_is_found_all_the_same()
     .await;
     eventually("that is on record", async || {
         world
-            .number("select count(*) from refunds where state = 'succeeded'")
+            .query_i64("select count(*) from refunds where state = 'succeeded'")
             .await
             == 1
     })
@@ -118,7 +118,7 @@ async fn a_trade_that_appears_after_its_order_was_closed_is_found_all_the_same()
 async fn what_a_person_must_look_at_is_parked_and_changes_nothing() {
     let scene = Scene::asking(GatewaySettings {
         attempts_max: 3,
-        ..impatient()
+        ..fast_gateway_settings()
     })
     .await;
     let always = |mishap: Mishap| (1..=30).map(|call| (Query(call), mishap.clone())).collect::<Vec<_>>();
@@ -153,7 +153,7 @@ async fn what_a_person_must_look_at_is_parked_and_changes_nothing() {
     scene.due(&long).await;
     expected.insert(long.id.to_string(), "illegal_trade_no".to_owned());
 
-    let parked = scene.foreign.parked(expected.len()).await;
+    let parked = scene.foreign.take_parked(expected.len()).await;
     let found: BTreeMap<String, String> = parked
         .iter()
         .map(|parked| {
@@ -169,11 +169,14 @@ async fn what_a_person_must_look_at_is_parked_and_changes_nothing() {
     assert_eq!(
         scene
             .world
-            .number("select count(*) from orders where status <> 'pending'")
+            .query_i64("select count(*) from orders where status <> 'pending'")
             .await,
         0
     );
-    assert_eq!(scene.world.shelf("tea").await, (100_000 - 7, 7));
+    assert_eq!(
+        scene.world.stock_levels("tea").await,
+        Stock::available(100_000 - 7).reserved(7)
+    );
     for id in expected.keys().filter(|id| id.as_str() != long.id.as_str()) {
         assert_eq!(
             scene.ledger(&OrderId::new(id).unwrap()).1[1],
@@ -196,10 +199,10 @@ async fn a_rotation_of_the_gateways_keys_holds_nobody_up() {
         }
         scene.simulator.sign_with(signer);
         for order in &orders {
-            scene.world.becomes(&order.id, "closed").await;
+            scene.world.wait_for_status(&order.id, "closed").await;
         }
     }
-    assert_eq!(scene.worker.counted().gateway_faults, 0);
+    assert_eq!(scene.worker.counters().gateway_errors, 0);
     scene.close().await;
 }
 
@@ -208,7 +211,7 @@ async fn a_wrong_setting_stops_the_asking_and_changes_no_order() {
     let settings = GatewaySettings {
         attempts_max: 2,
         calls_in_flight_max: 4,
-        ..impatient()
+        ..fast_gateway_settings()
     };
     for code in [
         "SIGN_ERROR",
@@ -225,16 +228,16 @@ async fn a_wrong_setting_stops_the_asking_and_changes_no_order() {
             scene.due(order).await;
         }
         eventually("the orders are held", async || {
-            scene.worker.counted().gateway_held >= 60
+            scene.worker.counters().gateway_deferred >= 60
         })
         .await;
-        let held = scene.worker.counted();
+        let held = scene.worker.counters();
         assert_eq!((held.parked, held.closed, held.paid), (0, 0, 0), "{code}");
         assert_eq!(held.gateway_circuits_open, 1, "{code}");
         assert!(held.gateway_calls <= 15, "{code}: {} calls", held.gateway_calls);
         scene.simulator.outage(None);
         for order in &orders {
-            scene.world.becomes(&order.id, "closed").await;
+            scene.world.wait_for_status(&order.id, "closed").await;
         }
         scene.close().await;
     }
@@ -244,7 +247,7 @@ async fn a_wrong_setting_stops_the_asking_and_changes_no_order() {
 async fn one_order_that_the_gateway_cannot_stand_does_not_stop_the_others() {
     let scene = Scene::asking(GatewaySettings {
         attempts_max: 3,
-        ..impatient()
+        ..fast_gateway_settings()
     })
     .await;
     let poison: Vec<_> = (1..=50)
@@ -257,19 +260,19 @@ async fn one_order_that_the_gateway_cannot_stand_does_not_stop_the_others() {
         scene.due(order).await;
     }
     for order in &orders {
-        scene.world.becomes(&order.id, "closed").await;
+        scene.world.wait_for_status(&order.id, "closed").await;
     }
     // As long as others are asked, its attempts are its own.
     let parked = async || {
         let more = scene.order(&[]).await;
         scene.due(&more).await;
-        scene.world.becomes(&more.id, "closed").await;
-        scene.worker.counted().parked == 1
+        scene.world.wait_for_status(&more.id, "closed").await;
+        scene.worker.counters().parked == 1
     };
     eventually("it is parked", parked).await;
-    assert_eq!(scene.foreign.parked(1).await[0].reason(), "payment_unknown");
+    assert_eq!(scene.foreign.take_parked(1).await[0].reason(), "payment_unknown");
     assert_eq!(scene.world.status(&poisoned.id).await, "pending");
-    assert_eq!(scene.worker.counted().gateway_held, 0, "nobody was held up");
+    assert_eq!(scene.worker.counters().gateway_deferred, 0, "nobody was held up");
     scene.close().await;
 }
 
@@ -278,7 +281,7 @@ async fn a_slow_gateway_slows_nobody_who_does_not_need_it() {
     // Nothing ends the calls but the test.
     let scene = Scene::asking(GatewaySettings {
         call_timeout: Duration::from_secs(600),
-        ..impatient()
+        ..fast_gateway_settings()
     })
     .await;
     scene.simulator.outage(Some(Mishap::Hang(600_000)));
@@ -287,7 +290,7 @@ async fn a_slow_gateway_slows_nobody_who_does_not_need_it() {
         scene.due(order).await;
     }
     eventually("the gateway is being asked", async || {
-        scene.worker.counted().gateway_calls > 0
+        scene.worker.counters().gateway_calls > 0
     })
     .await;
     let quick = join_all((0..100).map(async |_| scene.world.overdue_order("tea").await)).await;
@@ -296,16 +299,16 @@ async fn a_slow_gateway_slows_nobody_who_does_not_need_it() {
         r#"{{"v":1,"orders":[{{"id":"{}"}},{{"id":"{}"}}]}}"#,
         slow[0].id, quick[0].id
     );
-    scene.foreign.due_now(both.as_bytes()).await;
+    scene.foreign.publish_due(both.as_bytes()).await;
     for order in &quick[1..] {
         scene.due(order).await;
     }
     for order in &quick {
-        scene.world.becomes(&order.id, "closed").await;
+        scene.world.wait_for_status(&order.id, "closed").await;
     }
     let pending = "select count(*) from orders where status = 'pending'";
     assert_eq!(
-        scene.world.number(pending).await,
+        scene.world.query_i64(pending).await,
         300,
         "all of the others still wait for their gateway"
     );
@@ -321,7 +324,7 @@ async fn two_thousand_orders_are_asked_side_by_side() {
     let scene = Scene::asking(GatewaySettings {
         calls_in_flight_max: 128,
         call_timeout,
-        ..impatient()
+        ..fast_gateway_settings()
     })
     .await;
     // Much longer than a slow machine takes to make a call, so that calls pile up.
@@ -344,10 +347,10 @@ async fn two_thousand_orders_are_asked_side_by_side() {
     for chunk in ids.chunks(256) {
         let entries: Vec<String> = chunk.iter().map(|id| format!(r#"{{"id":"{id}"}}"#)).collect();
         let body = format!(r#"{{"v":1,"orders":[{}]}}"#, entries.join(","));
-        scene.foreign.due_now(body.as_bytes()).await;
+        scene.foreign.publish_due(body.as_bytes()).await;
     }
-    until_none_is_left("all are closed", async || {
-        u64::from(count) - scene.worker.counted().closed
+    wait_for_zero("all are closed", async || {
+        u64::from(count) - scene.worker.counters().closed
     })
     .await;
     let took = begun.elapsed();
@@ -377,7 +380,7 @@ async fn a_rate_limit_is_kept() {
     let rate = NonZeroU32::new(50);
     let scene = Scene::asking(GatewaySettings {
         calls_per_second_max: rate,
-        ..impatient()
+        ..fast_gateway_settings()
     })
     .await;
     let orders = join_all((0..50).map(async |_| scene.order(&[]).await)).await;
@@ -386,7 +389,7 @@ async fn a_rate_limit_is_kept() {
         scene.due(order).await;
     }
     for order in &orders {
-        scene.world.becomes(&order.id, "closed").await;
+        scene.world.wait_for_status(&order.id, "closed").await;
     }
     // 150 calls, ten of them at once, take 2.8 seconds at the least, whatever the machine.
     assert!(begun.elapsed() >= Duration::from_millis(2_700), "{:?}", begun.elapsed());

@@ -6,7 +6,7 @@ use tests::World;
 async fn the_doctor_says_that_a_million_settled_orders_are_kept_for_ever() {
     let world = World::new().await;
     let says_so = async |arguments: &[&str]| {
-        let output = world.overdue(&[&["doctor"], arguments].concat()).await;
+        let output = world.run_cli(&[&["doctor"], arguments].concat()).await;
         String::from_utf8_lossy(&output.stderr).contains("are kept for ever")
     };
     let insert = |from, to| {

@@ -13,7 +13,7 @@ async fn readyz(base: &str) -> (StatusCode, String) {
 
 async fn start(world: &World) -> (Process, String) {
     let process = world.start(&["run", "--listen", "127.0.0.1:0"]);
-    process.says("sweeping").await;
+    process.wait_for_log("sweeping").await;
     let base = process.http_base().await;
     eventually("it is ready", async || readyz(&base).await.0 == StatusCode::OK).await;
     (process, base)
@@ -31,14 +31,14 @@ async fn is_not_ready(base: &str, why: &str) {
 async fn a_queue_that_is_gone_is_named() {
     let world = World::new().await;
     let (process, base) = start(&world).await;
-    let channel = world.foreign().await.channel;
+    let channel = world.amqp_client().await.channel;
     for queue in ["overdue.v1.due.payment", "overdue.v1.delay.30m", "overdue.v1.parked"] {
         channel
             .queue_delete(queue.into(), QueueDeleteOptions::default())
             .await
             .unwrap();
         is_not_ready(&base, queue).await;
-        assert!(world.overdue(&["topology", "declare"]).await.status.success());
+        assert!(world.run_cli(&["topology", "declare"]).await.status.success());
         eventually("it is ready again", async || readyz(&base).await.0 == StatusCode::OK).await;
     }
     process.kill().await;
@@ -56,7 +56,7 @@ async fn a_database_that_takes_no_writes_any_more_is_named() {
         .unwrap();
     let set = format!("alter database {database} set default_transaction_read_only = on");
     sqlx::query(AssertSqlSafe(set)).execute(&mut admin).await.unwrap();
-    world.disconnect_everybody().await;
+    world.terminate_database_sessions().await;
     is_not_ready(&base, "database").await;
     let mut admin = PgConnection::connect(&world.database_url).await.unwrap();
     let reset =
@@ -65,7 +65,7 @@ async fn a_database_that_takes_no_writes_any_more_is_named() {
         .execute(&mut admin)
         .await
         .unwrap();
-    world.disconnect_everybody().await;
+    world.terminate_database_sessions().await;
     eventually("it is ready again", async || readyz(&base).await.0 == StatusCode::OK).await;
     process.kill().await;
     world.close().await;
@@ -78,7 +78,7 @@ async fn an_exhausted_pool_is_named() {
     let world = World::new().await;
     // Each order has an SKU of its own, so that none waits for the stock row of another.
     for number in 0..ORDERS {
-        world.stock(&format!("tea-{number}"), 1).await;
+        world.add_stock(&format!("tea-{number}"), 1).await;
     }
     let (process, base) = start(&world).await;
     let mut shop = PgConnection::connect(&world.database_url).await.unwrap();
@@ -103,7 +103,7 @@ async fn an_exhausted_pool_is_named() {
     requests.iter().for_each(|request| request.abort());
     let quick = "create or replace function slow() returns trigger language plpgsql as $$ begin return new; end $$";
     sqlx::raw_sql(quick).execute(&mut shop).await.unwrap();
-    world.disconnect_everybody().await;
+    world.terminate_database_sessions().await;
     eventually("it is ready again", async || readyz(&base).await.0 == StatusCode::OK).await;
     process.kill().await;
     world.close().await;
@@ -112,9 +112,9 @@ async fn an_exhausted_pool_is_named() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_process_is_not_ready_before_the_broker_is_checked_and_leaves_no_trace_if_that_fails() {
     let (world, other) = (World::new().await, World::new().await);
-    assert!(other.overdue(&["topology", "declare"]).await.status.success());
+    assert!(other.run_cli(&["topology", "declare"]).await.status.success());
     let mut amqp_url = other.amqp_url.clone();
-    let broker = Proxy::before(&mut amqp_url).await;
+    let broker = Proxy::intercept(&mut amqp_url).await;
     broker.cut();
     let mut command = world.command(&["run", "--listen", "127.0.0.1:0"]);
     command.env("OVERDUE_AMQP_URL", &amqp_url);
@@ -123,17 +123,17 @@ async fn a_process_is_not_ready_before_the_broker_is_checked_and_leaves_no_trace
     // The next attempt comes seconds later, while the broker already responds.
     let waits = || process.log_text().matches("the process waits for a server").count();
     eventually("it has tried several times", async || waits() >= 6).await;
-    broker.pass();
+    broker.restore();
     eventually("it ends", async || {
         if let Ok(answer) = reqwest::get(format!("{base}/readyz")).await {
             assert_eq!(answer.status(), StatusCode::SERVICE_UNAVAILABLE);
         }
-        process.has_ended()
+        process.has_exited()
     })
     .await;
     // The virtual host belongs to the other world.
-    assert_eq!(process.ended().await.code(), Some(4), "{}", process.log_text());
-    assert_eq!(world.number("select count(*) from processes").await, 0);
+    assert_eq!(process.wait_for_exit().await.code(), Some(4), "{}", process.log_text());
+    assert_eq!(world.query_i64("select count(*) from processes").await, 0);
     world.close().await;
     other.close().await;
 }

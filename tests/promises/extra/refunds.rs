@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 use gateway_sim::Call::{Query, Refund};
 use gateway_sim::{Mishap, State};
 use store::{Actor, ItemReply, PaymentOutcome};
-use tests::{eventually, gateways, impatient};
+use tests::{Stock, eventually, fast_gateway_settings, gateways};
 use tokio::task::JoinHandle;
 use worker::{GatewaySettings, NotificationError, NotificationOutcome, PipelineSettings};
 
@@ -38,23 +38,27 @@ async fn a_notified_payment_makes_a_pending_order_paid_and_a_closed_one_refunded
     }
     assert_eq!(world.status(&pending.id).await, "paid");
     let logged = "select count(*) from order_log where to_status = 'paid' and actor = 'notification'";
-    assert_eq!(world.number(logged).await, 1);
-    let worker = world.worker_asking(gateways, PipelineSettings::default());
+    assert_eq!(world.query_i64(logged).await, 1);
+    let worker = world.start_worker_with_gateways(gateways, PipelineSettings::default());
     refund_becomes(&world, &late.id, "succeeded").await;
     assert_eq!(world.status(&late.id).await, "closed", "it stays closed");
     let refunds = simulator.ledger().refunds();
     assert_eq!(refunds.len(), 1);
     assert_eq!(refunds[&refund_no(&world, &late.id).await].amount_minor, 1999);
-    assert_eq!(world.shelf("tea").await, (999, 0), "one sold, one back");
+    assert_eq!(
+        world.stock_levels("tea").await,
+        Stock::available(999),
+        "one sold, one back"
+    );
     worker.stop().await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn notifications_in_any_order_and_number_refund_once() {
     let (world, simulator, gateways) = scene().await;
-    let worker = world.worker_asking(gateways.clone(), PipelineSettings::default());
+    let worker = world.start_worker_with_gateways(gateways.clone(), PipelineSettings::default());
     let orders = join_all((0..10).map(|_| late_payment(&world, &simulator, &[]))).await;
     // All at once, five times over, backwards every other time.
     let copies: Vec<_> = (0..5)
@@ -86,9 +90,9 @@ async fn notifications_in_any_order_and_number_refund_once() {
         .await;
     }
     assert_eq!(simulator.ledger().refunds().len(), 10);
-    assert_eq!(world.number("select count(*) from refunds").await, 10);
+    assert_eq!(world.query_i64("select count(*) from refunds").await, 10);
     worker.stop().await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     world.close().await;
 }
 
@@ -114,7 +118,7 @@ async fn is_decided_by_the_first(notification_first: bool) -> bool {
     simulator.ledger().pay_closed(before.id.as_str());
     deliver(&notifications, simulator.notification(before.id.as_str())).await;
     let order = world.order_at_gateway(&simulator, &[]).await;
-    let lock = world.lock(&order.id).await;
+    let lock = world.lock_order(&order.id).await;
     // No gateway should take money for a closed trade. This one does.
     simulator.ledger().pay_closed(order.id.as_str());
     let (mut notifying, mut closing_it) = (None, None);
@@ -134,7 +138,7 @@ async fn is_decided_by_the_first(notification_first: bool) -> bool {
                 || closing_it.as_ref().is_some_and(JoinHandle::is_finished)
         };
         eventually("the lock is waited for", async || {
-            gave_up() || world.waiting_for_locks().await == waiting
+            gave_up() || world.lock_waiter_count().await == waiting
         })
         .await;
     }
@@ -158,8 +162,12 @@ async fn is_decided_by_the_first(notification_first: bool) -> bool {
             NotificationOutcome::Credited(order.id.clone(), credited)
         );
         assert_eq!(closed.unwrap().items.len(), count);
-        let shelf = if notification_first { (999, 0) } else { (1_000, 0) };
-        assert_eq!(world.shelf("tea").await, shelf);
+        let shelf = if notification_first {
+            Stock::available(999)
+        } else {
+            Stock::available(1_000)
+        };
+        assert_eq!(world.stock_levels("tea").await, shelf);
     }
     world.close().await;
     !gave_up
@@ -173,14 +181,14 @@ async fn two_workers_do_not_ask_for_the_same_refund_at_once() {
         &simulator,
         GatewaySettings {
             call_timeout: Duration::from_secs(60),
-            ..impatient()
+            ..fast_gateway_settings()
         },
     );
     let orders = join_all((0..20).map(|_| late_payment(&world, &simulator, &[(Refund(1), Mishap::Slow(500))]))).await;
     for order in &orders {
         notify(&world, &gateways, simulator.notification(order.id.as_str())).await;
     }
-    let workers = [(); 2].map(|()| world.worker_asking(gateways.clone(), PipelineSettings::default()));
+    let workers = [(); 2].map(|()| world.start_worker_with_gateways(gateways.clone(), PipelineSettings::default()));
     for order in &orders {
         refund_becomes(&world, &order.id, "succeeded").await;
     }
@@ -200,7 +208,7 @@ async fn a_refund_is_followed_up_until_it_arrives_or_needs_a_person() {
         &simulator,
         GatewaySettings {
             attempts_max: 8,
-            ..impatient()
+            ..fast_gateway_settings()
         },
     );
     let abnormal = late_payment(&world, &simulator, &[(Refund(1), Mishap::Abnormal)]).await;
@@ -220,14 +228,14 @@ async fn a_refund_is_followed_up_until_it_arrives_or_needs_a_person() {
     for order in [&abnormal, &not_enough, &flaky, &never] {
         notify(&world, &gateways, simulator.notification(order.id.as_str())).await;
     }
-    let worker = world.worker_asking(gateways.clone(), PipelineSettings::default());
+    let worker = world.start_worker_with_gateways(gateways.clone(), PipelineSettings::default());
     refund_becomes(&world, &not_enough.id, "succeeded").await;
     refund_becomes(&world, &flaky.id, "succeeded").await;
     refund_becomes(&world, &abnormal.id, "needs_person").await;
     refund_becomes(&world, &never.id, "needs_person").await;
 
     let listed = world
-        .overdue(&["refunds", "list", "--state", "needs_person", "--json"])
+        .run_cli(&["refunds", "list", "--state", "needs_person", "--json"])
         .await;
     assert!(listed.status.success(), "{}", String::from_utf8_lossy(&listed.stderr));
     let listed: Vec<serde_json::Value> = serde_json::from_slice(&listed.stdout).unwrap();
@@ -238,7 +246,7 @@ async fn a_refund_is_followed_up_until_it_arrives_or_needs_a_person() {
             "{refund}"
         );
     }
-    let table = world.overdue(&["refunds", "list"]).await;
+    let table = world.run_cli(&["refunds", "list"]).await;
     let table = String::from_utf8_lossy(&table.stdout).into_owned();
     for order in [&abnormal, &not_enough, &flaky, &never] {
         assert!(table.contains(&refund_no(&world, &order.id).await), "{table}");
@@ -246,9 +254,9 @@ async fn a_refund_is_followed_up_until_it_arrives_or_needs_a_person() {
     // A person has done something about the other, and says so.
     let never_no = refund_no(&world, &never.id).await;
     let resolve = ["refunds", "resolve", &never_no, "--note", "paid back by bank transfer"];
-    assert_eq!(world.overdue(&resolve).await.status.code(), Some(0));
+    assert_eq!(world.run_cli(&resolve).await.status.code(), Some(0));
     assert_eq!(refund_state(&world, &never.id).await, "succeeded");
-    assert_eq!(world.overdue(&resolve).await.status.code(), Some(1), "once");
+    assert_eq!(world.run_cli(&resolve).await.status.code(), Some(1), "once");
     // A person has completed it at the gateway, which says so.
     let refund_no = refund_no(&world, &abnormal.id).await;
     assert_eq!(

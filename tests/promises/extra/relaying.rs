@@ -11,15 +11,22 @@ use crate::relaying::LATER;
 #[tokio::test(flavor = "multi_thread")]
 async fn orders_due_together_share_messages() {
     let world = World::new().await;
-    world.stock("tea", 1000).await;
-    join_all((0..300).map(|_| world.order("tea", LATER))).await;
+    world.add_stock("tea", 1000).await;
+    join_all((0..300).map(|_| world.create_order("tea", LATER))).await;
     world
         .execute("update outbox set due_at = (select max(due_at) from outbox)")
         .await;
-    let relay = world.relay();
-    eventually("all are sent", async || relay.relayed() == (300, 0)).await;
-    assert_eq!(world.number("select count(*) from outbox").await, 0);
-    world.foreign().await.queue_holds("overdue.v1.delay.30m", 2).await;
+    let relay = world.start_relay();
+    eventually("all are sent", async || {
+        relay.published_orders() == 300 && relay.failures() == 0
+    })
+    .await;
+    assert_eq!(world.query_i64("select count(*) from outbox").await, 0);
+    world
+        .amqp_client()
+        .await
+        .wait_for_message_count("overdue.v1.delay.30m", 2)
+        .await;
     relay.stop().await;
     world.close().await;
 }
@@ -27,24 +34,24 @@ async fn orders_due_together_share_messages() {
 #[tokio::test(flavor = "multi_thread")]
 async fn several_relays_share_the_work() {
     let world = World::new().await;
-    world.stock("tea", 1000).await;
-    join_all((0..400).map(|_| world.order("tea", LATER))).await;
+    world.add_stock("tea", 1000).await;
+    join_all((0..400).map(|_| world.create_order("tea", LATER))).await;
     let settings = RelaySettings {
         claim_orders_max: 10,
         ..RelaySettings::default()
     };
     let relays = [
-        world.relay_with(settings.clone()),
-        world.relay_with(settings.clone()),
-        world.relay_with(settings),
+        world.start_relay_with(settings.clone()),
+        world.start_relay_with(settings.clone()),
+        world.start_relay_with(settings),
     ];
     eventually("all are sent", async || {
-        world.number("select count(*) from outbox").await == 0
+        world.query_i64("select count(*) from outbox").await == 0
     })
     .await;
     // A relay counts what it has sent once its rows are gone.
     eventually("each order was sent by one relay", async || {
-        relays.iter().map(|relay| relay.relayed().0).sum::<u64>() == 400
+        relays.iter().map(|relay| relay.published_orders()).sum::<u64>() == 400
     })
     .await;
     for relay in relays {
@@ -82,12 +89,12 @@ async fn rows_that_an_old_transaction_might_still_see_are_not_stepped_over_again
     world
         .execute("alter table outbox set (autovacuum_enabled = off); analyze outbox")
         .await;
-    let relay = world.relay_with(RelaySettings {
+    let relay = world.start_relay_with(RelaySettings {
         claim_orders_max: CLAIM,
         ..RelaySettings::default()
     });
     arm("first", 1).await;
-    eventually("the first has gone out", async || relay.relayed().0 == 1).await;
+    eventually("the first has gone out", async || relay.published_orders() == 1).await;
     let gone_out = Instant::now();
     // Rows of transactions that take no longer are looked for.
     eventually("two seconds have passed", async || {
@@ -96,13 +103,16 @@ async fn rows_that_an_old_transaction_might_still_see_are_not_stepped_over_again
     .await;
     let read = async || {
         world
-            .number("select idx_tup_read from pg_stat_user_indexes where indexrelname = 'outbox_timeouts'")
+            .query_i64("select idx_tup_read from pg_stat_user_indexes where indexrelname = 'outbox_timeouts'")
             .await
     };
     let before = read().await;
     let more = CLAIM * LOOKS;
     arm("new", more as i64).await;
-    eventually("all have gone out", async || relay.relayed().0 == 1 + more as u64).await;
+    eventually("all have gone out", async || {
+        relay.published_orders() == 1 + more as u64
+    })
+    .await;
     relay.stop().await;
     eventually("what was read is told", async || read().await > before).await;
     let read = read().await - before;
@@ -117,23 +127,26 @@ async fn a_claim_keeps_its_limit_whatever_the_statistics_say() {
     // The outbox is empty most of the time, and that is what the planner believes of it.
     world.execute("vacuum analyze outbox").await;
     world.execute("insert into outbox (order_id, due_at) select 'o' || g, now() + interval '1 hour' from generate_series(1, 3000) g").await;
-    let gate = world.gate("delete on outbox").await;
-    let relay = world.relay_with(RelaySettings {
+    let gate = world.block_at("delete on outbox").await;
+    let relay = world.start_relay_with(RelaySettings {
         claim_orders_max: 100,
         ..RelaySettings::default()
     });
     eventually("the relay is about to delete", async || {
-        world.waiting_for_locks().await == 1
+        world.lock_waiter_count().await == 1
     })
     .await;
     assert_eq!(
         world
-            .number("select count(*) from outbox where claimed_until is not null")
+            .query_i64("select count(*) from outbox where claimed_until is not null")
             .await,
         100
     );
     gate.open().await;
-    eventually("all are sent", async || relay.relayed() == (3000, 0)).await;
+    eventually("all are sent", async || {
+        relay.published_orders() == 3000 && relay.failures() == 0
+    })
+    .await;
     relay.stop().await;
     world.close().await;
 }

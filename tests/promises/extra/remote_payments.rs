@@ -13,7 +13,7 @@ use crate::remote_payments::{notifications, trade, with_gateway};
 #[tokio::test(flavor = "multi_thread")]
 async fn a_notification_finds_an_order_of_the_shop_that_was_never_loaded() {
     let (scene, simulator) = with_gateway().await;
-    scene.shop.order("order-1001", 1800);
+    scene.shop.add_order("order-1001", 1800);
     scene.shop.change("order-1001", |order| {
         order.payment = json!({ "gateway": "wechat", "prepay": "created" })
     });

@@ -14,10 +14,10 @@ use crate::rights::DatabaseRoles;
 #[tokio::test(flavor = "multi_thread")]
 async fn all_works_under_the_roles_of_the_database() {
     let (world, simulator) = (World::with_timeouts(&["2s"]).await, simulator().await);
-    world.stock("tea", 20).await;
+    world.add_stock("tea", 20).await;
     let roles = DatabaseRoles::create(&world).await;
     let relay = roles.start("relay", &["run", "--only", "relay", "--listen", "127.0.0.1:0"]);
-    let order = world.order("tea", Duration::from_secs(2)).await;
+    let order = world.create_order("tea", Duration::from_secs(2)).await;
 
     // Both orders are due at once, so they must be paid before the sweep starts. The cancelled one is refunded.
     let paid = world.order_at_gateway(&simulator, &[]).await;
@@ -40,13 +40,13 @@ async fn all_works_under_the_roles_of_the_database() {
         .env("OVERDUE_DATABASE_URL", roles.url("worker"))
         .envs(gateway.clone());
     let worker = world.start_command(command);
-    world.becomes(&order.id, "closed").await;
-    world.foreign().await.due_now(paid.id.as_str().as_bytes()).await;
-    world.becomes(&paid.id, "paid").await;
-    world.foreign().await.due_now(late.id.as_str().as_bytes()).await;
+    world.wait_for_status(&order.id, "closed").await;
+    world.amqp_client().await.publish_due(paid.id.as_str().as_bytes()).await;
+    world.wait_for_status(&paid.id, "paid").await;
+    world.amqp_client().await.publish_due(late.id.as_str().as_bytes()).await;
     eventually("the money is back", async || {
         world
-            .number("select count(*) from refunds where state = 'succeeded'")
+            .query_i64("select count(*) from refunds where state = 'succeeded'")
             .await
             == 1
     })
@@ -58,11 +58,14 @@ async fn all_works_under_the_roles_of_the_database() {
     sqlx::raw_sql(calls).execute(&mut only_timers).await.unwrap();
     world.execute("insert into timers (kind, subject, due_at, state, changed_at) values ('old', '1', now(), 'cancelled', now() - interval '1 year')").await;
     eventually("it fires", async || {
-        world.number("select count(*) from timers where state = 'fired'").await == 1
+        world
+            .query_i64("select count(*) from timers where state = 'fired'")
+            .await
+            == 1
     })
     .await;
     eventually("the old one is deleted", async || {
-        world.number("select count(*) from timers").await == 2
+        world.query_i64("select count(*) from timers").await == 2
     })
     .await;
     // The sweep's process deletes what is too old, with these rights.
@@ -72,22 +75,22 @@ async fn all_works_under_the_roles_of_the_database() {
     assert!(!store::delete_old_steps(&client).await.unwrap());
     assert_eq!(
         world
-            .number("select count(*) from order_trail where at < now() - interval '8 days'")
+            .query_i64("select count(*) from order_trail where at < now() - interval '8 days'")
             .await,
         0
     );
     store::OperatorActions::new(client.clone()).tidy().await.unwrap();
     assert_eq!(
         world
-            .number("select count(*) from operator_actions where state = 'failed'")
+            .query_i64("select count(*) from operator_actions where state = 'failed'")
             .await,
         1
     );
     store::Processes::new(client).tidy().await.unwrap();
     let missed = world.overdue_order("tea").await;
-    world.becomes(&missed.id, "closed").await;
+    world.wait_for_status(&missed.id, "closed").await;
     eventually("all is sent", async || {
-        world.number("select count(*) from outbox").await == 0
+        world.query_i64("select count(*) from outbox").await == 0
     })
     .await;
 
@@ -134,7 +137,9 @@ async fn all_works_under_the_roles_of_the_database() {
         json!({ "operator_type": "merchant", "operator": "alice", "reason": "r" }),
     )
     .await;
-    world.becomes(&order::OrderId::new("A-3").unwrap(), "closed").await;
+    world
+        .wait_for_status(&order::OrderId::new("A-3").unwrap(), "closed")
+        .await;
     let timer = format!("{base}/timers/receipt/A-1");
     let armed = reqwest::Client::new()
         .put(&timer)
@@ -159,11 +164,11 @@ async fn all_works_under_the_roles_of_the_database() {
 
     // An endpoint that wants nothing more is stopped by the role, and let go on by the operator.
     let receiver = Receiver::start().await;
-    receiver.answers(|_| Reply::status(410));
-    let file = EndpointFile::with(&world, &[endpoint("shop", &receiver.url(), "")]);
+    receiver.respond_with(|_| Reply::status(410));
+    let file = EndpointFile::create(&world, &[endpoint("shop", &receiver.url(), "")]);
     assert!(
         world
-            .overdue(&["topology", "declare", "--webhooks", file.path()])
+            .run_cli(&["topology", "declare", "--webhooks", file.path()])
             .await
             .status
             .success()
@@ -180,15 +185,15 @@ async fn all_works_under_the_roles_of_the_database() {
             "127.0.0.1:0",
         ],
     );
-    webhooks.says("running").await;
+    webhooks.wait_for_log("running").await;
     let event = br#"{"id":"e","type":"order.closed"}"#;
     world
-        .foreign()
+        .amqp_client()
         .await
         .publish("overdue.events", "order.closed", event, BasicProperties::default())
         .await;
-    webhooks.says("it is stopped").await;
-    receiver.answers(|_| Reply::status(204));
+    webhooks.wait_for_log("it is stopped").await;
+    receiver.respond_with(|_| Reply::status(204));
     let mut resume = world.command(&["webhook", "resume", "shop"]);
     assert!(
         resume
@@ -216,15 +221,15 @@ async fn all_works_under_the_roles_of_the_database() {
             "{action}: {status} {text}"
         );
         let last = "select count(*) from operator_actions where id = (select max(id) from operator_actions) and state = 'done'";
-        eventually("the action is done", async || world.number(last).await == 1).await;
+        eventually("the action is done", async || world.query_i64(last).await == 1).await;
     };
-    let waiting = world.order("tea", Duration::from_secs(3600)).await;
+    let waiting = world.create_order("tea", Duration::from_secs(3600)).await;
     act("order-extend", &format!("order={}&minutes=5", waiting.id)).await;
     act("order-look", &format!("order={}", waiting.id)).await;
     act("order-close", &format!("order={}", waiting.id)).await;
-    world.becomes(&waiting.id, "closed").await;
+    world.wait_for_status(&waiting.id, "closed").await;
     for action in ["payment-accept", "payment-return"] {
-        let order = world.order("tea", Duration::from_secs(3600)).await;
+        let order = world.create_order("tea", Duration::from_secs(3600)).await;
         world
             .execute(&format!(
                 "insert into refunds (refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason, state)
@@ -327,7 +332,7 @@ async fn all_works_under_the_roles_of_the_database() {
         !roles.is_refused("worker", "select * from orders").await,
         "the test can tell"
     );
-    world.audit().await;
+    world.assert_audit_clean().await;
     roles.drop().await;
     world.close().await;
 }

@@ -13,8 +13,8 @@ use gateway_sim::{MINI_PROGRAM_APPID, Mishap, Simulator, State, TradeEntry, stri
 use order::OrderId;
 use shop::PaymentDecision;
 use tests::{
-    Process, World, eventually, gateways_of, impatient, impatient_command, simulator, until_none_is_left,
-    wechat_v2_gateways,
+    Process, Stock, World, eventually, fast_gateway_command, fast_gateway_settings, gateways_of, simulator,
+    wait_for_zero, wechat_v2_gateways,
 };
 use worker::GatewaySettings;
 
@@ -297,7 +297,7 @@ fn move_to_stripe(random: &mut Random, schedule: &mut Schedule) {
 
 /// All roles but HTTP in a process of its own, so that it can be killed, with waits that suit a test.
 fn start(world: &World, simulators: &Simulators) -> Process {
-    let mut command = impatient_command(world, &simulators.wechat, "relay,worker,sweep");
+    let mut command = fast_gateway_command(world, &simulators.wechat, "relay,worker,sweep");
     command.envs(simulators.wechat.stripe_settings());
     if simulators.versions != Versions::V3 {
         command.envs(
@@ -457,7 +457,7 @@ async fn pay_late(world: &World, simulators: &Simulators, schedules: &[Schedule]
             if schedule.late == Some(Late::CupIsSold) {
                 let buy = "with sold as (update inventory set available = available - 1 where sku_id = 'cup' and available > 0 returning 1)
                            select count(*) from sold";
-                sold += world.number(buy).await;
+                sold += world.query_i64(buy).await;
             }
             for Attempt {
                 gateway,
@@ -494,7 +494,7 @@ async fn check_revivals(world: &World, schedules: &[Schedule], cups_sold: i64) {
     );
     assert!(refunded.iter().all(|schedule| schedule.has_cup()));
     let cups_left = i64::try_from(refunded.len()).unwrap() - cups_sold;
-    assert_eq!(world.shelf("cup").await, (cups_left, 0));
+    assert_eq!(world.stock_levels("cup").await, Stock::available(cups_left));
     assert!(schedules.len() < SCHEDULES || !(revived.is_empty() || refunded.is_empty()));
 }
 
@@ -682,7 +682,7 @@ async fn cents(world: &World, simulators: &Simulators, schedules: &[Schedule]) -
     }
     let sum = async |query: &str| {
         world
-            .number(&format!("select coalesce(sum(amount_minor), 0)::bigint from {query}"))
+            .query_i64(&format!("select coalesce(sum(amount_minor), 0)::bigint from {query}"))
             .await
     };
     let accepted = "coalesce(problem, '') like '%accepted by hand%'";
@@ -740,14 +740,14 @@ async fn run_schedules(versions: Versions, has_stripe: bool) {
         versions,
     });
     let world = Arc::new(World::new().await);
-    world.stock("tea", 1_000_000).await;
+    world.add_stock("tea", 1_000_000).await;
     shorten_query_pauses(&world).await;
     play(&world, &simulators, &schedules).await;
-    assert!(world.overdue(&["late-payments", "accept"]).await.status.success());
+    assert!(world.run_cli(&["late-payments", "accept"]).await.status.success());
     // Nothing is to be parked: whatever is drawn comes to an end by itself.
     let settings = GatewaySettings {
         attempts_max: 500,
-        ..impatient()
+        ..fast_gateway_settings()
     };
     let process = || start(&world, &simulators);
     let mut processes = vec![process(), process()];
@@ -766,12 +766,12 @@ async fn run_schedules(versions: Versions, has_stripe: bool) {
     let late_left = AtomicUsize::new(schedules.iter().filter(|schedule| schedule.late.is_some()).count());
     let paying_late = pay_late(&world, &simulators, &schedules, &late_left);
     let driving = async {
-        let foreign = world.foreign().await;
+        let foreign = world.amqp_client().await;
         let mut crashes = 0;
         for chunk in deliveries.chunks(40) {
             let entries: Vec<String> = chunk.iter().map(|id| format!(r#"{{"id":"{id}"}}"#)).collect();
             foreign
-                .due_now(format!(r#"{{"v":1,"orders":[{}]}}"#, entries.join(",")).as_bytes())
+                .publish_due(format!(r#"{{"v":1,"orders":[{}]}}"#, entries.join(",")).as_bytes())
                 .await;
             if random.in_hundred(10) && crashes < 8 {
                 crashes += 1;
@@ -784,7 +784,7 @@ async fn run_schedules(versions: Versions, has_stripe: bool) {
         }
         let agree = format!("ledgers and books agree (OVERDUE_TEST_SEED={seed} OVERDUE_TEST_SCHEDULES={count})");
         let mut restarted_at = Instant::now();
-        until_none_is_left(&agree, async || {
+        wait_for_zero(&agree, async || {
             tokio::time::sleep(Duration::from_millis(200)).await;
             decide(&world).await;
             let late_left = late_left.load(Ordering::Relaxed);
@@ -810,30 +810,39 @@ async fn run_schedules(versions: Versions, has_stripe: bool) {
     };
     let ((), (), (), cups_sold, crashes) = tokio::join!(notifying, extending, finishing, paying_late, driving);
 
-    let paid = world.number("select count(*) from orders where status = 'paid'").await;
+    let paid = world
+        .query_i64("select count(*) from orders where status = 'paid'")
+        .await;
     let [there, here] = cents(&world, &simulators, &schedules).await;
     let attempts: usize = schedules.iter().map(|schedule| schedule.attempts.len()).sum();
     println!("{count} schedules, {attempts} attempts to pay, {crashes} crashes: {paid} paid; cents: {here:?}");
     assert_eq!(there, here, "to the cent (OVERDUE_TEST_SEED={seed})");
     assert_eq!(
-        world.shelf("tea").await,
-        (1_000_000 - paid, 0),
+        world.stock_levels("tea").await,
+        Stock::available(1_000_000 - paid),
         "OVERDUE_TEST_SEED={seed}"
     );
     check_revivals(&world, &schedules, cups_sold).await;
     stripe::check_holds(&world, simulators.of("stripe").ledger(), &checkouts).await;
     // Orders that were cheaper or free had their messages parked. They have settled since.
     eventually("nothing is parked", async || {
-        world.number("select count(*) from parked where state = 'held'").await == 0
+        world
+            .query_i64("select count(*) from parked where state = 'held'")
+            .await
+            == 0
     })
     .await;
     for mut process in processes {
         process.terminate().await;
-        assert!(process.ended().await.success());
+        assert!(process.wait_for_exit().await.success());
     }
-    world.foreign().await.queue_holds("overdue.v1.parked", 0).await;
+    world
+        .amqp_client()
+        .await
+        .wait_for_message_count("overdue.v1.parked", 0)
+        .await;
     // Orders that were paid twice, once of it in cash, are all that is left for a person.
-    let audit = world.look_at_the_books().await;
+    let audit = world.audit_report().await;
     let broken = audit
         .checks
         .iter()

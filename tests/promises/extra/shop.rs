@@ -13,17 +13,19 @@ async fn stock_is_exact_under_a_random_mix() {
     let world = World::with_timeouts(&["2s", "3s"]).await;
     let skus: Vec<String> = (0..7).map(|number| format!("sku-{number}")).collect();
     for sku in &skus {
-        world.stock(sku, 10_000).await;
+        world.add_stock(sku, 10_000).await;
     }
-    let relays = [world.relay(), world.relay()];
-    let workers = [world.worker(), world.worker()];
-    let foreign = world.foreign().await;
+    let relays = [world.start_relay(), world.start_relay()];
+    let workers = [world.start_worker(), world.start_worker()];
+    let foreign = world.amqp_client().await;
     let customer = async |number: u64| {
         let mut dice = Dice(seed ^ number.wrapping_mul(0x9E37_79B9_7F4A_7C15));
         let items: Vec<(&str, i64)> = (0..=dice.roll(3))
             .map(|_| (skus[dice.roll(7) as usize].as_str(), 1 + dice.roll(4) as i64))
             .collect();
-        let order = world.order_of(&items, Duration::from_secs(2 + dice.roll(2))).await;
+        let order = world
+            .create_order_with_items(&items, Duration::from_secs(2 + dice.roll(2)))
+            .await;
         // Some act well in time, some about when the deadline passes, some after it.
         tokio::time::sleep(Duration::from_millis(dice.roll(3500))).await;
         match dice.roll(5) {
@@ -37,23 +39,23 @@ async fn stock_is_exact_under_a_random_mix() {
                     .await
                     .unwrap();
             }
-            3 => foreign.due_now(order.id.as_str().as_bytes()).await,
+            3 => foreign.publish_due(order.id.as_str().as_bytes()).await,
             _ => {}
         }
     };
     join_all((0..400).map(customer)).await;
     eventually("every order is settled", async || {
         world
-            .number("select count(*) from orders where status = 'pending'")
+            .query_i64("select count(*) from orders where status = 'pending'")
             .await
             == 0
     })
     .await;
-    world.audit().await;
-    let shelves = world.number("select sum(available)::bigint from inventory").await;
-    let sold = world.number("select coalesce(sum(i.quantity), 0)::bigint from order_items i join orders o on o.id = i.order_id where o.status = 'paid'").await;
+    world.assert_audit_clean().await;
+    let shelves = world.query_i64("select sum(available)::bigint from inventory").await;
+    let sold = world.query_i64("select coalesce(sum(i.quantity), 0)::bigint from order_items i join orders o on o.id = i.order_id where o.status = 'paid'").await;
     assert_eq!(shelves + sold, 70_000);
-    world.no_deadlocks().await;
+    world.assert_no_deadlocks().await;
     for role in relays.into_iter().chain(workers) {
         role.stop().await;
     }

@@ -10,7 +10,7 @@ use order::TimerState;
 use outbox::{TimerDue, arm_timer};
 use reqwest::Method;
 use serde_json::{Value, json};
-use tests::{World, eventually, until_none_is_left};
+use tests::{World, eventually, wait_for_zero};
 use worker::OutcomeKind;
 
 use crate::api::Server;
@@ -21,7 +21,7 @@ use crate::timer_service::{AT, becomes, look};
 async fn timers_are_armed_and_cancelled_from_a_shell() {
     let world = World::new().await;
     let run = async |arguments: &[&str], code: i32| {
-        let output = world.overdue(&[&["timer"], arguments].concat()).await;
+        let output = world.run_cli(&[&["timer"], arguments].concat()).await;
         let said = |bytes: Vec<u8>| String::from_utf8(bytes).unwrap();
         let text = said(output.stdout) + &said(output.stderr);
         assert_eq!(output.status.code(), Some(code), "{arguments:?}: {text}");
@@ -59,7 +59,7 @@ async fn timers_are_armed_and_cancelled_from_a_shell() {
     ] {
         assert!(run(arguments, 2).await.contains(words), "{arguments:?}");
     }
-    let worker = [world.relay(), world.worker()];
+    let worker = [world.start_relay(), world.start_worker()];
     run(&["arm", "sms", "842317", "--after", "0s"], 0).await;
     becomes(&world, "sms:842317", TimerState::Fired).await;
     assert!(
@@ -76,7 +76,7 @@ async fn timers_are_armed_and_cancelled_from_a_shell() {
 #[tokio::test(flavor = "multi_thread")]
 async fn commands_arm_and_cancel_and_bad_ones_are_parked_alone() {
     let world = World::new().await;
-    let foreign = world.foreign().await;
+    let foreign = world.amqp_client().await;
     let mut command = world.command(&["run", "--only", "worker"]);
     command.env("OVERDUE_TIMER_KINDS", "receipt,sms");
     let worker = world.start_command(command);
@@ -118,7 +118,7 @@ async fn commands_arm_and_cancel_and_bad_ones_are_parked_alone() {
         .publish("overdue.commands", "x", b"nonsense", BasicProperties::default())
         .await;
     eventually("the bad ones are parked", async || {
-        world.number("select count(*) from parked").await == 4
+        world.query_i64("select count(*) from parked").await == 4
     })
     .await;
     let reasons = "select string_agg(reason, ' ' order by reason) from parked";
@@ -126,10 +126,10 @@ async fn commands_arm_and_cancel_and_bad_ones_are_parked_alone() {
     assert_eq!(reasons, "illegal_command illegal_command not_json unexpected_timer");
 
     // Sent in again they are commands still, and as bad.
-    let requeued = world.overdue(&["parked", "requeue", "--all"]).await;
+    let requeued = world.run_cli(&["parked", "requeue", "--all"]).await;
     assert!(requeued.status.success(), "{requeued:?}");
     let held = "select count(*) from parked where state = 'held'";
-    eventually("they are parked again", async || world.number(held).await == 4).await;
+    eventually("they are parked again", async || world.query_i64(held).await == 4).await;
     worker.kill().await;
     world.close().await;
 }
@@ -137,7 +137,7 @@ async fn commands_arm_and_cancel_and_bad_ones_are_parked_alone() {
 #[tokio::test(flavor = "multi_thread")]
 async fn commands_that_no_queue_takes_and_commands_that_all_fail_alike_are_not_lost() {
     let world = World::new().await;
-    let foreign = world.foreign().await;
+    let foreign = world.amqp_client().await;
     let (queue, nothing) = ("overdue.v1.commands", lapin::types::FieldTable::default());
     foreign
         .channel
@@ -150,11 +150,11 @@ async fn commands_that_no_queue_takes_and_commands_that_all_fail_alike_are_not_l
         .await;
     let worker = world.start(&["run", "--only", "worker"]);
     let held = "select count(*) from parked where state = 'held' and reason = 'unroutable'";
-    eventually("it is parked", async || world.number(held).await == 1).await;
+    eventually("it is parked", async || world.query_i64(held).await == 1).await;
     broker::declare(&broker::Topology::new(&world.lanes), &world.broker())
         .await
         .unwrap();
-    assert!(world.overdue(&["parked", "requeue", "--all"]).await.status.success());
+    assert!(world.run_cli(&["parked", "requeue", "--all"]).await.status.success());
     becomes(&world, "sms:1", TimerState::Armed).await;
 
     // A rule that is wrong for all parks none.
@@ -171,14 +171,16 @@ async fn commands_that_no_queue_takes_and_commands_that_all_fail_alike_are_not_l
             )
             .await;
     }
-    worker.says("every order or timer fails").await;
+    worker.wait_for_log("every order or timer fails").await;
     assert_eq!(
-        world.number("select count(*) from parked where state = 'held'").await,
+        world
+            .query_i64("select count(*) from parked where state = 'held'")
+            .await,
         0
     );
     world.execute("alter table timers drop constraint wrong").await;
     eventually("all are armed", async || {
-        world.number("select count(*) from timers").await == 21
+        world.query_i64("select count(*) from timers").await == 21
     })
     .await;
     worker.kill().await;
@@ -190,26 +192,26 @@ async fn a_hundred_thousand_timers_of_one_instant_fire_once_each() {
     let world = World::new().await;
     let all = "select count(*) from (select overdue_arm('flash', 's-' || n, now() + interval '1 second')
                from generate_series(1, 100000) n) armed";
-    let roles = [world.relay(), world.worker()];
-    assert_eq!(world.number(all).await, 100_000);
+    let roles = [world.start_relay(), world.start_worker()];
+    assert_eq!(world.query_i64(all).await, 100_000);
     let fired = "select count(*) from timers where state = 'fired'";
-    until_none_is_left("all have fired", async || {
-        (100_000 - world.number(fired).await).unsigned_abs()
+    wait_for_zero("all have fired", async || {
+        (100_000 - world.query_i64(fired).await).unsigned_abs()
     })
     .await;
     let unsent = "select count(*) from outbox";
-    until_none_is_left("all is sent", async || world.number(unsent).await.unsigned_abs()).await;
+    wait_for_zero("all is sent", async || world.query_i64(unsent).await.unsigned_abs()).await;
     eventually("each counts once", async || {
         roles[1].timers(OutcomeKind::Fired) == 100_000
     })
     .await;
     assert_eq!(
         world
-            .number("select count(*) from timers where fired_at < due_at")
+            .query_i64("select count(*) from timers where fired_at < due_at")
             .await,
         0
     );
-    assert_eq!(world.number("select count(*) from parked").await, 0);
+    assert_eq!(world.query_i64("select count(*) from parked").await, 0);
     for roles in roles {
         roles.stop().await;
     }
@@ -219,8 +221,8 @@ async fn a_hundred_thousand_timers_of_one_instant_fire_once_each() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_tells_of_its_timers_and_the_books_of_those_that_are_late() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
-    let order = world.order("tea", Duration::from_secs(1800)).await;
+    world.add_stock("tea", 5).await;
+    let order = world.create_order("tea", Duration::from_secs(1800)).await;
     let server = Server::start(&world, &[]).await;
     let remind = json!({ "after_s": 60, "data": null });
     server
@@ -253,14 +255,14 @@ async fn an_order_tells_of_its_timers_and_the_books_of_those_that_are_late() {
         told,
         [("created", false), ("timer fired", false), ("timer armed", true)]
     );
-    world.audit().await;
+    world.assert_audit_clean().await;
     world
         .execute(
             "insert into timers (kind, subject, due_at, changed_at) values ('late', '1', now() - interval '1 day', now() - interval '1 day');
              insert into timers (kind, subject, due_at, state, fired_at) values ('early', '1', now() + interval '1 day', 'fired', now())",
         )
         .await;
-    let audit = world.look_at_the_books().await;
+    let audit = world.audit_report().await;
     let broken: Vec<(&str, &str)> = audit
         .checks
         .iter()
@@ -281,17 +283,17 @@ async fn a_parked_timer_is_sent_in_again_or_dropped_once_it_has_fired() {
             .await
             .unwrap();
     }
-    let relay = world.relay();
+    let relay = world.start_relay();
     let mut command = world.command(&["run", "--only", "worker"]);
     command.env("OVERDUE_TIMER_KINDS", "receipt");
     let worker = world.start_command(command);
     let held = "select count(*) from parked where state = 'held' and reason = 'unexpected_timer'";
-    eventually("they are parked", async || world.number(held).await >= 1).await;
+    eventually("they are parked", async || world.query_i64(held).await >= 1).await;
     worker.kill().await;
     assert_eq!(look(&world, "recipt:1").await.unwrap().state, TimerState::Armed);
     // The kind was right after all.
     let worker = world.start(&["run", "--only", "worker"]);
-    let requeued = world.overdue(&["parked", "requeue", "--all"]).await;
+    let requeued = world.run_cli(&["parked", "requeue", "--all"]).await;
     assert!(requeued.status.success(), "{requeued:?}");
     becomes(&world, "recipt:1", TimerState::Fired).await;
     becomes(&world, "recipt:2", TimerState::Fired).await;
@@ -304,9 +306,11 @@ async fn a_parked_timer_is_sent_in_again_or_dropped_once_it_has_fired() {
         )
         .await;
     let dropped = "select count(*) from parked where state = 'dropped' and changed_by = 'overdue'";
-    eventually("it is dropped", async || world.number(dropped).await == 1).await;
+    eventually("it is dropped", async || world.query_i64(dropped).await == 1).await;
     assert_eq!(
-        world.number("select count(*) from parked where state = 'held'").await,
+        world
+            .query_i64("select count(*) from parked where state = 'held'")
+            .await,
         1
     );
     worker.kill().await;

@@ -45,7 +45,7 @@ async fn early_moved_cancelled_stale_forged_and_unknown_timers_are_harmless() {
         working.timers(OutcomeKind::Waiting) >= 2 && working.timers(OutcomeKind::Unchanged) >= 1
     })
     .await;
-    let parked = foreign.parked(1).await;
+    let parked = foreign.take_parked(1).await;
     assert_eq!(parked[0].reason(), "illegal_timer_id");
     eventually("the unknown one is looked for again", async || {
         working.timers(OutcomeKind::ReloadLater) >= 1
@@ -103,7 +103,10 @@ async fn timers_with_much_data_fit_into_messages_however_many_fire_together() {
         .iter()
         .map(|event| event["id"].as_str().unwrap().to_owned())
         .collect();
-    assert_eq!((ids.len(), world.number("select count(*) from parked").await), (300, 0));
+    assert_eq!(
+        (ids.len(), world.query_i64("select count(*) from parked").await),
+        (300, 0)
+    );
     working.stop().await;
     world.close().await;
 }

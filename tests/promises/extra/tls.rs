@@ -10,7 +10,7 @@ use crate::tls::tls_url;
 #[tokio::test(flavor = "multi_thread")]
 async fn both_servers_are_reached_over_verified_tls() {
     let world = World::with_timeouts(&["2s"]).await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let (database, amqp) = (
         tls_url("OVERDUE_TEST_TLS_DATABASE_URL", &world),
         tls_url("OVERDUE_TEST_TLS_AMQP_URL", &world),
@@ -22,15 +22,15 @@ async fn both_servers_are_reached_over_verified_tls() {
         .env("OVERDUE_AMQP_URL", &amqp)
         .env("OVERDUE_AMQP_CA_FILE", env("OVERDUE_TEST_TLS_CA_FILE"));
     let mut program = world.start_command(command);
-    program.says("consuming").await;
-    let order = world.order("tea", std::time::Duration::from_secs(2)).await;
-    world.becomes(&order.id, "closed").await;
+    program.wait_for_log("consuming").await;
+    let order = world.create_order("tea", std::time::Duration::from_secs(2)).await;
+    world.wait_for_status(&order.id, "closed").await;
     let encrypted = "select count(*) from pg_stat_ssl join pg_stat_activity using (pid) where datname = current_database() and application_name = 'overdue' and ssl";
     let plain = encrypted.replace("and ssl", "and not ssl");
-    assert!(world.number(encrypted).await >= 3, "relay, listener and worker");
-    assert_eq!(world.number(&plain).await, 0);
+    assert!(world.query_i64(encrypted).await >= 3, "relay, listener and worker");
+    assert_eq!(world.query_i64(&plain).await, 0);
     program.terminate().await;
-    assert_eq!(program.ended().await.code(), Some(0));
+    assert_eq!(program.wait_for_exit().await.code(), Some(0));
     world.close().await;
 }
 

@@ -16,7 +16,7 @@ use crate::topology::{live, standard};
 #[tokio::test(flavor = "multi_thread")]
 async fn importing_the_file_and_declaring_are_the_same() {
     let declared = World::new().await;
-    let imported = World::bare(&[]).await;
+    let imported = World::without_topology(&[]).await;
     management(
         Method::POST,
         &["definitions", &imported.vhost],
@@ -48,7 +48,7 @@ async fn verify_names_everything_that_is_off() {
     };
     assert_eq!(findings().await, Vec::<String>::new());
 
-    let foreign = world.foreign().await;
+    let foreign = world.amqp_client().await;
     let nothing = FieldTable::default;
     let lane = "overdue.v2.foreign.5s";
     foreign
@@ -109,9 +109,9 @@ async fn verify_names_everything_that_is_off() {
 async fn what_earlier_versions_bound_is_named_and_removed_by_declaring() {
     let world = World::new().await;
     let admin = Management::new(&env("OVERDUE_MANAGEMENT_URL").into()).unwrap();
-    assert!(world.overdue(&["topology", "declare"]).await.status.success());
+    assert!(world.run_cli(&["topology", "declare"]).await.status.success());
     let before = live(&world.vhost).await;
-    let channel = world.foreign().await.channel;
+    let channel = world.amqp_client().await.channel;
     for (source, key) in [
         ("overdue.delay", "30m.payment"),
         ("overdue.delay", "30m.*"),
@@ -137,7 +137,7 @@ async fn what_earlier_versions_bound_is_named_and_removed_by_declaring() {
         })
         .await;
     }
-    assert!(world.overdue(&["topology", "declare"]).await.status.success());
+    assert!(world.run_cli(&["topology", "declare"]).await.status.success());
     assert_eq!(live(&world.vhost).await, before);
     world.close().await;
 }
@@ -146,8 +146,8 @@ async fn what_earlier_versions_bound_is_named_and_removed_by_declaring() {
 #[tokio::test(flavor = "multi_thread")]
 async fn what_waits_in_the_lanes_of_an_earlier_version_comes_out() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
-    let foreign = world.foreign().await;
+    world.add_stock("tea", 5).await;
+    let foreign = world.amqp_client().await;
     let text = |text: &str| AMQPValue::LongString(text.into());
     let mut arguments = FieldTable::default();
     for (name, value) in [
@@ -187,7 +187,7 @@ async fn what_waits_in_the_lanes_of_an_earlier_version_comes_out() {
             BasicProperties::default(),
         )
         .await;
-    foreign.queue_holds(lane, 1).await;
+    foreign.wait_for_message_count(lane, 1).await;
     declare(&standard(), &world.broker()).await.unwrap();
     let later = world.overdue_order("tea").await;
     foreign
@@ -198,16 +198,16 @@ async fn what_waits_in_the_lanes_of_an_earlier_version_comes_out() {
             BasicProperties::default(),
         )
         .await;
-    let worker = world.worker();
+    let worker = world.start_worker();
     for order in [order, later] {
-        world.becomes(&order.id, "closed").await;
+        world.wait_for_status(&order.id, "closed").await;
     }
     eventually("both messages of the first have come", async || {
-        worker.counted().messages == 3
+        worker.counters().messages == 3
     })
     .await;
-    foreign.queue_holds(lane, 0).await;
-    world.audit().await;
+    foreign.wait_for_message_count(lane, 0).await;
+    world.assert_audit_clean().await;
     worker.stop().await;
     foreign
         .channel
@@ -221,7 +221,7 @@ async fn what_waits_in_the_lanes_of_an_earlier_version_comes_out() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_change_of_two_steps_is_printed_as_the_commands_to_type() {
     let world = World::with_timeouts(&["45m"]).await;
-    let channel = world.foreign().await.channel;
+    let channel = world.amqp_client().await.channel;
     let lane = "overdue.v1.delay.2h";
     management(Method::DELETE, &["queues", &world.vhost, lane], None).await;
     let options = QueueDeclareOptions {

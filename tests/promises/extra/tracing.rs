@@ -57,12 +57,12 @@ fn named(spans: &[Value], name: &str) -> Vec<Value> {
 #[tokio::test(flavor = "multi_thread")]
 async fn one_trace_leads_from_the_request_to_the_close() {
     let world = World::with_timeouts(&["2s"]).await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let (collector, spans) = collector().await;
     let mut command = world.command(&["run", "--listen", "127.0.0.1:0", "--otlp-endpoint", &collector]);
     command.env("OTEL_BSP_SCHEDULE_DELAY", "200");
     let process = world.start_command(command);
-    process.says("running").await;
+    process.wait_for_log("running").await;
     let log = process.log_text();
     assert!(!log.contains("--otlp-endpoint"), "{log}");
     let base = process.http_base().await;
@@ -76,7 +76,9 @@ async fn one_trace_leads_from_the_request_to_the_close() {
         .await
         .unwrap();
     assert!(response.status().is_success());
-    world.becomes(&order::OrderId::new("T-1").unwrap(), "closed").await;
+    world
+        .wait_for_status(&order::OrderId::new("T-1").unwrap(), "closed")
+        .await;
     for name in ["request", "send timeout", "settle batch"] {
         eventually(&format!("the trace has the span {name:?}"), async || {
             named(&spans.lock().unwrap(), name)

@@ -17,20 +17,20 @@ async fn is_migrated_by_a_later_version(world: &World, oldest_program: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_program_works_on_a_newer_schema_that_lets_it() {
     let world = World::new().await;
-    assert!(world.overdue(&["migrate"]).await.status.success());
-    let known = world.number("select max(version) from overdue_migrations").await;
+    assert!(world.run_cli(&["migrate"]).await.status.success());
+    let known = world.query_i64("select max(version) from overdue_migrations").await;
     let oldest = world
-        .number("select oldest_program from overdue_migrations order by version desc limit 1")
+        .query_i64("select oldest_program from overdue_migrations order by version desc limit 1")
         .await;
     assert!((18..=known).contains(&oldest), "{oldest}");
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     world.execute("alter table orders add column gift boolean").await;
     is_migrated_by_a_later_version(&world, &known.to_string()).await;
     // A process that is started anew, as after an eviction, and what a person types meanwhile.
     let roles = world.start(&["run"]);
-    roles.says("running").await;
-    let order = world.order("tea", Duration::from_secs(1)).await;
-    world.becomes(&order.id, "closed").await;
+    roles.wait_for_log("running").await;
+    let order = world.create_order("tea", Duration::from_secs(1)).await;
+    world.wait_for_status(&order.id, "closed").await;
     // A release that is rolled back brings its own `migrate`.
     for arguments in [
         &["migrate"][..],
@@ -38,11 +38,11 @@ async fn a_program_works_on_a_newer_schema_that_lets_it() {
         &["order", "show", order.id.as_str()],
         &["refunds", "list"],
     ] {
-        let output = world.overdue(arguments).await;
+        let output = world.run_cli(arguments).await;
         assert!(output.status.success(), "{arguments:?}: {output:?}");
     }
     assert_eq!(
-        world.number("select max(version) from overdue_migrations").await,
+        world.query_i64("select max(version) from overdue_migrations").await,
         9001,
         "nothing is taken back"
     );
@@ -52,7 +52,7 @@ async fn a_program_works_on_a_newer_schema_that_lets_it() {
     for oldest in ["9001", "null"] {
         is_migrated_by_a_later_version(&world, oldest).await;
         for command in ["run", "migrate", "audit"] {
-            let refused = world.overdue(&[command]).await;
+            let refused = world.run_cli(&[command]).await;
             let said = String::from_utf8_lossy(&refused.stderr).into_owned();
             assert_eq!(refused.status.code(), Some(4), "{command}: {said}");
             assert!(

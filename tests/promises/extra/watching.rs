@@ -56,9 +56,9 @@ fn metrics(text: &str) -> BTreeSet<String> {
 #[tokio::test(flavor = "multi_thread")]
 async fn alerts_and_dashboard_name_metrics_that_there_are() {
     let world = World::new().await;
-    let file = EndpointFile::with(&world, &[endpoint("shop", "https://127.0.0.1:9/", "")]);
+    let file = EndpointFile::create(&world, &[endpoint("shop", "https://127.0.0.1:9/", "")]);
     let webhooks = ["--webhooks", file.path()];
-    assert_success(&world.overdue(&[&["topology", "declare"], &webhooks[..]].concat()).await);
+    assert_success(&world.run_cli(&[&["topology", "declare"], &webhooks[..]].concat()).await);
     let mut command = world.command(&[&["run", "--listen", "127.0.0.1:0"], &webhooks[..]].concat());
     command.env("OVERDUE_MANAGEMENT_URL", env("OVERDUE_MANAGEMENT_URL"));
     let process = world.start_command(command);

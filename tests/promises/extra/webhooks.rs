@@ -75,7 +75,7 @@ async fn what_is_signed_is_verified_by_libraries_of_others_and_what_is_not_is_re
         &format!("[\"{ENDPOINT_KEY}\"]"),
         &format!("[\"{ENDPOINT_KEY}\", \"{OLD_KEY}\", \"{seed}\"]"),
     );
-    let file = EndpointFile::with(&world, &[text]);
+    let file = EndpointFile::create(&world, &[text]);
     let process = start(&world, &file, &[]).await;
     announce(&world, one("payment-timeout:A.1:2026")).await;
     eventually("it has arrived", async || !receiver.received().is_empty()).await;
@@ -136,9 +136,9 @@ async fn what_is_signed_is_verified_by_libraries_of_others_and_what_is_not_is_re
 #[tokio::test(flavor = "multi_thread")]
 async fn what_fails_comes_again_by_a_lane_with_the_same_id_and_what_is_refused_is_parked() {
     let (world, receiver) = (World::new().await, Receiver::start().await);
-    let file = EndpointFile::with(&world, &[endpoint("shop", &receiver.url(), "")]);
+    let file = EndpointFile::create(&world, &[endpoint("shop", &receiver.url(), "")]);
     let process = start(&world, &file, &[]).await;
-    let foreign = world.foreign().await;
+    let foreign = world.amqp_client().await;
     let of = |id: &str| -> Vec<String> {
         let all = receiver
             .received()
@@ -150,19 +150,19 @@ async fn what_fails_comes_again_by_a_lane_with_the_same_id_and_what_is_refused_i
     let location = vec![("location", elsewhere.url())];
     for (id, reply) in [
         ("redirected", Reply::Status(302, location, Duration::ZERO)),
-        ("dropped", Reply::HangsUp),
+        ("dropped", Reply::Disconnect),
     ] {
-        receiver.answers(move |_| reply.clone());
+        receiver.respond_with(move |_| reply.clone());
         announce(&world, one(id)).await;
         // For about five seconds.
         eventually("it waits in a lane", async || waiting(&world).await == 1).await;
-        receiver.answers(|_| Reply::status(204));
+        receiver.respond_with(|_| Reply::status(204));
         eventually("it comes again", async || of(id).len() == 2).await;
         assert_eq!(of(id)[0], of(id)[1], "the same ID each time");
-        foreign.queue_holds("overdue.v1.webhook.shop", 0).await;
+        foreign.wait_for_message_count("overdue.v1.webhook.shop", 0).await;
     }
-    assert_eq!(elsewhere.counts().0, 0, "no redirect is followed");
-    receiver.answers(|received| match received.event()["id"].as_str() {
+    assert_eq!(elsewhere.connection_count(), 0, "no redirect is followed");
+    receiver.respond_with(|received| match received.event()["id"].as_str() {
         Some("refused") => Reply::status(422),
         Some("asks-for-time") => Reply::Status(429, vec![("retry-after", "3600".to_owned())], Duration::ZERO),
         _ => Reply::status(204),
@@ -171,7 +171,7 @@ async fn what_fails_comes_again_by_a_lane_with_the_same_id_and_what_is_refused_i
     eventually("it waits in a lane", async || waiting(&world).await == 1).await;
     // That others are taken shows that it is at fault itself.
     announce(&world, one("fine")).await;
-    let parked = foreign.parked(1).await.remove(0);
+    let parked = foreign.take_parked(1).await.remove(0);
     assert_eq!(
         (parked.reason(), parked.header("x-overdue-endpoint").as_deref()),
         ("webhook_refused".to_owned(), Some("shop"))
@@ -208,11 +208,11 @@ async fn longest(world: &World) -> (u64, u64) {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_endpoint_that_is_away_is_given_up_for_a_while_and_spends_no_attempts() {
     let (world, receiver) = (World::new().await, Receiver::start().await);
-    let file = EndpointFile::with(&world, &[endpoint("shop", &receiver.url(), "concurrency = 1")]);
-    receiver.answers(|_| Reply::status(503));
+    let file = EndpointFile::create(&world, &[endpoint("shop", &receiver.url(), "concurrency = 1")]);
+    receiver.respond_with(|_| Reply::status(503));
     let process = start(&world, &file, &["--listen", "127.0.0.1:0"]).await;
     announce(&world, (0..200).map(|number| format!("e-{number}"))).await;
-    process.says("deliveries to an endpoint are paused").await;
+    process.wait_for_log("deliveries to an endpoint are paused").await;
     let base = process.http_base().await;
     let metrics = async || {
         reqwest::get(format!("{base}/metrics"))
@@ -233,8 +233,8 @@ async fn an_endpoint_that_is_away_is_given_up_for_a_while_and_spends_no_attempts
     })
     .await;
     assert_eq!(counted(&metrics().await, "retried"), 10);
-    receiver.answers(|_| Reply::status(204));
-    process.says("answers again").await;
+    receiver.respond_with(|_| Reply::status(204));
+    process.wait_for_log("answers again").await;
     eventually("all have arrived but those that failed", async || {
         let ids: HashSet<String> = arrived(&receiver);
         ids.len() == 200
@@ -245,7 +245,7 @@ async fn an_endpoint_that_is_away_is_given_up_for_a_while_and_spends_no_attempts
             .await
             .contains("overdue_webhook_circuit_open{endpoint=\"shop\"} 0")
     );
-    assert_eq!(world.number("select count(*) from parked").await, 0);
+    assert_eq!(world.query_i64("select count(*) from parked").await, 0);
     process.stop().await;
     world.close().await;
 }
@@ -264,9 +264,9 @@ fn counted(metrics: &str, outcome: &str) -> u64 {
 #[tokio::test(flavor = "multi_thread")]
 async fn what_a_hostile_receiver_does_harms_nobody() {
     let (world, receiver) = (World::new().await, Receiver::start().await);
-    let file = EndpointFile::with(&world, &[endpoint("shop", &receiver.url(), "timeout_s = 2")]);
-    receiver.answers(|received| match received.event()["id"].as_str() {
-        Some("flood") => Reply::Floods,
+    let file = EndpointFile::create(&world, &[endpoint("shop", &receiver.url(), "timeout_s = 2")]);
+    receiver.respond_with(|received| match received.event()["id"].as_str() {
+        Some("flood") => Reply::EndlessBody,
         Some("sleep") => Reply::Status(204, Vec::new(), Duration::from_secs(60)),
         _ => Reply::status(204),
     });
@@ -306,17 +306,17 @@ async fn what_a_hostile_receiver_does_harms_nobody() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_endpoint_that_wants_nothing_more_is_stopped_until_an_operator_says_go_on() {
     let (world, receiver) = (World::new().await, Receiver::start().await);
-    let file = EndpointFile::with(&world, &[endpoint("shop", &receiver.url(), "concurrency = 1")]);
-    receiver.answers(|_| Reply::status(410));
+    let file = EndpointFile::create(&world, &[endpoint("shop", &receiver.url(), "concurrency = 1")]);
+    receiver.respond_with(|_| Reply::status(410));
     let process = start(&world, &file, &[]).await;
     announce(&world, (0..20).map(|number| format!("e-{number}"))).await;
-    process.says("it is stopped").await;
-    process.says("its events wait in its queue").await;
+    process.wait_for_log("it is stopped").await;
+    process.wait_for_log("its events wait in its queue").await;
     let stopped = "select count(*) from webhook_endpoints where name = 'shop' and reason like '%410%'";
-    assert_eq!(world.number(stopped).await, 1);
+    assert_eq!(world.query_i64(stopped).await, 1);
     assert_eq!(
         world
-            .number("select count(*) from outbox where event = 'endpoint.stopped'")
+            .query_i64("select count(*) from outbox where event = 'endpoint.stopped'")
             .await,
         1
     );
@@ -324,9 +324,9 @@ async fn an_endpoint_that_wants_nothing_more_is_stopped_until_an_operator_says_g
     // Another process learns of it, too.
     process.kill().await;
     let process = start(&world, &file, &[]).await;
-    process.says("its events wait in its queue").await;
+    process.wait_for_log("its events wait in its queue").await;
     let listed = world
-        .overdue(&["webhook", "list", "--webhooks", file.path(), "--json"])
+        .run_cli(&["webhook", "list", "--webhooks", file.path(), "--json"])
         .await;
     let listed: Value = serde_json::from_slice(&listed.stdout).unwrap();
     assert!(
@@ -334,23 +334,23 @@ async fn an_endpoint_that_wants_nothing_more_is_stopped_until_an_operator_says_g
         "{listed}"
     );
     assert_eq!(receiver.received().len(), 1);
-    receiver.answers(|_| Reply::status(204));
-    let resumed = world.overdue(&["webhook", "resume", "shop"]).await;
+    receiver.respond_with(|_| Reply::status(204));
+    let resumed = world.run_cli(&["webhook", "resume", "shop"]).await;
     assert!(resumed.status.success(), "{resumed:?}");
     eventually("all have arrived", async || arrived(&receiver).len() == 20).await;
     assert_eq!(
-        world.overdue(&["webhook", "resume", "shop"]).await.status.code(),
+        world.run_cli(&["webhook", "resume", "shop"]).await.status.code(),
         Some(1)
     );
     // By hand.
     assert!(
         world
-            .overdue(&["webhook", "stop", "shop", "--reason", "maintenance"])
+            .run_cli(&["webhook", "stop", "shop", "--reason", "maintenance"])
             .await
             .status
             .success()
     );
-    process.says("an endpoint is stopped").await;
+    process.wait_for_log("an endpoint is stopped").await;
     process.stop().await;
     world.close().await;
 }
@@ -358,7 +358,7 @@ async fn an_endpoint_that_wants_nothing_more_is_stopped_until_an_operator_says_g
 #[tokio::test(flavor = "multi_thread")]
 async fn exhausted_and_refused_events_are_sent_again_by_endpoint_type_and_time() {
     let (world, receiver) = (World::new().await, Receiver::start().await);
-    let file = EndpointFile::with(
+    let file = EndpointFile::create(
         &world,
         &[
             endpoint("shop", &receiver.url(), ""),
@@ -366,23 +366,23 @@ async fn exhausted_and_refused_events_are_sent_again_by_endpoint_type_and_time()
         ],
     );
     // While every event is refused, the endpoint is at fault: only one that takes others can refuse an event.
-    receiver.answers(|received| {
+    receiver.respond_with(|received| {
         let is_fine = received.event()["id"].as_str().is_some_and(|id| id.starts_with("fine"));
         Reply::status(if is_fine { 204 } else { 422 })
     });
     let process = start(&world, &file, &[]).await;
     announce(&world, (0..5).map(|number| format!("e-{number}"))).await;
     eventually("all were refused, by both", async || receiver.received().len() >= 10).await;
-    let roles = [world.relay(), world.worker()];
+    let roles = [world.start_relay(), world.start_worker()];
     let attendant = world.start(&["run", "--only", "worker"]);
     let held = "select count(*) from parked where state = 'held' and reason = 'webhook_refused'";
     // An event must be accepted after the refusals are recorded, and nothing shows when they are.
     eventually("all are parked, for both", async || {
         announce(&world, one("fine")).await;
-        world.number(held).await == 10
+        world.query_i64(held).await == 10
     })
     .await;
-    receiver.answers(|_| Reply::status(204));
+    receiver.respond_with(|_| Reply::status(204));
     let attempts = || {
         receiver
             .received()
@@ -400,23 +400,23 @@ async fn exhausted_and_refused_events_are_sent_again_by_endpoint_type_and_time()
             0,
         ),
     ] {
-        let requeued = world.overdue(&[&["parked", "requeue"], selection].concat()).await;
+        let requeued = world.run_cli(&[&["parked", "requeue"], selection].concat()).await;
         assert_eq!(requeued.status.code(), Some(code), "{selection:?}: {requeued:?}");
     }
     eventually("they have arrived", async || attempts() == before + 5).await;
-    assert_eq!(world.number(held).await, 5, "those of the other endpoint stay");
+    assert_eq!(world.query_i64(held).await, 5, "those of the other endpoint stay");
     // An event that has been tried in vain all the while.
     let mut headers = lapin::types::FieldTable::default();
     headers.insert("x-overdue-attempt".into(), lapin::types::AMQPValue::LongUInt(9));
-    receiver.answers(|_| Reply::status(500));
+    receiver.respond_with(|_| Reply::status(500));
     let properties = BasicProperties::default().with_headers(headers);
     world
-        .foreign()
+        .amqp_client()
         .await
         .publish("overdue.lanes", "now.webhook.shop", br#"{"id":"last"}"#, properties)
         .await;
     let exhausted = "select count(*) from parked where reason = 'webhook_exhausted' and attempts = 10 and headers->>'x-overdue-endpoint' = 'shop'";
-    eventually("it is parked", async || world.number(exhausted).await == 1).await;
+    eventually("it is parked", async || world.query_i64(exhausted).await == 1).await;
     for roles in roles {
         roles.stop().await;
     }
@@ -430,9 +430,9 @@ async fn private_addresses_are_refused_before_anything_is_sent() {
     let (world, receiver) = (World::new().await, Receiver::start().await);
     let public = |name: &str, url: &str| endpoint(name, url, "").replace("allow_private = true\n", "");
     for url in [&receiver.url(), "http://localhost:1/"] {
-        let file = EndpointFile::with(&world, &[public("shop", url)]);
+        let file = EndpointFile::create(&world, &[public("shop", url)]);
         let run = world
-            .overdue(&["run", "--only", "webhooks", "--webhooks", file.path()])
+            .run_cli(&["run", "--only", "webhooks", "--webhooks", file.path()])
             .await;
         let said = String::from_utf8(run.stderr).unwrap();
         let is_refused = run.status.code() == Some(2) && said.contains("not a public address");
@@ -440,15 +440,15 @@ async fn private_addresses_are_refused_before_anything_is_sent() {
     }
     // A name is resolved when it is connected to, and may lead anywhere.
     let port = receiver.url().split(['/', ':']).nth(4).unwrap().to_owned();
-    let file = EndpointFile::with(&world, &[public("shop", &format!("https://shop.test:{port}/"))]);
-    let declared = world.overdue(&["topology", "declare", "--webhooks", file.path()]).await;
+    let file = EndpointFile::create(&world, &[public("shop", &format!("https://shop.test:{port}/"))]);
+    let declared = world.run_cli(&["topology", "declare", "--webhooks", file.path()]).await;
     assert!(declared.status.success(), "{declared:?}");
     let mut command = world.command(&["run", "--only", "webhooks", "--webhooks", file.path()]);
     use_own_resolver(&mut command);
     let process = world.start_command(command);
     announce(&world, one("e-1")).await;
-    process.says("not a public address").await;
-    assert_eq!(receiver.counts().0, 0, "nothing was connected to");
+    process.wait_for_log("not a public address").await;
+    assert_eq!(receiver.connection_count(), 0, "nothing was connected to");
     process.kill().await;
     world.close().await;
 }
@@ -456,7 +456,7 @@ async fn private_addresses_are_refused_before_anything_is_sent() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_certificate_of_another_name_is_not_believed() {
     let world = World::new().await;
-    let file = EndpointFile::with(
+    let file = EndpointFile::create(
         &world,
         &[endpoint(
             "shop",
@@ -471,7 +471,7 @@ async fn a_certificate_of_another_name_is_not_believed() {
     );
     let process = start(&world, &file, &[]).await;
     announce(&world, one("e-1")).await;
-    process.says("certificate").await;
+    process.wait_for_log("certificate").await;
     process.kill().await;
     world.close().await;
 }
@@ -479,8 +479,8 @@ async fn a_certificate_of_another_name_is_not_believed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_process_that_is_killed_loses_nothing() {
     let (world, receiver) = (World::new().await, Receiver::start().await);
-    let file = EndpointFile::with(&world, &[endpoint("shop", &receiver.url(), "concurrency = 8")]);
-    receiver.answers(|_| Reply::Status(204, Vec::new(), Duration::from_millis(20)));
+    let file = EndpointFile::create(&world, &[endpoint("shop", &receiver.url(), "concurrency = 8")]);
+    receiver.respond_with(|_| Reply::Status(204, Vec::new(), Duration::from_millis(20)));
     let mut process = start(&world, &file, &[]).await;
     announce(&world, (0..400).map(|number| format!("e-{number}"))).await;
     for enough in [50, 150] {
@@ -490,37 +490,37 @@ async fn a_process_that_is_killed_loses_nothing() {
     }
     eventually("all have arrived", async || arrived(&receiver).len() == 400).await;
     // What had arrived when the process was killed comes once more, perhaps after all others.
-    let foreign = world.foreign().await;
-    foreign.queue_holds("overdue.v1.webhook.shop", 0).await;
+    let foreign = world.amqp_client().await;
+    foreign.wait_for_message_count("overdue.v1.webhook.shop", 0).await;
     process.stop().await;
-    foreign.queue_holds("overdue.v1.webhook.shop", 0).await;
+    foreign.wait_for_message_count("overdue.v1.webhook.shop", 0).await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_waits_for_its_turn_is_not_sent_once_the_endpoint_wants_nothing_more() {
     let (world, receiver) = (World::new().await, Receiver::start().await);
-    receiver.answers(|_| Reply::status(410));
-    let file = EndpointFile::with(&world, &[endpoint("shop", &receiver.url(), "per_second = 2")]);
-    let declared = world.overdue(&["topology", "declare", "--webhooks", file.path()]).await;
+    receiver.respond_with(|_| Reply::status(410));
+    let file = EndpointFile::create(&world, &[endpoint("shop", &receiver.url(), "per_second = 2")]);
+    let declared = world.run_cli(&["topology", "declare", "--webhooks", file.path()]).await;
     assert!(declared.status.success(), "{declared:?}");
     announce(&world, (0..5).map(|number| format!("evt_{number}"))).await;
     let process = start(&world, &file, &[]).await;
-    process.says("an endpoint accepts no more events (410)").await;
+    process.wait_for_log("an endpoint accepts no more events (410)").await;
     process.stop().await;
     assert_eq!(receiver.received().len(), 1);
-    let foreign = world.foreign().await;
-    foreign.queue_holds("overdue.v1.webhook.shop", 5).await;
+    let foreign = world.amqp_client().await;
+    foreign.wait_for_message_count("overdue.v1.webhook.shop", 5).await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_has_no_id_is_sent_again_with_the_one_that_it_was_given() {
     let (world, receiver) = (World::new().await, Receiver::start().await);
-    receiver.answers(|_| Reply::status(500));
-    let file = EndpointFile::with(&world, &[endpoint("shop", &receiver.url(), "")]);
+    receiver.respond_with(|_| Reply::status(500));
+    let file = EndpointFile::create(&world, &[endpoint("shop", &receiver.url(), "")]);
     let process = start(&world, &file, &[]).await;
-    let foreign = world.foreign().await;
+    let foreign = world.amqp_client().await;
     foreign
         .publish("overdue.events", "order.closed", b"{}", BasicProperties::default())
         .await;

@@ -67,7 +67,7 @@ async fn settings_that_cannot_be_used_are_refused_with_a_sentence() {
     ];
     for (arguments, sentence) in &cases {
         let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-        let refused = world.overdue(&arguments).await;
+        let refused = world.run_cli(&arguments).await;
         let error = String::from_utf8_lossy(&refused.stderr).into_owned();
         assert_eq!(refused.status.code(), Some(2), "{arguments:?}: {error}");
         assert!(error.contains(sentence), "{arguments:?}: {error}");

@@ -46,7 +46,7 @@ async fn an_operator_learns_of_a_race_even_if_the_response_is_lost() {
     shop.let_a_week_pass().await;
 
     let process = shop.start();
-    shop.world.becomes(&id, "closed").await;
+    shop.world.wait_for_status(&id, "closed").await;
     assert_eq!(
         shop.count("refunds where state = 'needs_person' and cause = 'authorization_cancelled'")
             .await,

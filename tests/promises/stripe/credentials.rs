@@ -34,7 +34,7 @@ async fn a_key_of_the_other_mode_closes_nothing_and_can_be_corrected() {
     shop.let_a_week_pass().await;
 
     let process = start_with_key(&shop, STRIPE_LIVE_KEY);
-    process.says("trade_missing").await;
+    process.wait_for_log("trade_missing").await;
     assert_output(
         &shop,
         &["doctor"],
@@ -48,7 +48,7 @@ async fn a_key_of_the_other_mode_closes_nothing_and_can_be_corrected() {
 
     assert_output(&shop, &["gateway", "forget", "stripe"], STRIPE_KEY, 0, "was reset").await;
     let process = shop.start();
-    shop.world.becomes(&paid, "paid").await;
+    shop.world.wait_for_status(&paid, "paid").await;
     process.stop().await;
     shop.world.close().await;
 }
@@ -61,7 +61,7 @@ async fn a_key_of_another_account_closes_nothing() {
 
     let process = start_with_key(&shop, STRIPE_OTHER_ACCOUNT_KEY);
     process
-        .says("orders wait because their payment gateway is unavailable")
+        .wait_for_log("orders wait because their payment gateway is unavailable")
         .await;
     assert_output(
         &shop,
@@ -94,7 +94,7 @@ async fn after_a_change_of_account_the_one_with_the_trade_decides() {
     command.env("OVERDUE_PREVIOUS_STRIPE_BASE_URL", shop.simulator.url());
     let process = shop.world.start_command(command);
 
-    shop.world.becomes(&id, "closed").await;
+    shop.world.wait_for_status(&id, "closed").await;
     shop.wait_for_rows(2, "payments where state = 'closed'").await;
     shop.finish(process).await;
 }

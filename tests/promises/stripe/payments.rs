@@ -17,7 +17,7 @@ async fn an_id_is_recorded_over_http_only_while_the_order_can_be_paid() {
     let settings: Vec<_> = settings.iter().map(|(name, value)| (*name, value.as_str())).collect();
     let server = Server::start(&shop.world, &settings).await;
 
-    let id = shop.world.order("tea", Duration::from_hours(1)).await.id;
+    let id = shop.world.create_order("tea", Duration::from_hours(1)).await.id;
     let path = format!("/orders/{id}/payments");
     let record = |trade_no| server.post(&path, json!({ "gateway": "stripe", "trade_no": trade_no }));
 
@@ -109,7 +109,7 @@ async fn a_wrong_amount_under_two_ids_has_one_entry_without_personal_data() {
     let mut command = shop.command();
     command.env("OVERDUE_LOG", "debug");
     let process = shop.world.start_command(command);
-    process.says("orders are parked").await;
+    process.wait_for_log("orders are parked").await;
     // The sweep may have locked the trade. Stripe repeats a rejected event.
     eventually("the event is accepted", async || shop.notify("cs_1").await.is_ok()).await;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use gateway_sim::{Ledger, Simulator, State};
 use http::HeaderMap;
 use order::OrderId;
-use tests::{Process, World, eventually, gateways, impatient, impatient_command, simulator};
+use tests::{Process, World, eventually, fast_gateway_command, fast_gateway_settings, gateways, simulator};
 use tokio::process::Command;
 use worker::{NotificationError, NotificationOutcome};
 
@@ -17,7 +17,7 @@ pub(super) struct StripeShop {
 impl StripeShop {
     pub(super) async fn open() -> Self {
         let world = World::new().await;
-        world.stock("tea", 100).await;
+        world.add_stock("tea", 100).await;
         Self {
             world,
             simulator: simulator().await,
@@ -33,7 +33,7 @@ impl StripeShop {
     }
 
     pub(super) fn command(&self) -> Command {
-        let mut command = impatient_command(&self.world, &self.simulator, "relay,worker,sweep");
+        let mut command = fast_gateway_command(&self.world, &self.simulator, "relay,worker,sweep");
         command.envs(self.simulator.stripe_settings());
         command
     }
@@ -50,7 +50,7 @@ impl StripeShop {
 
     /// As `checkout`, without creating the trade.
     pub(super) async fn order_with(&self, trade_no: &str) -> OrderId {
-        let id = self.world.order("tea", Duration::from_hours(1)).await.id;
+        let id = self.world.create_order("tea", Duration::from_hours(1)).await.id;
         self.record(&id, trade_no).await;
         id
     }
@@ -70,7 +70,7 @@ impl StripeShop {
     }
 
     pub(super) async fn count(&self, rows: &str) -> i64 {
-        self.world.number(&format!("select count(*) from {rows}")).await
+        self.world.query_i64(&format!("select count(*) from {rows}")).await
     }
 
     pub(super) async fn wait_for_rows(&self, count: i64, rows: &str) {
@@ -101,7 +101,7 @@ impl StripeShop {
         (headers, body): (HeaderMap, Vec<u8>),
     ) -> Result<NotificationOutcome, NotificationError> {
         self.world
-            .notifications(&gateways(&self.simulator, impatient()))
+            .notifications(&gateways(&self.simulator, fast_gateway_settings()))
             .take("stripe", &headers, &body)
             .await
     }
@@ -109,7 +109,7 @@ impl StripeShop {
     /// Stops the program, and checks the audit.
     pub(super) async fn finish(self, process: Process) {
         process.stop().await;
-        self.world.audit().await;
+        self.world.assert_audit_clean().await;
         self.world.close().await;
     }
 }

@@ -6,7 +6,7 @@ use database::Purpose;
 use gateway_sim::stripe_charge_id;
 use serde_json::json;
 use store::PageRequest;
-use tests::{ShopService, WatchReport, gateways, impatient};
+use tests::{ShopService, WatchReport, fast_gateway_settings, gateways};
 use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;
 use worker::{PassiveClose, SharedStore};
@@ -62,7 +62,7 @@ async fn neither_the_sweep_nor_a_read_repeats_the_query_for_hours() {
         1
     );
 
-    let gateways = gateways(&shop.simulator, impatient());
+    let gateways = gateways(&shop.simulator, fast_gateway_settings());
     let reads = PassiveClose::new(&SharedStore::new(store), &gateways, CancellationToken::new());
     reads.settle_if_due(&id, None, Duration::from_mins(1)).await;
     assert_eq!(gateways.metrics().gateway_calls.get(), 0);
@@ -75,7 +75,7 @@ async fn a_waiting_order_raises_an_alarm_only_if_its_last_report_is_old() {
     let client = shop.world.client(1, Purpose::Settle);
 
     shop.world.execute("delete from outbox").await;
-    shop.world.audit().await;
+    shop.world.assert_audit_clean().await;
     assert_eq!(store::orders_unclear_at_gateway(&client).await.unwrap(), 0);
 
     shop.world
@@ -100,7 +100,7 @@ async fn orders_in_a_service_wait_too() {
     let shop = StripeShop::open().await;
     let service = ShopService::default();
     for id in ["unpaid", "debit"] {
-        service.order(id, 3600);
+        service.add_order(id, 3600);
         service.change(id, |order| {
             order.payment = json!({ "gateway": "stripe", "trade_no": format!("cs_{id}") })
         });
@@ -110,7 +110,7 @@ async fn orders_in_a_service_wait_too() {
 
     let server = service.listen().await;
     let process = shop.world.start_command(with_service(shop.command(), &server));
-    process.says("sweeping as the leader").await;
+    process.wait_for_log("sweeping as the leader").await;
     for id in ["unpaid", "debit"] {
         service.change(id, |order| {
             order.payment_deadline = OffsetDateTime::now_utc() + Duration::from_secs(1)

@@ -21,10 +21,10 @@ async fn the_watch_finds_a_failing_trigger_of_the_shop_and_changes_nothing() {
         create constraint trigger record after update on shop.inventory initially deferred
             for each row execute function shop.record()";
     world.execute(trigger).await;
-    assert!(world.overdue(&["watch", "start"]).await.status.success());
-    let before = world.digests().await;
+    assert!(world.run_cli(&["watch", "start"]).await.status.success());
+    let before = world.table_digests().await;
 
-    let obstacles = report(&world).await.obstacles();
+    let obstacles = report(&world).await.blockers();
     assert!(
         obstacles.contains("shop.record()") && obstacles.contains("search_path"),
         "{obstacles}"
@@ -44,7 +44,7 @@ async fn the_watch_finds_a_failing_trigger_of_the_shop_and_changes_nothing() {
         report.0["not_verified"].to_string().contains("stock on hand"),
         "{report:#?}"
     );
-    assert_eq!(world.digests().await, before);
+    assert_eq!(world.table_digests().await, before);
     world.close().await;
 }
 

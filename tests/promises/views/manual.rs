@@ -15,7 +15,7 @@ async fn stock_returns_through_the_trigger_of_the_manual_after_a_migration() {
         ))
         .await;
     world.database_url = world.database_url_in("timeouts");
-    assert!(world.overdue(&["migrate"]).await.status.success());
+    assert!(world.run_cli(&["migrate"]).await.status.success());
     world
         .execute(&format!("{} {}", example[1].replace(" concurrently", ""), example[2]))
         .await;
@@ -29,11 +29,11 @@ async fn stock_returns_through_the_trigger_of_the_manual_after_a_migration() {
         world.execute(&blocks(heading)[0]).await;
     }
 
-    let cancelled = world.overdue(&["order", "cancel", "1"]).await;
+    let cancelled = world.run_cli(&["order", "cancel", "1"]).await;
     assert!(cancelled.status.success(), "{cancelled:?}");
     assert_eq!(
         world
-            .number("select count(*) from stock, history where available = 10 and reserved = 0")
+            .query_i64("select count(*) from stock, history where available = 10 and reserved = 0")
             .await,
         1
     );

@@ -62,7 +62,10 @@ async fn racing<T>(world: &World, update: &str, change: impl Future<Output = T>)
     let commit = async {
         let waiting =
             "select count(*) from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'";
-        eventually("the change waits for the row", async || world.number(waiting).await > 0).await;
+        eventually("the change waits for the row", async || {
+            world.query_i64(waiting).await > 0
+        })
+        .await;
         other.commit().await.unwrap();
     };
     tokio::join!(change, commit).0

@@ -1,6 +1,7 @@
 //! Statuses, deadlines and payments of orders that a trigger writes.
 
 use std::time::Duration;
+use tests::Stock;
 
 use order::Deadline;
 use shop::OrderError::{DeadlineComputed, NotClosed, NotPending};
@@ -31,7 +32,7 @@ async fn a_concurrent_change_of_the_status_wins() {
     .await;
     assert!(matches!(reopened, Err(NotClosed { .. })), "{reopened:?}");
 
-    assert_eq!(world.shelf("tea").await, (98, 2));
+    assert_eq!(world.stock_levels("tea").await, Stock::available(98).reserved(2));
     world.close().await;
 }
 
@@ -46,14 +47,14 @@ async fn a_deadline_is_confirmed_only_as_it_was_stored() {
     assert_eq!(rounded.instant(), tomorrow);
 
     set_trigger(&world, "orders", "status = new.status where id = old.id").await;
-    let before = world.digests().await;
+    let before = world.table_digests().await;
     for to in [with_fraction, Deadline::at(tomorrow + DAY)] {
         let extended = shop::extend(&mut *world.connection().await, &id, to, "test", None).await;
         assert!(matches!(extended, Err(DeadlineComputed)), "{extended:?}");
     }
     let due = shop::make_due(&mut *world.connection().await, &id, "test", None).await;
     assert!(matches!(due, Err(DeadlineComputed)), "{due:?}");
-    assert_eq!(world.digests().await, before);
+    assert_eq!(world.table_digests().await, before);
 
     close(&world).await.unwrap();
     let reopened = shop::reopen(&mut *world.connection().await, &id, DAY, "test", None).await;
@@ -78,12 +79,12 @@ async fn without_payment_details_the_only_payment_is_accepted_and_a_second_needs
         record_payment(&world, "first").await,
         Ok(PaymentOutcome::AlreadyRecorded)
     );
-    assert_eq!(world.number("select count(*) from refunds").await, 0);
+    assert_eq!(world.query_i64("select count(*) from refunds").await, 0);
 
     assert_eq!(record_payment(&world, "second").await, Ok(PaymentOutcome::Disputed));
     assert_eq!(
         world
-            .number("select count(*) from refunds where state <> 'needs_person'")
+            .query_i64("select count(*) from refunds where state <> 'needs_person'")
             .await,
         0
     );
@@ -105,10 +106,10 @@ async fn without_a_time_of_payment_only_an_order_that_overdue_has_closed_is_refu
 
         record_payment(&world, "first").await.unwrap();
 
-        assert_eq!(world.number("select count(*) from refunds").await, 1);
+        assert_eq!(world.query_i64("select count(*) from refunds").await, 1);
         assert_eq!(
             world
-                .number("select count(*) from refunds where state <> 'needs_person'")
+                .query_i64("select count(*) from refunds where state <> 'needs_person'")
                 .await,
             refunds
         );

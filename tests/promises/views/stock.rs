@@ -4,7 +4,7 @@ use std::fmt::Debug;
 use std::time::Duration;
 
 use shop::PaymentDecision;
-use tests::World;
+use tests::{Stock, World};
 
 use super::{ASSIGN_STOCK, close, order, racing, record_payment, set_trigger, shop_with_views};
 
@@ -16,7 +16,7 @@ async fn assert_stock_is_safe<T: Debug, E: Debug>(
     change: impl AsyncFn() -> Result<T, E>,
 ) {
     let status = world.status(&order()).await;
-    let (available, reserved) = world.shelf("tea").await;
+    let Stock { available, reserved } = world.stock_levels("tea").await;
 
     set_trigger(world, "inventory", "reserved = 0 where false").await;
     let error = format!("{:?}", change().await.unwrap_err());
@@ -30,8 +30,8 @@ async fn assert_stock_is_safe<T: Debug, E: Debug>(
     let checkout = "update shop.inventory set available = available - 5, reserved = reserved + 5";
     racing(world, checkout, change()).await.unwrap();
     assert_eq!(
-        world.shelf("tea").await,
-        (available - 5 + difference.0, reserved + 5 + difference.1)
+        world.stock_levels("tea").await,
+        Stock::available(available - 5 + difference.0).reserved(reserved + 5 + difference.1)
     );
 }
 
@@ -91,8 +91,8 @@ async fn the_order_service_loses_no_stock() {
         shop::add_stock(&mut *world.connection().await, "tea", 7).await
     })
     .await;
-    world.stock("coffee", 3).await;
-    assert_eq!(world.shelf("coffee").await, (3, 0));
+    world.add_stock("coffee", 3).await;
+    assert_eq!(world.stock_levels("coffee").await, Stock::available(3));
     world.close().await;
 }
 

@@ -9,7 +9,7 @@ use order::OrderId;
 use serde_json::json;
 use sqlx::{AssertSqlSafe, Connection as _};
 use store::{Actor, Mode, StoreError};
-use tests::{World, impatient_command, simulator, until_none_is_left};
+use tests::{World, fast_gateway_command, simulator, wait_for_zero};
 
 use super::{SWEEPING, has_listed, insert_order, report};
 use crate::api::{Server, problem};
@@ -88,8 +88,8 @@ fn ledger(simulator: &Simulator) -> String {
 async fn ten_thousand_random_orders_and_their_trades_stay_as_they_are() {
     let (world, simulator) = (World::new().await, simulator().await);
     let expected = random_orders(&world, &simulator).await;
-    let (tables, trades) = (world.digests().await, ledger(&simulator));
-    let mut command = impatient_command(&world, &simulator, "relay,worker,sweep");
+    let (tables, trades) = (world.table_digests().await, ledger(&simulator));
+    let mut command = fast_gateway_command(&world, &simulator, "relay,worker,sweep");
     command.env("OVERDUE_WATCH", "true");
     let process = world.start_command(command);
     has_listed(&world).await;
@@ -97,8 +97,8 @@ async fn ten_thousand_random_orders_and_their_trades_stay_as_they_are() {
         "select (select count(*) from outbox) + count(*) from orders o left join watched_orders w on w.order_id = o.id
                 where w.status is distinct from o.status or o.status = 'pending' and w.decision is null
                    or o.status <> 'pending' and w.next_query_at < now() + interval '5 minutes'";
-    until_none_is_left("orders that the watch has yet to see", async || {
-        world.number(left).await.unsigned_abs()
+    wait_for_zero("orders that the watch has yet to see", async || {
+        world.query_i64(left).await.unsigned_abs()
     })
     .await;
 
@@ -115,13 +115,13 @@ async fn ten_thousand_random_orders_and_their_trades_stay_as_they_are() {
         [pending; 2]
     );
     process.stop().await;
-    assert_eq!(world.digests().await, tables);
+    assert_eq!(world.table_digests().await, tables);
     assert_eq!(ledger(&simulator), trades);
 
     // After the switch, Overdue does what it has said.
-    let process = world.start_command(impatient_command(&world, &simulator, "relay,worker,sweep"));
+    let process = world.start_command(fast_gateway_command(&world, &simulator, "relay,worker,sweep"));
     let pending = "select count(*) from orders where status = 'pending'";
-    until_none_is_left("pending orders", async || world.number(pending).await.unsigned_abs()).await;
+    wait_for_zero("pending orders", async || world.query_i64(pending).await.unsigned_abs()).await;
     for (status, expected) in [("closed", &expected.unpaid), ("paid", &expected.paid_at_gateway)] {
         let find = "select order_id from order_log where from_status = 'pending' and to_status = $1";
         let found: Vec<String> = sqlx::query_scalar(find)
@@ -138,13 +138,13 @@ async fn ten_thousand_random_orders_and_their_trades_stay_as_they_are() {
 #[tokio::test(flavor = "multi_thread")]
 async fn api_console_commands_and_repairs_change_nothing_while_timers_go_on() {
     let (world, simulator) = (World::new().await, simulator().await);
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     let due = world.order_at_gateway(&simulator, &[]).await.id.to_string();
-    let later = world.order("tea", Duration::from_hours(1)).await.id.to_string();
+    let later = world.create_order("tea", Duration::from_hours(1)).await.id.to_string();
     let [revived, deleted] = [world.overdue_order("tea").await.id, world.overdue_order("tea").await.id];
     simulator.ledger().pay(&due);
     close_and_revive(&world, &revived, &deleted).await;
-    let before = world.digests().await;
+    let before = world.table_digests().await;
 
     let mut settings = tests::wechat_environment(&simulator);
     settings.push(("OVERDUE_WATCH", "1".to_owned()));
@@ -190,7 +190,7 @@ async fn api_console_commands_and_repairs_change_nothing_while_timers_go_on() {
         "refunds retry overdue-1".to_owned(),
         "refunds resolve overdue-1 --note done".to_owned(),
     ] {
-        let output = world.overdue(&command.split(' ').collect::<Vec<_>>()).await;
+        let output = world.run_cli(&command.split(' ').collect::<Vec<_>>()).await;
         let errors = String::from_utf8_lossy(&output.stderr);
         assert!(
             output.status.code() == Some(1) && errors.contains(store::WATCHING),
@@ -198,13 +198,13 @@ async fn api_console_commands_and_repairs_change_nothing_while_timers_go_on() {
         );
     }
 
-    let foreign = world.foreign().await;
+    let foreign = world.amqp_client().await;
     foreign.subscribe("listener", "#").await;
     world
         .execute("select overdue_arm('review', 'A-1', now() + interval '3 seconds')")
         .await;
     assert!(String::from_utf8_lossy(&foreign.take("listener", 1).await[0].body).contains("timer.review"));
-    assert_eq!(world.digests().await, before);
+    assert_eq!(world.table_digests().await, before);
     assert!(
         !stage.process.log_text().contains("cannot settle the stock"),
         "{}",
@@ -229,7 +229,7 @@ async fn close_and_revive(world: &World, revived: &OrderId, deleted: &OrderId) {
         .await;
     assert_eq!(
         world
-            .number("select (select count(*) from unreserved_orders) + (select count(*) from freed_stock)")
+            .query_i64("select (select count(*) from unreserved_orders) + (select count(*) from freed_stock)")
             .await,
         2
     );
@@ -239,7 +239,7 @@ async fn close_and_revive(world: &World, revived: &OrderId, deleted: &OrderId) {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_database_refuses_every_process_that_still_closes_but_not_the_shop() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     let order = world.overdue_order("tea").await;
     assert!(
         store::switch_mode(&world.client(1, Purpose::Shop), Mode::Watching, store::SILENT_AFTER)
@@ -273,9 +273,11 @@ async fn the_database_refuses_every_process_that_still_closes_but_not_the_shop()
         assert_eq!(refusal.as_database_error().unwrap().code().unwrap(), "OV007", "{table}");
     }
     // Older programs do not start, even after another migration.
-    assert!(world.overdue(&["migrate"]).await.status.success());
+    assert!(world.run_cli(&["migrate"]).await.status.success());
     assert_eq!(
-        world.number("select max(oldest_program) from overdue_migrations").await,
+        world
+            .query_i64("select max(oldest_program) from overdue_migrations")
+            .await,
         29
     );
 
@@ -286,7 +288,9 @@ async fn the_database_refuses_every_process_that_still_closes_but_not_the_shop()
             .unwrap()
     );
     assert_eq!(
-        world.number("select max(oldest_program) from overdue_migrations").await,
+        world
+            .query_i64("select max(oldest_program) from overdue_migrations")
+            .await,
         18
     );
     old.close().await.unwrap();

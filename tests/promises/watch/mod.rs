@@ -24,7 +24,7 @@ async fn watching(world: &World, settings: &[&str]) -> Process {
 async fn has_listed(world: &World) {
     let listed = "select count(*) from watch_mode where listed_at is not null and ended_at is null";
     tests::eventually("the watch has listed the pending orders", async || {
-        world.number(listed).await == 1
+        world.query_i64(listed).await == 1
     })
     .await;
 }
@@ -37,7 +37,7 @@ async fn report(world: &World) -> WatchReport {
 async fn has_recorded(world: &World, count: i64, condition: &str) {
     let query = format!("select count(*) from watched_orders where {condition}");
     tests::eventually(&format!("{count} watched orders meet {condition}"), async || {
-        world.number(&query).await == count
+        world.query_i64(&query).await == count
     })
     .await;
 }

@@ -2,7 +2,7 @@
 
 use gateway_sim::State;
 use serde_json::json;
-use tests::{Process, ShopService, WatchReport, World, eventually, impatient_command, simulator};
+use tests::{Process, ShopService, WatchReport, World, eventually, fast_gateway_command, simulator};
 
 use super::{SWEEPING, has_listed, has_recorded};
 use crate::own_tables::{order, world_over};
@@ -25,7 +25,7 @@ async fn views_are_watched_by_users_who_may_only_read_them() {
         order(&world, "2", -60).await,
         order(&world, "3", 3600).await,
     ];
-    let before = world.digests().await;
+    let before = world.table_digests().await;
     let start = |role, only, mode| roles.start(role, &[&["run", "--only", only, mode], &SWEEPING[..]].concat());
     let processes = [
         start("worker", "worker,sweep", "--watch"),
@@ -34,7 +34,7 @@ async fn views_are_watched_by_users_who_may_only_read_them() {
     has_recorded(&world, 2, "decision = 'close'").await;
     has_recorded(&world, 3, "has_timeout").await;
     for command in [&["stock", "add", "tea", "1"][..], &["order", "cancel", later.as_str()]] {
-        let output = world.overdue(command).await;
+        let output = world.run_cli(command).await;
         assert!(
             String::from_utf8_lossy(&output.stderr).contains(store::WATCHING),
             "{output:?}"
@@ -48,12 +48,12 @@ async fn views_are_watched_by_users_who_may_only_read_them() {
         "{report:#?}"
     );
     assert!(
-        report.obstacles().contains("cannot close orders: permission denied"),
+        report.blockers().contains("cannot close orders: permission denied"),
         "{}",
-        report.obstacles()
+        report.blockers()
     );
     assert_eq!(report.0["stock"]["changes"][0]["change"], "87 -> 88");
-    assert_eq!(world.digests().await, before);
+    assert_eq!(world.table_digests().await, before);
 
     // A job that stores no time of its close.
     world
@@ -67,13 +67,13 @@ async fn views_are_watched_by_users_who_may_only_read_them() {
         .execute(&format!("grant update on orders, inventory to {worker}"))
         .await;
     let problems = "select count(closing_problem) from watch_mode";
-    eventually("the rights are found", async || world.number(problems).await == 0).await;
+    eventually("the rights are found", async || world.query_i64(problems).await == 0).await;
     for process in processes {
         process.stop().await;
     }
     let process = start("worker", "worker,sweep", "--watch=false");
-    world.becomes(&unpaid, "closed").await;
-    let available = world.number("select available::bigint from inventory").await;
+    world.wait_for_status(&unpaid, "closed").await;
+    let available = world.query_i64("select available::bigint from inventory").await;
     assert_eq!((world.status(&later).await.as_str(), available), ("pending", 89));
     process.stop().await;
     roles.drop().await;
@@ -86,7 +86,7 @@ async fn a_service_is_only_read_and_its_orders_get_no_rows_until_the_switch() {
     let server = shop.listen().await;
     let of_shop = |command| with_service(command, &server);
     let start = |mode: &str| -> Process {
-        let mut command = of_shop(impatient_command(&world, &simulator, "relay,worker,sweep"));
+        let mut command = of_shop(fast_gateway_command(&world, &simulator, "relay,worker,sweep"));
         command.args([mode, "--gateway", "wechat"]);
         world.start_command(command)
     };
@@ -98,18 +98,18 @@ async fn a_service_is_only_read_and_its_orders_get_no_rows_until_the_switch() {
         ("old-order", -7200),
         ("later-1", 3600),
     ] {
-        shop.order(id, due_in_s);
+        shop.add_order(id, due_in_s);
         simulator.ledger().open(id, 1999, "CNY");
     }
     assert!(simulator.ledger().pay("missed-1") && simulator.ledger().pay("closed-1"));
-    shop.order("in-cash", -1);
+    shop.add_order("in-cash", -1);
     shop.change("in-cash", |order| order.payments = json!([{ "gateway": "none" }]));
-    let before = world.digests().await;
+    let before = world.table_digests().await;
     let process = start("--watch");
     has_listed(&world).await;
     has_recorded(&world, 4, "decision is not null").await;
     shop.change("closed-1", |order| order.status = "closed".to_owned());
-    let _ = shop.forget("in-cash");
+    let _ = shop.remove_order("in-cash");
     has_recorded(&world, 2, "status in ('closed', 'deleted')").await;
 
     let report = WatchReport::of(of_shop(world.command(&["watch"]))).await;
@@ -125,20 +125,23 @@ async fn a_service_is_only_read_and_its_orders_get_no_rows_until_the_switch() {
         "in_shop": 4, "seen": 4, "with_timeout": 3, "missed": 0, "held": 1,
         "close_at_once": 1, "closing_ids": ["unpaid-1"], "not_closing": 1,
     });
-    assert_eq!((&report.0["pending"], report.obstacles().as_str()), (&pending, ""));
+    assert_eq!((&report.0["pending"], report.blockers().as_str()), (&pending, ""));
     process.stop().await;
     assert_eq!((shop.calls("/orders/settle"), shop.calls("/orders/note")), (0, 0));
     assert_eq!(simulator.ledger().trade("unpaid-1").unwrap().state, State::NotPaid);
-    assert_eq!(world.digests().await, before);
+    assert_eq!(world.table_digests().await, before);
 
     let process = start("--watch=false");
     process
-        .says("1 orders were due in the last hour and close at once; 1 are older")
+        .wait_for_log("1 orders were due in the last hour and close at once; 1 are older")
         .await;
     let ended = || (shop.status("unpaid-1"), shop.status("missed-1")) == ("closed".to_owned(), "paid".to_owned());
     eventually("both are settled", async || ended()).await;
     eventually("the old one is held", async || {
-        world.number("select count(*) from orders where id = 'old-order'").await == 1
+        world
+            .query_i64("select count(*) from orders where id = 'old-order'")
+            .await
+            == 1
     })
     .await;
     // A round requests two pages. Only the orders that have just ended may still be loaded.
@@ -153,14 +156,14 @@ async fn a_service_is_only_read_and_its_orders_get_no_rows_until_the_switch() {
     );
     assert_eq!(
         world
-            .overdue(&["order", "close-old", "--without-stock"])
+            .run_cli(&["order", "close-old", "--without-stock"])
             .await
             .status
             .code(),
         Some(2)
     );
     assert_eq!(shop.status("old-order"), "pending");
-    let output = world.overdue(&["order", "close-old"]).await;
+    let output = world.run_cli(&["order", "close-old"]).await;
     assert!(
         String::from_utf8_lossy(&output.stdout).contains("close 1 orders"),
         "{output:?}"
@@ -176,9 +179,9 @@ async fn orders_of_a_service_that_lists_none_close_at_the_switch_although_their_
     let (world, shop) = (World::new().await, ShopService::default());
     let server = shop.listen().await;
     shop.without_sweep();
-    shop.order("due", -1);
+    shop.add_order("due", -1);
     let process = world.start_command(with_service(world.command(&["run", "--watch"]), &server));
-    world.foreign().await.due_now(b"due").await;
+    world.amqp_client().await.publish_due(b"due").await;
     has_recorded(&world, 1, "decision = 'close' and has_timeout").await;
     let report = WatchReport::of(with_service(world.command(&["watch"]), &server)).await;
     assert_eq!(
@@ -186,9 +189,9 @@ async fn orders_of_a_service_that_lists_none_close_at_the_switch_although_their_
         (&json!(null), &json!(1))
     );
     assert!(
-        report.obstacles().contains("cannot list overdue orders"),
+        report.blockers().contains("cannot list overdue orders"),
         "{}",
-        report.obstacles()
+        report.blockers()
     );
     process.stop().await;
 

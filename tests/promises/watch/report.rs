@@ -6,14 +6,14 @@ use database::Purpose;
 use gateway_sim::{Mishap, Simulator, State};
 use store::ObstacleKind::{Gateway, Order};
 use store::{Obstacle, WatchLog};
-use tests::{Process, World, eventually, impatient_command, simulator};
+use tests::{Process, World, eventually, fast_gateway_command, simulator};
 
 use super::{SWEEPING, close_by_job, has_listed, has_recorded, insert_order, report, watching};
 use crate::console::stage::Stage;
 
 /// Returns the exit code and the text of `overdue watch`.
 async fn text(world: &World) -> (Option<i32>, String) {
-    let output = world.overdue(&["watch"]).await;
+    let output = world.run_cli(&["watch"]).await;
     (
         output.status.code(),
         String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned(),
@@ -22,7 +22,7 @@ async fn text(world: &World) -> (Option<i32>, String) {
 
 /// Starts a watch that queries the simulated gateways, and waits until it has listed the pending orders.
 async fn watching_at_gateways(world: &World, simulator: &Simulator) -> Process {
-    let mut command = impatient_command(world, simulator, "relay,worker,sweep");
+    let mut command = fast_gateway_command(world, simulator, "relay,worker,sweep");
     command.arg("--watch");
     let process = world.start_command(command);
     has_listed(world).await;
@@ -32,7 +32,7 @@ async fn watching_at_gateways(world: &World, simulator: &Simulator) -> Process {
 #[tokio::test(flavor = "multi_thread")]
 async fn each_difference_to_the_shops_job_is_reported_with_its_order() {
     let (world, simulator) = (World::new().await, simulator().await);
-    world.stock("tea", 100).await;
+    world.add_stock("tea", 100).await;
     assert!(matches!(text(&world).await, (Some(1), text) if text.contains("never watched")));
     let mut ids = Vec::new();
     for _ in 0..6 {
@@ -44,7 +44,7 @@ async fn each_difference_to_the_shops_job_is_reported_with_its_order() {
         .execute("update orders set payment_deadline = now() + interval '1 hour'")
         .await;
     let process = watching_at_gateways(&world, &simulator).await;
-    world.watch_began_yesterday().await;
+    world.backdate_watch_start().await;
     has_recorded(&world, 6, "status = 'pending'").await;
     assert!(simulator.ledger().pay(closed_paid) && simulator.ledger().pay(missed));
     world
@@ -64,7 +64,7 @@ async fn each_difference_to_the_shops_job_is_reported_with_its_order() {
     }
     // Gateways report whole seconds, so the payment must be made in a later second than the close.
     let is_later = "select count(*) from orders where closed_at >= date_trunc('second', clock_timestamp())";
-    eventually("the next second starts", async || world.number(is_later).await == 0).await;
+    eventually("the next second starts", async || world.query_i64(is_later).await == 0).await;
     assert!(simulator.ledger().pay(paid_after_close), "the trade is still open");
     // Minutes pass, after which orders are read again.
     world.execute("update watched_orders set next_read_at = now()").await;
@@ -73,7 +73,10 @@ async fn each_difference_to_the_shops_job_is_reported_with_its_order() {
         let hasten = "update watched_orders set next_query_at = now() where order_id in (
             select order_id from watched_orders where next_query_at > now() + '5 minutes' for update skip locked)";
         world.execute(hasten).await;
-        world.number("select count(transaction_id) from watched_orders").await == 4
+        world
+            .query_i64("select count(transaction_id) from watched_orders")
+            .await
+            == 4
     })
     .await;
     has_recorded(&world, 2, "status = 'pending'").await;
@@ -98,9 +101,9 @@ async fn each_difference_to_the_shops_job_is_reported_with_its_order() {
     let job_s = "select extract(epoch from max(closed_at - payment_deadline) * 1000)::bigint from orders where transaction_id is null";
     assert_eq!(
         (report.0["job_delays"]["max_s"].as_f64().unwrap() * 1000.0).round() as i64,
-        world.number(job_s).await
+        world.query_i64(job_s).await
     );
-    assert_eq!(report.obstacles().lines().count(), 1, "{}", report.obstacles());
+    assert_eq!(report.blockers().lines().count(), 1, "{}", report.blockers());
     assert_eq!(simulator.ledger().trade(closed).unwrap().state, State::NotPaid);
 
     let transaction = simulator.ledger().trade(closed_paid).unwrap().transaction_id.unwrap();
@@ -131,7 +134,7 @@ async fn each_difference_to_the_shops_job_is_reported_with_its_order() {
         assert!(page.contains(part), "{part}: {page}");
     }
     assert!(!stage.page("/console").await.contains("past their deadline"));
-    world.audit().await;
+    world.assert_audit_clean().await;
     stage.end().await;
     process.stop().await;
     world.close().await;
@@ -140,12 +143,12 @@ async fn each_difference_to_the_shops_job_is_reported_with_its_order() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_watch_without_findings_says_so_after_it_has_seen_a_due_order() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     let process = watching(&world, &SWEEPING).await;
-    let order = world.order("tea", Duration::from_hours(1)).await;
+    let order = world.create_order("tea", Duration::from_hours(1)).await;
     has_recorded(&world, 1, "has_timeout").await;
     let early = report(&world).await;
-    assert!(early.obstacles().contains("has not seen an order"), "{early:#?}");
+    assert!(early.blockers().contains("has not seen an order"), "{early:#?}");
     assert_eq!(
         [&early.0["pending"]["seen"], &early.0["pending"]["with_timeout"]],
         [1, 1]
@@ -166,7 +169,7 @@ async fn a_watch_without_findings_says_so_after_it_has_seen_a_due_order() {
 #[tokio::test(flavor = "multi_thread")]
 async fn missing_messages_parked_orders_silent_gateways_and_wrong_stock_speak_against_it() {
     let (world, simulator) = (World::new().await, simulator().await);
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     let process = watching_at_gateways(&world, &simulator).await;
     insert_order(&world, "unarmed", "0").await;
     let short = world.order_without_trade("wechat").await.id.to_string();
@@ -202,7 +205,7 @@ async fn missing_messages_parked_orders_silent_gateways_and_wrong_stock_speak_ag
         "no usable answer",
         "less reserved stock",
     ] {
-        assert!(found.obstacles().contains(part), "{part}: {}", found.obstacles());
+        assert!(found.blockers().contains(part), "{part}: {}", found.blockers());
     }
     simulator.outage(None);
     eventually("the gateway answers", async || {
@@ -217,7 +220,7 @@ async fn missing_messages_parked_orders_silent_gateways_and_wrong_stock_speak_ag
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_outage_of_the_gateway_does_not_hide_that_an_order_would_be_parked() {
-    let world = World::bare(&[]).await;
+    let world = World::without_topology(&[]).await;
     let log = WatchLog::new(world.client(1, Purpose::Settle));
     let obstacle = |id: &str, kind, detail: &str| Obstacle {
         id: id.parse().unwrap(),
@@ -253,7 +256,7 @@ async fn an_outage_of_the_gateway_does_not_hide_that_an_order_would_be_parked() 
 #[tokio::test(flavor = "multi_thread")]
 async fn faults_of_orders_that_the_shop_has_ended_speak_against_it_too() {
     let (world, simulator) = (World::new().await, simulator().await);
-    world.stock("tea", 20).await;
+    world.add_stock("tea", 20).await;
     let (disputed, plain) = (
         world.order_at_gateway(&simulator, &[]).await,
         world.order_at_gateway(&simulator, &[]).await,
@@ -263,7 +266,7 @@ async fn faults_of_orders_that_the_shop_has_ended_speak_against_it_too() {
         .execute("update orders set payment_deadline = now() + interval '1 hour'")
         .await;
     let process = watching_at_gateways(&world, &simulator).await;
-    world.watch_began_yesterday().await;
+    world.backdate_watch_start().await;
     simulator.ledger().open("unarmed", 1999, "CNY");
     let unarmed = "insert into orders (id, amount_minor, currency, payment_deadline)
                    values ('unarmed', 1999, 'CNY', now() - interval '1 minute');
@@ -317,7 +320,7 @@ async fn faults_of_orders_that_the_shop_has_ended_speak_against_it_too() {
         "payment gateway alipay",
         "no pending order has items",
     ] {
-        assert!(found.obstacles().contains(part), "{part}: {}", found.obstacles());
+        assert!(found.blockers().contains(part), "{part}: {}", found.blockers());
     }
     assert!(text(&world).await.1.contains("wechat has the trades of 2 of 2 orders"));
     process.stop().await;

@@ -1,12 +1,12 @@
 //! Switching over, and back: one setting and a restart.
 
 use gateway_sim::State;
-use tests::{Process, World, eventually, impatient_command, simulator};
+use tests::{Process, Stock, World, eventually, fast_gateway_command, simulator};
 
 use super::{NOT_SWEEPING, SWEEPING, close_by_job, has_listed, has_recorded, insert_order, report, watching};
 
 async fn is_refused(world: &World, arguments: &[&str], reason: &str) {
-    let output = world.overdue(arguments).await;
+    let output = world.run_cli(arguments).await;
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(
         output.status.code() == Some(2) && errors.contains(reason),
@@ -16,7 +16,7 @@ async fn is_refused(world: &World, arguments: &[&str], reason: &str) {
 
 async fn closing(world: &World, settings: &[&str]) -> Process {
     let process = world.start(&[&["run"], settings].concat());
-    process.says("running").await;
+    process.wait_for_log("running").await;
     process
 }
 
@@ -25,14 +25,14 @@ async fn a_process_does_not_start_beside_one_in_the_other_mode() {
     let world = World::new().await;
     let is_known = async || {
         eventually("a heartbeat", async || {
-            world.number("select count(*) from processes").await == 1
+            world.query_i64("select count(*) from processes").await == 1
         })
         .await
     };
     let process = closing(&world, &["--only", "relay"]).await;
     is_known().await;
     is_refused(&world, &["run", "--watch"], "closes orders").await;
-    assert_eq!(world.number("select count(*) from watch_mode").await, 0);
+    assert_eq!(world.query_i64("select count(*) from watch_mode").await, 0);
     process.stop().await;
 
     let process = watching(&world, &[]).await;
@@ -42,11 +42,11 @@ async fn a_process_does_not_start_beside_one_in_the_other_mode() {
     // A process that was killed holds nobody up for long.
     process.kill().await;
     let mut process = closing(&world, &["--watch=no"]).await;
-    assert_eq!(world.number("select count(ended_at) from watch_mode").await, 1);
+    assert_eq!(world.query_i64("select count(ended_at) from watch_mode").await, 1);
 
     // A process that has missed the switch ends.
     world.execute("select overdue_begin_watch()").await;
-    assert_eq!(process.ended().await.code(), Some(2));
+    assert_eq!(process.wait_for_exit().await.code(), Some(2));
     world.close().await;
 }
 
@@ -58,32 +58,32 @@ async fn a_process_that_only_an_outage_has_made_silent_keeps_the_mode() {
                values (gen_random_uuid(), 'cut-off', 7, '1', '{sweep}', now(), now() - interval '1 minute')";
     world.execute(row).await;
     let mut stray = world.start(&["run"]);
-    stray.says("checking whether they still run").await;
+    stray.wait_for_log("checking whether they still run").await;
     world.execute("update processes set seen_at = now()").await;
-    assert_eq!(stray.ended().await.code(), Some(2));
-    assert_eq!(world.number("select count(ended_at) from watch_mode").await, 0);
+    assert_eq!(stray.wait_for_exit().await.code(), Some(2));
+    assert_eq!(world.query_i64("select count(ended_at) from watch_mode").await, 0);
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_start_that_fails_does_not_end_the_watch() {
-    let world = World::bare(&[]).await;
+    let world = World::without_topology(&[]).await;
     let process = watching(&world, &["--only", "sweep"]).await;
     process.stop().await;
     assert_eq!(
-        world.overdue(&["run"]).await.status.code(),
+        world.run_cli(&["run"]).await.status.code(),
         Some(4),
         "the topology is missing"
     );
     is_refused(&world, &["demo"], "watches a shop").await;
-    assert_eq!(world.number("select count(ended_at) from watch_mode").await, 0);
+    assert_eq!(world.query_i64("select count(ended_at) from watch_mode").await, 0);
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn later_orders_close_by_messages_those_of_the_last_hour_at_once_and_older_ones_wait() {
     let world = World::new().await;
-    world.stock("tea", 100).await;
+    world.add_stock("tea", 100).await;
     let process = watching(&world, &SWEEPING).await;
     // Only the shop knows the first ones; the others have a log, as orders of the API have.
     for (id, due_in) in [("recent", "-50 minutes"), ("old", "-70 minutes"), ("later", "1 day")] {
@@ -109,41 +109,41 @@ async fn later_orders_close_by_messages_those_of_the_last_hour_at_once_and_older
     insert_order(&world, "soon", "5 seconds").await;
     let process = closing(&world, &NOT_SWEEPING).await;
     process
-        .says("1 orders were due in the last hour and close at once; 2 are older")
+        .wait_for_log("1 orders were due in the last hour and close at once; 2 are older")
         .await;
     let closed = "select count(*) from order_log where to_status = 'closed' and actor = 'worker' and order_id in ('recent', 'soon')";
-    eventually("both close by messages", async || world.number(closed).await == 2).await;
+    eventually("both close by messages", async || world.query_i64(closed).await == 2).await;
     // Once a batch has closed, the next ones skip the load.
-    world.foreign().await.due_now(b"old").await;
+    world.amqp_client().await.publish_due(b"old").await;
     let last = world.overdue_order("tea").await.id;
-    world.foreign().await.due_now(last.as_str().as_bytes()).await;
-    world.becomes(&last, "closed").await;
+    world.amqp_client().await.publish_due(last.as_str().as_bytes()).await;
+    world.wait_for_status(&last, "closed").await;
     assert_eq!(
         world
-            .number("select count(*) from orders where status = 'pending'")
+            .query_i64("select count(*) from orders where status = 'pending'")
             .await,
         3
     );
-    let doctor = world.overdue(&["doctor"]).await;
+    let doctor = world.run_cli(&["doctor"]).await;
     assert!(
         String::from_utf8_lossy(&doctor.stdout).contains("2 were overdue before"),
         "{doctor:?}"
     );
     assert_eq!(report(&world).await.0["held"], 2);
-    world.audit().await;
+    world.assert_audit_clean().await;
     process.stop().await;
 
     let process = closing(&world, &SWEEPING).await;
-    let output = world.overdue(&["order", "close-old", "--with-stock"]).await;
+    let output = world.run_cli(&["order", "close-old", "--with-stock"]).await;
     assert!(
         String::from_utf8_lossy(&output.stdout).contains("close 2 orders"),
         "{output:?}"
     );
     eventually("only the later order holds stock", async || {
-        world.shelf("tea").await == (99, 1)
+        world.stock_levels("tea").await == Stock::available(99).reserved(1)
     })
     .await;
-    world.audit().await;
+    world.assert_audit_clean().await;
     process.stop().await;
     world.close().await;
 }
@@ -151,7 +151,7 @@ async fn later_orders_close_by_messages_those_of_the_last_hour_at_once_and_older
 #[tokio::test(flavor = "multi_thread")]
 async fn on_the_way_back_a_refund_that_has_begun_is_completed_and_no_other_begins() {
     let (world, simulator) = (World::new().await, simulator().await);
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     let late = async || {
         let id = world.order_at_gateway(&simulator, &[]).await.id;
         simulator.ledger().pay(id.as_str());
@@ -161,9 +161,9 @@ async fn on_the_way_back_a_refund_that_has_begun_is_completed_and_no_other_begin
     // The sweep finds the late payment, but only workers request refunds.
     let refunded = late().await;
     world.execute("update payments set ask_at = now()").await;
-    let process = world.start_command(impatient_command(&world, &simulator, "sweep"));
+    let process = world.start_command(fast_gateway_command(&world, &simulator, "sweep"));
     eventually("a refund has begun", async || {
-        world.number("select count(*) from refunds").await == 1
+        world.query_i64("select count(*) from refunds").await == 1
     })
     .await;
     process.stop().await;
@@ -171,7 +171,7 @@ async fn on_the_way_back_a_refund_that_has_begun_is_completed_and_no_other_begin
     let unseen = late().await;
     world.execute("delete from outbox").await;
 
-    let mut command = impatient_command(&world, &simulator, "relay,worker,sweep");
+    let mut command = fast_gateway_command(&world, &simulator, "relay,worker,sweep");
     command.arg("--watch");
     let process = world.start_command(command);
     has_listed(&world).await;
@@ -188,10 +188,10 @@ async fn on_the_way_back_a_refund_that_has_begun_is_completed_and_no_other_begin
     )
     .await;
     let succeeded = "select count(*) from refunds where state = 'succeeded'";
-    eventually("the refund arrives", async || world.number(succeeded).await == 1).await;
+    eventually("the refund arrives", async || world.query_i64(succeeded).await == 1).await;
     let state = |id: &order::OrderId| simulator.ledger().trade(id.as_str()).unwrap().state;
     assert_eq!((state(&refunded), state(&kept)), (State::Refunded, State::Paid));
-    assert_eq!(world.number("select count(*) from refunds").await, 1);
+    assert_eq!(world.query_i64("select count(*) from refunds").await, 1);
     process.stop().await;
     world.close().await;
 }
@@ -199,14 +199,14 @@ async fn on_the_way_back_a_refund_that_has_begun_is_completed_and_no_other_begin
 #[tokio::test(flavor = "multi_thread")]
 async fn a_first_watch_lets_wrong_settings_of_a_gateway_be_corrected() {
     let (world, simulator) = (World::new().await, simulator().await);
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     let start = async |merchant: Option<&str>| {
-        let mut command = impatient_command(&world, &simulator, "sweep");
+        let mut command = fast_gateway_command(&world, &simulator, "sweep");
         command
             .args(["--watch", "--gateway", "wechat"])
             .envs(merchant.map(|number| ("OVERDUE_WECHAT_MCHID", number)));
         let process = world.start_command(command);
-        process.says("running").await;
+        process.wait_for_log("running").await;
         process
     };
     let process = start(Some("1900000999")).await;
@@ -217,27 +217,27 @@ async fn a_first_watch_lets_wrong_settings_of_a_gateway_be_corrected() {
     insert_order(&world, "deleted-1", "1 hour").await;
     world.execute("delete from orders where id = 'deleted-1'").await;
     process.stop().await;
-    assert!(world.overdue(&["gateway", "forget", "wechat"]).await.status.success());
+    assert!(world.run_cli(&["gateway", "forget", "wechat"]).await.status.success());
     start(None).await.stop().await;
-    assert!(world.overdue(&["gateway", "default", "none"]).await.status.success());
-    assert_eq!(world.number("select count(*) from payments").await, 0);
+    assert!(world.run_cli(&["gateway", "default", "none"]).await.status.success());
+    assert_eq!(world.query_i64("select count(*) from payments").await, 0);
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_start_of_the_first_watch_does_not_deadlock_with_a_checkout() {
     let world = World::new().await;
-    world.stock("tea", 10).await;
+    world.add_stock("tea", 10).await;
     let mut checkout = world.pool.begin().await.unwrap();
     sqlx::raw_sql("update inventory set available = 9, reserved = 1")
         .execute(&mut *checkout)
         .await
         .unwrap();
     let process = world.start(&["run", "--watch", "--only", "sweep"]);
-    process.says("another transaction holds a row locked").await;
+    process.wait_for_log("another transaction holds a row locked").await;
     let guarded = "select count(*) from pg_trigger where tgname = 'watch_guard' and tgrelid = 'orders'::regclass";
     assert_eq!(
-        world.number(guarded).await,
+        world.query_i64(guarded).await,
         1,
         "the table of orders is not kept locked while the stock is waited for"
     );

@@ -66,13 +66,13 @@ async fn furnished(world: &World) -> (Stage, Simulator) {
         .iter()
         .map(|(name, value)| (*name, value.as_str()))
         .collect();
-    world.stock("tea", 500).await;
+    world.add_stock("tea", 500).await;
     world.execute(PAST_MINUTES).await;
     park(world, 12, "x").await;
     let stage = Stage::with(world, &["run"], &environment).await;
     for number in 0..60 {
         let order = world
-            .order("tea", Duration::from_millis([200, 1_800_000][number % 10 / 9]))
+            .create_order("tea", Duration::from_millis([200, 1_800_000][number % 10 / 9]))
             .await;
         if number % 20 == 9 {
             world.pay(&order.id, None).await.unwrap();
@@ -85,7 +85,7 @@ async fn furnished(world: &World) -> (Stage, Simulator) {
             &[("order", order.id.as_str()), ("why", "asked by phone")],
         )
         .await;
-    world.becomes(&order.id, "closed").await;
+    world.wait_for_status(&order.id, "closed").await;
     simulator.ledger().pay_closed(order.id.as_str());
     let (headers, body) = simulator.notification(order.id.as_str());
     let notify = stage
@@ -120,7 +120,7 @@ async fn furnished(world: &World) -> (Stage, Simulator) {
 async fn message(world: &World) -> String {
     format!(
         "/console/parked/{}",
-        world.number("select min(id) from parked where state = 'held'").await
+        world.query_i64("select min(id) from parked where state = 'held'").await
     )
 }
 
@@ -161,10 +161,10 @@ async fn in_a_browser_it_is_whole_readable_and_within_its_policy() {
 #[tokio::test(flavor = "multi_thread")]
 async fn it_works_without_javascript_and_shows_a_looker_what_is_not_his() {
     let world = World::new().await;
-    world.stock("tea", 5).await;
+    world.add_stock("tea", 5).await;
     let stage = Stage::new(&world).await;
     park(&world, 3, "x").await;
-    let order = world.order("tea", Duration::from_secs(3600)).await;
+    let order = world.create_order("tea", Duration::from_secs(3600)).await;
     let order = [("CONSOLE_ORDER", order.id.to_string())];
     browse(&stage, LOOKS, &["looker"], &order).await;
     browse(&stage, ACTS, &["plain"], &order).await;
@@ -178,10 +178,10 @@ async fn buttons_work_without_users_and_over_plain_http_under_a_host_name() {
     let without_users = (&[("OVERDUE_CONSOLE_USERS_FILE", "")][..], ("", ""), "127.0.0.1");
     for (environment, user, host) in [without_users, (&[], ACTS, "console.test")] {
         let world = World::new().await;
-        world.stock("tea", 5).await;
+        world.add_stock("tea", 5).await;
         let stage = Stage::with(&world, &["run"], environment).await;
         park(&world, 3, "x").await;
-        let order = world.order("tea", Duration::from_secs(3600)).await;
+        let order = world.create_order("tea", Duration::from_secs(3600)).await;
         let more = [
             ("CONSOLE_ORDER", order.id.to_string()),
             ("CONSOLE_URL", stage.base.replace("127.0.0.1", host)),
@@ -205,9 +205,9 @@ async fn sixty_tabs_cost_the_database_no_more_than_one() {
         "select xact_commit from pg_stat_database where datname = '{}'",
         world.vhost
     );
-    let before = world.number(&commits).await;
+    let before = world.query_i64(&commits).await;
     browse(&stage, ACTS, &["tabs"], &[]).await;
-    let cost = world.number(&commits).await - before;
+    let cost = world.query_i64(&commits).await - before;
     println!("transactions while sixty tabs renewed themselves: {cost}");
     // They renew themselves three hundred times in ten seconds; each look is some ten statements.
     assert!(cost < 1_500, "{cost} transactions");
@@ -224,7 +224,7 @@ async fn the_manual_has_its_pictures() {
     let world = World::new().await;
     let (stage, _simulator) = furnished(&world).await;
     let paid = "select coalesce(sum(paid), 0)::bigint from process_minutes";
-    eventually("the orders are counted", async || world.number(paid).await == 3).await;
+    eventually("the orders are counted", async || world.query_i64(paid).await == 3).await;
     let shots = json!({ "order": refunded_order(&world).await, "overview": "/console", "orders": "/console/orders" });
     let folder = repository("docs/console");
     let more = [

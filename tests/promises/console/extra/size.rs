@@ -139,7 +139,7 @@ async fn no_page_counts_to_the_end_or_reads_a_table_as_a_whole() {
     assert!(rows == 0 && entries < 100, "{rows} {entries}");
     // What is too old of the trail is found by its age, and the rest is not read for it.
     let old = "select count(*) from order_trail where at < now() - interval '7 days'";
-    assert!(world.number(old).await > 10_000, "more than are deleted together");
+    assert!(world.query_i64(old).await > 10_000, "more than are deleted together");
     let mut may_be_more = true;
     while may_be_more {
         let tidy = async { may_be_more = store::delete_old_steps(&settle).await.unwrap() };
@@ -147,7 +147,7 @@ async fn no_page_counts_to_the_end_or_reads_a_table_as_a_whole() {
         // Those that are deleted, twice, and once more those that were deleted just before.
         assert!(rows == 0 && entries <= 30_100, "{rows} {entries}");
     }
-    assert_eq!(world.number(old).await, 0);
+    assert_eq!(world.query_i64(old).await, 0);
     snapshot(&world).await;
     world.close().await;
 }

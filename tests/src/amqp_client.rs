@@ -8,7 +8,7 @@ use order::Lane;
 use crate::eventually;
 
 /// An AMQP client that knows nothing of this project: a service in another language.
-pub struct Foreign {
+pub struct AmqpClient {
     _connection: Connection,
     /// In confirm mode.
     pub channel: Channel,
@@ -16,7 +16,7 @@ pub struct Foreign {
 
 /// A message that was taken out of a queue.
 #[derive(Debug)]
-pub struct ParkedMessage {
+pub struct QueueMessage {
     /// Its bytes.
     pub body: Vec<u8>,
     /// Its headers.
@@ -25,7 +25,7 @@ pub struct ParkedMessage {
     pub routing_key: String,
 }
 
-impl Foreign {
+impl AmqpClient {
     pub(crate) async fn connect(url: &str) -> Self {
         let connection = Connection::connect(url, ConnectionProperties::default())
             .await
@@ -53,7 +53,7 @@ impl Foreign {
     }
 
     /// Waits until a lane refuses messages because it is full.
-    pub async fn lane_refuses(&self, lane: Lane) {
+    pub async fn wait_until_lane_rejects(&self, lane: Lane) {
         let is_refused = async || {
             let (exchange, key) = ("overdue.lanes".into(), format!("{lane}.payment").into());
             let (options, properties) = (BasicPublishOptions::default(), BasicProperties::default());
@@ -67,7 +67,7 @@ impl Foreign {
     }
 
     /// Publishes a bare order ID, or whatever else, so that it is due at once.
-    pub async fn due_now(&self, body: &[u8]) {
+    pub async fn publish_due(&self, body: &[u8]) {
         self.publish("overdue.due", "30m.payment", body, BasicProperties::default())
             .await;
     }
@@ -93,19 +93,19 @@ impl Foreign {
     }
 
     /// Takes messages out of the parked queue until there are `count`; fails if there are more.
-    pub async fn parked(&self, count: usize) -> Vec<ParkedMessage> {
+    pub async fn take_parked(&self, count: usize) -> Vec<QueueMessage> {
         self.take("overdue.v1.parked", count).await
     }
 
     /// Takes messages out of a queue until there are `count`; fails if there are more.
-    pub async fn take(&self, queue: &str, count: usize) -> Vec<ParkedMessage> {
+    pub async fn take(&self, queue: &str, count: usize) -> Vec<QueueMessage> {
         let messages = self.take_at_least(queue, count).await;
         assert_eq!(messages.len(), count, "{messages:?}");
         messages
     }
 
     /// Takes messages out of a queue until it is empty and there were at least `count`.
-    pub async fn take_at_least(&self, queue: &str, count: usize) -> Vec<ParkedMessage> {
+    pub async fn take_at_least(&self, queue: &str, count: usize) -> Vec<QueueMessage> {
         let mut messages = Vec::new();
         let channel = &self.channel;
         let get = async || {
@@ -116,7 +116,7 @@ impl Foreign {
         };
         let mut take = async || {
             while let Some(message) = get().await {
-                messages.push(ParkedMessage {
+                messages.push(QueueMessage {
                     routing_key: message.delivery.routing_key.as_str().to_owned(),
                     headers: message.delivery.properties.headers().clone().unwrap_or_default(),
                     body: message.delivery.data,
@@ -137,7 +137,7 @@ impl Foreign {
     }
 
     /// The number of messages in a queue that no consumer has received.
-    pub async fn messages(&self, queue: &str) -> u32 {
+    pub async fn message_count(&self, queue: &str) -> u32 {
         let options = QueueDeclareOptions {
             passive: true,
             ..Default::default()
@@ -150,7 +150,7 @@ impl Foreign {
     }
 
     /// Waits until somebody consumes a queue.
-    pub async fn queue_is_consumed(&self, queue: &str) {
+    pub async fn wait_for_consumer(&self, queue: &str) {
         let options = QueueDeclareOptions {
             passive: true,
             ..Default::default()
@@ -166,15 +166,15 @@ impl Foreign {
     }
 
     /// Waits until a queue holds `count` messages that nobody has taken.
-    pub async fn queue_holds(&self, queue: &str, count: u32) {
+    pub async fn wait_for_message_count(&self, queue: &str, count: u32) {
         eventually(&format!("{queue} holds {count}"), async || {
-            self.messages(queue).await == count
+            self.message_count(queue).await == count
         })
         .await;
     }
 }
 
-impl ParkedMessage {
+impl QueueMessage {
     /// A header that is a text.
     #[must_use]
     pub fn header(&self, name: &str) -> Option<String> {

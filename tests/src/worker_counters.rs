@@ -3,14 +3,14 @@ use worker::{OutcomeKind, WorkerMetrics};
 /// What worker, sweep or passive close have counted so far.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[expect(missing_docs, reason = "the names are those of the metrics")]
-pub struct Counted {
+pub struct WorkerCounters {
     pub orders: u64,
     pub closed: u64,
     pub unchanged: u64,
     pub waiting: u64,
     pub retried: u64,
-    pub gateway_held: u64,
-    pub looked_at_again: u64,
+    pub gateway_deferred: u64,
+    pub reloaded_later: u64,
     pub late: u64,
     pub paid: u64,
     pub batches: u64,
@@ -18,13 +18,13 @@ pub struct Counted {
     pub parked: u64,
     pub early: u64,
     /// In memory until they are due.
-    pub held_orders: i64,
-    pub sent_on: u64,
+    pub buffered_orders: i64,
+    pub forwarded: u64,
     /// Times that a server was waited for.
-    pub held: u64,
+    pub server_waits: u64,
     pub consumers_open: i64,
     pub gateway_calls: u64,
-    pub gateway_faults: u64,
+    pub gateway_errors: u64,
     pub gateway_in_flight_max: i64,
     pub gateway_circuits_open: i64,
     pub refunded: u64,
@@ -35,10 +35,10 @@ pub struct Counted {
     pub stuck: i64,
 }
 
-impl Counted {
+impl WorkerCounters {
     /// By these metrics.
     #[must_use]
-    pub fn by(metrics: &WorkerMetrics) -> Self {
+    pub fn from_metrics(metrics: &WorkerMetrics) -> Self {
         let of = |kind| metrics.orders(kind);
         Self {
             orders: metrics.orders_seen(),
@@ -46,20 +46,20 @@ impl Counted {
             unchanged: of(OutcomeKind::Unchanged),
             waiting: of(OutcomeKind::Waiting),
             retried: of(OutcomeKind::Retried),
-            gateway_held: of(OutcomeKind::Held),
-            looked_at_again: of(OutcomeKind::ReloadLater),
+            gateway_deferred: of(OutcomeKind::Held),
+            reloaded_later: of(OutcomeKind::ReloadLater),
             late: of(OutcomeKind::LatePayment),
             paid: of(OutcomeKind::Paid),
             batches: metrics.batches.get(),
             messages: metrics.messages.get(),
             parked: metrics.parked.get(),
             early: metrics.early.get(),
-            held_orders: metrics.held_orders.get(),
-            sent_on: metrics.sent_on.get(),
-            held: metrics.waits.get(),
+            buffered_orders: metrics.held_orders.get(),
+            forwarded: metrics.sent_on.get(),
+            server_waits: metrics.waits.get(),
             consumers_open: metrics.consumers.get(),
             gateway_calls: metrics.gateway_calls.get(),
-            gateway_faults: metrics.gateway_faults.get(),
+            gateway_errors: metrics.gateway_faults.get(),
             gateway_in_flight_max: metrics.gateway_calls_in_flight_max.get(),
             gateway_circuits_open: metrics.gateway_circuits_open.get(),
             refunded: metrics.refunds_arrived.get(),
