@@ -15,8 +15,8 @@ $$;
 
 -- Trigger on `inventory`: notes reserved stock that the shop's transaction makes available again, so that `overdue_stock_freed` does not
 -- return it a second time. The notes are a JSON object of quantities by SKU in the setting `overdue.returned_stock`. They stop at 20000
--- bytes, about a thousand SKUs, because each note costs more than the one before. Beyond that, the transaction is assumed to correct the
--- whole stock itself.
+-- bytes, about a thousand SKUs, because each note costs more than the one before. If a note is omitted, `overdue.returned_stock_overflow`
+-- is set, and the transaction is assumed to correct the whole stock itself.
 create or replace function overdue_stock_moved() returns trigger language plpgsql as $$
 declare
     returned constant numeric := least(old.reserved - new.reserved, new.available - old.available);
@@ -28,6 +28,8 @@ begin
             perform set_config('overdue.returned_stock',
                 (noted::jsonb || jsonb_build_object(new.sku_id, coalesce((noted::jsonb ->> new.sku_id)::numeric, 0) + returned))::text,
                     true);
+        else
+            perform set_config('overdue.returned_stock_overflow', 'on', true);
         end if;
     end if;
     return null;
@@ -47,13 +49,19 @@ declare
         where i.order_id = id_of_order and i.sku_id = sku and i.quantity > 0 and o.status::text = 'pending'), 0);
     by_shop numeric := 0;
 begin
-    if open > 0 then
-        by_shop := least(open, coalesce((returned::jsonb ->> sku)::numeric, case when octet_length(returned) < 20000 then 0 else open end));
+    if current_setting('overdue.returned_stock_overflow', true) = 'on' then
+        delete from freed_stock where id = new.id;
+        return null;
     end if;
-    if by_shop > 0 and returned::jsonb ? sku then
+
+    if open > 0 then
+        by_shop := least(open, coalesce((returned::jsonb ->> sku)::numeric, 0));
+    end if;
+    if by_shop > 0 then
         perform set_config('overdue.returned_stock',
             (returned::jsonb || jsonb_build_object(sku, (returned::jsonb ->> sku)::numeric - by_shop))::text, true);
     end if;
+
     if open > by_shop then
         update freed_stock set quantity = open - by_shop where id = new.id and quantity <> open - by_shop;
     else

@@ -117,3 +117,42 @@ async fn only_pending_orders_with_a_reservation_need_the_requested_stock() {
     assert_eq!(texts(&world, needed).await, ["negative-line 2", "reserved 2"]);
     world.close().await;
 }
+
+/// Arranges a pending order with 1,000 reserved units of each of `count` SKUs. The note of a returned SKU takes 210
+/// bytes, so the 96th note crosses the limit of 20,000 bytes.
+async fn reserve_long_skus(world: &World, count: u32) {
+    orders(world, "large", "pending", "1 hour").await;
+
+    let insert = format!(
+        "insert into inventory select lpad(n::text, 200, '0'), 0, 1000 from generate_series(1, {count}) n;
+         insert into order_items select 'large', sku_id, 1000 from inventory"
+    );
+    arrange(world, &insert).await;
+}
+
+#[tokio::test]
+async fn returned_stock_is_not_freed_when_the_notes_shrink_below_their_limit() {
+    let world = World::without_broker().await;
+    reserve_long_skus(&world, 150).await;
+
+    // At the commit, each processed note shrinks from `1000` to `0`.
+    world
+        .execute("delete from order_items; update inventory set available = 1000, reserved = 0")
+        .await;
+
+    assert_eq!(world.query_i64("select count(*) from freed_stock").await, 0);
+    world.close().await;
+}
+
+#[tokio::test]
+async fn unreturned_stock_is_freed_when_complete_notes_exceed_their_limit() {
+    let world = World::without_broker().await;
+    reserve_long_skus(&world, 97).await;
+
+    let delete_one_and_return_the_others = "delete from order_items where sku_id::int = 1;
+        update inventory set available = 1000, reserved = 0 where sku_id::int > 1";
+    world.execute(delete_one_and_return_the_others).await;
+
+    assert_eq!(world.query_i64("select count(*) from freed_stock").await, 1);
+    world.close().await;
+}

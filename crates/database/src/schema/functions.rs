@@ -8,7 +8,7 @@ use sqlx::{Connection as _, PgConnection};
 
 /// Revision of [`FILES`], which must be raised with each change of a function. It shows which of two programs has the
 /// newer functions, so that `migrate` of an older program, after a rollback, does not replace them.
-const REVISION: i64 = 6;
+const REVISION: i64 = 7;
 
 const FILES: &[(&str, &str)] = sql_files! { "migrations/functions":
     "accounts" "compatibility" "deleted_stock" "events" "held_orders" "late_payments" "orders" "payment_outcomes"
@@ -86,6 +86,7 @@ mod tests {
         "8336be6598459f0a",
         "43fa0b52214bf339",
         "d58ad16d532ad32d",
+        "cccf7dcefcebc471",
     ];
 
     #[test]
