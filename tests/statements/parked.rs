@@ -93,10 +93,33 @@ async fn a_new_message_takes_its_orders_from_messages_of_the_same_kind_that_coul
 async fn a_message_whose_orders_are_all_in_a_parked_one_only_raises_its_counter() {
     let world = World::without_broker().await;
     parked(&world, "('has-all', '{a,b,c}'), ('has-some', '{a,z}')").await;
-    table(&world).add(&[message("new", &["a", "b"])]).await.unwrap();
+    table(&world).add(&[message("has-all", &["a", "b"])]).await.unwrap();
     assert_eq!(
         messages(&world).await,
         ["has-all {a,b,c} 2 held", "has-some {a,z} 1 held"]
+    );
+    world.close().await;
+}
+
+#[tokio::test]
+async fn order_leaves_a_shared_message_when_its_reason_or_detail_changes() {
+    let world = World::without_broker().await;
+    parked(&world, "('shared', '{a,b,c}')").await;
+    let other_reason = ParkRecord {
+        reason: "unreadable_order".to_owned(),
+        ..message("shared", &["a"])
+    };
+    let other_detail = message("other", &["b"]);
+
+    table(&world).add(&[other_reason, other_detail]).await.unwrap();
+
+    assert_eq!(
+        texts(&world, "select concat_ws(' ', orders, reason, detail) from parked").await,
+        [
+            "{a} unreadable_order shared",
+            "{b} stays_locked other",
+            "{c} stays_locked shared"
+        ]
     );
     world.close().await;
 }
@@ -116,13 +139,13 @@ async fn a_message_that_is_parked_again_with_more_orders_keeps_its_row() {
 async fn a_new_message_is_not_merged_with_messages_that_are_being_requeued() {
     let world = World::without_broker().await;
     parked(&world, "('has-all', '{a,b,c}'), ('has-some', '{a,z}')").await;
-    during_requeue(&world, table(&world).add(&[message("new", &["a", "b"])]))
+    during_requeue(&world, table(&world).add(&[message("has-all", &["a", "b"])]))
         .await
         .unwrap();
     let expected = [
         "has-all {a,b,c} 1 requeued",
+        "has-all {a,b} 1 held",
         "has-some {a,z} 1 requeued",
-        "new {a,b} 1 held",
     ];
     assert_eq!(messages(&world).await, expected);
     world.close().await;

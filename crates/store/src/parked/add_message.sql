@@ -1,6 +1,7 @@
 -- Parks a message. If the same message is parked already, its row is updated and its counter rises. If the reason is that orders could not
--- be settled ($12), messages are also compared by their orders, so that each order stands once in the table. If a parked message has all
--- orders of the new one, its row is updated likewise (`known`). If it has only some, these move to the new row (`reduced`).
+-- be settled ($12), messages are also compared by their orders, so that each order appears once in the table. A row is updated likewise
+-- (`known`) if it has the same orders, or more orders with the same reason and detail. Otherwise the orders move to a new row (`reduced`),
+-- because a row has one reason for all its orders.
 -- The state `held` means that a message waits for an operator.
 --
 -- $1: reason.
@@ -17,15 +18,17 @@
 -- $12: the reasons which mean that orders could not be settled; empty if $1 is none of them.
 -- The second word of a routing key is the kind of timeout. Only messages of the same kind are compared.
 with held as materialized (
-    select id, orders, fingerprint from parked p
+    select id, orders, fingerprint, reason, detail from parked p
     where p.state = 'held' and p.orders && $3::text[] and p.reason = any($12::text[])
       and split_part(p.routing_key, '.', 2) = split_part($4, '.', 2)
 ),
 known as (
     update parked p
-    set times = p.times + 1, last_at = clock_timestamp(), attempts = $8, history = $9,
-        reason = case when p.orders <@ $3::text[] then $1 else p.reason end, detail = case when p.orders <@ $3::text[] then $2 else p.detail end
-    where p.id = (select min(id) from held where orders @> $3::text[]) and p.state = 'held'
+    set times = p.times + 1, last_at = clock_timestamp(), attempts = $8, history = $9, reason = $1, detail = $2
+    where p.id = (select min(id) from held
+                  where orders @> $3::text[]
+                    and (orders <@ $3::text[] or (reason, detail) is not distinct from ($1::text, $2::text)))
+      and p.state = 'held'
     returning p.id
 ),
 -- The orders are removed from other parked messages. Their bodies still name them, which does no harm if they are sent again.
@@ -41,4 +44,4 @@ insert into parked as p (reason, detail, orders, routing_key, properties, header
 select $1, $2, $3, $4, $5::text::jsonb, $6::text::jsonb, $7, $8, $9, $10, $11, clock_timestamp()
 where not exists (select from known)
 on conflict (fingerprint) where state = 'held' do update
-set times = p.times + 1, last_at = clock_timestamp(), detail = excluded.detail, orders = excluded.orders
+set times = p.times + 1, last_at = clock_timestamp(), reason = excluded.reason, detail = excluded.detail, orders = excluded.orders
