@@ -185,12 +185,24 @@ fn provider(endpoint: &url::Url) -> Result<opentelemetry_sdk::trace::SdkTracerPr
         .build()
         .map_err(|error| invalid(&error))?;
     let resource = opentelemetry_sdk::Resource::builder()
-        .with_service_name("overdue")
+        .with_service_name(service_name())
         .build();
     Ok(opentelemetry_sdk::trace::SdkTracerProvider::builder()
         .with_batch_exporter(exporter)
         .with_resource(resource)
         .build())
+}
+
+/// Returns the service name from `OTEL_SERVICE_NAME` or `OTEL_RESOURCE_ATTRIBUTES`, or `overdue` if neither has one.
+#[cfg(feature = "otel")]
+fn service_name() -> opentelemetry::Value {
+    use opentelemetry_sdk::resource::{ResourceDetector, SdkProvidedResourceDetector};
+
+    match SdkProvidedResourceDetector.detect().get(&"service.name".into()) {
+        // The OpenTelemetry specification defines this prefix for the SDK's fallback.
+        Some(name) if !name.as_str().starts_with("unknown_service") => name,
+        _ => "overdue".into(),
+    }
 }
 
 impl Telemetry {

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 
 use serde_json::Value;
-use tests::{World, eventually};
+use tests::{Receiver, World, eventually};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 
@@ -100,4 +100,37 @@ async fn one_trace_leads_from_the_request_to_the_close() {
     assert_eq!(of("settle batch")["parentSpanId"], of("send timeout")["spanId"]);
     process.kill().await;
     world.close().await;
+}
+
+/// Closes an order with these environment variables, and returns the service name of the exported spans.
+async fn exported_service_name(variables: &[(&str, &str)]) -> Value {
+    let world = World::new().await;
+    world.add_stock("tea", 1).await;
+    let collector = Receiver::start().await;
+
+    let mut command = world.command(&["run", "--otlp-endpoint", &collector.url_of("/v1/traces")]);
+    command
+        .env("OTEL_BSP_SCHEDULE_DELAY", "200")
+        .envs(variables.iter().copied());
+    let process = world.start_command(command);
+    world.create_order("tea", std::time::Duration::from_secs(1)).await;
+    eventually("spans are exported", async || !collector.received().is_empty()).await;
+
+    process.kill().await;
+    world.close().await;
+
+    let export: Value = serde_json::from_slice(&collector.received()[0].body).unwrap();
+    let attributes = export["resourceSpans"][0]["resource"]["attributes"].as_array().unwrap();
+    let name = attributes.iter().find(|attribute| attribute["key"] == "service.name");
+    name.unwrap()["value"]["stringValue"].clone()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn service_name_follows_the_standard_variables() {
+    let name = ("OTEL_SERVICE_NAME", "timeouts");
+    let attributes = ("OTEL_RESOURCE_ATTRIBUTES", "service.name=checkout");
+
+    assert_eq!(exported_service_name(&[]).await, "overdue");
+    assert_eq!(exported_service_name(&[attributes]).await, "checkout");
+    assert_eq!(exported_service_name(&[name, attributes]).await, "timeouts");
 }
