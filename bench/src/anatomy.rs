@@ -22,8 +22,8 @@ enum Without {
     Text(&'static str, &'static str),
     /// The tables lack something, after these statements.
     Schema(&'static str),
-    /// A function releases the stock, so that the statements that close and pay could share it.
-    InlineStock,
+    /// The statement does not update `inventory`.
+    Stock,
     /// The orders are not locked first.
     Lock,
 }
@@ -47,7 +47,7 @@ const WITHOUT_TRIGGERS: &str = "drop trigger order_moved on orders;
 const WITHOUT_ITEMS: &str = "create or replace function overdue_items(id text) returns table (items text)
     language sql stable as $$ select 'null' $$";
 
-const PARTS: [Part; 14] = [
+const PARTS: [Part; 13] = [
     Part {
         name: "whole",
         what: "nothing left out",
@@ -76,7 +76,7 @@ const PARTS: [Part; 14] = [
     Part {
         name: "stock",
         what: "the stock",
-        without: Without::Text("stock as materialized (", "recorded as ("),
+        without: Without::Stock,
     },
     Part {
         name: "checks",
@@ -110,11 +110,6 @@ const PARTS: [Part; 14] = [
         name: "compression",
         what: "compression of events",
         without: Without::Schema("alter table outbox alter column data set storage external"),
-    },
-    Part {
-        name: "inline_stock",
-        what: "the stock's SQL, which a function has",
-        without: Without::InlineStock,
     },
     Part {
         name: "lock",
@@ -181,10 +176,9 @@ async fn close(servers: &Servers, count: u32, without: &Without) -> Result<f64> 
     let (lock, load) = (text("lock")?, text("load")?);
     let close = match without {
         Without::Text(from, to) => text("close")?.replacen(between(text("close")?, from, to)?, "", 1) + ARGUMENTS,
-        Without::InlineStock => {
-            let (function, close) = with_stock_function(text("close")?)?;
-            stage.world.execute(&function).await;
-            close
+        Without::Stock => {
+            let stock = between(text("close")?, "stock as materialized (", "recorded as (")?;
+            text("close")?.replacen(stock, "unwritten as (select where false),", 1)
         }
         _ => text("close")?.to_owned(),
     };
@@ -239,23 +233,6 @@ async fn close(servers: &Servers, count: u32, without: &Without) -> Result<f64> 
     }
     stage.world.close().await;
     Ok(closing / loading)
-}
-
-/// Moves the parts about stock into a function. Returns its definition, and the statement that calls it.
-fn with_stock_function(close: &str) -> Result<(String, String)> {
-    let stock = between(close, "lines as materialized (", "recorded as (")?;
-    let missing = between(close, "missing_skus as (", "logged as (")?;
-    let function = format!(
-        "create function release_stock(ids text[]) returns table (order_id text, missing text) language plpgsql as $$
-         #variable_conflict use_column
-         begin
-             return query with settled as (select unnest(ids) as id, 'closed' as status), {stock} {}
-             select * from without_stock;
-         end $$",
-        missing.trim_end().trim_end_matches(',')
-    );
-    let call = "without_stock (id, skus) as materialized (select * from release_stock(array(select id from settled))),";
-    Ok((function, close.replacen(stock, "", 1).replacen(missing, call, 1)))
 }
 
 /// Returns the parts of a statement from the first name up to the second.
