@@ -208,6 +208,8 @@ async fn wrong_tokens_are_told_of_and_slowed_down_and_the_right_one_is_not() {
             .unwrap()
             .status()
     };
+    // A client that has authenticated is exempt from the limit on guesses.
+    assert_eq!(ask(TOKEN).await, StatusCode::NOT_FOUND);
     assert_eq!(ask("wrong").await, StatusCode::UNAUTHORIZED);
     server.process.wait_for_log("a request came with a wrong token").await;
     // Forty at a time: the right one overtakes them all.
@@ -262,6 +264,27 @@ async fn one_address_keeps_nobody_out() {
         client.get(format!("{}/healthz", server.base)).send().await.is_ok()
     })
     .await;
+    server.process.kill().await;
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn concurrent_token_guesses_block_only_the_guessing_client() {
+    let world = World::new().await;
+    let server = Server::start(&world, &[]).await;
+    let proxy = Client::new();
+    let status = async |client: &str, token: String| {
+        let request = proxy
+            .get(format!("{}/orders/o-1", server.base))
+            .header("X-Forwarded-For", client);
+        request.bearer_auth(token).send().await.unwrap().status()
+    };
+
+    let guesses = (0..20).map(|number| status("127.0.0.2", format!("guess-{number}")));
+    futures_util::future::join_all(guesses).await;
+
+    assert_eq!(status("127.0.0.2", TOKEN.to_owned()).await, StatusCode::UNAUTHORIZED);
+    assert_eq!(status("127.0.0.3", TOKEN.to_owned()).await, StatusCode::NOT_FOUND);
     server.process.kill().await;
     world.close().await;
 }

@@ -1,6 +1,6 @@
 //! Middleware that authenticates the requests for orders and timers.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,37 +10,52 @@ use axum::response::{IntoResponse, Response};
 use http::HeaderMap;
 use http::header::AUTHORIZATION;
 
+use crate::guess_limiter::{GuessLimiter, TokenCheck, client_address};
 use crate::service::OrderService;
 use crate::{Problem, ProblemKind};
 
-/// Delay of the response to a wrong token while wrong tokens keep arriving, to slow down guessing.
+/// Delay of the response to a wrong token while wrong tokens keep arriving, to slow down retry loops.
 const WRONG_TOKEN_DELAY: Duration = Duration::from_secs(1);
+
+const TOKEN_REQUIRED: &str = "the request needs a valid bearer token";
 
 /// Admits requests with the right token. Without a configured token, only programs on this machine are admitted, and
 /// requests that a browser sends for a web page of another site are rejected.
-pub(crate) async fn admit(State(service): State<Arc<OrderService>>, request: Request, next: Next) -> Response {
+pub(crate) async fn admit(
+    State((service, limiter)): State<(Arc<OrderService>, GuessLimiter)>,
+    request: Request,
+    next: Next,
+) -> Response {
     let Some(token) = &service.token else {
         return match why_not_local(request.headers()) {
             None => next.run(request).await,
             Some(detail) => Problem::new(ProblemKind::ForeignOrigin, detail).into_response(),
         };
     };
-    let presented = request.headers().get(AUTHORIZATION);
-    if presented
-        .and_then(|value| bearer(value.as_bytes()))
-        .is_some_and(|presented| token.is(presented))
-    {
-        return next.run(request).await;
+
+    let Some(authorization) = request.headers().get(AUTHORIZATION) else {
+        return Problem::new(ProblemKind::Unauthorized, TOKEN_REQUIRED).into_response();
+    };
+    let presented = bearer(authorization.as_bytes()).unwrap_or_default();
+
+    let peer = request
+        .extensions()
+        .get()
+        .copied()
+        .unwrap_or(Ipv4Addr::UNSPECIFIED.into());
+    let client = client_address(peer, request.headers());
+    let detail = match limiter.check(client, presented, |presented| token.is(presented)) {
+        TokenCheck::Valid => return next.run(request).await,
+        TokenCheck::Invalid => TOKEN_REQUIRED,
+        TokenCheck::TooManyGuesses => "too many wrong tokens came from this address; retry in a minute",
+    };
+
+    // The first wrong token of an interval is logged and rejected immediately. Further ones are delayed instead.
+    match service.warnings.lets_through("token") {
+        Some(suppressed) => tracing::warn!(more = suppressed, "a request came with a wrong token"),
+        None => tokio::time::sleep(WRONG_TOKEN_DELAY).await,
     }
-    if presented.is_some() {
-        // The first wrong token of an interval is logged and rejected at once. Further ones are delayed instead, and
-        // `more` is their number since the last warning.
-        match service.warnings.lets_through("token") {
-            Some(more) => tracing::warn!(more, "a request came with a wrong token"),
-            None => tokio::time::sleep(WRONG_TOKEN_DELAY).await,
-        }
-    }
-    Problem::new(ProblemKind::Unauthorized, "the request needs a valid bearer token").into_response()
+    Problem::new(ProblemKind::Unauthorized, detail).into_response()
 }
 
 /// Returns the reason why a request does not come from a program on this machine. A browser on this machine can send

@@ -12,6 +12,7 @@ mod description;
 mod etag;
 #[cfg(test)]
 mod failing_database;
+mod guess_limiter;
 mod health;
 mod idempotency;
 mod input;

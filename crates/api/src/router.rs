@@ -9,6 +9,7 @@ use axum::routing::{get, post};
 use http::header::CONNECTION;
 use tokio::sync::watch;
 
+use crate::guess_limiter::GuessLimiter;
 use crate::metrics::metrics as show_metrics;
 use crate::prefix::with_prefix;
 use crate::service::{Monitoring, OrderService};
@@ -81,7 +82,10 @@ fn service_router(service: Arc<OrderService>) -> Router {
         )
         .route("/timers/{kind}/{subject}/fire", post(timers::fire))
         .layer(from_fn(input::require_json))
-        .layer(from_fn_with_state(Arc::clone(&service), auth::admit));
+        .layer(from_fn_with_state(
+            (Arc::clone(&service), GuessLimiter::new()),
+            auth::admit,
+        ));
     // Notifications need no token, because the gateway signs them.
     let open = Router::new()
         .route("/payments/{gateway}/notify", post(notify::notify))
