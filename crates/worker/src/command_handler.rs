@@ -55,39 +55,42 @@ impl CommandHandler {
     pub async fn run(mut self) {
         let mut delays = Policy::RECONNECT.delays();
         while !self.retry_until.shutdown().is_cancelled() {
-            let ended = self.session(&mut delays).await;
+            let result = self.run_session(&mut delays).await;
             self.retry_until
-                .pause_after_failure(ended, &mut delays, COMMANDS_PROBLEM)
+                .pause_after_failure(result, &mut delays, COMMANDS_PROBLEM)
                 .await;
         }
+
         self.publisher.close().await;
     }
 
     /// Opens the queue, works until the queue ends, and closes it.
-    async fn session(&mut self, delays: &mut Delays) -> Result<(), String> {
-        if self
+    async fn run_session(&mut self, delays: &mut Delays) -> Result<(), String> {
+        let ready = self
             .retry_until
-            // No error counts as an answer, so this waits until the database is ready or the process stops.
-            .retry(COMMANDS_PROBLEM, |_| false, || self.timers.timers.ready_for_commands())
-            .await
-            .is_err()
-        {
+            .retry_all_errors(COMMANDS_PROBLEM, || self.timers.table.ready_for_commands());
+        if ready.await.is_err() {
+            // The process is shutting down.
             return Ok(());
         }
+
         let mut queue = CommandQueue::open(&self.broker)
             .await
             .map_err(|error| error.to_string())?;
-        let ended = self.consume(&mut queue, delays).await;
+
+        let result = self.consume(&mut queue, delays).await;
         queue.close().await;
-        ended
+        result
     }
 
+    /// Processes messages until shutdown, which returns `Ok`, or until the subscription fails.
     async fn consume(&mut self, queue: &mut CommandQueue, delays: &mut Delays) -> Result<(), String> {
         loop {
             let Some(received) = self.retry_until.shutdown().run_until_cancelled(queue.receive()).await else {
                 return Ok(());
             };
             let messages = received.ok_or("the subscription has ended")?;
+
             let Ok(FollowUps {
                 parked,
                 requeued,
@@ -96,6 +99,7 @@ impl CommandHandler {
             else {
                 return Ok(());
             };
+
             if let Some((reason, _)) = parked.first() {
                 tracing::error!(commands = parked.len(), %reason, "commands cannot be executed; they are parked");
             }
@@ -103,8 +107,10 @@ impl CommandHandler {
             if self.publish(follow_ups).await.is_err() {
                 return Ok(());
             }
+
             queue.ack(&messages).await.map_err(|error| error.to_string())?;
             delays.reset();
+
             if !pause.is_zero() && self.retry_until.sleep(pause).await.is_err() {
                 return Ok(());
             }
@@ -127,11 +133,13 @@ impl CommandHandler {
     async fn execute(&self, messages: &[CommandMessage]) -> Result<FollowUps, Interrupted> {
         let mut follow_ups = FollowUps::default();
         let mut open = follow_ups.park_invalid(messages);
+
         let is_unexpected = |(_, command): &mut (&CommandMessage, &Command)| !self.timers.is_expected(&command.id);
         for (message, command) in open.extract_if(.., is_unexpected) {
             let detail = format!("timers of the kind {} are not expected here", command.id.kind());
             follow_ups.park(message, command, ParkReason::UnexpectedTimer, &detail);
         }
+
         // Each round executes the first open command of each timer, so that the commands of one timer keep their order.
         // A requeued command loses its place, because the later rounds do not wait for it.
         while !open.is_empty() {
@@ -141,6 +149,7 @@ impl CommandHandler {
                 .collect();
             let commands: Vec<TimerCommand> = round.iter().map(|(_, command)| timer_command(command)).collect();
             let trace = round.iter().find_map(|(message, _)| message.traceparent());
+
             let mut reply = self
                 .timers
                 .command(&commands, trace.as_ref(), &self.retry_until)
@@ -157,6 +166,7 @@ impl CommandHandler {
                 }
             }
         }
+
         Ok(follow_ups)
     }
 }
@@ -168,15 +178,16 @@ impl FollowUps {
         for message in messages {
             match &message.content {
                 Ok(commands) => {
-                    let bad_entries = message.bad_entries.iter();
-                    self.parked.extend(
-                        bad_entries.map(|(list, entry)| (entry.error.reason(), message.parked_entry(*list, entry))),
-                    );
+                    for (list, entry) in &message.bad_entries {
+                        self.parked
+                            .push((entry.error.reason(), message.parked_entry(*list, entry)));
+                    }
                     valid.extend(commands.iter().map(|command| (message, command)));
                 }
-                Err(error) => self
-                    .parked
-                    .push((error.reason(), message.parked(error.reason(), &error.to_string()))),
+                Err(error) => {
+                    let reason = error.reason();
+                    self.parked.push((reason, message.parked(reason, &error.to_string())));
+                }
             }
         }
         valid
@@ -197,6 +208,7 @@ impl FollowUps {
     fn requeue_locked(&mut self, message: &CommandMessage, command: &Command, detail: &str) {
         self.pause = self.pause.max(LOCKED_PAUSE);
         let attempts = message.attempts().plus(OffsetDateTime::now_utc(), &RetryReason::Locked);
+
         if attempts.made >= ATTEMPTS_MAX {
             let detail = format!("{} attempts; the last: {detail}", attempts.made);
             self.park(message, command, ParkReason::StaysLocked, &detail);

@@ -1,8 +1,8 @@
 //! Order store and payment gateway in memory, and sample data, for unit tests.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -12,6 +12,7 @@ use order::{
     Attempts, CloseOutcome, Deadline, Money, OrderFacts, OrderId, OrderStatus, PaymentFacts, PaymentState, Prepay,
     Receipt, TimeoutId, Trade, TradeState,
 };
+use parking_lot::{Mutex, MutexGuard};
 use payment::{GatewayFault, Notification, PaymentGateway, Refund, RefundRequest};
 use prometheus_client::metrics::counter::Counter;
 use store::{
@@ -133,7 +134,7 @@ pub(crate) struct FakeState {
     pub(crate) revisions: HashMap<OrderId, u32>,
     /// Replies to the next loads of an order. They replace the regular ones.
     pub(crate) replies: HashMap<OrderId, VecDeque<ItemReply<()>>>,
-    /// Orders that make the database refuse a whole batch of changes.
+    /// Orders that make the database reject a whole batch of changes.
     pub(crate) poison: Vec<OrderId>,
     /// Maximum number of orders in a change. Larger batches time out.
     pub(crate) slow_above: Option<usize>,
@@ -142,7 +143,7 @@ pub(crate) struct FakeState {
     /// Orders that make a whole batch of changes fail with a deadlock.
     pub(crate) busy: Vec<OrderId>,
     /// Orders that make a whole batch of changes fail as if the database were unavailable.
-    pub(crate) away: Vec<OrderId>,
+    pub(crate) unavailable: Vec<OrderId>,
     /// Orders whose payments belong to other orders.
     pub(crate) shared: Vec<OrderId>,
     /// Error that [`OrderStore::ready`] returns.
@@ -164,7 +165,7 @@ pub(crate) struct FakeState {
     /// True if the order store cannot list overdue orders.
     pub(crate) no_pages: bool,
     /// True if listing overdue orders fails as if the database were unavailable.
-    pub(crate) pages_away: bool,
+    pub(crate) pages_unavailable: bool,
 }
 
 impl FakeStore {
@@ -175,7 +176,7 @@ impl FakeStore {
     }
 
     pub(crate) fn state(&self) -> MutexGuard<'_, FakeState> {
-        self.state.lock().unwrap()
+        self.state.lock()
     }
 
     pub(crate) fn status(&self, name: &str) -> OrderStatus {
@@ -208,17 +209,19 @@ impl FakeState {
     }
 
     fn record_payment(&mut self, paid: &Payment) {
-        let payments = self
-            .orders
-            .get_mut(&paid.id)
-            .into_iter()
-            .flat_map(|facts| &mut facts.payments);
-        for payment in payments.filter(|it| (&it.gateway, &it.trade_no) == (&paid.gateway, &paid.trade_no)) {
-            payment.state = PaymentState::Paid;
+        let Some(order) = self.orders.get_mut(&paid.id) else {
+            return;
+        };
+
+        for payment in &mut order.payments {
+            if payment.gateway == paid.gateway && payment.trade_no == paid.trade_no {
+                payment.state = PaymentState::Paid;
+            }
         }
     }
 
-    fn begin_change<'a>(&mut self, ids: impl ExactSizeIterator<Item = &'a OrderId>) -> Result<(), StoreError> {
+    /// Counts a change of these orders, and fails it if the test has set up an error.
+    fn start_change<'a>(&mut self, ids: impl ExactSizeIterator<Item = &'a OrderId>) -> Result<(), StoreError> {
         self.changes.push(ids.len());
         if let Some(error) = self.errors.pop_front() {
             return Err(error);
@@ -226,12 +229,13 @@ impl FakeState {
         if self.slow_above.is_some_and(|orders_max| ids.len() > orders_max) {
             return Err(StoreError::Slow("statement timeout".to_owned()));
         }
+
         for id in ids {
             if self.slow.contains(id) {
                 return Err(StoreError::Slow("statement timeout".to_owned()));
             }
-            if self.away.contains(id) {
-                return Err(StoreError::Unavailable("no answer".to_owned()));
+            if self.unavailable.contains(id) {
+                return Err(StoreError::Unavailable("no response".to_owned()));
             }
             if self.busy.contains(id) {
                 return Err(StoreError::Busy("deadlock detected".to_owned()));
@@ -256,6 +260,7 @@ impl OrderStore for FakeStore {
     async fn load(&self, ids: &[OrderId], _gateway: Option<&str>) -> StoreResult<LoadedOrder> {
         let mut state = self.state();
         state.loaded.extend(ids.iter().cloned());
+
         let mut items = HashMap::new();
         for id in ids {
             let item = match (state.next_reply(id), state.orders.get(id)) {
@@ -271,12 +276,14 @@ impl OrderStore for FakeStore {
             };
             items.insert(id.clone(), item);
         }
+
         Ok(reply(items))
     }
 
     async fn settle(&self, closings: &[CloseRequest], _: &Actor, _: Option<&TraceParent>) -> StoreResult<ClosedOrder> {
         let mut state = self.state();
-        state.begin_change(closings.iter().map(|closing| &closing.id))?;
+        state.start_change(closings.iter().map(|closing| &closing.id))?;
+
         let mut items = HashMap::new();
         for closing in closings {
             let is_unchanged = state.orders.get(&closing.id).is_some_and(|facts| {
@@ -296,6 +303,7 @@ impl OrderStore for FakeStore {
                 );
             }
         }
+
         Ok(reply(items))
     }
 
@@ -325,7 +333,8 @@ impl OrderStore for FakeStore {
 
     async fn pay(&self, payments: &[Payment], _: &Actor, _: Option<&TraceParent>) -> StoreResult<PaymentOutcome> {
         let mut state = self.state();
-        state.begin_change(payments.iter().map(|payment| &payment.id))?;
+        state.start_change(payments.iter().map(|payment| &payment.id))?;
+
         let mut items = HashMap::new();
         for payment in payments {
             let credited = match state.orders[&payment.id].status {
@@ -334,6 +343,7 @@ impl OrderStore for FakeStore {
                 OrderStatus::Paid => PaymentOutcome::AlreadyRecorded,
                 _ => PaymentOutcome::Late,
             };
+
             if credited == PaymentOutcome::Paid {
                 state.change_status(&payment.id, OrderStatus::Paid);
             }
@@ -343,6 +353,7 @@ impl OrderStore for FakeStore {
             state.payments.push(payment.clone());
             items.insert(payment.id.clone(), ItemReply::Done(credited));
         }
+
         Ok(reply(items))
     }
 
@@ -353,7 +364,7 @@ impl OrderStore for FakeStore {
 
     async fn record_unmatched(&self, unmatched: &UnmatchedPayment) -> Result<bool, StoreError> {
         let mut state = self.state();
-        state.begin_change(unmatched.payment.id.iter())?;
+        state.start_change(unmatched.payment.id.iter())?;
         state.unmatched.push(unmatched.clone());
         Ok(true)
     }
@@ -365,10 +376,10 @@ impl OrderStore for FakeStore {
     }
 
     async fn ready(&self) -> Result<ServerTime, StoreError> {
-        self.state()
-            .unready
-            .clone()
-            .map_or_else(|| Ok(ServerTime::from(now())), Err)
+        match &self.state().unready {
+            Some(error) => Err(error.clone()),
+            None => Ok(ServerTime::from(now())),
+        }
     }
 
     async fn overdue(&self, page: &PageRequest) -> Result<Option<OverduePage>, StoreError> {
@@ -376,10 +387,13 @@ impl OrderStore for FakeStore {
         if state.no_pages {
             return Ok(None);
         }
-        if state.pages_away {
+        if state.pages_unavailable {
             return Err(StoreError::Unavailable("no page".to_owned()));
         }
-        let mut pending: Vec<(OffsetDateTime, OrderId)> = (state.orders.iter())
+
+        let mut pending: Vec<(OffsetDateTime, OrderId)> = state
+            .orders
+            .iter()
             .filter(|(_, facts)| facts.status == OrderStatus::Pending)
             .map(|(id, facts)| (facts.deadline.instant(), id.clone()))
             .filter(|(deadline, id)| {
@@ -393,8 +407,9 @@ impl OrderStore for FakeStore {
             .collect();
         pending.sort();
         pending.truncate(page.orders_max);
-        let next = pending.last().filter(|_| pending.len() == page.orders_max);
-        let next = next.map(|(deadline, id)| PageCursor {
+
+        let is_full = pending.len() == page.orders_max;
+        let next = pending.last().filter(|_| is_full).map(|(deadline, id)| PageCursor {
             deadline: Deadline::at(*deadline).to_string(),
             id: id.to_string(),
         });
@@ -416,7 +431,7 @@ pub(crate) struct FakeGateway {
 }
 
 impl FakeGateway {
-    pub(crate) fn answering(trade: Result<Trade, GatewayFault>) -> Self {
+    pub(crate) fn returning(trade: Result<Trade, GatewayFault>) -> Self {
         let gate = CancellationToken::new();
         gate.cancel();
         Self {
@@ -428,7 +443,7 @@ impl FakeGateway {
     }
 
     pub(crate) fn in_state(state: TradeState) -> Self {
-        Self::answering(Ok(Trade::in_state(state)))
+        Self::returning(Ok(Trade::in_state(state)))
     }
 
     pub(crate) fn paid() -> Self {
@@ -437,7 +452,7 @@ impl FakeGateway {
             amount: Some(cny(1999)),
             ..Trade::in_state(TradeState::Paid)
         };
-        Self::answering(Ok(trade))
+        Self::returning(Ok(trade))
     }
 }
 

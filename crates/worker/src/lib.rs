@@ -2,9 +2,9 @@
 //! orders; the order store and the payment gateways decide what happens to each. Everything can arrive twice or fail
 //! half-way, so a message is acknowledged only after its effect is committed.
 //!
-//! Begin with [`Worker`] in `receive/worker.rs` and follow a message through the folders below.
+//! Start with [`Worker`] in `receive/worker.rs` and follow a message through the folders below.
 
-// Consumes the due queues, holds orders until they are due, publishes follow-up messages and acknowledges.
+// Consumes the due queues, buffers orders until they are due, publishes follow-up messages and acknowledges.
 mod receive;
 
 // Decides what happens to due orders and timers, and writes it to the order store.

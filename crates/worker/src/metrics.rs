@@ -30,8 +30,8 @@ metrics_table! {
         pub attempts_in_vain: Counter = "Attempts that settled no order or timer and are repeated later",
         pub parked: Counter = "Messages, or parts of messages, that were parked",
         pub early: Counter = "Messages that left their lanes early and wait in the outbox",
-        pub held_orders: Gauge = "Orders that are held in memory until they are due",
-        pub sent_on: Counter = "Orders that arrived too early to be held and were sent to another lane",
+        pub held_orders: Gauge = "Orders that are buffered in memory until they are due",
+        pub sent_on: Counter = "Orders that arrived too early to be buffered and were sent to another lane",
         pub rescued: Counter = "Orders that the sweep settled because no message arrived in time",
         pub moved: Counter = "Orders that the sweep settled after their deadline had been moved into the past, \
             or after a payment under way",
@@ -43,7 +43,7 @@ metrics_table! {
         pub passively_settled: Counter = "Orders that were settled because a request read them",
         pub waits: Counter = "Waits for an unavailable server",
         pub gateway_calls: Counter = "Calls to payment gateways",
-        pub gateway_faults: Counter = "Calls to payment gateways that returned no usable answer",
+        pub gateway_faults: Counter = "Calls to payment gateways that returned no usable response",
         pub gateway_calls_in_flight: Gauge = "Calls to payment gateways that are in progress",
         pub gateway_circuits_open: Gauge = "Open circuit breakers of payment gateways",
         pub refunds_arrived: Counter = "Refunds of late payments that have succeeded",
@@ -89,12 +89,16 @@ impl WorkerMetrics {
     /// Registers all metrics for export.
     pub fn register(&self, registry: &mut Registry) {
         self.register_table(registry);
+
         let help = "Orders per batch";
         registry.register("batch_orders", help, self.batch_orders.clone());
+
         let help = "Processed orders by outcome";
         registry.register("orders", help, self.order_outcomes.family.clone());
+
         let help = "Processed timers by outcome";
         registry.register("timers", help, self.timer_outcomes.family.clone());
+
         let help = "Time from the deadline of an order to its close, by the database's clock";
         registry.register_with_unit(
             "close_lateness",
@@ -102,6 +106,7 @@ impl WorkerMetrics {
             Unit::Seconds,
             self.close_lateness.histogram.clone(),
         );
+
         let help = "Time from the due time of a timer until it fired, by the database's clock, by kind of timer";
         registry.register_with_unit(
             "timer_lateness",
@@ -158,7 +163,7 @@ impl WorkerMetrics {
     }
 
     /// Counts a call to a payment gateway as in progress until the returned value is dropped.
-    pub(crate) fn begin_gateway_call(&self) -> GatewayCallInFlight<'_> {
+    pub(crate) fn start_gateway_call(&self) -> GatewayCallInFlight<'_> {
         let in_flight = self.gateway_calls_in_flight.inc() + 1;
         self.gateway_calls_in_flight_max
             .inner()
@@ -192,33 +197,33 @@ mod tests {
             detail: String::new(),
         };
         let retried = Outcome::Retried(RetryReason::NotFoundYet);
+
         metrics.count([Outcome::Closed, Outcome::Closed, retried, reload_later, parked].iter());
-        assert_eq!(
-            (metrics.orders(OutcomeKind::Closed), metrics.orders(OutcomeKind::Parked)),
-            (2, 1)
-        );
-        assert_eq!((metrics.orders_seen(), metrics.attempts_in_vain.get()), (5, 2));
+
+        assert_eq!(metrics.orders(OutcomeKind::Closed), 2);
+        assert_eq!(metrics.orders(OutcomeKind::Parked), 1);
+        assert_eq!(metrics.orders_seen(), 5);
+        assert_eq!(metrics.attempts_in_vain.get(), 2);
     }
 
     #[test]
     fn outcomes_keep_their_labels() {
         let labels: Vec<&str> = OutcomeKind::VARIANTS.iter().map(Into::into).collect();
-        let promised = "closed paid late_payment fired unchanged waiting handed_over retried under_way held looked_at_again parked";
-        assert_eq!(labels.join(" "), promised);
+        let expected = "closed paid late_payment fired unchanged waiting handed_over retried under_way held \
+            looked_at_again parked";
+
+        assert_eq!(labels.join(" "), expected);
     }
 
     #[test]
     fn the_maximum_of_simultaneous_gateway_calls_is_kept() {
         let metrics = WorkerMetrics::default();
-        let (first, second) = (metrics.begin_gateway_call(), metrics.begin_gateway_call());
+        let first = metrics.start_gateway_call();
+        let second = metrics.start_gateway_call();
         drop((first, second));
-        drop(metrics.begin_gateway_call());
-        assert_eq!(
-            (
-                metrics.gateway_calls_in_flight.get(),
-                metrics.gateway_calls_in_flight_max.get()
-            ),
-            (0, 2)
-        );
+        drop(metrics.start_gateway_call());
+
+        assert_eq!(metrics.gateway_calls_in_flight.get(), 0);
+        assert_eq!(metrics.gateway_calls_in_flight_max.get(), 2);
     }
 }

@@ -24,7 +24,7 @@ pub(crate) struct BatchOutcome<I = OrderId> {
 }
 
 /// Outcome of one order, or one timer, in a batch. The names of the variants are the values of the metrics' label
-/// `outcome`, except that of `ReloadLater`.
+/// `outcome`, unless an attribute sets another.
 #[derive(Debug, Clone, PartialEq, Eq, EnumDiscriminants)]
 #[strum_discriminants(name(OutcomeKind), vis(pub), doc = "Kind of an outcome, for metrics.")]
 #[strum_discriminants(derive(IntoStaticStr, VariantArray), strum(serialize_all = "snake_case"))]
@@ -38,20 +38,21 @@ pub(crate) enum Outcome {
     LatePayment,
     /// The timer has fired.
     Fired,
-    /// The order had already ended, has no deadline, or is held for an operator. Or the timer had already fired or been
-    /// cancelled.
+    /// The order had already ended, has no deadline, or is on hold for an operator. Or the timer had already fired or
+    /// been cancelled.
     Unchanged,
     /// The deadline lies ahead, so the order or timer waits for it.
     Waiting(Deadline),
     /// The gateway must be queried, which is the task of other pipelines.
     HandedOver(Deadline),
-    /// The gateway gave no clear answer, for this reason. It is queried again later.
+    /// The gateway gave no clear response, for this reason. It is queried again later.
     Retried(RetryReason),
     /// A payment is under way or authorized. The sweep queries it until that ends, so it needs no message.
     UnderWay,
     /// The gateway cannot be queried now, for this reason. It is queried later, and no attempt is counted.
-    Held(String),
-    /// The order or timer is missing or locked, or the order store is at fault. It is loaded again later.
+    #[strum_discriminants(strum(serialize = "held"))]
+    Deferred(String),
+    /// The order or timer is missing or locked, or the order store is failing. It is loaded again later.
     #[strum_discriminants(strum(serialize = "looked_at_again"))]
     ReloadLater { attempts: Attempts, when: RetryTime },
     /// The order or timer cannot be handled and needs an operator.
@@ -99,48 +100,48 @@ impl<I> BatchOutcome<I> {
 
 impl BatchOutcome {
     /// Returns the orders that need an operator or their gateway, with the reasons.
-    pub(crate) fn obstacles(&self) -> Vec<Obstacle> {
-        let obstacle = |(id, outcome): (&OrderId, &Outcome)| {
+    pub(crate) fn blockers(&self) -> Vec<Obstacle> {
+        let mut blockers = Vec::new();
+
+        for (id, outcome) in &self.outcomes {
             let (kind, detail) = match outcome {
                 Outcome::Parked { reason, detail } => (ObstacleKind::Order, format!("{reason}: {detail}")),
-                Outcome::Held(why) | Outcome::Retried(RetryReason::Unclear(why)) => {
+                Outcome::Deferred(why) | Outcome::Retried(RetryReason::Unclear(why)) => {
                     (ObstacleKind::Gateway, why.clone())
                 }
-                _ => return None,
+                _ => continue,
             };
-            Some(Obstacle {
+            blockers.push(Obstacle {
                 id: id.clone(),
                 kind,
                 detail,
-            })
-        };
-        self.outcomes.iter().filter_map(obstacle).collect()
+            });
+        }
+
+        blockers
     }
 }
 
 impl BatchOutcome<TimeoutId> {
     /// Converts the IDs of orders, or of timers, to the type that all kinds of timeouts share.
-    pub(crate) fn of<I: Into<TimeoutId>>(batch: BatchOutcome<I>) -> Self {
-        let BatchOutcome {
-            outcomes,
-            rechecks,
-            time,
-            is_time_exact,
-        } = batch;
-        let outcomes = outcomes.into_iter().map(|(id, outcome)| (id.into(), outcome)).collect();
+    pub(crate) fn from_typed<I: Into<TimeoutId>>(batch: BatchOutcome<I>) -> Self {
         Self {
-            outcomes,
-            rechecks,
-            time,
-            is_time_exact,
+            outcomes: batch
+                .outcomes
+                .into_iter()
+                .map(|(id, outcome)| (id.into(), outcome))
+                .collect(),
+            rechecks: batch.rechecks,
+            time: batch.time,
+            is_time_exact: batch.is_time_exact,
         }
     }
 }
 
 impl Outcome {
     /// Returns the outcome for the database's reply to a change. `done` decides about changes that succeeded. `None`
-    /// means that the order or timer must be loaded again at once.
-    pub(crate) fn of<R>(
+    /// means that the order or timer must be loaded again immediately.
+    pub(crate) fn from_reply<R>(
         item: ItemReply<R>,
         attempts: &Attempts,
         now: OffsetDateTime,
@@ -176,6 +177,7 @@ impl Outcome {
                 detail,
             };
         }
+
         let when = RetryTime {
             not_before: now,
             back_off: LOCKED.nominal(attempts.made),

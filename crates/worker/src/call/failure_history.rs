@@ -1,29 +1,32 @@
-//! Past successes and failures of calls, which show whether an order or the order store is at fault. `FailureIsolator`
-//! and the resolver use the history in this order: `start_call` before a call; `record_success` after a success;
-//! `record_failing` and then `judge` after a failure. If every order fails, they call `hold_back`, which makes
-//! pipelines pause between batches until the next success.
+//! When a call fails, the cause is either the order (which is then parked) or the order store (which must park
+//! nothing). The history of recent calls distinguishes the two. `FailureIsolator` and the resolver call:
+//!
+//! 1. `start_call` before a call;
+//! 2. `record_success` after a success, or `record_failing` and then `find_cause` after a failure;
+//! 3. `defer_all` if every order fails, which makes pipelines pause between batches until the next success.
 
 use std::collections::HashSet;
 use std::hash::Hash;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::future::BoxFuture;
 use moka::sync::Cache;
 use order::OrderId;
+use parking_lot::Mutex;
 use store::{ServerTime, StoreError};
 use trace::Throttle;
 
 use super::retry_until::{Interrupted, RetryUntil};
 
-/// `ReadinessCheck` finds out whether a server takes calls at all, whatever order or timer they are about.
+/// `ReadinessCheck` tests whether a server accepts calls at all, independently of any order or timer.
 pub(crate) trait ReadinessCheck: Sync {
     fn ready(&self) -> BoxFuture<'_, Result<ServerTime, StoreError>>;
 }
 
-/// `FailureHistory` decides whether the order (or timer) or the order store is at fault when a call fails: if other
-/// orders succeed at the same time, it is the order. The error code cannot decide that, because a trigger may raise any
-/// code. Each kind of call has a history of its own, and copies share it.
+/// `FailureHistory` decides whether the order (or timer) or the order store has caused a failed call: if other orders
+/// succeed at the same time, it is the order. The error code cannot decide that, because a trigger may raise any code.
+/// Each kind of call has its own history, which clones share.
 #[derive(Clone)]
 pub(crate) struct FailureHistory<I = OrderId> {
     state: Arc<Mutex<State<I>>>,
@@ -36,14 +39,14 @@ pub(crate) struct FailureHistory<I = OrderId> {
 struct State<I> {
     /// Number of calls that have succeeded. It shows whether a success came before or after a failure.
     successes: u64,
-    /// Orders that failed after the last success, at most [`STORE_FAULT_ORDERS`].
+    /// Orders that failed after the last success, at most [`OUTAGE_ORDERS_MIN`].
     failed_since: HashSet<I>,
     problem: Option<Problem>,
-    /// True if orders are held back because none succeeds.
-    is_holding_back: bool,
+    /// True if all orders are deferred because none succeeds.
+    is_deferring_all: bool,
 }
 
-/// `CallStart` is the number of successes before a call began. Only these count against an order that fails in the
+/// `CallStart` is the number of successes before a call started. Only these count against an order that fails in the
 /// call, because a later success may mean that an outage has just ended.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct CallStart {
@@ -59,7 +62,7 @@ pub(crate) struct OrderFailures {
     count: u32,
 }
 
-/// Reason for which calls fail, whatever order they are about.
+/// Reason why calls fail, whatever order they are about.
 #[derive(Debug, Clone)]
 pub(crate) struct Problem {
     pub(crate) text: String,
@@ -67,9 +70,17 @@ pub(crate) struct Problem {
     last_seen_at: Instant,
 }
 
+/// Way in which a call has failed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum FailureKind {
+    Rejected,
+    /// Counts against the order only if other orders succeed, because an outage could explain any number of these.
+    SlowOrBusy,
+}
+
 /// Cause of a failing call about an order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Fault {
+pub(crate) enum Cause {
     /// The order, which uses up an attempt or is parked.
     Order,
     /// The order store, until other orders show the opposite. The order is tried again after this delay, without using
@@ -77,20 +88,20 @@ pub(crate) enum Fault {
     Store(Duration),
 }
 
-/// Number of orders that must fail, with no success between them, before the order store is at fault. Until then,
-/// orders that fail repeatedly are parked, even if the cause is a fault of the order store that its readiness check
-/// cannot find.
-pub(crate) const STORE_FAULT_ORDERS: usize = 8;
+/// Number of orders that must fail, with no success between them, before the order store counts as the cause. Until
+/// then, orders that fail repeatedly are parked, even if the real cause is a problem of the order store that its
+/// readiness check cannot find.
+pub(crate) const OUTAGE_ORDERS_MIN: usize = 8;
 
-/// Number of refusals after which an order is at fault although no other has succeeded, provided that few others have
-/// failed. Otherwise a bad order would never be parked while it is the only one that is due.
-const ORDER_FAULT_FAILURES: u32 = 3;
+/// Number of rejections after which an order counts as the cause although no other has succeeded, provided that few
+/// others have failed. Otherwise a bad order would never be parked while it is the only one that is due.
+const ORDER_REJECTIONS_MAX: u32 = 3;
 
 /// Delay of an order after its first failures.
-pub(crate) const FIRST_FAULT_DELAY: Duration = Duration::from_secs(1);
+pub(crate) const FIRST_FAILURE_DELAY: Duration = Duration::from_secs(1);
 
 /// Delay of an order after further failures, and while every order fails.
-pub(crate) const STORE_FAULT_DELAY: Duration = Duration::from_secs(15);
+pub(crate) const OUTAGE_DELAY: Duration = Duration::from_secs(15);
 
 /// Limits of the memory of failed orders.
 const FAILED_ORDERS_MAX: u64 = 100_000;
@@ -108,7 +119,7 @@ impl<I> Default for State<I> {
             successes: 0,
             failed_since: HashSet::new(),
             problem: None,
-            is_holding_back: false,
+            is_deferring_all: false,
         }
     }
 }
@@ -130,12 +141,13 @@ impl<I: Eq + Hash + Send + Sync + 'static> Default for FailureHistory<I> {
 impl<I: Clone + Eq + Hash + Send + Sync + 'static> FailureHistory<I> {
     /// Returns the pause before the next batch. `None` means that no pause is needed.
     pub(crate) fn pause_needed(&self) -> Option<Duration> {
-        self.state().is_holding_back.then_some(PAUSE)
+        self.state.lock().is_deferring_all.then_some(PAUSE)
     }
 
     /// Returns the current problem of the order store, if there is one.
     pub(crate) fn problem(&self) -> Option<Problem> {
-        self.state()
+        self.state
+            .lock()
             .problem
             .clone()
             .filter(|problem| problem.last_seen_at.elapsed() < PROBLEM_KEPT_FOR)
@@ -144,17 +156,18 @@ impl<I: Clone + Eq + Hash + Send + Sync + 'static> FailureHistory<I> {
     /// Starts a call. `after_successes` is true if other orders of its batch have succeeded.
     pub(crate) fn start_call(&self, after_successes: bool) -> CallStart {
         CallStart {
-            successes: self.state().successes,
+            successes: self.state.lock().successes,
             after_successes,
         }
     }
 
     /// Records that a call succeeded for at least one order, which ends the current problem.
     pub(crate) fn record_success(&self) {
-        let mut state = self.state();
-        if state.is_holding_back {
-            tracing::info!("orders or timers that were held back succeed again");
+        let mut state = self.state.lock();
+        if state.is_deferring_all {
+            tracing::info!("deferred orders or timers succeed again");
         }
+
         *state = State {
             successes: state.successes + 1,
             ..State::default()
@@ -169,23 +182,24 @@ impl<I: Clone + Eq + Hash + Send + Sync + 'static> FailureHistory<I> {
         retry_until: &RetryUntil,
         problem: &str,
     ) -> Result<Option<ServerTime>, Interrupted> {
-        let is_answer = |error: &StoreError| matches!(error, StoreError::Slow(_) | StoreError::Busy(_));
+        let is_final = |error: &StoreError| matches!(error, StoreError::Slow(_) | StoreError::Busy(_));
         let ready = || async {
             let ready = server.ready().await;
             match &ready {
-                // A readiness check does not show that orders which are held back would succeed.
-                Ok(_) if self.state().is_holding_back => {}
-                Ok(_) => self.state().problem = None,
+                // A readiness check does not show that orders which are deferred would succeed.
+                Ok(_) if self.state.lock().is_deferring_all => {}
+                Ok(_) => self.state.lock().problem = None,
                 Err(error) => self.record_problem(&error.to_string()),
             }
             ready
         };
-        retry_until.retry(problem, is_answer, ready).await.map(Result::ok)
+
+        retry_until.retry(problem, is_final, ready).await.map(Result::ok)
     }
 
     /// Stores the text that `problem` returns. A problem that continues keeps its start time.
     pub(crate) fn record_problem(&self, text: &str) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         let now = Instant::now();
         let since = state.problem.as_ref().map_or(now, |problem| problem.since);
         state.problem = Some(Problem {
@@ -195,56 +209,57 @@ impl<I: Clone + Eq + Hash + Send + Sync + 'static> FailureHistory<I> {
         });
     }
 
-    /// Records a problem for which every order is held back until one succeeds.
-    pub(crate) fn hold_back(&self, problem: &str) {
+    /// Records a problem for which every order is deferred until one succeeds.
+    pub(crate) fn defer_all(&self, problem: &str) {
         self.record_problem(problem);
-        self.state().is_holding_back = true;
+        self.state.lock().is_deferring_all = true;
     }
 
-    /// Returns true if so many orders have failed since the last success that the order store must be at fault.
+    /// Returns true if so many orders have failed since the last success that the order store must be the cause.
     pub(crate) fn is_every_order_failing(&self) -> bool {
-        self.state().failed_since.len() >= STORE_FAULT_ORDERS
+        self.state.lock().failed_since.len() >= OUTAGE_ORDERS_MIN
     }
 
     /// Records orders that have failed while no other order of their batch succeeded. Callers record all such orders
-    /// before they call [`Self::judge`] for any. Otherwise the first order could be blamed before enough failures are
-    /// counted to show an outage.
+    /// before they call [`Self::find_cause`] for any. Otherwise the first order could be blamed before enough failures
+    /// are counted to show an outage.
     pub(crate) fn record_failing<'a>(&self, ids: impl Iterator<Item = &'a I>) {
-        let failed = &mut self.state().failed_since;
+        let failed = &mut self.state.lock().failed_since;
         for id in ids {
-            if failed.len() < STORE_FAULT_ORDERS {
+            if failed.len() < OUTAGE_ORDERS_MIN {
                 failed.insert(id.clone());
             }
         }
     }
 
-    /// Decides who is at fault for a failed call about this order. `is_refusal` is false if the order store was only
-    /// slow or busy. Such a failure counts against the order only if other orders succeed, because an outage could
-    /// explain any number of them.
-    pub(crate) fn judge(&self, id: &I, start: CallStart, is_refusal: bool) -> Fault {
+    /// Decides whether this order or the order store has caused a failed call.
+    pub(crate) fn find_cause(&self, id: &I, start: CallStart, kind: FailureKind) -> Cause {
         let OrderFailures { successes, count } = self.record_failure(id);
-        let is_repeated = count >= ORDER_FAULT_FAILURES;
+        let is_repeated = count >= ORDER_REJECTIONS_MAX;
         let others_succeeded = start.after_successes || start.successes > successes;
-        let state = self.state();
-        let all_fail = state.failed_since.len() >= STORE_FAULT_ORDERS;
-        // A success since the call began may mean that an outage has just ended, so the order gets another try.
+
+        let state = self.state.lock();
+        let all_fail = state.failed_since.len() >= OUTAGE_ORDERS_MIN;
+        // A success since the call started may mean that an outage has just ended, so the order gets another try.
         let has_later_success = state.successes != start.successes;
-        let fails_alone = is_refusal && is_repeated && !all_fail && !has_later_success;
+        let fails_alone = kind == FailureKind::Rejected && is_repeated && !all_fail && !has_later_success;
+
         if others_succeeded || fails_alone {
             self.forget_failures(id);
-            return Fault::Order;
+            return Cause::Order;
         }
-        Fault::Store(if all_fail || is_repeated {
-            STORE_FAULT_DELAY
+
+        Cause::Store(if all_fail || is_repeated {
+            OUTAGE_DELAY
         } else {
-            FIRST_FAULT_DELAY
+            FIRST_FAILURE_DELAY
         })
     }
 
-    /// Counts a failure of an order. If it fails again after another order has succeeded, it is at fault.
+    /// Counts a failure of an order. If it fails again after another order has succeeded, it is the cause.
     pub(crate) fn record_failure(&self, id: &I) -> OrderFailures {
         let mut failures = self.failures.get(id).unwrap_or(OrderFailures {
-            successes: self.state().successes,
+            successes: self.state.lock().successes,
             count: 0,
         });
         failures.count += 1;
@@ -254,10 +269,6 @@ impl<I: Clone + Eq + Hash + Send + Sync + 'static> FailureHistory<I> {
 
     pub(crate) fn forget_failures(&self, id: &I) {
         self.failures.invalidate(id);
-    }
-
-    fn state(&self) -> MutexGuard<'_, State<I>> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -271,73 +282,85 @@ mod tests {
             .collect()
     }
 
-    const SOON: Fault = Fault::Store(FIRST_FAULT_DELAY);
-    const LATER: Fault = Fault::Store(STORE_FAULT_DELAY);
+    const SOON: Cause = Cause::Store(FIRST_FAILURE_DELAY);
+    const LATER: Cause = Cause::Store(OUTAGE_DELAY);
 
-    fn judge(history: &FailureHistory, ids: &[OrderId], others_succeeded: bool) -> Vec<Fault> {
-        judge_call(history, history.start_call(others_succeeded), ids)
+    /// Fails these orders in a batch in which no order has succeeded.
+    fn fail(history: &FailureHistory, ids: &[OrderId]) -> Vec<Cause> {
+        find_causes_since(history, history.start_call(false), ids)
     }
 
-    fn judge_call(history: &FailureHistory, start: CallStart, ids: &[OrderId]) -> Vec<Fault> {
+    fn find_causes_since(history: &FailureHistory, start: CallStart, ids: &[OrderId]) -> Vec<Cause> {
         if !start.after_successes {
             history.record_failing(ids.iter());
         }
-        ids.iter().map(|id| history.judge(id, start, true)).collect()
+        ids.iter()
+            .map(|id| history.find_cause(id, start, FailureKind::Rejected))
+            .collect()
     }
 
     #[test]
-    fn an_order_is_at_fault_if_others_succeed_at_the_same_time() {
+    fn an_order_is_the_cause_if_others_succeed_at_the_same_time() {
         let history: FailureHistory = FailureHistory::default();
         let many = ids("o", 20);
-        assert_eq!(judge(&history, &many, true), [Fault::Order; 20]);
-        assert_eq!(judge(&history, &many[..1], false), [SOON], "one alone may be either");
+        let after_successes = history.start_call(true);
+        assert_eq!(find_causes_since(&history, after_successes, &many), [Cause::Order; 20]);
+
+        assert_eq!(fail(&history, &many[..1]), [SOON], "one alone may be either");
+
         history.record_success();
         assert_eq!(
-            judge(&history, &many[..1], false),
-            [Fault::Order],
+            fail(&history, &many[..1]),
+            [Cause::Order],
             "another order has succeeded"
         );
     }
 
     #[test]
-    fn an_order_that_fails_repeatedly_alone_is_at_fault_only_if_it_is_refused() {
+    fn an_order_that_fails_repeatedly_alone_is_the_cause_only_if_it_is_rejected() {
         let history: FailureHistory = FailureHistory::default();
         let both = ids("o", 2);
-        let thrice = |id, is_refusal| [(); 3].map(|()| history.judge(id, history.start_call(false), is_refusal));
-        assert_eq!(thrice(&both[0], true), [SOON, SOON, Fault::Order]);
-        assert_eq!(thrice(&both[1], false), [SOON, SOON, LATER]);
+        let fail_three_times = |id, kind| [(); 3].map(|()| history.find_cause(id, history.start_call(false), kind));
+
+        assert_eq!(
+            fail_three_times(&both[0], FailureKind::Rejected),
+            [SOON, SOON, Cause::Order]
+        );
+        assert_eq!(fail_three_times(&both[1], FailureKind::SlowOrBusy), [SOON, SOON, LATER]);
     }
 
     #[test]
-    fn the_store_is_at_fault_while_every_order_fails() {
+    fn the_store_is_the_cause_while_every_order_fails() {
         let history: FailureHistory = FailureHistory::default();
         let many = ids("o", 20);
-        for _ in 0..=ORDER_FAULT_FAILURES {
-            assert_eq!(judge(&history, &many, false), [LATER; 20], "still");
+        for _ in 0..=ORDER_REJECTIONS_MAX {
+            assert_eq!(fail(&history, &many), [LATER; 20], "still");
         }
+
         history.record_success();
         assert_eq!(
-            judge(&history, &many, false),
-            [Fault::Order; 20],
+            fail(&history, &many),
+            [Cause::Order; 20],
             "another order has succeeded since"
         );
-        assert_eq!(judge(&history, &ids("n", 20), false), [LATER; 20], "a new problem");
+        assert_eq!(fail(&history, &ids("n", 20)), [LATER; 20], "a new problem");
     }
 
     #[test]
-    fn a_call_that_began_before_others_succeeded_blames_no_order() {
+    fn a_call_that_started_before_others_succeeded_blames_no_order() {
         let history: FailureHistory = FailureHistory::default();
         let many = ids("o", 20);
-        assert!(!judge(&history, &many, false).contains(&Fault::Order));
+        assert!(!fail(&history, &many).contains(&Cause::Order));
+
         // The problem is solved while the last calls are in flight.
         let few = &many[..3];
-        judge(&history, few, false);
+        fail(&history, few);
         let start = history.start_call(false);
         history.record_success();
-        assert_eq!(judge_call(&history, start, few), [LATER; 3]);
+        assert_eq!(find_causes_since(&history, start, few), [LATER; 3]);
         assert_eq!(
-            judge(&history, few, false),
-            [Fault::Order; 3],
+            fail(&history, few),
+            [Cause::Order; 3],
             "they fail although others succeed"
         );
     }
@@ -345,24 +368,25 @@ mod tests {
     #[test]
     fn orders_that_fail_one_by_one_are_counted_together() {
         let history: FailureHistory = FailureHistory::default();
-        let faults: Vec<Fault> = ids("o", 9)
-            .chunks(1)
-            .flat_map(|one| judge(&history, one, false))
-            .collect();
-        assert_eq!(faults[..STORE_FAULT_ORDERS - 1], [SOON; STORE_FAULT_ORDERS - 1]);
-        assert_eq!(faults[STORE_FAULT_ORDERS - 1..], [LATER; 2]);
+        let causes: Vec<Cause> = ids("o", 9).chunks(1).flat_map(|one| fail(&history, one)).collect();
+
+        assert_eq!(causes[..OUTAGE_ORDERS_MIN - 1], [SOON; OUTAGE_ORDERS_MIN - 1]);
+        assert_eq!(causes[OUTAGE_ORDERS_MIN - 1..], [LATER; 2]);
         assert!(history.is_every_order_failing());
     }
 
     #[test]
     fn a_problem_keeps_its_start_time_and_ends_with_the_next_success() {
         let history: FailureHistory = FailureHistory::default();
-        history.record_problem("no right");
-        let since = history.state().problem.clone().unwrap().since;
-        history.hold_back("no right, still");
-        let problem = history.state().problem.clone().unwrap();
-        assert_eq!((problem.text.as_str(), problem.since), ("no right, still", since));
+        history.record_problem("denied");
+        let since = history.state.lock().problem.clone().unwrap().since;
+
+        history.defer_all("still denied");
+        let problem = history.state.lock().problem.clone().unwrap();
+        assert_eq!(problem.text.as_str(), "still denied");
+        assert_eq!(problem.since, since);
+
         history.record_success();
-        assert!(history.state().problem.is_none() && !history.state().is_holding_back);
+        assert!(history.state.lock().problem.is_none() && !history.state.lock().is_deferring_all);
     }
 }

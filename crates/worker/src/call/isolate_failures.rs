@@ -1,4 +1,4 @@
-//! Calls to the order store about many orders or timers, in which a bad one fails alone.
+//! Batch calls to the order store in which one bad order or timer does not make the others fail.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::fmt::Display;
@@ -9,11 +9,13 @@ use futures_util::future::BoxFuture;
 use store::{ItemReply, Reply, ServerTime, StoreError};
 use support::retry::{Delays, Policy};
 
-use super::failure_history::{CallStart, FailureHistory, Fault, ReadinessCheck, STORE_FAULT_DELAY, STORE_FAULT_ORDERS};
+use super::failure_history::{
+    CallStart, Cause, FailureHistory, FailureKind, OUTAGE_DELAY, OUTAGE_ORDERS_MIN, ReadinessCheck,
+};
 use super::retry_until::{Interrupted, RetryUntil};
 
-/// `FailureIsolator` makes calls about many orders at once. If a call fails, it splits the batch until the orders that
-/// cause the failure stand alone, so that the others succeed.
+/// `FailureIsolator` makes one call for a whole batch. If the call fails, it splits the batch until the orders that
+/// cause the failure are isolated, so that the others succeed.
 pub(crate) struct FailureIsolator<'a, I> {
     server: &'a dyn ReadinessCheck,
     /// History of calls of the same kind.
@@ -23,7 +25,7 @@ pub(crate) struct FailureIsolator<'a, I> {
     problem: &'static str,
 }
 
-/// Item that has failed in a call of its own before any other item of its batch succeeded.
+/// Item that has failed in a single-item call before any other item of its batch succeeded.
 struct Suspect<'a, T> {
     item: &'a T,
     start: CallStart,
@@ -61,12 +63,12 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
         }
     }
 
-    /// Makes `call` about the whole batch, and retries while the order store is unavailable. If the order store refuses
-    /// the batch or is too slow for it, the batch is split repeatedly, until the order that breaks a rule stands alone
+    /// Makes `call` about the whole batch, and retries while the order store is unavailable. If the order store rejects
+    /// the batch or is too slow for it, the batch is split repeatedly, until the order that breaks a rule is isolated
     /// and the other parts are fast enough. The parts take turns, so that good orders do not wait for the last bad one.
     ///
-    /// An order that fails alone is refused if others succeed. If none succeeds, the order store is at fault: then no
-    /// order is refused, and all are tried again later.
+    /// An order that fails alone is rejected if others succeed. If none succeeds, the order store is the cause: then no
+    /// order is rejected, and all are tried again later.
     ///
     /// The reply has an entry for each item. Its time is the order store's, or `last_time` if no call succeeded.
     pub(crate) async fn call<'b, T, R>(
@@ -81,11 +83,13 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
             items: HashMap::new(),
         };
         let mut delays = Policy::RECONNECT.delays();
+
         while !batch.is_empty()
             && let Some(outage) = self.call_parts(batch, id_of, &mut replies, &mut delays, &call).await?
         {
             self.pause(&mut delays, &outage).await?;
         }
+
         self.log_locked(&replies);
         Ok(replies)
     }
@@ -100,13 +104,19 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
         delays: &mut Delays,
         call: &impl Fn(&'b [T]) -> BoxFuture<'b, CallResult<R, I>>,
     ) -> Result<Option<StoreError>, Interrupted> {
-        let (mut parts, mut suspects) = (VecDeque::from([batch]), Vec::<Suspect<'b, T>>::new());
-        let (mut failed_calls, mut has_successes) = (0, false);
+        let mut parts = VecDeque::from([batch]);
+        let mut suspects: Vec<Suspect<'b, T>> = Vec::new();
+        let mut failed_calls = 0;
+        let mut has_successes = false;
+
         while let Some(part) = parts.pop_front() {
             let start = self.history.start_call(has_successes);
             let busy_retries = if failed_calls == 0 { BUSY_RETRIES } else { 0 };
             let result = self.call_part(part, busy_retries, delays, call).await?;
-            failed_calls += usize::from(result.is_err());
+            if result.is_err() {
+                failed_calls += 1;
+            }
+
             match (result, part) {
                 (Ok(reply), _) => {
                     if self.record_successes(&reply) {
@@ -118,26 +128,27 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
                     add_reply(replies, reply, part.iter().map(id_of));
                 }
                 (Err(error), [item]) if has_successes => {
-                    replies
-                        .items
-                        .insert(id_of(item).clone(), self.reply_to_failure(id_of(item), start, &error));
+                    let reply = self.reply_to_failure(id_of(item), start, &error);
+                    replies.items.insert(id_of(item).clone(), reply);
                 }
                 (Err(error), [item]) => suspects.push(Suspect { item, start, error }),
                 (Err(_), _) if self.retry_until.has_expired() => return Err(Interrupted),
                 (Err(_), _) => {
                     parts.extend(part.chunks(part.len().div_ceil(SPLIT)));
                     if failed_calls == SAMPLE_AFTER_FAILURES && !has_successes {
-                        parts = first_items_first(parts);
+                        parts = sample_each_part(parts);
                     }
                 }
             }
-            if suspects.len() >= STORE_FAULT_ORDERS || (parts.is_empty() && !suspects.is_empty()) {
+
+            // Decide about the suspects when there are enough to show an outage, or when nothing else is left to try.
+            if suspects.len() >= OUTAGE_ORDERS_MIN || (parts.is_empty() && !suspects.is_empty()) {
                 if let Err(outage) = self.server.ready().await {
                     return Ok(Some(outage));
                 }
-                match self.judge_suspects(std::mem::take(&mut suspects), id_of, replies) {
+                match self.resolve_suspects(std::mem::take(&mut suspects), id_of, replies) {
                     Some(error @ StoreError::Refused(_)) => {
-                        self.hold_back(parts.drain(..).flatten().map(id_of), replies, &error);
+                        self.defer_all(parts.drain(..).flatten().map(id_of), replies, &error);
                     }
                     Some(outage) => return Ok(Some(outage)),
                     None => {}
@@ -148,8 +159,8 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
     }
 
     /// Adds the replies for suspects. If the history shows that every order fails, returns the error of one suspect,
-    /// preferably a refusal: the caller holds the batch back after a refusal, and repeats it after other errors.
-    fn judge_suspects<T, R>(
+    /// preferably a rejection: the caller defers the batch after a rejection, and repeats it after other errors.
+    fn resolve_suspects<T, R>(
         &self,
         suspects: Vec<Suspect<'_, T>>,
         id_of: fn(&T) -> &I,
@@ -157,6 +168,7 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
     ) -> Option<StoreError> {
         self.history
             .record_failing(suspects.iter().map(|suspect| id_of(suspect.item)));
+
         let mut outage = None;
         for Suspect { item, start, error } in suspects {
             let reply = self.reply_to_failure(id_of(item), start, &error);
@@ -165,6 +177,7 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
             }
             replies.items.insert(id_of(item).clone(), reply);
         }
+
         outage.filter(|_| self.history.is_every_order_failing())
     }
 
@@ -179,7 +192,7 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
         let mut busy_delays = BUSY_BACK_OFF.delays();
         loop {
             match call(part).await {
-                Err(error) if !is_about_orders(&error) => self.pause(delays, &error).await?,
+                Err(error) if !may_be_caused_by_orders(&error) => self.pause(delays, &error).await?,
                 Err(StoreError::Busy(_)) if busy_retries > 0 => {
                     busy_retries -= 1;
                     tokio::time::sleep(busy_delays.next_delay()).await;
@@ -204,19 +217,24 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
         if done.peek().is_none() {
             return false;
         }
+
         self.history.record_success();
         done.for_each(|(id, _)| self.history.forget_failures(id));
         true
     }
 
-    /// Returns the reply for an order that has failed in a call of its own.
+    /// Returns the reply for an order that has failed in a single-item call.
     fn reply_to_failure<R>(&self, id: &I, start: CallStart, error: &StoreError) -> ItemReply<R> {
-        let is_refusal = matches!(error, StoreError::Refused(_));
-        match (self.history.judge(id, start, is_refusal), error) {
-            (Fault::Order, StoreError::Refused(detail)) => ItemReply::Refused(detail.clone()),
-            (Fault::Order, _) => ItemReply::Locked(error.to_string()),
-            (Fault::Store(delay), _) => {
-                if delay == STORE_FAULT_DELAY
+        let kind = match error {
+            StoreError::Refused(_) => FailureKind::Rejected,
+            _ => FailureKind::SlowOrBusy,
+        };
+
+        match (self.history.find_cause(id, start, kind), error) {
+            (Cause::Order, StoreError::Refused(detail)) => ItemReply::Refused(detail.clone()),
+            (Cause::Order, _) => ItemReply::Locked(error.to_string()),
+            (Cause::Store(delay), _) => {
+                if delay == OUTAGE_DELAY
                     && !self.history.is_every_order_failing()
                     && let Some(more) = self.history.warnings.lets_through("suspected")
                 {
@@ -224,7 +242,7 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
                         %id,
                         %error,
                         more,
-                        "an order or timer fails repeatedly; it or the database may be at fault, \
+                        "an order or timer fails repeatedly; it or the database may be the cause, \
                          because no other is due"
                     );
                 }
@@ -234,14 +252,15 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
     }
 
     /// Delays these orders without further calls, because every order fails.
-    fn hold_back<'b, R>(&self, ids: impl Iterator<Item = &'b I>, replies: &mut Reply<R, I>, error: &StoreError) {
+    fn defer_all<'b, R>(&self, ids: impl Iterator<Item = &'b I>, replies: &mut Reply<R, I>, error: &StoreError) {
         for id in ids {
             self.history.record_failure(id);
-            replies.items.insert(id.clone(), ItemReply::Later(STORE_FAULT_DELAY));
+            replies.items.insert(id.clone(), ItemReply::Later(OUTAGE_DELAY));
         }
+
         let count = replies.items.len();
         tracing::error!(%error, count, "every order or timer fails; none is parked, and all are retried");
-        self.history.hold_back(&format!("every order or timer fails: {error}"));
+        self.history.defer_all(&format!("every order or timer fails: {error}"));
     }
 
     /// Logs all locked orders in one line, because each of them is retried many times and would fill the log.
@@ -250,6 +269,7 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
             ItemReply::Locked(why) => Some((id, why)),
             _ => None,
         });
+
         if let Some((example, why)) = locked.next()
             && let Some(more) = self.history.warnings.lets_through("locked")
         {
@@ -278,10 +298,12 @@ fn add_reply<'a, R, I: Clone + Eq + Hash + 'a>(
             reply.items.insert(id.clone(), ItemReply::Changed);
         }
     }
+
     if reply.items.len() > ids.len() {
         let requested: HashSet<&I> = ids.collect();
         reply.items.retain(|id, _| requested.contains(id));
     }
+
     if replies.items.is_empty() {
         replies.items = reply.items;
     } else {
@@ -289,14 +311,14 @@ fn add_reply<'a, R, I: Clone + Eq + Hash + 'a>(
     }
 }
 
-/// Makes the first item of each part a part of its own, which is tried before the rest.
-fn first_items_first<T>(parts: VecDeque<&[T]>) -> VecDeque<&[T]> {
+/// Splits the first item off each part, and puts these single items ahead of the rest.
+fn sample_each_part<T>(parts: VecDeque<&[T]>) -> VecDeque<&[T]> {
     let (first, rest): (Vec<&[T]>, Vec<&[T]>) = parts.into_iter().map(|part| part.split_at(1)).unzip();
     first.into_iter().chain(rest).filter(|part| !part.is_empty()).collect()
 }
 
 /// Returns true if an error may be caused by some of the orders, or by their number.
-pub(crate) fn is_about_orders(error: &StoreError) -> bool {
+pub(crate) fn may_be_caused_by_orders(error: &StoreError) -> bool {
     !matches!(error, StoreError::Unavailable(_) | StoreError::Misconfigured(_))
 }
 

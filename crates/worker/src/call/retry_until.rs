@@ -1,4 +1,4 @@
-//! Retries of calls to a server that does not answer.
+//! Retries of calls to a server that does not respond.
 
 use std::fmt;
 use std::time::{Duration, Instant};
@@ -9,8 +9,8 @@ use tokio_util::sync::CancellationToken;
 use trace::Throttle;
 
 /// `RetryUntil` retries calls to a server that is unavailable, until shutdown or a time limit. The worker keeps its
-/// batch meanwhile, because a batch that was given back would be delivered again at once and count against its queue's
-/// delivery limit. Copies share their warnings, so that a problem is logged once however many tasks wait.
+/// batch meanwhile, because a batch that was given back would be delivered again immediately and count against its
+/// queue's delivery limit. Clones share their warnings, so that a problem is logged once however many tasks wait.
 #[derive(Debug, Clone)]
 pub(crate) struct RetryUntil {
     shutdown: CancellationToken,
@@ -20,7 +20,7 @@ pub(crate) struct RetryUntil {
     warnings: Throttle,
 }
 
-/// `Interrupted` means that retries ended without an answer, at shutdown or at the time limit. The batch is given up,
+/// `Interrupted` means that retries ended without a response, at shutdown or at the time limit. The batch is given up,
 /// and its messages stay unacknowledged.
 #[derive(Debug)]
 pub(crate) struct Interrupted;
@@ -59,21 +59,31 @@ impl RetryUntil {
         self.expires_at.is_some_and(|end| Instant::now() > end)
     }
 
-    /// Repeats `call` until it succeeds or returns an error that counts as an answer. Logs `problem` with the other
-    /// errors.
+    /// Repeats `call` until it succeeds or fails with an error for which `is_final` returns true. Logs `problem` with
+    /// the other errors.
     pub(crate) async fn retry<T, E: fmt::Display, F: Future<Output = Result<T, E>>>(
         &self,
         problem: &str,
-        is_answer: fn(&E) -> bool,
+        is_final: fn(&E) -> bool,
         mut call: impl FnMut() -> F,
     ) -> Result<Result<T, E>, Interrupted> {
         let mut delays = Policy::RECONNECT.delays();
         loop {
             match call().await {
-                Err(error) if !is_answer(&error) => self.pause(&mut delays, problem, &error).await?,
-                answer => return Ok(answer),
+                Err(error) if !is_final(&error) => self.pause(&mut delays, problem, &error).await?,
+                result => return Ok(result),
             }
         }
+    }
+
+    /// Repeats `call` until it succeeds. Logs `problem` with each error.
+    pub(crate) async fn retry_all_errors<T, E: fmt::Display, F: Future<Output = Result<T, E>>>(
+        &self,
+        problem: &str,
+        call: impl FnMut() -> F,
+    ) -> Result<T, Interrupted> {
+        // No error is final, so the inner result is always `Ok`.
+        self.retry(problem, |_| false, call).await?.map_err(|_| Interrupted)
     }
 
     /// Logs `problem` with its error, and waits before the next try.
@@ -89,6 +99,7 @@ impl RetryUntil {
             tracing::warn!(%error, "{problem}; no time is left for another retry");
             return Err(Interrupted);
         }
+
         if let Some(more) = self.warnings.lets_through(&format!("{problem}: {error}")) {
             tracing::warn!(%error, retry_in_ms = delay.as_millis(), more, "{problem}");
         }
@@ -103,10 +114,10 @@ impl RetryUntil {
             .ok_or(Interrupted)
     }
 
-    /// Waits before the next session with a queue if the last one has failed. Returns at once at shutdown, which the
-    /// caller checks before it starts another.
-    pub(crate) async fn pause_after_failure(&self, ended: Result<(), String>, delays: &mut Delays, failure: &str) {
-        if let Err(error) = ended
+    /// Waits before the next session with a queue if the last one has failed. Returns immediately at shutdown, which
+    /// the caller checks before it starts another.
+    pub(crate) async fn pause_after_failure(&self, result: Result<(), String>, delays: &mut Delays, failure: &str) {
+        if let Err(error) = result
             && !self.shutdown.is_cancelled()
         {
             let _ = self.pause(delays, failure, &error).await;
@@ -122,44 +133,54 @@ mod tests {
         RetryUntil::until_shutdown(CancellationToken::new(), Counter::default())
     }
 
+    fn fail() -> std::future::Ready<Result<(), &'static str>> {
+        std::future::ready(Err("unavailable"))
+    }
+
     #[tokio::test]
-    async fn errors_are_retried_until_one_counts_as_an_answer() {
+    async fn errors_are_retried_until_one_is_final() {
         let retry_until = retry_until_shutdown();
         let mut calls = 0;
-        let answer = retry_until.retry(
-            "problem",
-            |error: &&str| *error == "answer",
-            || {
-                calls += 1;
-                std::future::ready(Err::<(), _>(if calls < 3 { "away" } else { "answer" }))
-            },
-        );
-        assert_eq!(answer.await.unwrap(), Err("answer"));
-        assert_eq!((calls, retry_until.waits.get()), (3, 2));
+        let call = || {
+            calls += 1;
+            let error = if calls < 3 { "unavailable" } else { "final" };
+            std::future::ready(Err::<(), _>(error))
+        };
+
+        let result = retry_until.retry("problem", |error| *error == "final", call).await;
+
+        assert_eq!(result.unwrap(), Err("final"));
+        assert_eq!(calls, 3);
+        assert_eq!(retry_until.waits.get(), 2);
     }
 
     #[tokio::test]
     async fn copies_log_a_shared_problem_once() {
         let retry_until = retry_until_shutdown();
-        let (copy, mut delays) = (retry_until.within(Duration::from_secs(60)), SHORT_BACK_OFF.delays());
+        let copy = retry_until.within(Duration::from_secs(60));
+        let mut delays = SHORT_BACK_OFF.delays();
         copy.pause(&mut delays, "problem", &"error").await.unwrap();
+
         assert_eq!(retry_until.warnings.lets_through("problem: error"), None);
         assert_eq!(retry_until.warnings.lets_through("problem: another"), Some(0));
     }
 
     #[tokio::test]
-    async fn retries_end_at_the_time_limit_and_at_shutdown() {
+    async fn retries_end_at_the_time_limit() {
         let expired = retry_until_shutdown().within(Duration::ZERO);
-        let fail = || std::future::ready(Err::<(), _>("away"));
-        assert!(expired.retry("problem", |_| false, fail).await.is_err());
 
+        assert!(expired.retry_all_errors("problem", fail).await.is_err());
+    }
+
+    #[tokio::test]
+    async fn retries_end_at_shutdown() {
         let retry_until = retry_until_shutdown();
-        let retrying = retry_until.retry("problem", |_: &&str| false, fail);
+        let retrying = retry_until.retry_all_errors("problem", fail);
         let stopping = async {
             tokio::time::sleep(Duration::from_millis(10)).await;
             retry_until.shutdown().cancel();
         };
-        let (ended, ()) = tokio::join!(retrying, stopping);
-        assert!(ended.is_err());
+        let (result, ()) = tokio::join!(retrying, stopping);
+        assert!(result.is_err());
     }
 }

@@ -1,24 +1,24 @@
 use std::collections::HashSet;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use payment::GatewayFault;
 use prometheus_client::metrics::gauge::Gauge;
 use store::{CircuitState, CircuitTarget};
 use support::retry::{Delays, Policy};
 use time::OffsetDateTime;
 
-/// `CircuitBreaker` stops calls to a gateway that is unavailable. Each kind of call has one of its own, because a
-/// gateway may answer queries and refuse to close trades.
+/// `CircuitBreaker` stops calls to a gateway that is unavailable. There is one per kind of call, because a gateway may
+/// respond to queries but fail to close trades.
 ///
 /// The circuit breaker opens:
 ///
-/// - at once if the gateway refuses our credentials, because that affects every order;
-/// - if calls about two trades in a row fail as `Misconfigured`; for one, the order itself may be at fault;
-/// - if many calls in a row, about several trades, get no usable answer.
+/// - immediately if the gateway rejects our credentials, because that affects every order;
+/// - if calls about two trades in a row fail as `Misconfigured`; for one, the order itself may be the cause;
+/// - if many calls in a row, about several trades, get no usable response.
 ///
 /// While it is open, it admits one call at a time as a probe, and no order spends an attempt. The caller calls `admit`
-/// before each call, and `record` with the result.
+/// before each call, and `record` with the result. Both take a `reference`: the number of the trade or refund.
 #[derive(Debug)]
 pub(crate) struct CircuitBreaker {
     gateway: String,
@@ -30,40 +30,48 @@ pub(crate) struct CircuitBreaker {
     last_calls: Mutex<LastCalls>,
 }
 
-/// `LastCalls` is what operators see of the last calls. It also counts faults that do not open the circuit breaker,
-/// such as limited requests, because orders wait for them, too.
+/// `LastCalls` is what operators see of recent calls. It also counts errors that do not open the circuit breaker, such
+/// as rate limiting, because orders wait for them, too.
 #[derive(Debug, Default, Clone)]
 struct LastCalls {
-    /// Number of calls since the last usable answer.
+    /// Number of calls since the last usable response.
     failures: u32,
-    fault: Option<(OffsetDateTime, String)>,
-    /// Time of the last usable answer.
-    answered_at: Option<OffsetDateTime>,
-    /// First trade that was `Rejected` since the last usable answer.
+    last_error: Option<(OffsetDateTime, String)>,
+    /// Time of the last usable response.
+    succeeded_at: Option<OffsetDateTime>,
+    /// First trade that was `Rejected` since the last usable response.
     first_rejected: Option<String>,
 }
 
 #[derive(Debug)]
 enum State {
-    Closed {
-        /// Number of calls in a row without a usable answer.
-        failures: u32,
-        /// Trades of these calls. Two are enough to show that the failures do not come from a single trade.
-        failed: HashSet<String>,
-        suspects: Suspects,
-    },
-    Open {
-        since: OffsetDateTime,
-        fault: String,
-        suspects: Suspects,
-        delays: Delays,
-        next_probe: Instant,
-        is_probing: bool,
-    },
+    Closed(Closed),
+    Open(Open),
 }
 
-/// Trades or refunds whose calls have failed as `Misconfigured` since the last usable answer. Either our settings or
-/// these trades are at fault.
+/// State while all calls are admitted.
+#[derive(Debug, Default)]
+struct Closed {
+    /// Number of calls in a row without a usable response.
+    failures: u32,
+    /// Trades of these calls. Two are enough to show that the failures do not come from a single trade.
+    failed_trades: HashSet<String>,
+    suspects: Suspects,
+}
+
+/// State while only probes are admitted.
+#[derive(Debug)]
+struct Open {
+    since: OffsetDateTime,
+    error: String,
+    suspects: Suspects,
+    delays: Delays,
+    next_probe: Instant,
+    is_probing: bool,
+}
+
+/// Trades or refunds whose calls have failed as `Misconfigured` since the last usable response. Either our settings or
+/// these trades are the cause.
 type Suspects = HashSet<String>;
 
 const SUSPECTS_MAX: usize = 1_000;
@@ -82,9 +90,9 @@ pub(crate) struct CallPermit<'a> {
 impl Drop for CallPermit<'_> {
     fn drop(&mut self) {
         if let Some(circuit_breaker) = self.probe_of
-            && let State::Open { is_probing, .. } = &mut *circuit_breaker.state()
+            && let State::Open(open) = &mut *circuit_breaker.state.lock()
         {
-            *is_probing = false;
+            open.is_probing = false;
         }
     }
 }
@@ -92,7 +100,7 @@ impl Drop for CallPermit<'_> {
 /// Name of the calls that query a trade.
 const QUERY: &str = "query";
 
-/// Number of calls in a row without a usable answer after which the circuit breaker opens.
+/// Number of calls in a row without a usable response after which the circuit breaker opens.
 const FAILURES_MAX: u32 = 20;
 
 /// Back-off between probes.
@@ -107,112 +115,86 @@ impl CircuitBreaker {
             gateway: gateway.to_owned(),
             call,
             open_count,
-            state: Mutex::new(closed()),
+            state: Mutex::new(State::Closed(Closed::default())),
             last_calls: Mutex::default(),
         }
     }
 
-    /// Permits a call about this trade or refund, or returns the fault for which the circuit breaker is open.
-    pub(crate) fn admit(&self, about: &str) -> Result<CallPermit<'_>, String> {
-        match &mut *self.state() {
-            State::Closed { .. } => Ok(CallPermit { probe_of: None }),
-            State::Open {
-                fault,
-                next_probe,
-                is_probing,
-                suspects,
-                ..
-            } => {
-                let delay = if suspects.contains(about) {
-                    SUSPECT_DELAY
-                } else {
-                    Duration::ZERO
-                };
-                if *is_probing || Instant::now() < *next_probe + delay {
-                    return Err(fault.clone());
-                }
-                *is_probing = true;
-                Ok(CallPermit { probe_of: Some(self) })
-            }
+    /// Permits a call about this trade or refund, or returns the error for which the circuit breaker is open.
+    pub(crate) fn admit(&self, reference: &str) -> Result<CallPermit<'_>, String> {
+        let mut state = self.state.lock();
+        let State::Open(open) = &mut *state else {
+            return Ok(CallPermit { probe_of: None });
+        };
+
+        let delay = if open.suspects.contains(reference) {
+            SUSPECT_DELAY
+        } else {
+            Duration::ZERO
+        };
+        if open.is_probing || Instant::now() < open.next_probe + delay {
+            return Err(open.error.clone());
         }
+
+        open.is_probing = true;
+        Ok(CallPermit { probe_of: Some(self) })
     }
 
     /// Records the result of a call; `None` means success. Returns false if the failure affects every trade, so that
     /// the order must not spend an attempt, and otherwise true.
-    pub(crate) fn record(&self, permit: &CallPermit<'_>, about: &str, fault: Option<&GatewayFault>) -> bool {
+    pub(crate) fn record(&self, permit: &CallPermit<'_>, reference: &str, error: Option<&GatewayFault>) -> bool {
         // `Rejected` is about a single trade or refund, and never opens the circuit breaker. Operators see it as a
         // failure of the gateway only if queries about two different trades were rejected.
-        let is_rejected = matches!(fault, Some(GatewayFault::Rejected { .. }));
-        if !is_rejected || (self.call == QUERY && self.last_calls().has_rejected_another(about)) {
-            self.last_calls().add(fault);
+        let is_rejected = matches!(error, Some(GatewayFault::Rejected { .. }));
+        if !is_rejected || (self.call == QUERY && self.last_calls.lock().has_rejected_another(reference)) {
+            self.last_calls.lock().add(error);
         }
-        let (mut state, gateway, call) = (self.state(), &self.gateway, self.call);
-        let is_unauthenticated = matches!(fault, Some(GatewayFault::Unauthenticated(_)));
-        let blames_settings = is_unauthenticated || matches!(fault, Some(GatewayFault::Misconfigured(_)));
-        let is_unusable = matches!(fault, Some(GatewayFault::Transient(_) | GatewayFault::Protocol(_)));
-        match &mut *state {
-            State::Closed {
-                failures,
-                failed,
-                suspects,
-            } if blames_settings || is_unusable => {
-                *failures += 1;
-                if failed.len() < 2 {
-                    failed.insert(about.to_owned());
-                }
-                if blames_settings {
-                    suspects.insert(about.to_owned());
-                }
-                let has_many_failures = *failures >= FAILURES_MAX && failed.len() > 1;
-                if is_unauthenticated || suspects.len() > 1 || has_many_failures {
-                    let fault = fault.map(ToString::to_string).unwrap_or_default();
+
+        let gateway = &self.gateway;
+        let call = self.call;
+        let mut state = self.state.lock();
+
+        match (&mut *state, error) {
+            (State::Closed(closed), None) => {
+                *closed = Closed::default();
+                true
+            }
+            (State::Closed(closed), Some(error)) if is_outage_symptom(error) => {
+                closed.count_failure(reference, error);
+
+                let is_unauthenticated = matches!(error, GatewayFault::Unauthenticated(_));
+                if is_unauthenticated || closed.should_open() {
                     tracing::error!(
                         gateway,
                         call,
-                        fault,
-                        "the payment gateway is unavailable; orders with a payment there stay as they are \
-                         until it answers"
+                        fault = error.to_string(),
+                        "the payment gateway is unavailable; orders with a payment there wait until it responds"
                     );
-                    *state = open(fault, std::mem::take(suspects));
+                    let suspects = std::mem::take(&mut closed.suspects);
+                    *state = State::Open(Open::new(error, suspects));
                     self.open_count.inc();
                 }
                 !is_unauthenticated
             }
-            State::Closed { .. } => {
-                if fault.is_none() {
-                    *state = closed();
-                }
-                true
+            (State::Closed(_), Some(_)) => true,
+
+            // This call started before the circuit breaker opened, so its result does not change the state.
+            (State::Open(_), _) if permit.probe_of.is_none() => error.is_none(),
+            (State::Open(open), Some(error)) if fails_probe(error) => {
+                let delay = open.schedule_next_probe(reference, error);
+                tracing::warn!(
+                    gateway,
+                    call,
+                    fault = open.error.as_str(),
+                    retry_in_ms = delay.as_millis(),
+                    "the payment gateway is still unavailable"
+                );
+                false
             }
-            // This call began before the circuit breaker opened, so its result does not change the state.
-            State::Open { .. } if permit.probe_of.is_none() => fault.is_none(),
-            State::Open {
-                fault: last_fault,
-                suspects,
-                delays,
-                next_probe,
-                ..
-            } => {
-                if blames_settings || is_unusable || matches!(fault, Some(GatewayFault::RateLimited(_))) {
-                    let delay = delays.next_delay();
-                    *next_probe = Instant::now() + delay;
-                    *last_fault = fault.map(ToString::to_string).unwrap_or_default();
-                    if blames_settings && suspects.len() < SUSPECTS_MAX {
-                        suspects.insert(about.to_owned());
-                    }
-                    let (fault, retry_in_ms) = (last_fault.as_str(), delay.as_millis());
-                    tracing::warn!(
-                        gateway,
-                        call,
-                        fault,
-                        retry_in_ms,
-                        "the payment gateway is still unavailable"
-                    );
-                    return false;
-                }
-                tracing::info!(gateway, call, "the payment gateway answers again");
+            (State::Open(_), _) => {
+                tracing::info!(gateway, call, "the payment gateway responds again");
                 self.open_count.dec();
-                *state = closed();
+                *state = State::Closed(Closed::default());
                 true
             }
         }
@@ -220,117 +202,145 @@ impl CircuitBreaker {
 
     /// Returns the time until a call may be admitted. `None` means that all calls are admitted.
     pub(crate) fn open_for(&self) -> Option<Duration> {
-        match &*self.state() {
-            State::Closed { .. } => None,
-            State::Open { is_probing: true, .. } => Some(PROBES.initial),
-            State::Open { next_probe, .. } => Some(next_probe.saturating_duration_since(Instant::now())),
+        match &*self.state.lock() {
+            State::Closed(_) => None,
+            State::Open(open) if open.is_probing => Some(PROBES.initial),
+            State::Open(open) => Some(open.next_probe_in()),
         }
     }
 
     /// Returns the state for operators. `in_flight` is the number of calls to the gateway that are in flight.
     pub(crate) fn report(&self, in_flight: u64) -> CircuitState {
-        let LastCalls {
-            failures,
-            fault,
-            answered_at,
-            ..
-        } = self.last_calls().clone();
-        let (fault_at, last_fault) = fault.unzip();
-        let (failures, open_since, next_probe, open_fault) = match &*self.state() {
-            State::Closed { .. } => (failures, None, None, None),
-            State::Open {
-                since,
-                is_probing,
-                next_probe,
-                fault,
-                ..
-            } => {
-                let next_probe = OffsetDateTime::now_utc() + next_probe.saturating_duration_since(Instant::now());
-                (
-                    0,
-                    Some(*since),
-                    (!is_probing).then_some(next_probe),
-                    Some(fault.clone()),
-                )
-            }
-        };
-        CircuitState {
+        let last_calls = self.last_calls.lock().clone();
+        let (last_error_at, last_error) = last_calls.last_error.unzip();
+        let mut report = CircuitState {
             target: CircuitTarget::Gateway,
-            failures,
-            answered_at,
+            failures: last_calls.failures,
+            answered_at: last_calls.succeeded_at,
             name: self.gateway.clone(),
             call: self.call.to_owned(),
-            open_since,
-            next_probe,
-            fault: open_fault.or(last_fault),
-            fault_at,
+            open_since: None,
+            next_probe: None,
+            fault: last_error,
+            fault_at: last_error_at,
             in_flight,
+        };
+
+        if let State::Open(open) = &*self.state.lock() {
+            report.failures = 0;
+            report.open_since = Some(open.since);
+            report.fault = Some(open.error.clone());
+            if !open.is_probing {
+                report.next_probe = Some(OffsetDateTime::now_utc() + open.next_probe_in());
+            }
         }
+
+        report
     }
 
     /// Admits the next call as a probe if the circuit breaker is open, even if the call is about a suspect.
     pub(crate) fn probe_now(&self) {
-        if let State::Open { next_probe, .. } = &mut *self.state()
+        if let State::Open(open) = &mut *self.state.lock()
             && let Some(past) = Instant::now().checked_sub(SUSPECT_DELAY)
         {
-            *next_probe = (*next_probe).min(past);
+            open.next_probe = open.next_probe.min(past);
         }
-    }
-
-    fn last_calls(&self) -> MutexGuard<'_, LastCalls> {
-        self.last_calls.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl LastCalls {
     /// Notes that a trade was rejected. Returns true if another one was rejected before.
-    fn has_rejected_another(&mut self, about: &str) -> bool {
-        self.first_rejected.get_or_insert_with(|| about.to_owned()) != about
+    fn has_rejected_another(&mut self, reference: &str) -> bool {
+        self.first_rejected.get_or_insert_with(|| reference.to_owned()) != reference
     }
 
-    fn add(&mut self, fault: Option<&GatewayFault>) {
+    fn add(&mut self, error: Option<&GatewayFault>) {
         let now = OffsetDateTime::now_utc();
-        match fault {
-            Some(fault) => {
+        match error {
+            Some(error) => {
                 self.failures = self.failures.saturating_add(1);
-                self.fault = Some((now, fault.to_string()));
+                self.last_error = Some((now, error.to_string()));
             }
-            None => (self.failures, self.answered_at, self.first_rejected) = (0, Some(now), None),
+            None => {
+                self.failures = 0;
+                self.succeeded_at = Some(now);
+                self.first_rejected = None;
+            }
         }
     }
 }
 
 impl Drop for CircuitBreaker {
     fn drop(&mut self) {
-        if matches!(*self.state(), State::Open { .. }) {
+        if matches!(*self.state.lock(), State::Open(_)) {
             self.open_count.dec();
         }
     }
 }
 
-fn closed() -> State {
-    State::Closed {
-        failures: 0,
-        failed: HashSet::new(),
-        suspects: Suspects::new(),
+impl Closed {
+    fn count_failure(&mut self, reference: &str, error: &GatewayFault) {
+        self.failures += 1;
+
+        if self.failed_trades.len() < 2 {
+            self.failed_trades.insert(reference.to_owned());
+        }
+        if is_settings_error(error) {
+            self.suspects.insert(reference.to_owned());
+        }
+    }
+
+    fn should_open(&self) -> bool {
+        let has_many_failures = self.failures >= FAILURES_MAX && self.failed_trades.len() > 1;
+        self.suspects.len() > 1 || has_many_failures
     }
 }
 
-fn open(fault: String, suspects: Suspects) -> State {
-    let mut delays = PROBES.delays();
-    let next_probe = Instant::now() + delays.next_delay();
-    State::Open {
-        since: OffsetDateTime::now_utc(),
-        fault,
-        suspects,
-        delays,
-        next_probe,
-        is_probing: false,
+impl Open {
+    fn new(error: &GatewayFault, suspects: Suspects) -> Self {
+        let mut delays = PROBES.delays();
+        let next_probe = Instant::now() + delays.next_delay();
+
+        Self {
+            since: OffsetDateTime::now_utc(),
+            error: error.to_string(),
+            suspects,
+            delays,
+            next_probe,
+            is_probing: false,
+        }
     }
+
+    /// Records a failed probe, and returns the delay until the next one.
+    fn schedule_next_probe(&mut self, reference: &str, error: &GatewayFault) -> Duration {
+        let delay = self.delays.next_delay();
+        self.next_probe = Instant::now() + delay;
+
+        self.error = error.to_string();
+        if is_settings_error(error) && self.suspects.len() < SUSPECTS_MAX {
+            self.suspects.insert(reference.to_owned());
+        }
+
+        delay
+    }
+
+    fn next_probe_in(&self) -> Duration {
+        self.next_probe.saturating_duration_since(Instant::now())
+    }
+}
+
+fn is_settings_error(error: &GatewayFault) -> bool {
+    matches!(error, GatewayFault::Unauthenticated(_) | GatewayFault::Misconfigured(_))
+}
+
+/// Returns true if an error counts towards opening the circuit breaker.
+fn is_outage_symptom(error: &GatewayFault) -> bool {
+    is_settings_error(error) || matches!(error, GatewayFault::Transient(_) | GatewayFault::Protocol(_))
+}
+
+/// Returns true if an error keeps the circuit breaker open.
+fn fails_probe(error: &GatewayFault) -> bool {
+    is_outage_symptom(error) || matches!(error, GatewayFault::RateLimited(_))
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! The close protocol at a gateway: query a trade, close it if it is unpaid, and confirm that it is closed.
 //! `order::next_step` chooses each call, and this file makes it. The result is a verdict, such as paid, unpaid, or
-//! `Held`: the gateway is unavailable for every order, so the order waits without using an attempt.
+//! deferred: the gateway is unavailable for every order, so the order waits without using an attempt.
 
 use std::time::{Duration, Instant};
 
@@ -14,7 +14,7 @@ use support::retry::Policy;
 
 use super::gateway_client::{CallError, CallKind, GatewayClient};
 use super::refund_calls::is_refunded_by_overdue;
-use super::trade_answer::{Observations, TradeAnswer, TradeQuery};
+use super::trade_response::{Observations, TradeQuery, TradeResponse};
 
 /// Back-off between tries. A try is one run of the protocol; all tries together count as one attempt of the order.
 const TRIES: Policy = Policy {
@@ -22,16 +22,16 @@ const TRIES: Policy = Policy {
     max: Duration::from_secs(2),
 };
 
-/// Runs the close protocol for a trade until it has a verdict. After a transient fault the protocol starts over from
+/// Runs the close protocol for a trade until it has a verdict. After a transient error the protocol starts over from
 /// the first query, a few times.
-pub(crate) async fn run_close_protocol(client: &GatewayClient, query: TradeQuery, time: ServerTime) -> TradeAnswer {
+pub(crate) async fn run_close_protocol(client: &GatewayClient, query: TradeQuery, time: ServerTime) -> TradeResponse {
     if let Err(detail) = client.gateway.check_trade_no(&query.payment.trade_no) {
-        return TradeAnswer::new(query, Verdict::needs_operator(ParkReason::IllegalTradeNo, detail));
+        return TradeResponse::new(query, Verdict::needs_operator(ParkReason::IllegalTradeNo, detail));
     }
 
     // A mere query, as for a notification before the deadline, does not wait behind a backlog of closes.
-    let _turn = if query.closes {
-        client.protocol_turn().await
+    let _permit = if query.closes {
+        client.acquire_protocol_permit().await
     } else {
         None
     };
@@ -54,7 +54,7 @@ pub(crate) async fn run_close_protocol(client: &GatewayClient, query: TradeQuery
 
     let verdict = run.with_retries().await;
     let Run { exists, observed, .. } = run;
-    TradeAnswer {
+    TradeResponse {
         query,
         verdict,
         exists,
@@ -70,7 +70,7 @@ fn assumed_prepay(client: &GatewayClient, query: &TradeQuery) -> Prepay {
 
     // Until the gateway has reported the trade, the shop's claim is doubtful in two cases: the gateway creates trades
     // only when the customer opens them, or it has reported another trade of the order, and the shop may have marked
-    // all trades of the order as created at once.
+    // all trades of the order as created together.
     let is_doubtful = !query.is_seen && (query.is_other_seen || client.gateway.has_late_trades());
     match query.payment.prepay {
         Prepay::Created if is_doubtful => Prepay::Attempted,
@@ -98,19 +98,19 @@ impl Run<'_> {
 
         loop {
             tries += 1;
-            let fault = match self.take_steps().await {
+            let error = match self.take_steps().await {
                 Ok(verdict) => return verdict,
                 Err(CallError::Unavailable(why)) => return Verdict::Held(why),
-                Err(CallError::Fault(fault)) => fault,
+                Err(CallError::Failed(error)) => error,
             };
 
-            let is_transient = matches!(fault, GatewayFault::Transient(_) | GatewayFault::RateLimited(_));
+            let is_transient = matches!(error, GatewayFault::Transient(_) | GatewayFault::RateLimited(_));
             // A slow gateway gets no further try now, because other orders wait behind this one.
             let is_slow = started_at.elapsed() >= settings.call_timeout;
             if !is_transient || is_slow || tries >= settings.tries {
-                return match fault {
-                    GatewayFault::RateLimited(_) => Verdict::Held(fault.to_string()),
-                    _ => Verdict::Unclear(fault.to_string()),
+                return match error {
+                    GatewayFault::RateLimited(_) => Verdict::Held(error.to_string()),
+                    _ => Verdict::Unclear(error.to_string()),
                 };
             }
 
@@ -121,19 +121,11 @@ impl Run<'_> {
     /// Makes the calls of one try.
     async fn take_steps(&mut self) -> Result<Verdict, CallError> {
         let Self {
-            client,
-            time,
-            query:
-                TradeQuery {
-                    id: order,
-                    closes,
-                    payment,
-                    ..
-                },
-            ..
+            client, time, query, ..
         } = *self;
-        let trade_no = &payment.trade_no;
-        let (mut last, mut queried_at) = (LastRequest::None, time.now());
+        let trade_no = &query.payment.trade_no;
+        let mut last = LastRequest::None;
+        let mut queried_at = time.now();
         let mut step = self.step_after(&GatewayAnswer::Nothing);
 
         loop {
@@ -143,7 +135,7 @@ impl Run<'_> {
                     queried_at = time.now();
                     self.query_step(&mut last).await?
                 }
-                Step::Close if !closes => {
+                Step::Close if !query.closes => {
                     return Ok(Verdict::Later {
                         at: time.now(),
                         why: RetryReason::TooEarly,
@@ -151,7 +143,7 @@ impl Run<'_> {
                 }
                 Step::Close if client.settings.is_watching => {
                     let step = format!("close {trade_no}: not sent, because Overdue only watches");
-                    client.log_step(OrderStep::GatewayQueried, order, &step);
+                    client.log_step(OrderStep::GatewayQueried, &query.id, &step);
                     return Ok(Verdict::Unpaid);
                 }
                 Step::Close => {
@@ -170,7 +162,7 @@ impl Run<'_> {
         let trade = &report.trade;
 
         if trade.state != TradeState::NotFound {
-            // If the gateway denies later that the trade exists, one of its two answers is wrong.
+            // If the gateway denies later that the trade exists, one of its two responses is wrong.
             self.exists = true;
             self.payment.prepay = Prepay::Created;
         }
@@ -223,21 +215,21 @@ impl Run<'_> {
         outcome
     }
 
-    fn step_after(&self, answer: &GatewayAnswer<'_>) -> Step {
-        next_step(&self.payment, &self.client.rules, answer, self.time.now())
+    fn step_after(&self, response: &GatewayAnswer<'_>) -> Step {
+        next_step(&self.payment, &self.client.rules, response, self.time.now())
     }
 }
 
-/// Queries a trade, and records the answer among the steps of its order.
+/// Queries a trade, and records the response among the steps of its order.
 pub(crate) async fn query_trade(
     client: &GatewayClient,
     order: &OrderId,
     trade_no: &str,
     last: LastRequest,
 ) -> Result<TradeReport, CallError> {
-    let about = client.gateway.payment_no(trade_no);
+    let reference = client.gateway.payment_no(trade_no);
     let report = client
-        .call(CallKind::Query, about, client.gateway.report(trade_no, last))
+        .call(CallKind::Query, reference, client.gateway.report(trade_no, last))
         .await;
 
     log_step(
@@ -257,12 +249,12 @@ fn log_step<T>(
     client: &GatewayClient,
     order: &OrderId,
     call: &str,
-    answer: &Result<T, CallError>,
+    response: &Result<T, CallError>,
     describe: impl Fn(&T) -> String,
 ) {
-    let text = match answer {
-        Ok(answer) => describe(answer),
-        Err(CallError::Fault(fault)) => format!("no usable answer: {fault}"),
+    let text = match response {
+        Ok(response) => describe(response),
+        Err(CallError::Failed(error)) => format!("no usable answer: {error}"),
         Err(CallError::Unavailable(why)) => format!("not sent: {why}"),
     };
     client.log_step(OrderStep::GatewayQueried, order, &format!("{call}: {text}"));

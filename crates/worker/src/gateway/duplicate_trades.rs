@@ -1,75 +1,78 @@
-//! Rows of one order that stand for the same payment, at a gateway that issues the trade numbers.
+//! One payment can appear under several trades of an order if the gateway issues the trade numbers, as Stripe does:
+//! once per merchant account, or as both a checkout and its transaction. This file keeps one of them.
 
 use order::Verdict;
 use store::gateway_of;
 
-use super::trade_answer::{Observations, TradeAnswer};
+use super::trade_response::{Observations, TradeResponse};
 
 /// Marks all but one trade of each payment as closed, so that the payment is decided once.
-pub(crate) fn close_duplicates(answers: &mut [TradeAnswer]) {
-    for index in 0..answers.len() {
-        if answers[index].observed.is_number_unique && answers[index].exists {
-            close_at_other_accounts(answers, index);
-            keep_one_number(answers, index);
+pub(crate) fn close_duplicates(responses: &mut [TradeResponse]) {
+    for index in 0..responses.len() {
+        if responses[index].observed.is_number_unique && responses[index].exists {
+            close_at_other_accounts(responses, index);
+            keep_one_number(responses, index);
         }
     }
 }
 
 /// After a change of the account, a recent trade has a row for each account, and exists at one of them.
-fn close_at_other_accounts(answers: &mut [TradeAnswer], index: usize) {
-    let found = answers[index].query.payment.clone();
+fn close_at_other_accounts(responses: &mut [TradeResponse], index: usize) {
+    let found = responses[index].query.payment.clone();
 
-    for answer in answers.iter_mut().filter(|answer| !answer.exists) {
-        let trade = &answer.query.payment;
+    for response in responses.iter_mut().filter(|response| !response.exists) {
+        let trade = &response.query.payment;
         if trade.trade_no == found.trade_no && gateway_of(&trade.gateway) == gateway_of(&found.gateway) {
-            close(answer);
+            close(response);
         }
     }
 }
 
 /// A shop may record both a checkout and its transaction. The payment stays with the trade under which it was received
 /// before, and otherwise goes to the transaction. All workers thus choose the same, whichever of their queries fail.
-fn keep_one_number(answers: &mut [TradeAnswer], index: usize) {
-    let answer = answers[index].clone();
-    let trade = &answer.query.payment;
-    let Some(transaction_id) = answer
+fn keep_one_number(responses: &mut [TradeResponse], index: usize) {
+    let response = responses[index].clone();
+    let trade = &response.query.payment;
+    let Some(transaction_id) = response
         .received_payment()
         .and_then(|payment| payment.money.transaction_id)
     else {
         return;
     };
 
-    let received = answer
+    let first_received = response
         .query
         .received
         .iter()
-        .filter(|other| other.transaction_id.as_ref() == Some(&transaction_id));
-    if let Some(first) = received.map(|other| &other.trade_no).min() {
+        .filter(|other| other.transaction_id.as_ref() == Some(&transaction_id))
+        .map(|other| &other.trade_no)
+        .min();
+    if let Some(first) = first_received {
         if *first != trade.trade_no {
-            close(&mut answers[index]);
+            close(&mut responses[index]);
         }
         return;
     }
 
-    let is_transaction = |other: &&mut TradeAnswer| {
+    let is_transaction = |other: &&mut TradeResponse| {
         let other = &other.query.payment;
         other.gateway == trade.gateway && other.trade_no == transaction_id && other.trade_no != trade.trade_no
     };
-    match answers.iter_mut().find(is_transaction) {
+    match responses.iter_mut().find(is_transaction) {
         // The checkout is shared with orders that have not recorded the transaction.
         Some(transaction) if transaction.query.payment.amount != trade.amount => close(transaction),
         Some(transaction) => {
-            *transaction = TradeAnswer {
+            *transaction = TradeResponse {
                 query: transaction.query.clone(),
-                ..answer
+                ..response
             };
-            close(&mut answers[index]);
+            close(&mut responses[index]);
         }
         None => {}
     }
 }
 
-fn close(answer: &mut TradeAnswer) {
-    answer.verdict = Verdict::Unpaid;
-    answer.observed = Observations::default();
+fn close(response: &mut TradeResponse) {
+    response.verdict = Verdict::Unpaid;
+    response.observed = Observations::default();
 }

@@ -1,9 +1,10 @@
 use std::num::NonZeroU32;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use governor::{DefaultDirectRateLimiter, Quota, RateLimiter};
 use order::{CloseRules, OrderId};
+use parking_lot::Mutex;
 use payment::{GatewayFault, PaymentGateway};
 use store::{CircuitState, OrderStep, StepLog};
 use strum::{IntoStaticStr, VariantArray};
@@ -23,6 +24,7 @@ pub(crate) struct GatewayClient {
     pub(crate) rules: CloseRules,
     pub(crate) settings: GatewaySettings,
     in_flight: Semaphore,
+    /// Permits for runs of the close protocol.
     protocols: Semaphore,
     limiter: Option<DefaultDirectRateLimiter>,
     /// Circuit breakers in the order of [`CallKind`].
@@ -43,10 +45,10 @@ pub(crate) enum CallKind {
     RefundQuery,
 }
 
-/// Reason for which a call has no result.
+/// Reason why a call has no result.
 pub(crate) enum CallError {
-    /// Fault of this call alone. It counts as an attempt of its order, except `RateLimited` in the close protocol.
-    Fault(GatewayFault),
+    /// Only this call failed. It counts as an attempt of its order, except `RateLimited` in the close protocol.
+    Failed(GatewayFault),
     /// The gateway is unavailable for every order, for this reason.
     Unavailable(String),
 }
@@ -63,8 +65,8 @@ const PAUSES: Policy = Policy {
     max: Duration::from_secs(30),
 };
 
-/// Returns the number of calls that may leave at the same moment. Gateways reject calls if a whole second's quota
-/// arrives at once.
+/// Returns the number of calls that may start together: a fifth of the rate, between 1 and 10. Gateways reject calls if
+/// a whole second's quota arrives in one burst.
 fn burst(rate: NonZeroU32) -> NonZeroU32 {
     NonZeroU32::new((rate.get() / 5).min(10)).unwrap_or(NonZeroU32::MIN)
 }
@@ -80,6 +82,7 @@ impl GatewayClient {
         let min_close_age = settings.rules.min_close_age.max(gateway.min_close_age());
         let payable_for = settings.rules.payable_for.max(gateway.payable_for());
 
+        // The lower of the configured limit and the gateway's own applies.
         let rate = settings
             .calls_per_second_max
             .into_iter()
@@ -111,40 +114,47 @@ impl GatewayClient {
         }
     }
 
-    /// Waits until another run of the close protocol may begin. Only as many run as the rate limit serves in a second.
+    /// Waits until another run of the close protocol may start. Only as many run as the rate limit serves in a second.
     /// Otherwise each close would wait behind the queries of a whole backlog, and act on an outdated response.
-    pub(crate) async fn protocol_turn(&self) -> Option<SemaphorePermit<'_>> {
+    pub(crate) async fn acquire_protocol_permit(&self) -> Option<SemaphorePermit<'_>> {
         self.protocols.acquire().await.ok()
     }
 
-    /// Makes `call` as soon as the limits permit. `about` is the number of its trade or refund.
+    /// Makes `call` as soon as the limits permit. `reference` is the number of its trade or refund.
     pub(crate) async fn call<T>(
         &self,
         kind: CallKind,
-        about: &str,
+        reference: &str,
         call: impl Future<Output = Result<T, GatewayFault>>,
     ) -> Result<T, CallError> {
         // `acquire` cannot fail, because the semaphore is never closed.
         let _slot = self.in_flight.acquire().await;
         let circuit_breaker = self.circuit_breaker(kind);
-        let permit = circuit_breaker.admit(about).map_err(CallError::Unavailable)?;
+        let permit = circuit_breaker.admit(reference).map_err(CallError::Unavailable)?;
+
         self.wait_out_pause().await;
         if let Some(limiter) = &self.limiter {
             limiter.until_ready().await;
         }
-        let answer = self.call_within_timeout(call).await;
-        self.update_pause(answer.as_ref().err());
-        let is_of_refund = matches!(kind, CallKind::Refund | CallKind::RefundQuery);
-        let is_own_fault = match &answer {
-            // Gateways also answer `Misconfigured` to a refund that is impossible, for example because the money was
-            // refunded by hand. That answer therefore must not open the circuit breaker.
-            Err(GatewayFault::Misconfigured(_)) if is_of_refund => true,
+
+        let result = self.call_within_timeout(call).await;
+        self.update_pause(result.as_ref().err());
+
+        let is_refund_call = matches!(kind, CallKind::Refund | CallKind::RefundQuery);
+        let is_isolated = match &result {
+            // Gateways also return `Misconfigured` for a refund that is impossible, for example because the money was
+            // refunded by hand. That error therefore must not open the circuit breaker.
+            Err(GatewayFault::Misconfigured(_)) if is_refund_call => true,
             Err(GatewayFault::MissingCredential(_)) => true,
-            answer => circuit_breaker.record(&permit, about, answer.as_ref().err()),
+            result => circuit_breaker.record(&permit, reference, result.as_ref().err()),
         };
-        answer.map_err(|fault| match is_own_fault {
-            true => CallError::Fault(fault),
-            false => CallError::Unavailable(fault.to_string()),
+
+        result.map_err(|error| {
+            if is_isolated {
+                CallError::Failed(error)
+            } else {
+                CallError::Unavailable(error.to_string())
+            }
         })
     }
 
@@ -153,28 +163,29 @@ impl GatewayClient {
         call: impl Future<Output = Result<T, GatewayFault>>,
     ) -> Result<T, GatewayFault> {
         self.metrics.gateway_calls.inc();
-        let in_flight = self.metrics.begin_gateway_call();
+        let in_flight = self.metrics.start_gateway_call();
         let limit = self.settings.call_timeout;
-        let answer = tokio::time::timeout(limit, call).await;
+        let result = tokio::time::timeout(limit, call).await;
         drop(in_flight);
+
         let timeout = || GatewayFault::Transient(format!("no answer within {} ms", limit.as_millis()));
-        let answer = answer.unwrap_or_else(|_| Err(timeout()));
-        if let Err(fault) = &answer {
+        let result = result.unwrap_or_else(|_| Err(timeout()));
+        if let Err(error) = &result {
             self.metrics.gateway_faults.inc();
-            tracing::debug!(kind = fault.kind(), %fault, "a call to the payment gateway failed");
+            tracing::debug!(kind = error.kind(), fault = %error, "a call to the payment gateway failed");
         }
-        answer
+        result
     }
 
-    /// Logs a step of an order, with the gateway's answer.
-    pub(crate) fn log_step(&self, step: OrderStep, order: &OrderId, answer: &str) {
-        self.log_step_at(step, Instant::now(), order, answer);
+    /// Logs a step of an order, with the gateway's response.
+    pub(crate) fn log_step(&self, step: OrderStep, order: &OrderId, detail: &str) {
+        self.log_step_at(step, Instant::now(), order, detail);
     }
 
-    /// As `log_step`, for a step that began earlier.
-    pub(crate) fn log_step_at(&self, step: OrderStep, at: Instant, order: &OrderId, answer: &str) {
+    /// As `log_step`, for a step that started earlier.
+    pub(crate) fn log_step_at(&self, step: OrderStep, at: Instant, order: &OrderId, detail: &str) {
         self.step_log
-            .record(step, at, &self.name, std::iter::once(order.as_str()), answer);
+            .record(step, at, &self.name, std::iter::once(order.as_str()), detail);
     }
 
     /// Returns the time until trades may be queried again. `None` means that they can be queried now.
@@ -204,7 +215,7 @@ impl GatewayClient {
 
     async fn wait_out_pause(&self) {
         loop {
-            let until = self.pause.lock().unwrap_or_else(PoisonError::into_inner).until;
+            let until = self.pause.lock().until;
             if until <= Instant::now() {
                 return;
             }
@@ -213,9 +224,9 @@ impl GatewayClient {
     }
 
     /// Pauses all calls if the gateway limits requests, each time for longer. A success resets the back-off.
-    fn update_pause(&self, fault: Option<&GatewayFault>) {
-        let mut pause = self.pause.lock().unwrap_or_else(PoisonError::into_inner);
-        match fault {
+    fn update_pause(&self, error: Option<&GatewayFault>) {
+        let mut pause = self.pause.lock();
+        match error {
             Some(GatewayFault::RateLimited(_)) if pause.until <= Instant::now() => {
                 let delay = pause.delays.next_delay();
                 let pause_ms = delay.as_millis();

@@ -12,16 +12,16 @@ use super::close_protocol::run_close_protocol;
 use super::duplicate_trades::close_duplicates;
 use super::gateway_client::GatewayClient;
 use super::gateways::Gateways;
-use super::trade_answer::{TradeAnswer, TradeQuery};
+use super::trade_response::{TradeQuery, TradeResponse};
 use crate::call::retry_until::Interrupted;
 
 /// `GatewayQueries` queries the gateways for one batch: all orders at the same time, but the trades of an order one by
-/// one. The resolver calls `start` for each order, and then `next_answers` until that returns an empty list. Dropping
+/// one. The resolver calls `start` for each order, and then `next_responses` until that returns an empty list. Dropping
 /// the value cancels the queries in flight.
 pub(crate) struct GatewayQueries<'a> {
     gateways: &'a Gateways,
-    in_flight: JoinSet<(OrderId, Vec<TradeAnswer>)>,
-    unanswered: HashMap<OrderId, Vec<TradeQuery>>,
+    in_flight: JoinSet<(OrderId, Vec<TradeResponse>)>,
+    pending: HashMap<OrderId, Vec<TradeQuery>>,
     ends_at: Instant,
 }
 
@@ -34,7 +34,7 @@ impl<'a> GatewayQueries<'a> {
         Self {
             gateways,
             in_flight: JoinSet::new(),
-            unanswered: HashMap::new(),
+            pending: HashMap::new(),
             ends_at,
         }
     }
@@ -43,20 +43,23 @@ impl<'a> GatewayQueries<'a> {
     pub(crate) fn start(&mut self, id: OrderId, queries: Vec<TradeQuery>, time: ServerTime) {
         let gateway = &queries[0].payment.gateway;
         let span = tracing::info_span!(target: trace::TARGET, "ask gateway", order = %id, gateway);
-        self.unanswered.insert(id.clone(), queries.clone());
-        let clients = queries.iter().map(|query| self.client(&query.payment.gateway));
-        let clients: Vec<Result<Arc<GatewayClient>, Verdict>> = clients.collect();
+        self.pending.insert(id.clone(), queries.clone());
+        let clients: Vec<_> = queries
+            .iter()
+            .map(|query| self.client(&query.payment.gateway))
+            .collect();
+
         let querying = async move {
-            let mut answers = Vec::with_capacity(queries.len());
+            let mut responses = Vec::with_capacity(queries.len());
             for (query, client) in queries.into_iter().zip(clients) {
-                answers.push(match client {
+                responses.push(match client {
                     Ok(client) => run_close_protocol(&client, query, time).await,
-                    Err(verdict) => TradeAnswer::new(query, verdict),
+                    Err(verdict) => TradeResponse::new(query, verdict),
                 });
             }
 
-            close_duplicates(&mut answers);
-            (id, answers)
+            close_duplicates(&mut responses);
+            (id, responses)
         };
         self.in_flight.spawn(querying.instrument(span));
     }
@@ -67,42 +70,46 @@ impl<'a> GatewayQueries<'a> {
             let detail = format!("the account {gateway} cannot be queried about the payment");
             return Err(Verdict::needs_operator(ParkReason::AccountGone, detail));
         }
-        let held = || {
-            Verdict::Held(format!(
-                "the payment gateway {gateway} is not configured in this process"
-            ))
-        };
-        self.gateways.client(gateway).ok_or_else(held)
+
+        self.gateways.client(gateway).ok_or_else(|| {
+            let reason = format!("the payment gateway {gateway} is not configured in this process");
+            Verdict::Held(reason)
+        })
     }
 
-    /// Waits for an answer, and returns it with all others that have arrived. An empty list means that no query is
+    /// Waits for a response, and returns it with all others that have arrived. An empty list means that no query is
     /// left.
-    pub(crate) async fn next_answers(&mut self, shutdown: &CancellationToken) -> Result<Vec<TradeAnswer>, Interrupted> {
-        let mut answers = Vec::new();
+    pub(crate) async fn next_responses(
+        &mut self,
+        shutdown: &CancellationToken,
+    ) -> Result<Vec<TradeResponse>, Interrupted> {
+        let mut responses = Vec::new();
         if self.in_flight.is_empty() {
-            return Ok(answers);
+            return Ok(responses);
         }
+
         let mut next = tokio::select! {
             next = self.in_flight.join_next() => next,
             () = tokio::time::sleep_until(self.ends_at.into()) => return Ok(self.give_up()),
             () = shutdown.cancelled() => return Err(Interrupted),
         };
+
         while let Some(joined) = next {
-            let (id, of_order) = joined.map_err(resume_panic)?;
-            self.unanswered.remove(&id);
-            answers.extend(of_order);
+            let (id, order_responses) = joined.map_err(resume_panic)?;
+            self.pending.remove(&id);
+            responses.extend(order_responses);
             next = self.in_flight.try_join_next();
         }
-        Ok(answers)
+
+        Ok(responses)
     }
 
-    /// Ends all queries in flight. Their orders get the verdict `Held`: they use no attempt, and are queried again with
-    /// a later batch.
-    fn give_up(&mut self) -> Vec<TradeAnswer> {
+    /// Cancels all queries in flight. Their orders are deferred to a later batch, without using an attempt.
+    fn give_up(&mut self) -> Vec<TradeResponse> {
         self.in_flight = JoinSet::new();
         let too_slow = || Verdict::Held("the gateway was too slow to be queried about this order in time".to_owned());
-        let queries = self.unanswered.drain().flat_map(|(_, queries)| queries);
-        queries.map(|query| TradeAnswer::new(query, too_slow())).collect()
+        let queries = self.pending.drain().flat_map(|(_, queries)| queries);
+        queries.map(|query| TradeResponse::new(query, too_slow())).collect()
     }
 }
 
@@ -132,7 +139,7 @@ mod tests {
         queries
     }
 
-    /// A gateway that never answers.
+    /// A gateway that never responds.
     fn silent_gateway() -> FakeGateway {
         FakeGateway {
             gate: CancellationToken::new(),
@@ -141,54 +148,58 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn every_answer_is_returned_once() {
+    async fn every_response_is_returned_once() {
         let gateways = gateways(FakeGateway::in_state(TradeState::Closed));
         let mut queries = start_queries(&gateways, &["1", "2", "3"]);
         let shutdown = CancellationToken::new();
-        let mut answered = Vec::new();
+
+        let mut ids = Vec::new();
         loop {
-            let answers = queries.next_answers(&shutdown).await.unwrap();
-            if answers.is_empty() {
+            let responses = queries.next_responses(&shutdown).await.unwrap();
+            if responses.is_empty() {
                 break;
             }
-            for answer in answers {
-                assert_eq!(answer.verdict, Verdict::Unpaid);
-                answered.push(answer.query.id.to_string());
+            for response in responses {
+                assert_eq!(response.verdict, Verdict::Unpaid);
+                ids.push(response.query.id.to_string());
             }
         }
-        answered.sort();
-        assert_eq!(answered, ["1", "2", "3"]);
+
+        ids.sort();
+        assert_eq!(ids, ["1", "2", "3"]);
     }
 
     #[tokio::test]
-    async fn orders_without_an_answer_at_the_time_limit_are_held() {
+    async fn orders_without_a_response_at_the_time_limit_are_deferred() {
         let gateways = gateways(silent_gateway());
         let mut queries = start_queries(&gateways, &["1"]);
         queries.ends_at = Instant::now();
         let shutdown = CancellationToken::new();
-        let held = queries.next_answers(&shutdown).await.unwrap();
+
+        let responses = queries.next_responses(&shutdown).await.unwrap();
         assert!(
             matches!(
-                held.as_slice(),
-                [TradeAnswer {
+                responses.as_slice(),
+                [TradeResponse {
                     verdict: Verdict::Held(_),
                     ..
                 }]
             ),
-            "{held:?}"
+            "{responses:?}"
         );
         assert!(
-            queries.next_answers(&shutdown).await.unwrap().is_empty(),
+            queries.next_responses(&shutdown).await.unwrap().is_empty(),
             "no query is left"
         );
     }
 
     #[tokio::test]
-    async fn shutdown_waits_for_no_gateway() {
+    async fn shutdown_does_not_wait_for_a_gateway() {
         let gateways = gateways(silent_gateway());
         let mut queries = start_queries(&gateways, &["1"]);
         let shutdown = CancellationToken::new();
         shutdown.cancel();
-        assert!(queries.next_answers(&shutdown).await.is_err());
+
+        assert!(queries.next_responses(&shutdown).await.is_err());
     }
 }

@@ -14,7 +14,7 @@ pub struct GatewaySettings {
     /// Maximum duration of a call.
     pub call_timeout: Duration,
     /// Maximum number of runs of the close protocol (query, close, query again) in direct succession, if transient
-    /// faults interrupt it. Together they count as one attempt of `attempts_max`.
+    /// errors interrupt it. Together they count as one attempt of `attempts_max`.
     pub tries: u32,
     /// Times of the close protocol. A gateway may demand a higher minimum age of trades.
     pub rules: CloseRules,

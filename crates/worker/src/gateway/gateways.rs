@@ -1,7 +1,8 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::RwLock;
 use payment::PaymentGateway;
 use store::{CircuitState, GatewayEntry, RegisteredGateway, StepLog, TablePlace, gateway_of, replaced_gateway};
 
@@ -11,9 +12,9 @@ use crate::metrics::WorkerMetrics;
 
 /// Payment gateways of this process. Clones share them.
 ///
-/// A trade must be queried at the merchant account where it began. In the table `payments`, the present account has the
-/// gateway's name, such as `wechat`, and a replaced one is named `wechat@account`. The table `gateways` registers the
-/// account of each name, and may change while the process runs; see [`Gateways::assign`].
+/// A trade must be queried at the merchant account where it started. In the table `payments`, the present account has
+/// the gateway's name, such as `wechat`, and a replaced one is named `wechat@account`. The table `gateways` registers
+/// the account of each name, and may change while the process runs; see [`Gateways::assign`].
 #[derive(Clone)]
 pub struct Gateways {
     accounts: Arc<Vec<Account>>,
@@ -28,7 +29,7 @@ struct Account {
     /// Name of the gateway, without that of the account.
     gateway: String,
     client: Arc<dyn PaymentGateway>,
-    /// True if the account only answers for trades that began there, and another one takes the new trades.
+    /// True if the account only serves trades that started there, and another one takes the new trades.
     is_previous: bool,
 }
 
@@ -55,39 +56,42 @@ impl Gateways {
     }
 
     /// As [`Gateways::new`], with further accounts at these gateways, which another account has replaced or is about to
-    /// replace. These previous accounts are queried only about the trades that began there.
+    /// replace. These previous accounts are queried only about the trades that started there.
     #[must_use]
     pub fn with_previous(
         gateways: HashMap<String, Arc<dyn PaymentGateway>>,
         previous: Vec<(String, Arc<dyn PaymentGateway>)>,
         settings: GatewaySettings,
     ) -> Self {
-        let account = |is_previous| {
-            move |(gateway, client)| Account {
+        let mut accounts = Vec::new();
+        for (gateway, client) in gateways {
+            accounts.push(Account {
                 gateway,
                 client,
-                is_previous,
-            }
-        };
-        let accounts = gateways
-            .into_iter()
-            .map(account(false))
-            .chain(previous.into_iter().map(account(true)));
-        let (accounts, metrics, step_log) = (accounts.collect(), WorkerMetrics::default(), StepLog::default());
+                is_previous: false,
+            });
+        }
+        for (gateway, client) in previous {
+            accounts.push(Account {
+                gateway,
+                client,
+                is_previous: true,
+            });
+        }
+
         let gateways = Self {
             accounts: Arc::new(accounts),
             routes: Arc::default(),
             settings,
-            metrics,
-            step_log,
+            metrics: WorkerMetrics::default(),
+            step_log: StepLog::default(),
         };
-        let present = gateways.accounts.iter().filter(|account| !account.is_previous);
-        let clients = present.map(|account| (account.gateway.clone(), gateways.new_client(&account.gateway, account)));
-        let clients = clients.collect();
-        gateways.replace_routes(Routes {
-            clients,
-            gone: HashSet::new(),
-        });
+
+        for account in gateways.accounts.iter().filter(|account| !account.is_previous) {
+            let client = gateways.new_client(&account.gateway, account);
+            gateways.routes.write().clients.insert(account.gateway.clone(), client);
+        }
+
         gateways
     }
 
@@ -95,17 +99,19 @@ impl Gateways {
     /// lacks the settings of a registered account, it has no client for that name, and the orders there wait. `places`
     /// identify the database, so that a copy of it does not use the accounts of the original.
     pub fn assign(&self, registered: &[RegisteredGateway], places: &[TablePlace]) {
-        let before = self.routes().clone();
+        let before = self.routes.read().clone();
         let mut routes = Routes {
             clients: before.clients.clone(),
             gone: HashSet::new(),
         };
         // Clients of replaced accounts (`gateway@account`) stay only if the loop finds them registered.
         routes.clients.retain(|name, _| gateway_of(name) == name);
+
         for gateway in registered {
             let Some(registered_account) = &gateway.account else {
                 continue;
             };
+
             let known = before.clients.get(&gateway.name);
             routes.clients.remove(&gateway.name);
             if gateway.is_gone {
@@ -113,10 +119,11 @@ impl Gateways {
             } else if gateway.foreign_owner(places).is_none()
                 && let Some(account) = self.account(&gateway.name, registered_account)
             {
-                let client = known
-                    .filter(|client| Arc::ptr_eq(&client.gateway, &account.client))
-                    .cloned();
-                let client = client.unwrap_or_else(|| self.new_client(&gateway.name, account));
+                // An existing client is reused, so that its circuit breakers and rate limit keep their state.
+                let client = match known {
+                    Some(client) if Arc::ptr_eq(&client.gateway, &account.client) => Arc::clone(client),
+                    _ => self.new_client(&gateway.name, account),
+                };
                 routes.clients.insert(gateway.name.clone(), client);
             } else if known.is_some() {
                 tracing::error!(
@@ -127,7 +134,8 @@ impl Gateways {
                 );
             }
         }
-        self.replace_routes(routes);
+
+        *self.routes.write() = routes;
     }
 
     fn account(&self, name: &str, registered: &String) -> Option<&Account> {
@@ -137,7 +145,9 @@ impl Gateways {
     }
 
     fn new_client(&self, name: &str, account: &Account) -> Arc<GatewayClient> {
-        let (gateway, metrics, step_log) = (Arc::clone(&account.client), self.metrics.clone(), self.step_log.clone());
+        let gateway = Arc::clone(&account.client);
+        let metrics = self.metrics.clone();
+        let step_log = self.step_log.clone();
         Arc::new(GatewayClient::new(name, gateway, &self.settings, metrics, step_log))
     }
 
@@ -149,7 +159,7 @@ impl Gateways {
     /// Returns the names of the gateways, in alphabetical order.
     #[must_use]
     pub fn names(&self) -> Vec<String> {
-        self.routes().clients.keys().cloned().collect()
+        self.routes.read().clients.keys().cloned().collect()
     }
 
     /// Returns the gateway name and bare client of each account, for checks that must bypass the circuit breakers.
@@ -164,8 +174,9 @@ impl Gateways {
     /// As [`Gateways::account_clients`], without the previous accounts.
     #[must_use]
     pub fn present_clients(&self) -> Vec<(String, Arc<dyn PaymentGateway>)> {
-        let present = self.accounts.iter().filter(|account| !account.is_previous);
-        present
+        self.accounts
+            .iter()
+            .filter(|account| !account.is_previous)
             .map(|account| (account.gateway.clone(), Arc::clone(&account.client)))
             .collect()
     }
@@ -174,25 +185,7 @@ impl Gateways {
     /// same ones.
     #[must_use]
     pub fn entries(&self) -> Vec<GatewayEntry> {
-        let entry = |Account {
-                         gateway,
-                         client,
-                         is_previous,
-                     }: &Account| {
-            let accounts = client.accounts();
-            let replaced = accounts.first().filter(|_| *is_previous);
-            let name = replaced.map_or_else(|| gateway.clone(), |replaced| replaced_gateway(gateway, replaced));
-            let trade_numbers = client
-                .trade_numbers()
-                .map(|(pattern, words)| (pattern.to_owned(), words.to_owned()));
-            GatewayEntry {
-                name,
-                trade_numbers,
-                currencies: client.currencies().map(str::to_owned),
-                accounts,
-            }
-        };
-        self.accounts.iter().map(entry).collect()
+        self.accounts.iter().map(Account::entry).collect()
     }
 
     /// Checks that a trade at this gateway can have this number. Every number passes at an unknown gateway. The error
@@ -218,7 +211,8 @@ impl Gateways {
     #[must_use]
     pub fn circuits(&self) -> Vec<CircuitState> {
         let mut circuits: Vec<CircuitState> = self
-            .routes()
+            .routes
+            .read()
             .clients
             .values()
             .flat_map(|client| client.circuits())
@@ -235,12 +229,13 @@ impl Gateways {
     }
 
     pub(crate) fn client(&self, name: &str) -> Option<Arc<GatewayClient>> {
-        self.routes().clients.get(name).cloned()
+        self.routes.read().clients.get(name).cloned()
     }
 
     /// Returns the clients of all accounts at a gateway, that of the present account first.
     pub(crate) fn clients_of(&self, gateway: &str) -> Vec<Arc<GatewayClient>> {
-        self.routes()
+        self.routes
+            .read()
             .clients
             .values()
             .filter(|client| gateway_of(&client.name) == gateway)
@@ -248,25 +243,38 @@ impl Gateways {
             .collect()
     }
 
-    /// Returns true if nobody can query the account with this name.
+    /// Returns true if an operator has given up this account, because it cannot be queried.
     pub(crate) fn is_gone(&self, name: &str) -> bool {
-        self.routes().gone.contains(name)
+        self.routes.read().gone.contains(name)
     }
 
     /// Returns the time until the first gateway may be queried again. `None` means that one can be queried now, or that
     /// there is none.
     pub(crate) fn unavailable_for(&self) -> Option<Duration> {
-        let routes = self.routes();
+        let routes = self.routes.read();
         let waits: Option<Vec<Duration>> = routes.clients.values().map(|client| client.unavailable_for()).collect();
         waits?.into_iter().min()
     }
+}
 
-    fn routes(&self) -> RwLockReadGuard<'_, Routes> {
-        self.routes.read().unwrap_or_else(PoisonError::into_inner)
-    }
+impl Account {
+    fn entry(&self) -> GatewayEntry {
+        let accounts = self.client.accounts();
+        let name = match accounts.first() {
+            Some(account) if self.is_previous => replaced_gateway(&self.gateway, account),
+            _ => self.gateway.clone(),
+        };
+        let trade_numbers = self
+            .client
+            .trade_numbers()
+            .map(|(pattern, description)| (pattern.to_owned(), description.to_owned()));
 
-    fn replace_routes(&self, routes: Routes) {
-        *self.routes.write().unwrap_or_else(PoisonError::into_inner) = routes;
+        GatewayEntry {
+            name,
+            trade_numbers,
+            currencies: self.client.currencies().map(str::to_owned),
+            accounts,
+        }
     }
 }
 
@@ -305,20 +313,23 @@ mod tests {
     }
 
     #[test]
-    fn only_the_account_where_a_trade_began_answers_for_it() {
+    fn trades_are_routed_to_the_account_where_they_started() {
         let owned = |name: &str, account: &str| (name.to_owned(), account.to_owned());
         let settings = GatewaySettings::default();
         let old = Gateways::new(HashMap::from([("wechat".to_owned(), gateway("a"))]), settings.clone());
         old.assign(&[registered("wechat", "a")], &[]);
         assert_eq!(accounts(&old), [owned("wechat", "a")]);
+
         // The process with the settings of the previous account goes on with its trades, and leaves the others alone.
         let after = [registered("wechat", "b"), registered("wechat@a", "a")];
         old.assign(&after, &[]);
         assert_eq!(accounts(&old), [owned("wechat@a", "a")]);
+
         let previous = vec![("wechat".to_owned(), gateway("a"))];
         let new = Gateways::with_previous(HashMap::from([("wechat".to_owned(), gateway("b"))]), previous, settings);
         new.assign(&after, &[]);
         assert_eq!(accounts(&new), [owned("wechat", "b"), owned("wechat@a", "a")]);
+
         new.assign(
             &[
                 registered("wechat", "b"),
@@ -329,9 +340,7 @@ mod tests {
             ],
             &[],
         );
-        assert_eq!(
-            (accounts(&new), new.is_gone("wechat@a")),
-            (vec![owned("wechat", "b")], true)
-        );
+        assert_eq!(accounts(&new), vec![owned("wechat", "b")]);
+        assert!(new.is_gone("wechat@a"));
     }
 }

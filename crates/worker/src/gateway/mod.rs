@@ -10,4 +10,4 @@ pub(crate) mod gateway_queries;
 pub(crate) mod gateway_settings;
 pub(crate) mod gateways;
 pub(crate) mod refund_calls;
-pub(crate) mod trade_answer;
+pub(crate) mod trade_response;

@@ -23,6 +23,7 @@ pub(crate) async fn request_refund(
     if is_from_before_schema_25 {
         return request_earlier(client, request, order).await;
     }
+
     let trade = client
         .call(
             CallKind::Query,
@@ -30,6 +31,7 @@ pub(crate) async fn request_refund(
             client.gateway.query(&request.trade_no),
         )
         .await?;
+
     // Overdue refunds whole payments, so a refund that the trade shows can be Overdue's only if it is of the whole
     // amount, or of an amount that the gateway does not report, as with WeChat Pay.
     let is_whole_refunded = trade.refunded_minor > 0 && trade.refunded_minor >= request.amount.minor;
@@ -37,9 +39,10 @@ pub(crate) async fn request_refund(
     if is_whole_refunded || is_unknown_amount_refunded {
         // `query_refund` tries both numbers.
         let refund = query_refund(client, &earlier, order).await?;
-        if is_made(&refund) {
+        if exists_at_gateway(&refund) {
             return Ok(refund);
         }
+
         // The shop has returned all of it by hand.
         if trade.refunded_minor >= request.amount.minor {
             return Ok(Refund {
@@ -48,12 +51,13 @@ pub(crate) async fn request_refund(
             });
         }
     }
+
     request_one(client, request).await
 }
 
 /// Requests a refund under its earlier number. If another shop has used this number at the same account, the gateway
-/// refuses it, and the refund gets a number of its own. The customer cannot be refunded twice, because each request is
-/// for the whole payment. `Misconfigured` counts as a refusal, because it includes the gateways' codes for an invalid
+/// rejects it, and the refund gets its own number. The customer cannot be refunded twice, because each request is
+/// for the whole payment. `Misconfigured` counts as a rejection, because it includes the gateways' codes for an invalid
 /// parameter.
 async fn request_earlier(
     client: &GatewayClient,
@@ -61,16 +65,16 @@ async fn request_earlier(
     order: &OrderId,
 ) -> Result<Refund, CallError> {
     match request_one(client, request).await {
-        Err(CallError::Fault(GatewayFault::Rejected { .. } | GatewayFault::Misconfigured(_))) => {
+        Err(CallError::Failed(GatewayFault::Rejected { .. } | GatewayFault::Misconfigured(_))) => {
             request_one(client, &with_own_number(client, request, order)).await
         }
-        answer => answer,
+        response => response,
     }
 }
 
 /// Queries a refund under its own number, and then under the number in `request`, because `request_earlier` may have
 /// used either. The own number comes first, because the earlier one may name the refund of another payment, and the
-/// answer of a shop's payment service does not show that.
+/// response of a shop's payment service does not show that.
 pub(crate) async fn query_refund(
     client: &GatewayClient,
     request: &RefundRequest,
@@ -96,6 +100,7 @@ pub(crate) async fn is_refunded_by_overdue(
     else {
         return Ok(false);
     };
+
     let earlier = RefundRequest {
         trade_no: trade_no.to_owned(),
         transaction_id: transaction_id.clone(),
@@ -103,10 +108,10 @@ pub(crate) async fn is_refunded_by_overdue(
         amount: amount.clone(),
         reason: String::new(),
     };
-    Ok(is_made(&query_refund(client, &earlier, order).await?))
+    Ok(exists_at_gateway(&query_refund(client, &earlier, order).await?))
 }
 
-fn is_made(refund: &Refund) -> bool {
+fn exists_at_gateway(refund: &Refund) -> bool {
     matches!(
         refund.state,
         RefundState::Succeeded | RefundState::Processing | RefundState::Blocked(_)

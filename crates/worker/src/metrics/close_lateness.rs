@@ -35,6 +35,7 @@ impl CloseLateness {
     pub(crate) fn observe(&self, lateness: Duration) {
         self.histogram.observe(lateness.as_secs_f64());
         let bucket = LATENESS_BOUNDS_S.partition_point(|bound| *bound < lateness.as_secs_f64());
+
         self.counts.buckets[bucket].fetch_add(1, Ordering::Relaxed);
         self.counts.max_ms.fetch_max(as_ms(lateness), Ordering::Relaxed);
         self.counts.recent_max_ms.fetch_max(as_ms(lateness), Ordering::Relaxed);
@@ -78,19 +79,17 @@ mod tests {
         for ms in [10, 11, 80, 9_000_000] {
             lateness.observe(Duration::from_millis(ms));
         }
+
         let taken = lateness.take();
-        assert_eq!(
-            (
-                taken.counts[0],
-                taken.counts[1],
-                taken.counts[3],
-                taken.counts[14],
-                taken.count()
-            ),
-            (1, 1, 1, 1, 4)
-        );
+        for bucket in [0, 1, 3, 14] {
+            assert_eq!(taken.counts[bucket], 1, "bucket {bucket}");
+        }
+        assert_eq!(taken.count(), 4);
         assert_eq!(taken.max, Duration::from_millis(9_000_000));
-        assert_eq!((lateness.take().max, lateness.take().count()), (Duration::ZERO, 4));
+
+        assert_eq!(lateness.take().max, Duration::ZERO);
+        assert_eq!(lateness.take().count(), 4);
+
         lateness.put_back(&taken);
         assert_eq!(lateness.take().max, taken.max);
         assert_eq!(lateness.max(), taken.max);

@@ -18,7 +18,7 @@ impl OutcomeCounts {
     pub(super) fn new(kinds: impl IntoIterator<Item = OutcomeKind>) -> Self {
         let family = OutcomeFamily::default();
         for kind in kinds {
-            drop(family.get_or_create(&label(kind)));
+            let _counter = family.get_or_create(&label(kind));
         }
         Self { family }
     }
@@ -33,9 +33,11 @@ impl OutcomeCounts {
         for outcome in outcomes {
             counts[OutcomeKind::from(outcome) as usize] += 1;
         }
+
         for (kind, count) in OutcomeKind::VARIANTS.iter().zip(counts).filter(|(_, count)| *count > 0) {
             self.family.get_or_create(&label(*kind)).inc_by(count);
         }
+
         counts[OutcomeKind::Retried as usize] + counts[OutcomeKind::ReloadLater as usize]
     }
 }

@@ -1,7 +1,8 @@
 use std::collections::HashSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::histogram::Histogram;
 use store::LATENESS_BOUNDS_S;
@@ -13,11 +14,11 @@ pub(super) type HistogramFamily = Family<[(&'static str, String); 1], Histogram,
 #[derive(Debug, Clone)]
 pub(crate) struct TimerLateness {
     pub(super) family: HistogramFamily,
-    /// Kinds that have a label of their own.
+    /// Kinds that have their own label.
     kinds: Arc<Mutex<HashSet<String>>>,
 }
 
-/// Maximum number of kinds with a label of their own. Others share the label `other`, because services that arm timers
+/// Maximum number of kinds with their own label. Others share the label `other`, because services that arm timers
 /// choose the kinds and may use any number of them.
 const KINDS_MAX: usize = 64;
 
@@ -38,10 +39,11 @@ impl TimerLateness {
     }
 
     fn label(&self, kind: &str) -> String {
-        let mut kinds = self.kinds.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut kinds = self.kinds.lock();
         if kinds.len() < KINDS_MAX && !kinds.contains(kind) {
             kinds.insert(kind.to_owned());
         }
+
         if kinds.contains(kind) {
             kind.to_owned()
         } else {

@@ -57,12 +57,8 @@ impl ChangedTrades {
         }
 
         for id in &ids {
-            client.log_step_at(
-                OrderStep::Notified,
-                arrived,
-                id,
-                &format!("{} has changed", trade_numbers.join(", ")),
-            );
+            let detail = format!("{} has changed", trade_numbers.join(", "));
+            client.log_step_at(OrderStep::Notified, arrived, id, &detail);
         }
         self.settle_orders(&ids).await
     }
@@ -77,15 +73,13 @@ impl ChangedTrades {
         };
 
         let Ok(settled) = self.resolver.settle(&due, &context).await else {
-            return Err(NotificationError::Later(
-                ids[0].clone(),
-                "the order store does not respond".to_owned(),
-            ));
+            let problem = "the order store does not respond".to_owned();
+            return Err(NotificationError::Later(ids[0].clone(), problem));
         };
 
         for (id, outcome) in settled.outcomes {
             let problem = match outcome {
-                Outcome::Held(why) | Outcome::Retried(RetryReason::Unclear(why)) => why,
+                Outcome::Deferred(why) | Outcome::Retried(RetryReason::Unclear(why)) => why,
                 Outcome::ReloadLater { .. } => "the order cannot be read or changed yet".to_owned(),
                 _ => continue,
             };

@@ -5,6 +5,7 @@ mod changed_trades;
 pub(crate) mod notification_outcome;
 pub(crate) mod notifications;
 mod notified_trade;
+mod parsed_notification;
 mod payment_follower;
 mod refund_confirmations;
 mod refund_notification;

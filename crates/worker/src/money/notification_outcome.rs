@@ -23,7 +23,7 @@ pub enum NotificationOutcome {
     Nothing,
 }
 
-/// Reason for which a notification was not accepted.
+/// Reason why a notification was not accepted.
 #[derive(Debug, thiserror::Error)]
 pub enum NotificationError {
     /// No gateway of this name is configured.
@@ -31,6 +31,7 @@ pub enum NotificationError {
     UnknownGateway(String),
     /// The notification is forged, stale or unreadable. Nothing was recorded.
     #[error(transparent)]
+    // RENAME: Rejected
     Refused(GatewayFault),
     /// The paid order cannot be read or changed now. The gateway must send the notification again.
     #[error("the payment of order {0} cannot be recorded now: {1}")]
@@ -42,7 +43,7 @@ pub enum NotificationError {
     /// The notification only names this refund, and the query has failed. The gateway must send it again.
     #[error("the refund {0} cannot be queried now")]
     RefundUnclear(String),
-    /// The order store does not answer. The gateway must send the notification again.
+    /// The order store does not respond. The gateway must send the notification again.
     #[error(transparent)]
     Store(#[from] StoreError),
 }

@@ -1,28 +1,30 @@
-//! Notifications: the HTTP requests by which a gateway reports a payment or a refund. To credit a trade is to record
-//! its payment for its order. `take` verifies a notification and stores its payments, `credit_trade` finds the orders
-//! of each trade, and `credit` checks the trade against one order and has the payment decided. After an error, the
-//! gateway sends the notification again.
+//! Handles the HTTP requests by which a gateway reports a payment or a refund. To *credit* a trade is to record its
+//! payment for its order.
+//!
+//! A notification is verified and its payments are stored. `credit_trade` then finds the orders of each trade, and
+//! `credit` checks the trade against one order and records the payment. After an error, the gateway sends the
+//! notification again.
 
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use http::HeaderMap;
 use order::{GatewayAnswer, OrderId, OrderStatus, PaymentFacts, PaymentState, Step, TradeState, Verdict, next_step};
-use payment::{Acknowledgement, GatewayFault, Notification, NotifiedTrade, Refund};
+use payment::{Acknowledgement, Notification, NotifiedTrade, Refund};
 use store::{
-    Actor, ItemReply, LoadedOrder, Mismatch, OrderStep, PaymentOutcome, Refunds, Reply, TradeFinding, TradeNote,
-    Trades, UnmatchedPayment,
+    Actor, ItemReply, LoadedOrder, Mismatch, OrderStep, Payment, PaymentOutcome, Refunds, Reply, TradeFinding,
+    TradeNote, Trades, UnmatchedPayment,
 };
 use time::OffsetDateTime;
 
 use super::changed_trades::ChangedTrades;
 use super::notification_outcome::{NotificationError, NotificationOutcome};
 use super::notified_trade::{expected_payment, has_money, is_recorded_before_change, past_payment, received};
+use super::parsed_notification::{ParsedNotification, parse_notification};
 use super::refund_notification::{notified_progress, queried_progress, record_progress};
 use crate::gateway::close_protocol::describe_trade;
 use crate::gateway::gateway_client::{CallKind, GatewayClient};
 use crate::gateway::gateways::Gateways;
-use crate::gateway::trade_answer::{NO_SUCH_ORDER, mismatch_of, older_payment, payment_of};
+use crate::gateway::trade_response::{NO_SUCH_ORDER, mismatch_of, older_payment, payment_of};
 use crate::resolve::shared_store::SharedStore;
 
 /// `Notifications` handles the notifications of payment gateways. Payments are recorded in the same way as those that a
@@ -42,7 +44,7 @@ pub struct Notifications {
 /// (<https://pay.weixin.qq.com/wiki/doc/apiv3/apis/chapter3_2_5.shtml>), Alipay for about 25 hours.
 const REMOTE_ORDER_WAIT: Duration = Duration::from_hours(23);
 
-/// Time after a payment during which its notification is refused if its order does not exist, because the shop's
+/// Time after a payment during which its notification is rejected if its order does not exist, because the shop's
 /// transaction may still be open. Gateways repeat notifications for a day.
 const COMMIT_WAIT: Duration = Duration::from_mins(10);
 
@@ -63,6 +65,7 @@ impl Notifications {
     /// Verifies the signature of a notification, decrypts it, and records the payment or refund that it reports.
     /// Notifications may arrive repeatedly and in any order, because the order's status decides under a lock. After an
     /// error, the gateway must send the notification again, even if some of its trades were recorded.
+    // RENAME: handle
     pub async fn take(
         &self,
         gateway: &str,
@@ -73,28 +76,26 @@ impl Notifications {
         if clients.is_empty() {
             return Err(NotificationError::UnknownGateway(gateway.to_owned()));
         }
+
         let parsed = parse_notification(&clients, headers, body)
             .await
             .map_err(NotificationError::Refused)?;
         self.store_payments(&parsed[0]).await?;
 
-        let (client, notification) = self.of_account(parsed).await?;
+        let (client, notification) = self.select_account(parsed).await?;
         let client = client.as_ref();
         match notification {
             Notification::Trade { trade_no, trade } => {
-                self.credit_trade(
-                    client,
-                    &NotifiedTrade {
-                        trade_no,
-                        other_no: None,
-                        trade,
-                    },
-                )
-                .await
+                let notified = NotifiedTrade {
+                    trade_no,
+                    other_no: None,
+                    trade,
+                };
+                self.credit_trade(client, &notified).await
             }
-            Notification::Trades(trades) => self.take_trades(client, &trades).await,
-            Notification::Refund { refund_no, refund } => self.take_refund(client, &refund_no, Some(&refund)).await,
-            Notification::RefundChanged { refund_no } => self.take_refund(client, &refund_no, None).await,
+            Notification::Trades(trades) => self.credit_trades(client, &trades).await,
+            Notification::Refund { refund_no, refund } => self.record_refund(client, &refund_no, Some(&refund)).await,
+            Notification::RefundChanged { refund_no } => self.record_refund(client, &refund_no, None).await,
             Notification::TradeChanged {
                 trade_numbers,
                 may_be_paid,
@@ -113,7 +114,7 @@ impl Notifications {
     }
 
     /// Stores the payments of a notification, before their orders are loaded.
-    async fn store_payments(&self, (client, notification): &Parsed) -> Result<(), NotificationError> {
+    async fn store_payments(&self, (client, notification): &ParsedNotification) -> Result<(), NotificationError> {
         let trades = match notification.clone() {
             Notification::Trade { trade_no, trade } => vec![NotifiedTrade {
                 trade_no,
@@ -132,7 +133,7 @@ impl Notifications {
                 None => COMMIT_WAIT,
             };
             self.store
-                .store
+                .inner
                 .receive_payments(&[received(client, id, notified)], wait)
                 .await?;
         }
@@ -141,8 +142,13 @@ impl Notifications {
 
     /// Returns the client of the account that sent the notification. Several clients accept the signature if their
     /// payment services share a secret. Each account is then queried, and the first that has the trade is chosen.
-    async fn of_account(&self, mut parsed: Vec<Parsed>) -> Result<Parsed, NotificationError> {
-        if let [(_, Notification::Trade { trade_no, .. }), _, ..] = parsed.as_slice() {
+    async fn select_account(
+        &self,
+        mut parsed: Vec<ParsedNotification>,
+    ) -> Result<ParsedNotification, NotificationError> {
+        if parsed.len() > 1
+            && let (_, Notification::Trade { trade_no, .. }) = &parsed[0]
+        {
             let trade_no = trade_no.clone();
             for (position, (client, _)) in parsed.iter().enumerate() {
                 let trade = client
@@ -159,7 +165,7 @@ impl Notifications {
     }
 
     /// Records the end of a refund. `refund` is `None` if the notification has no state.
-    async fn take_refund(
+    async fn record_refund(
         &self,
         client: &GatewayClient,
         refund_no: &str,
@@ -168,6 +174,7 @@ impl Notifications {
         let Some(record) = self.refunds.get(refund_no).await? else {
             return Ok(NotificationOutcome::Nothing);
         };
+
         let progress = match refund {
             Some(refund) => notified_progress(client, &record, refund).await,
             None => queried_progress(client, &record)
@@ -183,7 +190,7 @@ impl Notifications {
     }
 
     /// Handles every trade of a notification. If one of them fails, the gateway sends all of them again.
-    async fn take_trades(
+    async fn credit_trades(
         &self,
         client: &GatewayClient,
         trades: &[NotifiedTrade],
@@ -213,14 +220,9 @@ impl Notifications {
 
         for outcome in outcomes.iter().flatten() {
             if let NotificationOutcome::Credited(id, _) | NotificationOutcome::Mismatch(id, _) = outcome {
-                let (trade_no, trade, outcome) =
-                    (&notified.trade_no, describe_trade(&notified.trade), outcome.describe());
-                client.log_step_at(
-                    OrderStep::Notified,
-                    arrived,
-                    id,
-                    &format!("trade {trade_no}: {trade}; {outcome}"),
-                );
+                let trade = describe_trade(&notified.trade);
+                let detail = format!("trade {}: {trade}; {}", notified.trade_no, outcome.describe());
+                client.log_step_at(OrderStep::Notified, arrived, id, &detail);
             }
         }
         NotificationOutcome::of_all(outcomes)
@@ -235,7 +237,7 @@ impl Notifications {
         // Given the gateway's name, `load` returns a payment at that gateway even if the shop has recorded none.
         let loaded = self
             .store
-            .store
+            .inner
             .load(std::slice::from_ref(&id), Some(&client.name))
             .await?;
 
@@ -248,7 +250,7 @@ impl Notifications {
         self.credit(client, id, loaded, notified).await
     }
 
-    /// Has the payment of a trade decided that cannot be credited.
+    /// Records the payment of a trade as unmatched, because it cannot be credited.
     async fn reject(
         &self,
         client: &GatewayClient,
@@ -274,9 +276,10 @@ impl Notifications {
             return Ok(NotificationOutcome::Nothing);
         }
 
-        Ok(id.map_or(NotificationOutcome::UnknownOrder, |id| {
-            NotificationOutcome::Mismatch(id, unmatched.problem)
-        }))
+        match id {
+            Some(id) => Ok(NotificationOutcome::Mismatch(id, unmatched.problem)),
+            None => Ok(NotificationOutcome::UnknownOrder),
+        }
     }
 
     /// Returns the orders of a trade, by the trade's number or else by its second number `other_no`.
@@ -303,17 +306,19 @@ impl Notifications {
             trade,
         } = notified;
         if let Ok(id) = OrderId::new(other_no.as_ref().unwrap_or(trade_no)) {
-            let loaded = self.store.store.load(std::slice::from_ref(&id), None).await?;
+            let loaded = self.store.inner.load(std::slice::from_ref(&id), None).await?;
             let is_this = |payment: &PaymentFacts| payment.gateway == client.name && payment.trade_no == *trade_no;
             let may_be_its_order = match loaded.items.get(&id) {
                 Some(ItemReply::Done(loaded)) => loaded.facts.payments.iter().any(is_this),
+                Some(ItemReply::Unknown) => false,
                 // If the order cannot be read now, `credit` returns the error that makes the gateway retry.
-                reply => !matches!(reply, Some(ItemReply::Unknown)),
+                _ => true,
             };
             if may_be_its_order {
                 return self.credit(client, id, loaded, notified).await;
             }
         }
+
         let age = trade.paid_at.map(|at| OffsetDateTime::now_utc() - at);
         let may_appear = if self.trades.orders_are_remote().await? {
             // A shop's payment service may omit the time of the payment. Its notification then always gets an error,
@@ -336,8 +341,9 @@ impl Notifications {
         client: &GatewayClient,
         id: OrderId,
         mut loaded: Reply<LoadedOrder>,
-        notified @ NotifiedTrade { trade_no, trade, .. }: &NotifiedTrade,
+        notified: &NotifiedTrade,
     ) -> Result<NotificationOutcome, NotificationError> {
+        let NotifiedTrade { trade_no, trade, .. } = notified;
         let gateway = &client.name;
         let order = match loaded.items.remove(&id) {
             Some(ItemReply::Done(loaded)) => loaded,
@@ -349,10 +355,12 @@ impl Notifications {
             Some(ItemReply::Refused(detail)) => return Err(NotificationError::Later(id, detail)),
             _ => return Err(NotificationError::Later(id, "it is in use".to_owned())),
         };
+
         let LoadedOrder { facts, trades, .. } = &order;
         if is_recorded_before_change(&facts.payments, gateway, trade_no) {
             return Ok(NotificationOutcome::Nothing);
         }
+
         let has_ended = facts.status != OrderStatus::Pending;
         let is_recorded = trades
             .iter()
@@ -363,6 +371,7 @@ impl Notifications {
         {
             return self.reject(client, Some(id), notified, mismatch, "").await;
         }
+
         let expected = match expected_payment(&facts.payments, gateway, trade_no) {
             Ok(expected) => expected,
             Err(detail) => {
@@ -371,15 +380,17 @@ impl Notifications {
                     .await;
             }
         };
+
         // The payment is on record, so Overdue or the shop has made this refund, and no operator is needed.
         if trade.state == TradeState::Refunded && expected.state == PaymentState::Paid {
             return Ok(NotificationOutcome::Nothing);
         }
-        let answer = GatewayAnswer::Trade {
+
+        let response = GatewayAnswer::Trade {
             trade,
             after_close: false,
         };
-        let receipt = match next_step(&expected, &client.rules, &answer, OffsetDateTime::now_utc()) {
+        let receipt = match next_step(&expected, &client.rules, &response, OffsetDateTime::now_utc()) {
             Step::Conclude(Verdict::Paid(receipt)) => receipt,
             Step::Conclude(Verdict::Person { reason, detail, .. }) => {
                 let mismatch = mismatch_of(reason, &trade.money(), &expected);
@@ -388,44 +399,54 @@ impl Notifications {
             step => {
                 // The trade is not paid, but it exists or has expired, which the shop may not know.
                 if expected.state == PaymentState::Open && facts.payments.contains(&expected) {
-                    let is_closed = step == Step::Conclude(Verdict::Unpaid);
-                    let finding = if is_closed {
-                        TradeFinding::Gone
-                    } else {
-                        TradeFinding::Exists
+                    let finding = match step {
+                        Step::Conclude(Verdict::Unpaid) => TradeFinding::Gone,
+                        _ => TradeFinding::Exists,
                     };
-                    let (gateway, trade_no) = (gateway.clone(), trade_no.clone());
                     let note = TradeNote {
                         id,
-                        gateway,
-                        trade_no,
+                        gateway: gateway.clone(),
+                        trade_no: trade_no.clone(),
                         finding,
                         exists: true,
                         next_query: None,
                     };
-                    self.store.store.record_trade_notes(&[note]).await?;
+                    self.store.inner.record_trade_notes(&[note]).await?;
                 }
                 return Ok(NotificationOutcome::Nothing);
             }
         };
+
         if let Some(older) = older_payment(&id, &order, &expected, &receipt, loaded.time.now()) {
             return self
                 .reject(client, Some(id), notified, older.mismatch, &older.problem)
                 .await;
         }
+
         let payment = payment_of(&id, gateway, trade_no, receipt);
-        let mut paid = self
-            .store
-            .store
-            .pay(&[payment], &Actor::on_timeout("notification"), None)
-            .await?;
+        self.pay(client, id, payment, notified).await
+    }
+
+    /// Records a payment that matches its order.
+    async fn pay(
+        &self,
+        client: &GatewayClient,
+        id: OrderId,
+        payment: Payment,
+        notified: &NotifiedTrade,
+    ) -> Result<NotificationOutcome, NotificationError> {
+        let actor = Actor::on_timeout("notification");
+        let mut paid = self.store.inner.pay(&[payment], &actor, None).await?;
+
         match paid.items.remove(&id) {
             Some(ItemReply::Done(outcome)) => {
                 let metrics = &self.gateways.metrics;
                 if matches!(outcome, PaymentOutcome::Paid | PaymentOutcome::Revived) {
                     metrics.paid_by_notification.inc();
                 }
-                metrics.revived.inc_by((outcome == PaymentOutcome::Revived).into());
+                if outcome == PaymentOutcome::Revived {
+                    metrics.revived.inc();
+                }
                 Ok(NotificationOutcome::Credited(id, outcome))
             }
             Some(ItemReply::Unknown) => {
@@ -438,39 +459,5 @@ impl Notifications {
                 "another transaction has it locked".to_owned(),
             )),
         }
-    }
-}
-
-/// Notification with the client that has accepted it.
-type Parsed = (Arc<GatewayClient>, Notification);
-
-/// Parses the notification with the client of each account, and returns at least one result. A result whose trade
-/// belongs to another merchant or application is returned only if there is no other. The limits for calls do not apply,
-/// because the gateway is called only for new certificates.
-async fn parse_notification(
-    clients: &[Arc<GatewayClient>],
-    headers: &HeaderMap,
-    body: &[u8],
-) -> Result<Vec<Parsed>, GatewayFault> {
-    let (mut own, mut foreign, mut refused) = (Vec::new(), Vec::new(), None);
-    for client in clients {
-        match client.gateway.parse_notification(headers, body).await {
-            Ok(notification) if is_of_other_account(&notification) => foreign.push((Arc::clone(client), notification)),
-            Ok(notification) => own.push((Arc::clone(client), notification)),
-            Err(fault) => refused = refused.or(Some(fault)),
-        }
-    }
-    if !own.is_empty() {
-        return Ok(own);
-    }
-    foreign.truncate(1);
-    refused.filter(|_| foreign.is_empty()).map_or(Ok(foreign), Err)
-}
-
-fn is_of_other_account(notification: &Notification) -> bool {
-    match notification {
-        Notification::Trade { trade, .. } => trade.discrepancy.is_some(),
-        Notification::Trades(trades) => trades.iter().any(|notified| notified.trade.discrepancy.is_some()),
-        _ => false,
     }
 }

@@ -21,18 +21,17 @@ pub(super) fn has_money(trade: &Trade) -> bool {
 
 /// Returns the payment that a notification reports.
 pub(super) fn received(client: &GatewayClient, id: Option<OrderId>, notified: &NotifiedTrade) -> ReceivedPayment {
-    let (gateway, trade_no) = (client.name.clone(), notified.trade_no.clone());
     ReceivedPayment {
         id,
-        gateway,
-        trade_no,
+        gateway: client.name.clone(),
+        trade_no: notified.trade_no.clone(),
         money: notified.trade.money(),
         other_ids: Vec::new(),
     }
 }
 
-/// Returns the reason why a payment is over if no order waits for it: it was refunded in full, or its trade is unknown
-/// and so old that its record may have been deleted.
+/// Returns the reason why a payment needs no action if no order waits for it: it was refunded in full, or its trade is
+/// unknown and so old that its record may have been deleted.
 pub(super) fn past_payment(trade: &Trade, is_recorded: bool) -> Option<Mismatch> {
     if trade.money().is_returned() {
         return Some(Mismatch::Returned);
@@ -50,10 +49,17 @@ fn is_old(trade: &Trade) -> bool {
 /// Returns true if the trade was recorded as paid before its account was replaced. Its payment keeps the name that the
 /// gateway had then.
 pub(super) fn is_recorded_before_change(payments: &[PaymentFacts], gateway: &str, trade_no: &str) -> bool {
-    let mut of_trade = payments.iter().filter(|payment| payment.trade_no == trade_no);
-    gateway_of(gateway) != gateway
-        && !of_trade.clone().any(|payment| payment.gateway == gateway)
-        && of_trade.any(|payment| payment.gateway == gateway_of(gateway) && payment.state == PaymentState::Paid)
+    let original_name = gateway_of(gateway);
+    if original_name == gateway {
+        return false;
+    }
+
+    let of_trade = || payments.iter().filter(|payment| payment.trade_no == trade_no);
+    let is_under_new_name = of_trade().any(|payment| payment.gateway == gateway);
+    let is_paid_under_original_name =
+        of_trade().any(|payment| payment.gateway == original_name && payment.state == PaymentState::Paid);
+
+    is_paid_under_original_name && !is_under_new_name
 }
 
 /// Returns the payment, with its amount, that the order expects from this trade. If the order has only another trade at
@@ -68,21 +74,21 @@ pub(super) fn expected_payment(
     if let Some(payment) = at_gateway().find(|payment| payment.trade_no == trade_no) {
         return Ok(payment.clone());
     }
-    // The shop may have begun to use another account a little later than Overdue, or earlier.
+
+    // The shop may have started to use another account a little later than Overdue, or earlier.
     let at_other_account = payments
         .iter()
         .filter(|payment| gateway_of(&payment.gateway) == gateway_of(gateway));
-    let similar = at_gateway()
-        .chain(at_other_account)
-        .next()
-        .ok_or_else(|| match payments.first() {
+    let Some(similar) = at_gateway().chain(at_other_account).next() else {
+        return Err(match payments.first() {
             Some(payment) => format!("the order is to be paid at {}, not at {gateway}", payment.gateway),
             None => "the order is not to be paid at a gateway".to_owned(),
-        })?;
-    let (gateway, trade_no) = (gateway.to_owned(), trade_no.to_owned());
+        });
+    };
+
     Ok(PaymentFacts {
-        gateway,
-        trade_no,
+        gateway: gateway.to_owned(),
+        trade_no: trade_no.to_owned(),
         state: PaymentState::Open,
         ..similar.clone()
     })

@@ -8,7 +8,7 @@ use store::{Actor, FollowUps, ItemReply, Mismatch, Recheck, StoreError, Unmatche
 use support::retry;
 use trace::Throttle;
 
-use crate::gateway::trade_answer::{NO_SUCH_ORDER, payment_of};
+use crate::gateway::trade_response::{NO_SUCH_ORDER, payment_of};
 use crate::resolve::shared_store::SharedStore;
 
 /// `PaymentFollower` hands undecided payments to an operator, passes accepted ones to the shop, and detects orders that
@@ -27,7 +27,8 @@ impl PaymentFollower {
     pub(super) async fn run(&self) {
         let warnings = Throttle::default();
         loop {
-            let (escalated, rechecked) = (self.escalate_undecided().await, self.recheck().await);
+            let escalated = self.escalate_undecided().await;
+            let rechecked = self.recheck().await;
             if let Err(error) = escalated.and(rechecked)
                 && let Some(more) = warnings.lets_through("follow")
             {
@@ -38,6 +39,7 @@ impl PaymentFollower {
         }
     }
 
+    /// Hands payments that were not processed in time to an operator. Returns the first error.
     async fn escalate_undecided(&self) -> Result<(), StoreError> {
         let mut result = self.follow_ups.query_undecided_soon().await;
         for payment in self.follow_ups.undecided(BATCH_MAX).await? {
@@ -46,13 +48,16 @@ impl PaymentFollower {
                 None => (Mismatch::UnknownOrder, NO_SUCH_ORDER),
             };
 
-            // One failing payment must not block the others.
             let unmatched = UnmatchedPayment {
                 payment,
                 mismatch,
                 problem: problem.to_owned(),
             };
-            result = result.and(self.store.record_unmatched(&unmatched).await.map(drop));
+
+            // One failing payment must not block the others.
+            if let Err(error) = self.store.record_unmatched(&unmatched).await {
+                result = result.and(Err(error));
+            }
         }
         result
     }
@@ -60,22 +65,18 @@ impl PaymentFollower {
     async fn recheck(&self) -> Result<(), StoreError> {
         let due = self.follow_ups.claim_rechecks(BATCH_MAX).await?;
         let ids: BTreeSet<OrderId> = due.iter().filter_map(|recheck| recheck.payment.id.clone()).collect();
-        let orders = load_apart(&*self.store.store, &Vec::from_iter(ids)).await?;
+        let orders = load_apart(&*self.store.inner, &Vec::from_iter(ids)).await?;
 
-        for recheck @ Recheck {
-            refund_no,
-            payment,
-            is_accepted,
-        } in &due
-        {
-            let Some(id) = &payment.id else { continue };
+        for recheck in &due {
+            let refund_no = &recheck.refund_no;
+            let Some(id) = &recheck.payment.id else { continue };
             let order = match orders.get(id) {
                 Some(ItemReply::Done(order)) => Some(&order.facts),
                 _ => None,
             };
             let is_paid = order.is_some_and(|order| order.status == OrderStatus::Paid);
 
-            if *is_accepted {
+            if recheck.is_accepted {
                 self.pass_to_shop(id, order, recheck).await?;
             } else if is_paid && self.follow_ups.report_paid_order(refund_no).await? {
                 tracing::error!(
@@ -88,7 +89,7 @@ impl PaymentFollower {
         Ok(())
     }
 
-    /// Has the shop record a payment that an operator has accepted.
+    /// Records a payment at the shop after an operator has accepted it.
     async fn pass_to_shop(
         &self,
         id: &OrderId,
@@ -108,12 +109,8 @@ impl PaymentFollower {
         };
         let payment = payment_of(id, &payment.gateway, &payment.trade_no, receipt);
 
-        let reply = match self
-            .store
-            .store
-            .pay(&[payment], &Actor::on_timeout("worker"), None)
-            .await
-        {
+        let actor = Actor::on_timeout("worker");
+        let reply = match self.store.inner.pay(&[payment], &actor, None).await {
             Err(StoreError::Refused(problem)) => Some(ItemReply::Refused(problem)),
             reply => reply?.items.remove(id),
         };

@@ -37,11 +37,12 @@ async fn confirm_due(refunds: &Refunds, gateways: &Gateways, client: &GatewayCli
         return Ok(());
     };
 
-    for refund_no in refunds
+    let due = refunds
         .follow_ups()
         .claim_confirmations(&client.name, reversible_for, BATCH_MAX)
-        .await?
-    {
+        .await?;
+
+    for refund_no in due {
         let Some(record) = refunds.get(&refund_no).await? else {
             continue;
         };

@@ -31,23 +31,23 @@ pub(super) async fn queried_progress(
     client: &GatewayClient,
     record: &RefundRecord,
 ) -> Result<Option<RefundProgress>, CallError> {
-    let (Ok(order), Some(transaction_id), Some(amount)) = (
-        OrderId::new(&record.order_id),
-        record.transaction_id.clone(),
-        record.amount(),
-    ) else {
+    let Ok(order) = OrderId::new(&record.order_id) else {
+        return Ok(None);
+    };
+    let (Some(transaction_id), Some(amount)) = (record.transaction_id.clone(), record.amount()) else {
         return Ok(None);
     };
 
-    let (trade_no, refund_no) = (record.trade_no.clone(), record.refund_no.clone());
     let request = RefundRequest {
-        trade_no,
+        trade_no: record.trade_no.clone(),
         transaction_id,
-        refund_no,
+        refund_no: record.refund_no.clone(),
         amount,
         reason: String::new(),
     };
-    Ok(progress_of(record, &query_refund(client, &request, &order).await?))
+    let refund = query_refund(client, &request, &order).await?;
+
+    Ok(progress_of(record, &refund))
 }
 
 /// Records the end of a refund, unless an earlier notification or query has done so.
@@ -60,7 +60,9 @@ pub(super) async fn record_progress(
     if refunds.record(refund_no, progress).await? {
         match progress.operator_problem() {
             Some(problem) => tracing::error!(refund = refund_no, problem, "a refund needs an operator"),
-            None => drop(metrics.refunds_arrived.inc()),
+            None => {
+                metrics.refunds_arrived.inc();
+            }
         }
     }
     Ok(())
@@ -85,7 +87,7 @@ fn progress_of(record: &RefundRecord, refund: &Refund) -> Option<RefundProgress>
     })
 }
 
-/// Returns false also if the query fails.
+/// Returns true if a query confirms that the refund has succeeded. A failed query returns false.
 async fn is_success_confirmed(client: &GatewayClient, record: &RefundRecord) -> bool {
     matches!(
         queried_progress(client, record).await,

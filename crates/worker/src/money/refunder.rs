@@ -25,6 +25,14 @@ pub struct Refunder {
     gateways: Gateways,
 }
 
+/// Type of a failed refund step, which decides whether the attempts of a request are limited.
+#[derive(PartialEq, Eq)]
+enum Failure {
+    /// The request may succeed as soon as the gateway works or the merchant has money, so only its age is limited.
+    Temporary,
+    Rejected,
+}
+
 /// Time between two queries for due refunds.
 const POLL_EVERY: Duration = Duration::from_secs(1);
 
@@ -85,6 +93,7 @@ impl Refunder {
                     delay
                 }
             };
+
             shutdown.run_until_cancelled(tokio::time::sleep(wait)).await;
         }
     }
@@ -94,49 +103,48 @@ impl Refunder {
         let Some(client) = self.gateways.client(&due.gateway) else {
             return;
         };
-        let (gateway, refund_no) = (&client.gateway, &due.refund_no);
+        let refund_no = &due.refund_no;
         let request = RefundRequest {
             trade_no: due.trade_no.clone(),
             transaction_id: due.transaction_id.clone(),
             refund_no: refund_no.clone(),
             amount: due.amount.clone(),
-            reason: match gateway.customers_language() {
+            reason: match client.gateway.customers_language() {
                 Some(language) => language.refund_reason().to_owned(),
                 None => due.reason.clone(),
             },
         };
-        // `is_kept` is true if the shop has marked the ended order as paid with this payment. The shop keeps the money
-        // then, so no refund is requested.
+
+        // If the shop has marked the ended order as paid with this payment, it keeps the money, and no refund is
+        // requested.
         let is_kept = match due.step {
             RefundStep::Request if due.is_late && !due.is_kept => {
-                match self.store.store.is_paid_after_close(&due.order_id).await {
+                match self.store.inner.is_paid_after_close(&due.order_id).await {
                     Ok(is_paid) => is_paid,
                     Err(error) => return self.postpone(due, &error).await,
                 }
             }
             _ => due.is_kept,
         };
-        let answer = match due.step {
-            // A kept payment is still queried, because an earlier request may have refunded it although its answer was
-            // lost.
+
+        let response = match due.step {
+            // A kept payment is still queried, because an earlier request may have refunded it although its response
+            // was lost.
             RefundStep::Request if is_kept => query_refund(&client, &request, &due.order_id).await,
             RefundStep::Request => request_refund(&client, &request, &due.order_id).await,
             RefundStep::Query => query_refund(&client, &request, &due.order_id).await,
         };
-        let progress = match &answer {
-            Ok(Refund {
-                state: RefundState::NotFound,
-                ..
-            }) if is_kept => RefundProgress::Kept,
-            _ => self.progress(due, answer),
+        let progress = match &response {
+            Ok(refund) if is_kept && matches!(refund.state, RefundState::NotFound) => RefundProgress::Kept,
+            _ => self.progress(due, response),
         };
-        client.log_step(
-            OrderStep::Refund,
-            &due.order_id,
-            &format!("{refund_no}: {}", describe(due.step, &progress)),
-        );
-        self.report(due, &progress);
-        if self.record(refund_no, &progress).await && matches!(progress, RefundProgress::Succeeded(_)) {
+
+        let detail = format!("{refund_no}: {}", describe(due.step, &progress));
+        client.log_step(OrderStep::Refund, &due.order_id, &detail);
+        self.log_progress(due, &progress);
+
+        let is_recorded = self.record(refund_no, &progress).await;
+        if is_recorded && matches!(progress, RefundProgress::Succeeded(_)) {
             self.gateways.metrics.refunds_arrived.inc();
         }
     }
@@ -151,20 +159,19 @@ impl Refunder {
             problem,
             wait,
         };
-        self.report(due, &progress);
+        self.log_progress(due, &progress);
         self.record(&due.refund_no, &progress).await;
     }
 
-    /// Decides how a refund goes on after the gateway's answer.
-    fn progress(&self, due: &DueRefund, answer: Result<Refund, CallError>) -> RefundProgress {
+    /// Decides the next step of a refund from the gateway's response.
+    fn progress(&self, due: &DueRefund, response: Result<Refund, CallError>) -> RefundProgress {
         let settings = &self.gateways.settings;
         let attempts = due.attempts.saturating_add(1);
         // A refund that the gateway has not accepted for this long needs an operator, whatever the reason.
         let is_too_old = due.step == RefundStep::Request && due.age >= settings.refund_age_max;
-        // A request may succeed as soon as the gateway works or the merchant has money, so its attempts are not limited
-        // unless the gateway refuses it for another reason.
-        let retry = |step, problem: String, is_refused: bool| {
-            let is_limited = is_refused || due.step == RefundStep::Query;
+
+        let retry = |step, problem: String, failure: Failure| {
+            let is_limited = failure == Failure::Rejected || due.step == RefundStep::Query;
             if is_too_old || (is_limited && attempts >= settings.attempts_max) {
                 return RefundProgress::NeedsPerson(format!("after {attempts} attempts: {problem}"));
             }
@@ -175,7 +182,8 @@ impl Refunder {
                 wait: settings.back_off.delay(attempts),
             }
         };
-        match answer {
+
+        match response {
             Ok(Refund { state, succeeded_at }) => match state {
                 RefundState::Succeeded => RefundProgress::Succeeded(succeeded_at),
                 // Processing may take days. The older the refund is, the less often it is queried.
@@ -185,7 +193,11 @@ impl Refunder {
                     problem: (due.age > WARN_AFTER).then(|| "it has been processing for more than a week".to_owned()),
                     wait: (due.age / 10).clamp(settings.back_off.initial, settings.back_off.max),
                 },
-                RefundState::NotFound => retry(RefundStep::Request, "the gateway has no such refund".to_owned(), false),
+                RefundState::NotFound => retry(
+                    RefundStep::Request,
+                    "the gateway has no such refund".to_owned(),
+                    Failure::Temporary,
+                ),
                 RefundState::Closed => {
                     RefundProgress::NeedsPerson("the gateway has closed the refund without paying it".to_owned())
                 }
@@ -196,18 +208,22 @@ impl Refunder {
                 RefundState::Unrecognized(name) => retry(
                     due.step,
                     format!("the gateway reports the unknown state {name:?}"),
-                    true,
+                    Failure::Rejected,
                 ),
             },
-            Err(CallError::Fault(GatewayFault::MissingCredential(advice))) => RefundProgress::NeedsPerson(advice),
-            // Gateways answer `Misconfigured` not only to wrong settings, but also to a refund that breaks one of their
-            // rules.
-            Err(CallError::Fault(GatewayFault::Misconfigured(detail))) => {
-                retry(due.step, format!("the gateway refuses the refund: {detail}"), true)
-            }
-            Err(CallError::Fault(fault)) => {
-                let is_refused = matches!(fault, GatewayFault::Rejected { .. }) && !fault.lacks_money();
-                retry(due.step, fault.to_string(), is_refused)
+            Err(CallError::Failed(GatewayFault::MissingCredential(advice))) => RefundProgress::NeedsPerson(advice),
+            // Gateways return `Misconfigured` for wrong settings, but also for a refund that breaks one of their rules.
+            Err(CallError::Failed(GatewayFault::Misconfigured(detail))) => retry(
+                due.step,
+                format!("the gateway refuses the refund: {detail}"),
+                Failure::Rejected,
+            ),
+            Err(CallError::Failed(error)) => {
+                let failure = match error {
+                    GatewayFault::Rejected { .. } if !error.lacks_money() => Failure::Rejected,
+                    _ => Failure::Temporary,
+                };
+                retry(due.step, error.to_string(), failure)
             }
             Err(CallError::Unavailable(why)) if is_too_old => {
                 RefundProgress::NeedsPerson(format!("the gateway has been unavailable for too long: {why}"))
@@ -221,8 +237,9 @@ impl Refunder {
         }
     }
 
-    fn report(&self, due: &DueRefund, progress: &RefundProgress) {
-        let (order, refund) = (&due.order_id, &due.refund_no);
+    fn log_progress(&self, due: &DueRefund, progress: &RefundProgress) {
+        let order = &due.order_id;
+        let refund = &due.refund_no;
         match progress {
             RefundProgress::Succeeded(_) => tracing::info!(%order, refund, "a refund has arrived"),
             RefundProgress::NeedsPerson(_) | RefundProgress::Kept | RefundProgress::Reversed => {
@@ -245,15 +262,18 @@ impl Refunder {
     /// refund meanwhile, nothing is recorded. If recording stays impossible, the claim expires, and the step is
     /// repeated.
     async fn record(&self, refund_no: &str, progress: &RefundProgress) -> bool {
-        let (mut delays, ends_at) = (Policy::RECONNECT.delays(), Instant::now() + RECORD_FOR);
+        let mut delays = Policy::RECONNECT.delays();
+        let ends_at = Instant::now() + RECORD_FOR;
         loop {
             let error = match self.refunds.record(refund_no, progress).await {
                 Ok(is_recorded) => return is_recorded,
                 Err(error) => error,
             };
+
             let delay = delays.next_delay();
             let again = Instant::now() + delay < ends_at;
             tracing::warn!(%error, refund = refund_no, again, "the progress of a refund cannot be recorded");
+
             if !again {
                 return false;
             }
@@ -268,6 +288,7 @@ fn describe(step: RefundStep, progress: &RefundProgress) -> String {
     } else {
         "queried"
     };
+
     match progress {
         RefundProgress::Succeeded(_) => format!("{step}: arrived"),
         RefundProgress::NeedsPerson(_) | RefundProgress::Kept | RefundProgress::Reversed => {

@@ -1,5 +1,5 @@
 //! Actions of an operator on many parked messages. Each action works in chunks by ascending message number, and skips
-//! messages that were parked after it began.
+//! messages that were parked after it started.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -32,6 +32,7 @@ pub struct RequeueResult {
     /// A kind that this version does not support. Messages of such kinds stay parked.
     pub unknown: Option<UnknownKind>,
     /// `Ok` if all other messages were requeued.
+    // RENAME: status
     pub ended: Result<(), BulkError>,
 }
 
@@ -96,6 +97,7 @@ pub async fn requeue(
         unknown: None,
         ended: Ok(()),
     };
+
     let mut after = 0;
     loop {
         let mut failure = None;
@@ -105,9 +107,11 @@ pub async fn requeue(
             result.count += published.len() as u64;
             published
         };
+
         let chunk = table
             .requeue(&selection.filter, (after, selection.until), CHUNK, by, publish_chunk)
             .await;
+
         result.ended = match (chunk, failure) {
             (Err(error), _) => Err(error.into()),
             (_, Some(error)) => Err(error.into()),
@@ -117,6 +121,7 @@ pub async fn requeue(
                 progress.add(sent.seen)
             }
         };
+
         if result.ended.is_err() {
             return result;
         }
@@ -130,7 +135,8 @@ async fn publish(
     rows: Vec<ParkedRow>,
     unknown: &mut Option<UnknownKind>,
 ) -> (Vec<i64>, Option<PublishError>) {
-    let (mut ids, mut messages) = (Vec::new(), Vec::new());
+    let mut ids = Vec::new();
+    let mut messages = Vec::new();
     for ParkedRow { id, record, .. } in rows {
         match OutgoingMessage::requeued(&record.routing_key, record.body, &record.properties, &record.headers) {
             Ok(message) => {
@@ -140,6 +146,7 @@ async fn publish(
             Err(kind) => *unknown = Some(kind),
         }
     }
+
     let results = publisher.publish(&messages).await;
     let published = ids
         .into_iter()
@@ -159,13 +166,17 @@ pub async fn move_parked(
     by: &str,
     progress: &BulkProgress,
 ) -> Result<u64, BulkError> {
-    let (mut after, mut count) = (0, 0);
+    let (current_state, _) = states;
+    let mut after = 0;
+    let mut count = 0;
+
     loop {
         let ids = table
-            .ids(&selection.filter, states.0, (after, selection.until), CHUNK)
+            .ids(&selection.filter, current_state, (after, selection.until), CHUNK)
             .await?;
         let Some(last) = ids.last() else { return Ok(count) };
         after = *last;
+
         count += table.change(&ids, states, by).await?;
         progress.add(ids.len() as u64)?;
     }

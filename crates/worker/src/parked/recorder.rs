@@ -11,8 +11,10 @@ use crate::call::retry_until::RetryUntil;
 
 /// Moves messages from the parked queue into the table `parked`, where an operator can read them. In the queue, a
 /// message can only be read by taking it out, which hides it from others. A message is acknowledged after the database
-/// has stored it. A worker calls `run`, which also removes obsolete rows. The command line (CLI) calls
-/// `record_waiting`, which returns when the queue is empty.
+/// has stored it.
+///
+/// A worker calls `run`, which also removes obsolete rows. The CLI calls `record_waiting`, which returns when the queue
+/// is empty.
 pub struct ParkedRecorder {
     broker: Broker,
     table: ParkedTable,
@@ -64,11 +66,12 @@ impl ParkedRecorder {
     pub async fn run(mut self) {
         let mut delays = Policy::RECONNECT.delays();
         while !self.retry_until.shutdown().is_cancelled() {
-            let ended = self.session(&mut delays).await;
+            let result = self.run_session(&mut delays).await;
             self.retry_until
-                .pause_after_failure(ended, &mut delays, "cannot record parked messages")
+                .pause_after_failure(result, &mut delays, "cannot record parked messages")
                 .await;
         }
+
         self.publisher.close().await;
     }
 
@@ -78,52 +81,56 @@ impl ParkedRecorder {
         let broker = self.broker.clone();
         let open = async || ParkedQueue::open(&broker).await.map_err(|error| error.to_string());
         let mut queue = open().await?;
+
         let started = Instant::now();
         let mut resubscriptions = 0;
-        let mut has_ended = false;
+        let mut must_resubscribe = false;
         let outcome = loop {
-            if has_ended {
+            if must_resubscribe {
                 resubscriptions += 1;
                 if resubscriptions > RESUBSCRIPTIONS_MAX {
                     break Err("the broker repeatedly cancels the subscription".to_owned());
                 }
                 queue = open().await?;
             }
+
             let received = queue.receive_within(QUIET_TIME).await;
-            has_ended = received.is_none();
+            must_resubscribe = received.is_none();
             let Some(messages) = received else { continue };
             if messages.is_empty() || started.elapsed() > COMMAND_TIME_MAX {
                 break Ok(());
             }
+
             if let Err(error) = self.store(&messages).await {
                 break Err(error.to_string());
             }
             // If the acknowledgement fails, the messages are delivered again, and the table recognises them.
-            has_ended = queue.ack(&messages).await.is_err();
+            must_resubscribe = queue.ack(&messages).await.is_err();
         };
+
         queue.close().await;
         self.publisher.close().await;
         outcome
     }
 
     /// Opens the queue, works until the queue ends, and closes it.
-    async fn session(&mut self, delays: &mut Delays) -> Result<(), String> {
-        // No error counts as an answer, so this waits until the table is ready or the process stops.
-        if self
+    async fn run_session(&mut self, delays: &mut Delays) -> Result<(), String> {
+        let ready = self
             .retry_until
-            .retry("parked messages cannot be stored", |_| false, || self.table.ready())
-            .await
-            .is_err()
-        {
+            .retry_all_errors("parked messages cannot be stored", || self.table.ready());
+        if ready.await.is_err() {
+            // The process is shutting down.
             return Ok(());
         }
+
         let mut queue = ParkedQueue::open(&self.broker)
             .await
             .map_err(|error| error.to_string())?;
         delays.reset();
-        let ended = self.consume(&mut queue).await;
+
+        let result = self.consume(&mut queue).await;
         queue.close().await;
-        ended
+        result
     }
 
     async fn consume(&mut self, queue: &mut ParkedQueue) -> Result<(), String> {
@@ -131,12 +138,14 @@ impl ParkedRecorder {
         loop {
             self.delete_old().await;
             self.drop_settled().await;
+
             let received = tokio::select! {
                 received = queue.receive() => received,
                 () = tokio::time::sleep(DROP_INTERVAL) => continue,
                 () = shutdown.cancelled() => return Ok(()),
             };
             let messages = received.ok_or("the subscription has ended")?;
+
             self.store(&messages).await.map_err(|error| error.to_string())?;
             queue.ack(&messages).await.map_err(|error| error.to_string())?;
             tracing::warn!(
@@ -147,19 +156,20 @@ impl ParkedRecorder {
         }
     }
 
-    /// Stores all messages at once. If the database refuses that, it stores them one by one, and publishes those that
-    /// are refused alone to a queue of their own. If the table accepts no message at all, or another transaction holds
-    /// a lock, it fails, and all messages stay in the parked queue.
+    /// Stores all messages with one statement. If the database rejects that, stores them one by one, and publishes the
+    /// rejected ones to a separate queue. Fails if the table accepts no message at all, or another transaction holds a
+    /// lock; all messages then stay in the parked queue.
     async fn store(&mut self, messages: &[ParkedMessage]) -> Result<(), StoreError> {
         let records: Vec<ParkRecord> = messages.iter().map(park_record).collect();
         match self.table.add(&records).await {
             Err(StoreError::Refused(_) | StoreError::Slow(_)) => {}
             result => return result,
         }
+
         for (message, record) in messages.iter().zip(records) {
             match self.table.add(std::slice::from_ref(&record)).await {
                 Err(error @ StoreError::Refused(_)) => {
-                    // The message is at fault only if the table accepts rows at all.
+                    // The message is the cause only if the table accepts other rows.
                     self.table.ready().await?;
                     tracing::error!(
                         %error,
@@ -189,6 +199,7 @@ impl ParkedRecorder {
         if self.dropped_at.elapsed() < DROP_INTERVAL {
             return;
         }
+
         self.dropped_at = Instant::now();
         match self.table.clear_settled(self.drop_after, DROP_MESSAGES_MAX).await {
             Ok((dropped, next)) => {

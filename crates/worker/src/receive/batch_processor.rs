@@ -48,7 +48,7 @@ pub(crate) struct Limits {
     pub(crate) prefetch_max: u16,
     /// Prefetch after the broker's `consumer_timeout` has ended a session. It is one batch for pipelines that query
     /// gateways, and the same as `prefetch_max` for the others.
-    pub(crate) prefetch_hurried: u16,
+    pub(crate) prefetch_reduced: u16,
     /// Orders that return to a lane may share a message if they are due within this time of each other.
     pub(crate) window: Duration,
     /// Time before their deadline at which orders may arrive and are buffered.
@@ -56,7 +56,7 @@ pub(crate) struct Limits {
     /// Time without a message after which the subscription is renewed.
     pub(crate) renew_idle_after: Duration,
     /// Time for which a batch is retried while a server is unavailable.
-    pub(crate) hold_max: Duration,
+    pub(crate) batch_time_max: Duration,
 }
 
 /// Orders and messages that are processed together.
@@ -80,8 +80,9 @@ impl BatchProcessor {
         forward: &mut ForwardBatch,
         limit: BufferLimit,
     ) -> Result<Vec<DeliveryTag>, Interrupted> {
-        let retry_until = self.context.retry_until.within(self.limits.hold_max);
+        let retry_until = self.context.retry_until.within(self.limits.batch_time_max);
         let now = self.clock.map_or(OffsetDateTime::UNIX_EPOCH, ServerTime::now);
+
         let mut sorted = match self.clock {
             Some(_) => SortedMessages::sort(messages, now, limit, buffer),
             // Without the order store's time, all messages are handled as due. The handler checks each deadline anyway.
@@ -90,8 +91,13 @@ impl BatchProcessor {
                 ..SortedMessages::default()
             },
         };
+
+        // Messages for another lane are collected across batches, and join this one only when they are ready.
         forward.add(std::mem::take(&mut sorted.forward));
-        sorted.forward = forward.take(matches!(limit, BufferLimit::Nothing));
+        let is_single_mode = matches!(limit, BufferLimit::Nothing);
+        sorted.forward = forward.take(is_single_mode);
+
+        // Messages that left their lane too early go back to the outbox. If that fails, they are handled as due.
         let mut done: Vec<DeliveryTag> = Vec::new();
         if !sorted.early.is_empty() {
             match self.outbox.put_back(&sorted.early, now, &retry_until).await? {
@@ -102,6 +108,7 @@ impl BatchProcessor {
                 None => sorted.due.append(&mut sorted.early),
             }
         }
+
         let due = self.buffer.take_due(now, self.limits.orders_max);
         let batch = Batch::new(&sorted, &due);
         if !batch.messages.is_empty() || !batch.forward.is_empty() {
@@ -111,6 +118,7 @@ impl BatchProcessor {
             }
             self.buffer.finish(&due);
         }
+
         done.extend(sorted.due.iter().chain(&sorted.forward).map(TimeoutMessage::tag));
         done.extend(buffer.take_settled());
         Ok(done)
@@ -131,6 +139,7 @@ impl BatchProcessor {
             forward,
             parents,
         } = batch;
+
         let span = tracing::info_span!(target: trace::TARGET, "settle batch", kind = %self.kind, orders = due.len());
         trace::follow(&span, &parents);
         let trace = trace::onward(&span, &parents);
@@ -140,12 +149,14 @@ impl BatchProcessor {
             ..self.context.clone()
         };
         let settled = self.handler.handle(&due, &context).instrument(span).await?;
+
         if !due.is_empty() {
             if settled.is_time_exact || self.clock.is_none() {
                 self.clock = Some(settled.time);
             }
             self.metrics.batch_orders.observe(due.len() as f64);
         }
+
         let forwarded = forward.len();
         let time = self.clock.unwrap_or(settled.time);
         let follow_ups = follow_ups(&messages, &settled, forward, self.limits.window, time.now());
@@ -154,12 +165,14 @@ impl BatchProcessor {
             BufferLimit::Nothing => self.limits.margin,
         };
         self.publisher.publish(&follow_ups, time, margin, &context).await?;
+
         let parked = follow_ups
             .iter()
             .filter(|follow_up| matches!(follow_up, FollowUp::Park { .. }))
             .count();
         self.metrics.parked.inc_by(parked as u64);
         self.metrics.sent_on.inc_by(forwarded as u64);
+
         tracing::debug!(
             messages = messages.len(),
             orders = due.len(),
@@ -171,10 +184,10 @@ impl BatchProcessor {
     }
 
     /// Shortens later batches, so that they are acknowledged before a short `consumer_timeout` of the broker expires.
-    pub(crate) fn shorten_batches(&mut self, hold_max: Duration) {
-        self.limits.hold_max = hold_max;
-        self.limits.prefetch_max = self.limits.prefetch_max.min(self.limits.prefetch_hurried);
-        self.context.gateway_time_max = self.context.gateway_time_max.min(hold_max);
+    pub(crate) fn shorten_batches(&mut self, batch_time_max: Duration) {
+        self.limits.batch_time_max = batch_time_max;
+        self.limits.prefetch_max = self.limits.prefetch_max.min(self.limits.prefetch_reduced);
+        self.context.gateway_time_max = self.context.gateway_time_max.min(batch_time_max);
     }
 }
 
@@ -185,6 +198,7 @@ impl<'a> Batch<'a> {
             orders.map(move |id| (id, message))
         });
         let due = due_orders(received.chain(buffered.iter().filter_map(BufferedOrder::id_and_message)));
+
         let messages: Vec<&TimeoutMessage> = sorted.due.iter().chain(messages_of(buffered)).collect();
         let parents = messages
             .iter()
@@ -192,6 +206,7 @@ impl<'a> Batch<'a> {
             .chain(&sorted.forward)
             .map(TimeoutMessage::traceparent)
             .collect();
+
         Self {
             messages,
             due,
@@ -210,7 +225,9 @@ fn due_orders<'a>(orders: impl Iterator<Item = (&'a TimeoutId, &'a TimeoutMessag
         match due.get_mut(id) {
             Some(fewest) if fewest.made <= attempts.made => {}
             Some(fewest) => *fewest = attempts,
-            None => drop(due.insert(id.clone(), attempts)),
+            None => {
+                due.insert(id.clone(), attempts);
+            }
         }
     }
     due
@@ -229,6 +246,7 @@ mod tests {
             ..SortedMessages::default()
         };
         let batch = Batch::new(&sorted, &[]);
+
         assert_eq!(batch.due.keys().map(TimeoutId::as_str).collect::<Vec<_>>(), ["a", "b"]);
         assert!(batch.due.values().all(|attempts| attempts.made == 0));
         assert_eq!(batch.messages.len(), 4);
@@ -243,6 +261,7 @@ mod tests {
                 due,
                 ..SortedMessages::default()
             };
+
             let attempts: Vec<u32> = Batch::new(&sorted, &[])
                 .due
                 .into_values()

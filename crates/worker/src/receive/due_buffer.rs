@@ -1,18 +1,20 @@
 #[cfg(test)]
 mod tests;
 
+use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use broker::{DeliveryTag, TimeoutMessage};
 use order::TimeoutId;
+use parking_lot::Mutex;
 use prometheus_client::metrics::gauge::Gauge;
 use time::OffsetDateTime;
 use tokio::sync::Notify;
 use tokio::sync::futures::OwnedNotified;
 
-/// Holds orders in memory until they are due, together with the messages that brought them. A message is acknowledged
+/// Keeps orders in memory until they are due, together with the messages that brought them. A message is acknowledged
 /// when the last of its orders is settled, so the broker delivers it again if the worker dies.
 ///
 /// All pipelines of a queue share one buffer: orders that fall due together are settled in one batch, whichever
@@ -25,12 +27,12 @@ pub(crate) struct DueBuffer {
     /// Wakes waiting pipelines if an order is due sooner than all others.
     earlier_due: Arc<Notify>,
     /// Metric with the number of orders in the buffer.
-    held_orders: Gauge,
+    buffered_orders: Gauge,
 }
 
 #[derive(Default)]
 struct State {
-    messages: HashMap<MessageKey, HeldMessage>,
+    messages: HashMap<MessageKey, BufferedMessage>,
     /// Orders that fall due within a slot, by the end of the slot.
     slots: BTreeMap<OffsetDateTime, VecDeque<OrderPosition>>,
     orders: usize,
@@ -53,7 +55,7 @@ struct SessionState {
 /// Session that received a message, and the message's tag there. Only this session can acknowledge the message.
 type MessageKey = (u64, DeliveryTag);
 
-struct HeldMessage {
+struct BufferedMessage {
     message: Arc<TimeoutMessage>,
     /// Number of the message's orders that are not settled yet.
     open_orders: usize,
@@ -87,23 +89,24 @@ const SLOT: Duration = Duration::from_millis(10);
 const ORDERS_FULL: usize = 131_072;
 
 /// Size of all messages from which the buffer counts as full.
-const BYTES_FULL: usize = 64 << 20;
+const BYTES_FULL: usize = 64 * 1024 * 1024;
 
 impl DueBuffer {
-    pub(crate) fn new(held_orders: Gauge) -> Self {
+    pub(crate) fn new(buffered_orders: Gauge) -> Self {
         Self {
             state: Arc::default(),
             earlier_due: Arc::default(),
-            held_orders,
+            buffered_orders,
         }
     }
 
     /// Registers a new session.
     pub(crate) fn join(&self) -> SessionBuffer {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         state.last_session += 1;
         let session = state.last_session;
         let has_settled = Arc::clone(&state.sessions.entry(session).or_default().has_settled);
+
         SessionBuffer {
             buffer: self.clone(),
             session,
@@ -113,30 +116,30 @@ impl DueBuffer {
 
     /// Returns true if only orders that are due within seconds may be added.
     pub(crate) fn is_full(&self) -> bool {
-        let state = self.state();
+        let state = self.state.lock();
         state.orders >= ORDERS_FULL || state.bytes >= BYTES_FULL
     }
 
     /// Returns true if no orders may be added at all.
     pub(crate) fn is_over_full(&self) -> bool {
-        let state = self.state();
+        let state = self.state.lock();
         state.orders >= 2 * ORDERS_FULL || state.bytes >= 2 * BYTES_FULL
     }
 
     /// Returns the time until the first slot ends. `None` means that no order waits.
     pub(crate) fn next_due_in(&self, now: OffsetDateTime) -> Option<Duration> {
-        let end = self.state().first_slot_end()?;
+        let end = self.state.lock().first_slot_end()?;
         Some(Duration::try_from(end - now).unwrap_or_default())
     }
 
     /// Returns the number of orders that are due and not taken yet. Orders of ended sessions may be included.
     pub(crate) fn due_orders(&self, now: OffsetDateTime) -> usize {
-        self.state().slots.range(..=now).map(|(_, slot)| slot.len()).sum()
+        self.state.lock().slots.range(..=now).map(|(_, slot)| slot.len()).sum()
     }
 
     /// Returns the number of sessions that share the buffer.
     pub(crate) fn sessions(&self) -> usize {
-        self.state().sessions.len()
+        self.state.lock().sessions.len()
     }
 
     /// Completes when an order is added that is due sooner than all others. The future also notices orders that are
@@ -146,10 +149,11 @@ impl DueBuffer {
     }
 
     /// Takes at most `orders_max` due orders and leaves the others to other pipelines. Taken orders stay in the count
-    /// of held orders until they are [finished](DueBuffer::finish) or [put back](DueBuffer::put_back).
+    /// of buffered orders until they are [finished](DueBuffer::finish) or [put back](DueBuffer::put_back).
     pub(crate) fn take_due(&self, now: OffsetDateTime, orders_max: usize) -> Vec<BufferedOrder> {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         let mut due = Vec::new();
+
         while let Some(mut slot) = state.slots.first_entry()
             && *slot.key() <= now
             && due.len() < orders_max
@@ -162,23 +166,26 @@ impl DueBuffer {
             } else {
                 slot.get_mut().drain(..wanted).collect()
             };
+
             for position in positions {
                 // Messages of ended sessions are gone, but their positions remain in the slots.
-                if let Some(held) = state.messages.get(&position.message) {
+                if let Some(buffered) = state.messages.get(&position.message) {
                     due.push(BufferedOrder {
                         position,
-                        message: Arc::clone(&held.message),
+                        message: Arc::clone(&buffered.message),
                     });
                 }
             }
         }
+
         due
     }
 
-    /// Returns unsettled orders to the buffer, so that another pipeline takes them at once.
+    /// Returns unsettled orders to the buffer, so that another pipeline takes them immediately.
     pub(crate) fn put_back(&self, orders: Vec<BufferedOrder>) {
         let positions = orders.into_iter().map(|order| order.position);
-        self.state()
+        self.state
+            .lock()
             .slots
             .entry(OffsetDateTime::UNIX_EPOCH)
             .or_default()
@@ -188,21 +195,19 @@ impl DueBuffer {
 
     /// Removes settled orders, and wakes the sessions that can now acknowledge messages.
     pub(crate) fn finish(&self, orders: &[BufferedOrder]) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         let before = state.orders;
+
         for BufferedOrder { position, .. } in orders {
-            let Some(held) = state.messages.get_mut(&position.message) else {
+            let Some(buffered) = state.messages.get_mut(&position.message) else {
                 continue;
             };
-            held.open_orders -= 1;
+            buffered.open_orders -= 1;
             state.orders -= 1;
             state.remove_if_settled(position.message);
         }
-        self.held_orders.dec_by((before - state.orders) as i64);
-    }
 
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.buffered_orders.dec_by((before - state.orders) as i64);
     }
 }
 
@@ -213,11 +218,12 @@ impl State {
 
     /// Hands the message over to its session for acknowledgement if all its orders are settled.
     fn remove_if_settled(&mut self, key: MessageKey) {
-        let is_settled = self.messages.get(&key).is_some_and(|held| held.open_orders == 0);
-        let Some(held) = is_settled.then(|| self.messages.remove(&key)).flatten() else {
-            return;
+        let buffered = match self.messages.entry(key) {
+            Entry::Occupied(entry) if entry.get().open_orders == 0 => entry.remove(),
+            _ => return,
         };
-        self.bytes -= held.message.bytes();
+        self.bytes -= buffered.message.bytes();
+
         let (session, tag) = key;
         if let Some(session) = self.sessions.get_mut(&session) {
             session.messages -= 1;
@@ -230,10 +236,9 @@ impl State {
 impl BufferedOrder {
     /// Returns the order's ID and the message that brought it.
     pub(crate) fn id_and_message(&self) -> Option<(&TimeoutId, &TimeoutMessage)> {
-        Some((
-            self.message.content.as_ref().ok()?.ids.get(self.position.index)?,
-            &self.message,
-        ))
+        let content = self.message.content.as_ref().ok()?;
+        let id = content.ids.get(self.position.index)?;
+        Some((id, &self.message))
     }
 }
 
@@ -247,25 +252,28 @@ pub(crate) fn messages_of(orders: &[BufferedOrder]) -> Vec<&TimeoutMessage> {
 }
 
 impl SessionBuffer {
-    /// Adds a message of this session. Its orders are held until each is due.
+    /// Adds a message of this session. Its orders are buffered until each is due.
     pub(crate) fn add(&mut self, message: TimeoutMessage) {
         let key = (self.session, message.tag());
         let message = Arc::new(message);
-        let mut state = self.buffer.state();
+        let mut state = self.buffer.state.lock();
         let first_before = state.first_slot_end();
+
         let mut open_orders = 0;
         for (index, (_, due)) in message.deadlines().into_iter().flatten().enumerate() {
             let slot = state.slots.entry(end_of_slot(due.instant())).or_default();
             slot.push_back(OrderPosition { message: key, index });
             open_orders += 1;
         }
+
         state.orders += open_orders;
         state.bytes += message.bytes();
-        self.buffer.held_orders.inc_by(open_orders as i64);
-        state.messages.insert(key, HeldMessage { message, open_orders });
+        self.buffer.buffered_orders.inc_by(open_orders as i64);
+        state.messages.insert(key, BufferedMessage { message, open_orders });
         if let Some(session) = state.sessions.get_mut(&self.session) {
             session.messages += 1;
         }
+
         // Other pipelines are woken as well, because this one may have received more than it can settle alone.
         if first_before.is_none_or(|before| state.first_slot_end().is_some_and(|first| first < before)) {
             self.buffer.earlier_due.notify_waiters();
@@ -275,7 +283,8 @@ impl SessionBuffer {
     /// Returns true if the buffer holds no message of this session.
     pub(crate) fn is_empty(&self) -> bool {
         self.buffer
-            .state()
+            .state
+            .lock()
             .sessions
             .get(&self.session)
             .is_none_or(|session| session.messages == 0)
@@ -284,7 +293,7 @@ impl SessionBuffer {
     /// Takes the tags of messages whose orders have all been settled since the last call. The session may acknowledge
     /// them.
     pub(crate) fn take_settled(&mut self) -> Vec<DeliveryTag> {
-        let mut state = self.buffer.state();
+        let mut state = self.buffer.state.lock();
         state
             .sessions
             .get_mut(&self.session)
@@ -293,15 +302,16 @@ impl SessionBuffer {
     }
 
     /// Waits until any pipeline has settled the last order of one of this session's messages.
-    pub(crate) async fn has_settled(&self) {
+    pub(crate) async fn wait_for_settled(&self) {
         self.has_settled.notified().await;
     }
 }
 
 impl Drop for SessionBuffer {
     fn drop(&mut self) {
-        let mut state = self.buffer.state();
+        let mut state = self.buffer.state.lock();
         state.sessions.remove(&self.session);
+
         let before = state.orders;
         let State {
             messages,
@@ -309,18 +319,21 @@ impl Drop for SessionBuffer {
             bytes,
             ..
         } = &mut *state;
-        for (_, held) in messages.extract_if(|(session, _), _| *session == self.session) {
-            *orders -= held.open_orders;
-            *bytes -= held.message.bytes();
+        for (_, buffered) in messages.extract_if(|(session, _), _| *session == self.session) {
+            *orders -= buffered.open_orders;
+            *bytes -= buffered.message.bytes();
         }
-        self.buffer.held_orders.dec_by((before - state.orders) as i64);
+
+        self.buffer.buffered_orders.dec_by((before - state.orders) as i64);
     }
 }
 
+/// Rounds a time up to a multiple of [`SLOT`].
 fn end_of_slot(due: OffsetDateTime) -> OffsetDateTime {
     let slot_ns = SLOT.as_nanos().cast_signed();
     let over_ns = due.unix_timestamp_nanos().rem_euclid(slot_ns);
     let rest = Duration::from_nanos(u64::try_from((slot_ns - over_ns) % slot_ns).unwrap_or_default());
+
     // The latest representable instants cannot be rounded up.
     due.checked_add(time::Duration::try_from(rest).unwrap_or_default())
         .unwrap_or(due)

@@ -62,7 +62,9 @@ impl FollowUpPublisher {
             .iter()
             .map(|follow_up| (follow_up, jitter.not_before(follow_up)))
             .collect();
-        let (mut delays, begun) = (Policy::RECONNECT.delays(), Instant::now());
+        let mut delays = Policy::RECONNECT.delays();
+        let started_at = Instant::now();
+
         loop {
             let now = time.now();
             let message = |(follow_up, not_before): &(&FollowUp<'_>, OffsetDateTime)| {
@@ -72,11 +74,13 @@ impl FollowUpPublisher {
             let Err(error) = self.publisher.publish_remaining(&mut unconfirmed, message).await else {
                 break;
             };
+
             let failure = "cannot publish the follow-up messages of a batch";
             context.retry_until.pause(&mut delays, failure, &error).await?;
         }
+
         for follow_up in follow_ups {
-            self.record(follow_up, begun);
+            self.record(follow_up, started_at);
         }
         Ok(())
     }
@@ -92,6 +96,7 @@ impl FollowUpPublisher {
                 detail,
             );
         };
+
         match follow_up {
             FollowUp::Wait(orders) => {
                 let detail = orders
@@ -135,6 +140,8 @@ impl FollowUpPublisher {
 }
 
 impl Route {
+    /// Builds the message of a follow-up. `wait` is the minimum delay of a retry, and `margin` is how early a waiting
+    /// order may arrive.
     fn message(
         &self,
         follow_up: &FollowUp<'_>,
@@ -178,6 +185,7 @@ impl Route {
                 ParkedPart::Orders(orders) => message.parked_ids(orders, *reason, detail),
             },
         };
+
         message.with_trace(trace)
     }
 
@@ -187,6 +195,7 @@ impl Route {
 }
 
 impl Jitter {
+    /// Returns the earliest time at which the message of a follow-up may arrive.
     fn not_before(&mut self, follow_up: &FollowUp<'_>) -> OffsetDateTime {
         match follow_up {
             FollowUp::Recheck { when, .. } | FollowUp::ReloadLater { when, .. } => {
@@ -209,6 +218,7 @@ fn retry_detail(when: &RetryTime, attempts: &Attempts) -> String {
         .last()
         .map(|line| format!(": {line}"))
         .unwrap_or_default();
+
     format!(
         "not before {}, after {} attempts{last}",
         Deadline::at(when.not_before),

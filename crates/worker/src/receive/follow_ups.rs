@@ -68,21 +68,30 @@ pub(crate) fn follow_ups<'a>(
     now: OffsetDateTime,
 ) -> Vec<FollowUp<'a>> {
     let BatchOutcome { outcomes, rechecks, .. } = settled;
-    let (mut waiting, mut handed_over) = (forwarded, Vec::new());
-    let (mut to_reload, mut parked) = (HashMap::new(), HashMap::new());
+    let mut waiting = forwarded;
+    let mut handed_over = Vec::new();
+    let mut to_reload = HashMap::new();
+    let mut parked = HashMap::new();
+
     for (id, outcome) in outcomes {
         match outcome {
             Outcome::Waiting(deadline) => waiting.push((id.clone(), *deadline)),
             Outcome::HandedOver(deadline) => handed_over.push((id.clone(), *deadline)),
-            Outcome::ReloadLater { attempts, when } => drop(to_reload.insert(id, (attempts, *when))),
-            Outcome::Parked { reason, detail } => drop(parked.insert(id, (*reason, detail.as_str()))),
+            Outcome::ReloadLater { attempts, when } => {
+                to_reload.insert(id, (attempts, *when));
+            }
+            Outcome::Parked { reason, detail } => {
+                parked.insert(id, (*reason, detail.as_str()));
+            }
             _ => {}
         }
     }
+
     let waiting = coalesce(waiting, |(_, due)| *due, now, window, wire::ORDERS_MAX);
     let handed_over = handed_over
         .chunks(GATEWAY_ORDERS_MAX)
         .map(|orders| FollowUp::HandOver(orders.to_vec()));
+
     let mut follow_ups: Vec<FollowUp<'a>> = waiting.into_iter().map(FollowUp::Wait).collect();
     follow_ups.extend(handed_over);
     follow_ups.extend(recheck(rechecks, now));
@@ -100,6 +109,7 @@ fn recheck(rechecks: &[Recheck], now: OffsetDateTime) -> Vec<FollowUp<'static>> 
             .or_default()
             .push(recheck);
     }
+
     let mut follow_ups = Vec::new();
     for ((attempts, back_off), rechecks) in groups {
         let due = |recheck: &&Recheck| Deadline::at(recheck.when.not_before);
@@ -117,6 +127,7 @@ fn recheck(rechecks: &[Recheck], now: OffsetDateTime) -> Vec<FollowUp<'static>> 
             });
         }
     }
+
     follow_ups
 }
 
@@ -128,6 +139,7 @@ fn reload_later<'a>(
 ) -> Option<FollowUp<'a>> {
     let mut latest: Option<(&Attempts, RetryTime)> = None;
     let mut orders = Vec::new();
+
     for id in &message.content.as_ref().ok()?.ids {
         let Some((attempts, when)) = to_reload.get(id) else {
             continue;
@@ -135,11 +147,13 @@ fn reload_later<'a>(
         if !orders.contains(id) {
             orders.push(id.clone());
         }
+
         // `nominal` is the time with its full back-off, before the random part is chosen.
         if latest.is_none_or(|(_, latest)| latest.nominal() < when.nominal()) {
             latest = Some((attempts, *when));
         }
     }
+
     latest.map(|(attempts, when)| FollowUp::ReloadLater {
         message,
         orders,
@@ -158,17 +172,21 @@ fn park<'a>(message: &'a TimeoutMessage, parked: &HashMap<&TimeoutId, (ParkReaso
         reason,
         detail,
     };
+
     let content = match &message.content {
         Ok(content) => content,
-        Err(fault) => return vec![park_part(ParkedPart::Whole, fault.reason(), fault.to_string())],
+        Err(error) => return vec![park_part(ParkedPart::Whole, error.reason(), error.to_string())],
     };
-    if let (true, Some(entry)) = (content.ids.is_empty(), content.bad_entries.first()) {
+    if content.ids.is_empty()
+        && let Some(entry) = content.bad_entries.first()
+    {
         return vec![park_part(
             ParkedPart::Whole,
             entry.error.reason(),
             entry.error.to_string(),
         )];
     }
+
     let mut entries: BTreeMap<(ParkReason, String), Vec<&RawValue>> = BTreeMap::new();
     for entry in &content.bad_entries {
         entries
@@ -176,6 +194,7 @@ fn park<'a>(message: &'a TimeoutMessage, parked: &HashMap<&TimeoutId, (ParkReaso
             .or_default()
             .push(&entry.json);
     }
+
     // A set, because a message may name an order twice.
     let mut orders: BTreeMap<(ParkReason, &str), BTreeSet<&TimeoutId>> = BTreeMap::new();
     for id in &content.ids {
@@ -183,6 +202,7 @@ fn park<'a>(message: &'a TimeoutMessage, parked: &HashMap<&TimeoutId, (ParkReaso
             orders.entry(*why).or_default().insert(id);
         }
     }
+
     let is_whole = content.bad_entries.is_empty() && content.ids.iter().all(|id| parked.contains_key(id));
     if is_whole && orders.len() == 1 {
         return orders
@@ -190,15 +210,14 @@ fn park<'a>(message: &'a TimeoutMessage, parked: &HashMap<&TimeoutId, (ParkReaso
             .map(|(reason, detail)| park_part(ParkedPart::Whole, reason, detail.to_owned()))
             .collect();
     }
-    let entries = entries
-        .into_iter()
-        .map(|((reason, detail), entries)| park_part(ParkedPart::Entries(entries), reason, detail));
-    let orders = orders.into_iter().map(|((reason, detail), orders)| {
-        park_part(
-            ParkedPart::Orders(orders.into_iter().collect()),
-            reason,
-            detail.to_owned(),
-        )
-    });
-    entries.chain(orders).collect()
+
+    let mut follow_ups = Vec::new();
+    for ((reason, detail), entries) in entries {
+        follow_ups.push(park_part(ParkedPart::Entries(entries), reason, detail));
+    }
+    for ((reason, detail), orders) in orders {
+        let part = ParkedPart::Orders(orders.into_iter().collect());
+        follow_ups.push(park_part(part, reason, detail.to_owned()));
+    }
+    follow_ups
 }

@@ -35,11 +35,12 @@ impl ForwardBatch {
         self.since.map(|since| wait.saturating_sub(since.elapsed()))
     }
 
-    /// Takes all messages if the batch is ready or `at_once` is set, otherwise none.
-    pub(crate) fn take(&mut self, at_once: bool) -> Vec<TimeoutMessage> {
-        if !at_once && self.ready_in() != Some(Duration::ZERO) {
+    /// Takes all messages if the batch is ready or `force` is set, otherwise none.
+    pub(crate) fn take(&mut self, force: bool) -> Vec<TimeoutMessage> {
+        if !force && self.ready_in() != Some(Duration::ZERO) {
             return Vec::new();
         }
+
         self.since = None;
         std::mem::take(&mut self.messages)
     }
@@ -56,22 +57,40 @@ mod tests {
     }
 
     #[test]
-    fn messages_leave_together_after_a_short_wait_or_when_the_batch_is_full() {
+    fn an_empty_batch_is_never_ready() {
         let mut batch = ForwardBatch::default();
-        assert_eq!((batch.ready_in(), batch.take(false).len()), (None, 0));
+
+        assert_eq!(batch.ready_in(), None);
+        assert_eq!(batch.take(false).len(), 0);
+    }
+
+    #[test]
+    fn messages_are_taken_together_after_a_short_wait() {
+        let mut batch = ForwardBatch::default();
         batch.add(messages(2));
         batch.add(messages(1));
         assert!(batch.ready_in().is_some_and(|wait| wait > Duration::ZERO));
         assert_eq!(batch.take(false).len(), 0);
+
         batch.since = Instant::now().checked_sub(WAIT_MAX);
         assert_eq!(batch.take(false).len(), 3);
+    }
+
+    #[test]
+    fn a_full_batch_is_ready_immediately() {
+        let mut batch = ForwardBatch::default();
         batch.add(messages(MESSAGES_FULL));
-        assert_eq!(
-            (batch.ready_in(), batch.take(false).len()),
-            (Some(Duration::ZERO), MESSAGES_FULL)
-        );
+
+        assert_eq!(batch.ready_in(), Some(Duration::ZERO));
+        assert_eq!(batch.take(false).len(), MESSAGES_FULL);
+    }
+
+    #[test]
+    fn a_forced_take_does_not_wait() {
+        let mut batch = ForwardBatch::default();
         batch.add(messages(1));
-        assert_eq!(batch.take(true).len(), 1, "a session in single mode does not wait");
+
+        assert_eq!(batch.take(true).len(), 1);
         assert_eq!(batch.ready_in(), None);
     }
 }

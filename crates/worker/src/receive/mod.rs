@@ -1,5 +1,5 @@
 //! Consumes the due queues. [`worker`] starts the pipelines, a [`pipeline`] opens sessions with the broker, a
-//! [`session_loop`] receives and acknowledges messages, and the [`batch_processor`] has their orders settled and
+//! [`session_loop`] receives and acknowledges messages, and the [`batch_processor`] settles their orders and
 //! publishes the follow-up messages. Orders that arrive shortly before their deadline wait in the [`due_buffer`].
 
 pub(crate) mod batch_processor;

@@ -1,6 +1,10 @@
-//! A pipeline is one task of the worker. Its session is one subscription to a due queue, and `session_loop` does the
-//! work within it. After a session broke, the next takes one message at a time: this is single mode, which
-//! `poison_guard` explains.
+//! A pipeline is a long-running task that consumes one due queue.
+//!
+//! It works in sessions. A session is one subscription to the queue, during which `session_loop` receives, processes
+//! and acknowledges messages. This file opens each session and decides what happens when it ends.
+//!
+//! A message may be the reason why a session broke. The next session therefore runs in *single mode*: it takes one
+//! message at a time, which isolates that message. See `poison_guard`.
 
 use broker::{Broker, BrokerError, Session};
 use order::Shard;
@@ -10,9 +14,9 @@ use super::batch_processor::BatchProcessor;
 use super::poison_guard::PoisonGuard;
 use super::receipt_log::ReceiptLog;
 use super::session_loop::{SessionLoop, SessionResult};
-use crate::call::retry_until::SHORT_BACK_OFF;
+use crate::call::retry_until::{Interrupted, SHORT_BACK_OFF};
 
-/// Consumer of one due queue. Opens a session, works until it ends, and opens the next one.
+/// Consumer of one due queue.
 pub(crate) struct Pipeline {
     pub(crate) broker: Broker,
     pub(crate) shard: Shard,
@@ -23,74 +27,88 @@ pub(crate) struct Pipeline {
 }
 
 impl Pipeline {
-    /// Runs until shutdown. Opening a session is retried with back-off, and so is working after a session broke.
+    /// Consumes the queue until shutdown.
     pub(crate) async fn run(mut self) {
-        let mut connect_delays = Policy::RECONNECT.delays();
-        let mut break_delays = SHORT_BACK_OFF.delays();
-        let mut guard = PoisonGuard::default();
-        let mut is_renewal = false;
-        let retry_until = self.processor.context.retry_until.clone();
-        let queue = self.queue();
-        while let Ok(time) = self.processor.handler.wait_until_ready(&retry_until).await {
-            self.processor.clock = time.or(self.processor.clock);
-            guard.begin_session();
-            let prefetch = guard.prefetch(self.processor.limits.prefetch_max);
-            let Some(opened) = retry_until.shutdown().run_until_cancelled(self.open(prefetch)).await else {
-                break;
-            };
-            let (delays, error) = match opened {
-                Err(error) => (&mut connect_delays, error.to_string()),
-                Ok(session) => {
-                    if !is_renewal {
-                        tracing::info!(queue, prefetch, "consuming");
-                    }
-                    connect_delays.reset();
-                    self.processor.metrics.consumers.inc();
-                    let result = SessionLoop::new(session, &mut self.processor, &mut guard, &self.receipts)
-                        .run()
-                        .await;
-                    self.processor.metrics.consumers.dec();
-                    is_renewal = matches!(result, SessionResult::Idle);
-                    match result {
-                        SessionResult::Shutdown => break,
-                        SessionResult::Idle => continue,
-                        SessionResult::SingleModeOver => {
-                            break_delays.reset();
-                            continue;
-                        }
-                        SessionResult::Suspect => {
-                            guard.enter_single_mode();
-                            continue;
-                        }
-                        SessionResult::Broken(error) => {
-                            guard.enter_single_mode();
-                            (&mut break_delays, error)
-                        }
-                    }
-                }
-            };
-            if retry_until
-                .pause(delays, "cannot consume messages", &error)
-                .await
-                .is_err()
-            {
-                break;
-            }
-        }
+        // The retries have no time limit, so the only possible error is an interruption by the shutdown.
+        let _ = self.run_sessions().await;
+
         self.processor.publisher.close().await;
     }
 
-    fn queue(&self) -> String {
-        match self.is_foreign {
-            true => broker::foreign_due_queue(self.processor.kind, self.shard),
-            false => broker::due_queue(self.processor.kind, self.shard),
+    /// Runs one session after another, with a back-off after each failure.
+    async fn run_sessions(&mut self) -> Result<(), Interrupted> {
+        const PROBLEM: &str = "cannot consume messages";
+
+        let retry_until = self.processor.context.retry_until.clone();
+        let queue = self.queue_name();
+        let mut connect_delays = Policy::RECONNECT.delays();
+        let mut restart_delays = SHORT_BACK_OFF.delays();
+        let mut poison_guard = PoisonGuard::default();
+        let mut was_idle = false;
+
+        loop {
+            // Messages stay in the queue until the order store is ready for them.
+            if let Some(time) = self.processor.handler.wait_until_ready(&retry_until).await? {
+                self.processor.clock = Some(time);
+            }
+
+            poison_guard.start_session();
+            let prefetch = poison_guard.prefetch(self.processor.limits.prefetch_max);
+            let open = self.open_session(prefetch);
+            let session = match retry_until.shutdown().run_until_cancelled(open).await {
+                Some(Ok(session)) => session,
+                Some(Err(error)) => {
+                    retry_until.pause(&mut connect_delays, PROBLEM, &error).await?;
+                    continue;
+                }
+                None => return Ok(()),
+            };
+            connect_delays.reset();
+
+            // Renewing an idle subscription is routine, and would flood the log.
+            if !was_idle {
+                tracing::info!(queue, prefetch, "consuming");
+            }
+
+            let result = self.consume(session, &mut poison_guard).await;
+            was_idle = matches!(result, SessionResult::Idle);
+
+            match result {
+                SessionResult::Shutdown => return Ok(()),
+                SessionResult::Idle => {}
+                SessionResult::SingleModeOver => restart_delays.reset(),
+                SessionResult::Suspect => poison_guard.enter_single_mode(),
+                SessionResult::Broken(error) => {
+                    poison_guard.enter_single_mode();
+                    retry_until.pause(&mut restart_delays, PROBLEM, &error).await?;
+                }
+            }
         }
     }
 
-    async fn open(&self, prefetch: u16) -> Result<Session, BrokerError> {
-        match self.is_foreign {
-            true => Session::open_foreign(&self.broker, self.processor.kind, self.shard, prefetch).await,
-            false => Session::open(&self.broker, self.processor.kind, self.shard, prefetch).await,
+    fn queue_name(&self) -> String {
+        if self.is_foreign {
+            broker::foreign_due_queue(self.processor.kind, self.shard)
+        } else {
+            broker::due_queue(self.processor.kind, self.shard)
         }
+    }
+
+    async fn open_session(&self, prefetch: u16) -> Result<Session, BrokerError> {
+        if self.is_foreign {
+            Session::open_foreign(&self.broker, self.processor.kind, self.shard, prefetch).await
+        } else {
+            Session::open(&self.broker, self.processor.kind, self.shard, prefetch).await
+        }
+    }
+
+    /// Processes messages until the session ends.
+    async fn consume(&mut self, session: Session, poison_guard: &mut PoisonGuard) -> SessionResult {
+        self.processor.metrics.consumers.inc();
+        let session_loop = SessionLoop::new(session, &mut self.processor, poison_guard, &self.receipts);
+        let result = session_loop.run().await;
+        self.processor.metrics.consumers.dec();
+
+        result
     }
 }

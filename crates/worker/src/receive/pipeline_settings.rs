@@ -8,7 +8,7 @@ use crate::resolve::unknown_orders::UnknownOrders;
 /// Number of a worker's pipelines, and their limits.
 #[derive(Debug, Clone)]
 pub struct PipelineSettings {
-    /// Number of pipelines that settle orders, each with a consumer of its own. The pipelines are spread over the
+    /// Number of pipelines that settle orders, each with its own consumer. The pipelines are spread over the
     /// shards, and their number is raised if a shard would have none. Each shard also gets one pipeline for messages of
     /// foreign publishers.
     pub pipelines: usize,
@@ -31,8 +31,9 @@ pub struct PipelineSettings {
     /// Handling of orders that are missing from the order store.
     pub unknown: UnknownOrders,
     /// Time for which a batch is retried while a server is unavailable. After it the batch returns to the queue, and
-    /// consuming stops until the order store answers. It must be shorter than the 30 minutes after which RabbitMQ takes
-    /// an unacknowledged message for lost (<https://www.rabbitmq.com/docs/consumers#acknowledgement-timeout>).
+    /// consuming stops until the order store responds. It must be shorter than RabbitMQ's acknowledgement timeout of
+    /// 30 minutes (<https://www.rabbitmq.com/docs/consumers#acknowledgement-timeout>).
+    // RENAME: batch_time_max
     pub hold_max: Duration,
 }
 

@@ -14,10 +14,10 @@ use broker::TimeoutMessage;
 /// several times are taken like all others, because returning them would only raise their delivery count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct PoisonGuard {
-    /// Batches without suspects that the session has acknowledged in single mode. `None` means full batches.
-    single_batches: Option<u32>,
-    /// True if single mode has ended well and no session has broken since.
-    is_proven: bool,
+    /// Number of consecutive batches without suspects in single mode. `None` means that single mode is off.
+    clean_batches: Option<u32>,
+    /// True if single mode has completed and no session has broken since.
+    has_passed_single_mode: bool,
 }
 
 /// Batches without suspects after which single mode ends.
@@ -42,42 +42,45 @@ impl PoisonGuard {
 
     /// Returns true in single mode, in which a session takes one message at a time.
     pub(crate) fn is_single(self) -> bool {
-        self.single_batches.is_some()
+        self.clean_batches.is_some()
     }
 
     /// Returns true if the session must end when it receives a suspect, so that the next one takes it in single mode.
-    pub(crate) fn refuses_suspects(self) -> bool {
-        !self.is_single() && !self.is_proven
+    pub(crate) fn rejects_suspects(self) -> bool {
+        !self.is_single() && !self.has_passed_single_mode
     }
 
     /// Restarts the count of batches, because single mode ends only after enough clean batches within one session.
-    pub(crate) fn begin_session(&mut self) {
-        if let Some(batches) = &mut self.single_batches {
+    pub(crate) fn start_session(&mut self) {
+        if let Some(batches) = &mut self.clean_batches {
             *batches = 0;
         }
     }
 
     /// Counts an acknowledged batch. Returns true if single mode is over and the next session may take full batches.
     pub(crate) fn count_batch(&mut self, has_suspect: bool) -> bool {
-        let Some(batches) = &mut self.single_batches else {
+        let Some(batches) = &mut self.clean_batches else {
             return false;
         };
+
         *batches = if has_suspect { 0 } else { *batches + 1 };
+
         let is_over = *batches >= CLEAN_BATCHES;
         if is_over {
             *self = Self {
-                single_batches: None,
-                is_proven: true,
+                clean_batches: None,
+                has_passed_single_mode: true,
             };
         }
+
         is_over
     }
 
     /// Enters single mode after a session broke, or because its messages may break it.
     pub(crate) fn enter_single_mode(&mut self) {
         *self = Self {
-            single_batches: Some(0),
-            is_proven: false,
+            clean_batches: Some(0),
+            has_passed_single_mode: false,
         };
     }
 }
@@ -86,38 +89,69 @@ impl PoisonGuard {
 mod tests {
     use super::*;
 
-    #[test]
-    fn a_break_starts_single_mode_and_clean_batches_end_it() {
+    const PREFETCH_MAX: u16 = 2048;
+
+    /// Counts one clean batch less than single mode needs to end, and asserts that it continues.
+    fn count_all_but_last_batch(guard: &mut PoisonGuard) {
+        for _ in 1..CLEAN_BATCHES {
+            assert!(!guard.count_batch(false), "single mode ended too early");
+        }
+    }
+
+    fn guard_before_last_batch() -> PoisonGuard {
         let mut guard = PoisonGuard::default();
-        assert_eq!(
-            (guard.prefetch(2048), guard.count_batch(false)),
-            (2048, false),
-            "single mode has not begun"
-        );
-        assert!(
-            guard.refuses_suspects(),
-            "a message may have killed the process before this one"
-        );
         guard.enter_single_mode();
-        assert_eq!(guard.prefetch(2048), 1);
+        count_all_but_last_batch(&mut guard);
+        guard
+    }
+
+    #[test]
+    fn a_new_guard_allows_full_batches_but_rejects_suspects() {
+        let mut guard = PoisonGuard::default();
+
+        assert_eq!(guard.prefetch(PREFETCH_MAX), PREFETCH_MAX);
+        assert!(!guard.count_batch(false), "single mode has not started");
         assert!(
-            (1..CLEAN_BATCHES).all(|_| !guard.count_batch(false)),
-            "one batch is missing"
+            guard.rejects_suspects(),
+            "a message may have killed the previous process"
         );
-        guard.begin_session();
-        assert!(
-            (1..CLEAN_BATCHES).all(|_| !guard.count_batch(false)),
-            "batches of another session do not count"
-        );
-        assert!(!guard.count_batch(true), "a suspect restarts the count");
-        assert!((1..CLEAN_BATCHES).all(|_| !guard.count_batch(false)));
+    }
+
+    #[test]
+    fn clean_batches_end_single_mode_after_every_break() {
+        let mut guard = PoisonGuard::default();
+
+        for _ in 0..2 {
+            guard.enter_single_mode();
+            assert_eq!(guard.prefetch(PREFETCH_MAX), 1);
+
+            count_all_but_last_batch(&mut guard);
+            assert!(guard.count_batch(false));
+
+            assert_eq!(guard.prefetch(PREFETCH_MAX), PREFETCH_MAX);
+            assert!(
+                !guard.rejects_suspects(),
+                "returning them would raise their delivery count until the broker parks them"
+            );
+        }
+    }
+
+    #[test]
+    fn a_new_session_restarts_the_count() {
+        let mut guard = guard_before_last_batch();
+
+        guard.start_session();
+
+        count_all_but_last_batch(&mut guard);
+    }
+
+    #[test]
+    fn a_suspect_restarts_the_count() {
+        let mut guard = guard_before_last_batch();
+
+        assert!(!guard.count_batch(true));
+
+        count_all_but_last_batch(&mut guard);
         assert!(guard.count_batch(false));
-        assert_eq!(guard.prefetch(2048), 2048);
-        assert!(
-            !guard.refuses_suspects(),
-            "returning them would raise their delivery count until the broker parks them"
-        );
-        guard.enter_single_mode();
-        assert!((0..CLEAN_BATCHES).any(|_| guard.count_batch(false)) && !guard.refuses_suspects());
     }
 }

@@ -32,7 +32,10 @@ impl ReceiptLog {
         if let Some(app_id) = messages.iter().find_map(TimeoutMessage::delaying_app_id) {
             self.warn(&format!("delayed {app_id}"), app_id, SETS_DELIVERY_TIME);
         }
-        messages.iter().for_each(|message| self.record_receipt(message));
+
+        for message in messages {
+            self.record_receipt(message);
+        }
     }
 
     fn warn(&self, key: &str, app_id: &str, warning: &str) {
@@ -45,8 +48,9 @@ impl ReceiptLog {
         let Ok(content) = &message.content else { return };
         let attempts = message.attempts().made;
         let lane = message.lane();
-        // A message has passed no lane if its routing key begins with `now`, or is the name of a due queue.
+        // A message has passed no lane if its routing key starts with `now`, or is the name of a due queue.
         let is_lane = lane != "now" && !lane.starts_with("overdue");
+
         let mut detail = if is_lane {
             format!("from lane {lane}")
         } else {
@@ -58,6 +62,7 @@ impl ReceiptLog {
         if message.earlier_deliveries() > 0 {
             detail += &format!(", delivered {} times before", message.earlier_deliveries());
         }
+
         let ids = content.ids.iter().map(TimeoutId::as_str);
         self.step_log
             .record(OrderStep::Received, Instant::now(), "worker", ids, &detail);

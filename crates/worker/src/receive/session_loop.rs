@@ -14,7 +14,7 @@ use super::receipt_log::ReceiptLog;
 use super::sorted_messages::{BufferLimit, DUE_WITHIN_WHEN_FULL};
 use crate::call::retry_until::Interrupted;
 
-/// Receives the messages of one session, has them processed in batches, and acknowledges them.
+/// Receives the messages of one session, passes them to the processor in batches, and acknowledges them.
 pub(crate) struct SessionLoop<'a> {
     session: Session,
     buffer: SessionBuffer,
@@ -28,18 +28,18 @@ pub(crate) struct SessionLoop<'a> {
 pub(crate) enum SessionResult {
     /// The process shuts down.
     Shutdown,
-    /// Single mode has ended well. The next session takes full batches.
+    /// Single mode has completed. The next session takes full batches.
     SingleModeOver,
     /// A message was delivered several times before, so the next session takes one message at a time.
     Suspect,
     /// No message arrived for a while, so the subscription is renewed.
     Idle,
-    /// The broker ended the session, or processing was given up. The text names the cause.
+    /// The broker ended the session, or a batch timed out. The string describes the cause.
     Broken(String),
 }
 
-/// Number of messages in a batch from which more can be expected. The next batch then waits for [`LINGER`], so that
-/// more orders share its cost. After a smaller batch, the next one does not wait.
+/// Batch size from which the queue counts as busy. The next batch then waits for [`LINGER`], so that more orders share
+/// its cost.
 const BUSY_MESSAGES: usize = 128;
 
 /// Time that a batch waits for further messages.
@@ -67,11 +67,12 @@ impl<'a> SessionLoop<'a> {
         }
     }
 
-    /// Works until the session ends. The broker then delivers all unacknowledged messages again: at once, or after its
-    /// `consumer_disconnected_timeout` if the node of the connection has crashed (RabbitMQ 4.3 and later).
+    /// Works until the session ends. The broker then delivers all unacknowledged messages again: immediately, or after
+    /// its `consumer_disconnected_timeout` if the node of the connection has crashed (RabbitMQ 4.3 and later).
     pub(crate) async fn run(mut self) -> SessionResult {
         let result = self.receive_and_process().await;
         let Self { session, buffer, .. } = self;
+
         // Other pipelines must not settle orders of messages that are about to return to the queue.
         drop(buffer);
         session.close().await;
@@ -81,33 +82,37 @@ impl<'a> SessionLoop<'a> {
     async fn receive_and_process(&mut self) -> SessionResult {
         let mut linger = Duration::ZERO;
         let retry_until = self.processor.context.retry_until.clone();
+
         loop {
-            // While every order fails or no gateway answers, the loop pauses before each batch, which then serves as a
-            // probe.
+            // While every order fails or all gateways are down, pause before each batch, which then serves as a probe.
             if let Some(wait) = self.processor.handler.pause_needed()
                 && retry_until.sleep(wait).await.is_err()
             {
                 return SessionResult::Shutdown;
             }
+
             let messages = match self.receive(linger).await {
                 Ok(messages) => messages,
                 Err(result) => return result,
             };
+
             let has_suspect = has_suspect(&messages);
-            if has_suspect && self.guard.refuses_suspects() {
+            if has_suspect && self.guard.rejects_suspects() {
                 return SessionResult::Suspect;
             }
+
             linger = if messages.len() >= BUSY_MESSAGES {
                 LINGER
             } else {
                 Duration::ZERO
             };
+
             let limit = self.buffer_limit();
-            let done = match self
+            let result = self
                 .processor
                 .process(messages, &mut self.buffer, &mut self.forward, limit)
-                .await
-            {
+                .await;
+            let done = match result {
                 Ok(done) => done,
                 Err(Interrupted) if retry_until.shutdown().is_cancelled() => return SessionResult::Shutdown,
                 Err(Interrupted) => {
@@ -117,12 +122,15 @@ impl<'a> SessionLoop<'a> {
             if done.is_empty() {
                 continue;
             }
+
             if let Err(error) = self.session.ack(&done).await {
                 let end = self.session.end_after(&error).await;
                 return self.broken(end);
             }
+
             self.processor.metrics.batches.inc();
             self.processor.metrics.messages.inc_by(done.len() as u64);
+
             if self.guard.count_batch(has_suspect) {
                 return SessionResult::SingleModeOver;
             }
@@ -147,21 +155,24 @@ impl<'a> SessionLoop<'a> {
         } else {
             enough_orders
         };
+
         let earlier_due = buffer.earlier_due();
         let now = clock.map(ServerTime::now);
         let has_enough = buffer.is_over_full() || now.is_some_and(|now| buffer.due_orders(now) >= enough_orders);
         let due_in = now.and_then(|now| buffer.next_due_in(now));
         let wake_in = due_in.into_iter().chain(self.forward.ready_in()).min();
         let idle_max = limits.renew_idle_after;
+
         let received = tokio::select! {
             biased;
             () = context.retry_until.shutdown().cancelled() => return Err(SessionResult::Shutdown),
             received = self.session.receive(limits.orders_max, ahead_max, linger), if !has_enough => received,
             () = sleep(wake_in.unwrap_or_default()), if wake_in.is_some() => return Ok(Vec::new()),
             () = earlier_due => return Ok(Vec::new()),
-            () = self.buffer.has_settled() => return Ok(Vec::new()),
+            () = self.buffer.wait_for_settled() => return Ok(Vec::new()),
             () = tokio::time::sleep(idle_max), if self.buffer.is_empty() => return Err(SessionResult::Idle),
         };
+
         match received {
             Some(messages) => {
                 self.receipts.record(&messages);
@@ -176,10 +187,13 @@ impl<'a> SessionLoop<'a> {
         if self.guard.is_single() {
             return BufferLimit::Nothing;
         }
+
         let limits = &self.processor.limits;
-        let due_within = limits.margin.min(limits.hold_max);
+        let due_within = limits.margin.min(limits.batch_time_max);
+        // More than three quarters of the prefetch are unacknowledged.
         let is_prefetch_used = 4 * self.session.unacked() > 3 * usize::from(limits.prefetch_max);
         let is_full = self.processor.buffer.is_full() || is_prefetch_used;
+
         BufferLimit::DueWithin(if is_full {
             due_within.min(DUE_WITHIN_WHEN_FULL)
         } else {
@@ -187,19 +201,23 @@ impl<'a> SessionLoop<'a> {
         })
     }
 
-    /// Ends a session that broke. If the broker has a short limit for unacknowledged messages, it would deliver them
-    /// again and again, and finally park them. The next sessions therefore use `Limits::prefetch_hurried`, and give a
-    /// batch a third of that limit, because a message may have waited for the batch before its own.
+    /// Ends a session that broke, and adapts later sessions if the cause was the broker's `consumer_timeout`.
+    ///
+    /// A batch that outlasts this timeout would be redelivered until the broker parks its messages. Batches are limited
+    /// to a third of it, because a message may also have waited for the previous batch.
     fn broken(&mut self, SessionEnd { why, consumer_timeout }: SessionEnd) -> SessionResult {
-        let hold_max = consumer_timeout.map(|timeout| timeout / 3);
-        if let Some(hold_max) = hold_max.filter(|hold_max| *hold_max < self.processor.limits.hold_max) {
+        let batch_time_max = consumer_timeout.map(|timeout| timeout / 3);
+        if let Some(batch_time_max) =
+            batch_time_max.filter(|batch_time_max| *batch_time_max < self.processor.limits.batch_time_max)
+        {
             tracing::warn!(
-                hold_max_s = hold_max.as_secs_f64(),
+                hold_max_s = batch_time_max.as_secs_f64(),
                 "the broker's consumer_timeout is shorter than batches may take while a server is unavailable or \
                  slow; they now return to the queue sooner"
             );
-            self.processor.shorten_batches(hold_max);
+            self.processor.shorten_batches(batch_time_max);
         }
+
         SessionResult::Broken(why)
     }
 }

@@ -45,6 +45,7 @@ impl SortedMessages {
         for message in messages {
             let due = earliest_deadline(&message);
             let is_past = due.is_none_or(|due| due.is_past(now));
+
             match (due, limit) {
                 // Retried orders are past their deadline, but their message can still leave its lane too early.
                 _ if is_past && is_early(&message, now) => sorted.early.push(message),
@@ -54,6 +55,7 @@ impl SortedMessages {
                 _ => sorted.forward.push(message),
             }
         }
+
         sorted
     }
 
@@ -67,11 +69,12 @@ impl SortedMessages {
 /// Returns the earliest deadline of the message's orders, or `None` if the message is to be handled on arrival: its
 /// kind is `gateway`, which is never buffered, or a foreign publisher wrote it, whose deadlines are not trusted.
 fn earliest_deadline(message: &TimeoutMessage) -> Option<Deadline> {
-    message
-        .deadlines()
-        .filter(|_| message.kind().is_held())?
-        .map(|(_, due)| due)
-        .min()
+    let deadlines = message.deadlines()?;
+    if !message.kind().is_held() {
+        return None;
+    }
+
+    deadlines.map(|(_, due)| due).min()
 }
 
 #[cfg(test)]
@@ -85,63 +88,92 @@ mod tests {
     const LIMIT: BufferLimit = BufferLimit::DueWithin(Duration::from_secs(10));
 
     fn message(tag: u64, due_in_s: u64) -> TimeoutMessage {
-        relay_message(
-            tag,
-            &[(
-                id(&format!("o-{tag}")),
-                Deadline::at(now() + Duration::from_secs(due_in_s)),
-            )],
-        )
+        let due = Deadline::at(now() + Duration::from_secs(due_in_s));
+        relay_message(tag, &[(id(&format!("o-{tag}")), due)])
     }
 
     fn buffer() -> (SessionBuffer, Gauge) {
-        let held_orders = Gauge::default();
-        (DueBuffer::new(held_orders.clone()).join(), held_orders)
+        let buffered_orders = Gauge::default();
+        (DueBuffer::new(buffered_orders.clone()).join(), buffered_orders)
     }
 
-    /// Counts messages that are due, to be forwarded, early and buffered.
-    fn counts(sorted: &SortedMessages, held_orders: &Gauge) -> [usize; 4] {
-        [
-            sorted.due.len(),
-            sorted.forward.len(),
-            sorted.early.len(),
-            held_orders.get() as usize,
-        ]
+    #[derive(Debug, Default, PartialEq)]
+    struct Counts {
+        due: usize,
+        forward: usize,
+        early: usize,
+        buffered: i64,
+    }
+
+    fn counts(sorted: &SortedMessages, buffered_orders: &Gauge) -> Counts {
+        Counts {
+            due: sorted.due.len(),
+            forward: sorted.forward.len(),
+            early: sorted.early.len(),
+            buffered: buffered_orders.get(),
+        }
     }
 
     #[test]
     fn a_retry_that_leaves_its_lane_early_is_early_although_its_order_is_due() {
-        let (mut buffer, held_orders) = buffer();
+        let (mut buffer, buffered_orders) = buffer();
         let retry = message(1, 0).leaving_lane_at(now() + Duration::from_secs(30));
+
         let sorted = SortedMessages::sort(vec![retry], now(), LIMIT, &mut buffer);
-        assert_eq!(counts(&sorted, &held_orders), [0, 0, 1, 0]);
+
+        let expected = Counts {
+            early: 1,
+            ..Counts::default()
+        };
+        assert_eq!(counts(&sorted, &buffered_orders), expected);
     }
 
     #[test]
     fn messages_due_soon_are_buffered_and_others_forwarded() {
-        let (mut buffer, held_orders) = buffer();
+        let (mut buffer, buffered_orders) = buffer();
         let early = message(4, 60).leaving_lane_at(now() + Duration::from_secs(50));
         let slightly_early = message(5, 9).leaving_lane_at(now() + Duration::from_secs(8));
         let messages = vec![message(1, 0), message(2, 10), message(3, 11), early, slightly_early];
+
         let sorted = SortedMessages::sort(messages, now(), LIMIT, &mut buffer);
-        assert_eq!(counts(&sorted, &held_orders), [0, 1, 1, 3]);
+
+        let expected = Counts {
+            due: 0,
+            forward: 1,
+            early: 1,
+            buffered: 3,
+        };
+        assert_eq!(counts(&sorted, &buffered_orders), expected);
         assert_eq!(sorted.orders_to_forward()[0].0, id("o-3").into());
     }
 
     #[test]
     fn deadlines_of_foreign_publishers_are_ignored() {
-        let (mut buffer, held_orders) = buffer();
+        let (mut buffer, buffered_orders) = buffer();
         let body = br#"{"v":1,"orders":[{"id":"a","due":"2999-01-01T00:00:00Z"}]}"#;
         let messages = vec![TimeoutMessage::for_test("30m.payment", body)];
+
         let sorted = SortedMessages::sort(messages, now(), LIMIT, &mut buffer);
-        assert_eq!(counts(&sorted, &held_orders), [1, 0, 0, 0]);
+
+        let expected = Counts {
+            due: 1,
+            ..Counts::default()
+        };
+        assert_eq!(counts(&sorted, &buffered_orders), expected);
     }
 
     #[test]
     fn nothing_is_buffered_in_single_mode() {
-        let (mut buffer, held_orders) = buffer();
+        let (mut buffer, buffered_orders) = buffer();
         let messages = vec![message(1, 0), message(2, 1)];
+
         let sorted = SortedMessages::sort(messages, now(), BufferLimit::Nothing, &mut buffer);
-        assert_eq!(counts(&sorted, &held_orders), [1, 1, 0, 0]);
+
+        let expected = Counts {
+            due: 1,
+            forward: 1,
+            ..Counts::default()
+        };
+        assert_eq!(counts(&sorted, &buffered_orders), expected);
     }
 }

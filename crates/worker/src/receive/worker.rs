@@ -37,17 +37,17 @@ pub struct Worker {
 const GATEWAY_BATCH_ORDERS_MAX: usize = 1024;
 
 /// Maximum prefetch of a pipeline that queries gateways. Our own messages have at most [`GATEWAY_ORDERS_MAX`] orders,
-/// and a batch takes at most [`GATEWAY_TIME_MAX`]. So no message stays unacknowledged for the 30 minutes after which
-/// RabbitMQ takes it for lost (<https://www.rabbitmq.com/docs/consumers#acknowledgement-timeout>).
+/// and a batch takes at most [`GATEWAY_TIME_MAX`]. So every message is acknowledged within RabbitMQ's timeout of
+/// 30 minutes (<https://www.rabbitmq.com/docs/consumers#acknowledgement-timeout>).
 const GATEWAY_PREFETCH_MESSAGES: u16 = 64;
 
 const _: () = assert!(GATEWAY_ORDERS_MAX * GATEWAY_PREFETCH_MESSAGES as usize <= 4 * GATEWAY_BATCH_ORDERS_MAX);
 
 /// Maximum prefetch of a pipeline that queries gateways, after the broker's `consumer_timeout` has turned out to be
 /// shorter than 30 minutes. This many messages fit into one batch.
-const GATEWAY_PREFETCH_HURRIED: u16 = 16;
+const GATEWAY_PREFETCH_REDUCED: u16 = 16;
 
-const _: () = assert!(GATEWAY_ORDERS_MAX * GATEWAY_PREFETCH_HURRIED as usize <= GATEWAY_BATCH_ORDERS_MAX);
+const _: () = assert!(GATEWAY_ORDERS_MAX * GATEWAY_PREFETCH_REDUCED as usize <= GATEWAY_BATCH_ORDERS_MAX);
 
 impl Worker {
     /// Creates a worker that consumes nothing until [`Worker::run`] is called.
@@ -75,14 +75,16 @@ impl Worker {
     /// The other pipelines are stopped then, and the broker delivers all unacknowledged messages again.
     pub async fn run(self, shutdown: CancellationToken) -> Result<(), JoinError> {
         let retry_until = RetryUntil::until_shutdown(shutdown, self.gateways.metrics.waits.clone());
+
         let mut tasks = JoinSet::new();
         for kind in TimeoutKind::ALL {
             for pipeline in self.pipelines(kind, &retry_until) {
                 tasks.spawn(pipeline.run());
             }
         }
-        while let Some(ended) = tasks.join_next().await {
-            ended?;
+
+        while let Some(result) = tasks.join_next().await {
+            result?;
         }
         Ok(())
     }
@@ -100,22 +102,35 @@ impl Worker {
         if count == 0 {
             return Vec::new();
         }
-        let pipeline = |shard, buffer, is_foreign| Pipeline {
+
+        let new_pipeline = |shard, buffer| Pipeline {
             broker: self.broker.clone(),
             shard,
-            is_foreign,
+            is_foreign: false,
             receipts: ReceiptLog::new(self.gateways.step_log()),
             processor: self.processor(kind, shard, Arc::clone(&handler), buffer, retry_until),
         };
+
         let shards = self.lanes.shards();
-        let buffer = || DueBuffer::new(self.gateways.metrics.held_orders.clone());
-        let buffers: Vec<(Shard, DueBuffer)> = shards.iter().map(|shard| (shard, buffer())).collect();
-        let own = buffers.iter().cycle().take(count.max(shards.count()));
-        let own = own.map(|(shard, buffer)| pipeline(*shard, buffer.clone(), false));
-        // Foreign publishers have queues of their own, because they may set priorities, with which their messages would
+        let new_buffer = || DueBuffer::new(self.gateways.metrics.held_orders.clone());
+        let mut pipelines = Vec::new();
+
+        // Pipelines are assigned to the shards in turn, at least one each. Those of a shard share its buffer.
+        let buffers: Vec<(Shard, DueBuffer)> = shards.iter().map(|shard| (shard, new_buffer())).collect();
+        for (shard, buffer) in buffers.iter().cycle().take(count.max(shards.count())) {
+            pipelines.push(new_pipeline(*shard, buffer.clone()));
+        }
+
+        // Foreign publishers have separate queues, because they may set priorities, with which their messages would
         // overtake Overdue's own. One pipeline per shard is enough: their batches are as large as ours.
-        let foreign = shards.iter().map(|shard| pipeline(shard, buffer(), true));
-        own.chain(foreign).collect()
+        for shard in shards.iter() {
+            pipelines.push(Pipeline {
+                is_foreign: true,
+                ..new_pipeline(shard, new_buffer())
+            });
+        }
+
+        pipelines
     }
 
     fn resolver(&self, source: OrderSource) -> Arc<dyn Handler> {
@@ -159,18 +174,19 @@ impl Worker {
         let limits = Limits {
             orders_max: settings.batch_orders_max,
             prefetch_max: settings.prefetch_messages,
-            prefetch_hurried: settings.prefetch_messages,
+            prefetch_reduced: settings.prefetch_messages,
             window: settings.window,
             margin: self.lanes.margin(),
             renew_idle_after: settings.renew_idle_after,
-            hold_max: settings.hold_max,
+            batch_time_max: settings.hold_max,
         };
+
         match kind {
             TimeoutKind::Payment | TimeoutKind::Timer => limits,
             TimeoutKind::Gateway => Limits {
                 orders_max: limits.orders_max.min(GATEWAY_BATCH_ORDERS_MAX),
                 prefetch_max: limits.prefetch_max.min(GATEWAY_PREFETCH_MESSAGES),
-                prefetch_hurried: limits.prefetch_max.min(GATEWAY_PREFETCH_HURRIED),
+                prefetch_reduced: limits.prefetch_max.min(GATEWAY_PREFETCH_REDUCED),
                 ..limits
             },
         }

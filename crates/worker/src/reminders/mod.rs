@@ -12,7 +12,7 @@ use self::sender::ReminderSender;
 use crate::gateway::gateways::Gateways;
 use crate::resolve::shared_store::SharedStore;
 
-/// Publishes `order.expiring` until shutdown. `times` apply to orders that have none of their own.
+/// Publishes `order.expiring` until shutdown. `times` is the default for orders that specify no reminder times.
 pub async fn send_reminders(
     reminders: Reminders,
     times: ReminderTimes,
@@ -25,6 +25,7 @@ pub async fn send_reminders(
         store,
         gateways,
     };
+
     let work = async {
         tokio::join!(
             search::ahead(&reminders, &times),

@@ -10,7 +10,7 @@ use trace::Throttle;
 
 use crate::gateway::close_protocol::query_trade;
 use crate::gateway::gateways::Gateways;
-use crate::gateway::trade_answer::received;
+use crate::gateway::trade_response::received;
 use crate::resolve::shared_store::SharedStore;
 
 /// `ReminderSender` publishes due reminders of orders that are neither paid nor being paid.
@@ -18,6 +18,14 @@ pub(super) struct ReminderSender {
     pub(super) reminders: Reminders,
     pub(super) store: SharedStore,
     pub(super) gateways: Gateways,
+}
+
+/// Next step for a due reminder, given its loaded order.
+enum NextStep<'o> {
+    /// The action is clear without a query.
+    Record(ReminderAction),
+    /// The customer may have paid one of these trades.
+    Query(Vec<&'o PaymentFacts>),
 }
 
 /// Limits of the time between two claims. The minimum lets due reminders accumulate, so that one SQL statement handles
@@ -56,30 +64,32 @@ impl ReminderSender {
             Some(Duration::ZERO) => {}
             wait => return Ok(wait.unwrap_or(PAUSE_MAX).clamp(PAUSE_MIN, PAUSE_MAX)),
         }
-        let begun = Instant::now();
+
+        let started_at = Instant::now();
         let due = self.reminders.claim(CLAIM_MAX, LEASE).await?;
+
         let mut ids: Vec<OrderId> = due.iter().map(|reminder| reminder.id.clone()).collect();
         ids.sort_unstable();
         ids.dedup();
-        let loaded = match load_apart(&*self.store.store, &ids).await {
+        let loaded = match load_apart(&*self.store.inner, &ids).await {
             Ok(loaded) => loaded,
             Err(error) => {
-                self.record(
-                    &due.iter()
-                        .map(|reminder| (reminder, ReminderAction::Retry))
-                        .collect::<Vec<_>>(),
-                )
-                .await?;
+                let retries: Vec<_> = due.iter().map(|reminder| (reminder, ReminderAction::Retry)).collect();
+                self.record(&retries).await?;
                 return Err(error);
             }
         };
-        let (mut decided, mut queries, until) = (Vec::new(), Vec::new(), begun + QUERY_TIME_MAX);
+
+        let mut decided = Vec::new();
+        let mut queries = Vec::new();
+        let until = started_at + QUERY_TIME_MAX;
         for reminder in &due {
-            match trades_to_query(reminder, loaded.get(&reminder.id)) {
-                Err(action) => decided.push((reminder, action)),
-                Ok(trades) => queries.push(self.check_trades(reminder, trades, until).boxed()),
+            match next_step(reminder, loaded.get(&reminder.id)) {
+                NextStep::Record(action) => decided.push((reminder, action)),
+                NextStep::Query(trades) => queries.push(self.check_trades(reminder, trades, until).boxed()),
             }
         }
+
         // Results are recorded as they arrive, so that no reminder waits for the gateway of another order.
         self.record(&decided).await?;
         let mut checked = stream::iter(queries)
@@ -88,16 +98,15 @@ impl ReminderSender {
         while let Some(results) = checked.next().await {
             self.record(&results).await?;
         }
-        Ok(PAUSE_MIN.saturating_sub(begun.elapsed()))
+
+        Ok(PAUSE_MIN.saturating_sub(started_at.elapsed()))
     }
 
     /// Stores the action for each reminder. For `Send`, the store also writes the event `order.expiring`.
     async fn record(&self, results: &[(&DueReminder, ReminderAction)]) -> Result<(), StoreError> {
         if !results.is_empty() {
-            self.gateways
-                .metrics()
-                .reminders
-                .inc_by(self.reminders.record(results).await?);
+            let sent = self.reminders.record(results).await?;
+            self.gateways.metrics().reminders.inc_by(sent);
         }
         Ok(())
     }
@@ -116,64 +125,59 @@ impl ReminderSender {
             let Some(client) = client else {
                 return (reminder, action.max(ReminderAction::Retry));
             };
-            // Nobody can have paid under a number that the gateway does not accept.
+
+            // A trade with an invalid number cannot have been paid.
             if client.gateway.check_trade_no(&trade.trade_no).is_err() {
                 continue;
             }
+
             let query = query_trade(&client, &reminder.id, &trade.trade_no, LastRequest::None);
-            let answer = tokio::time::timeout_at(until, query).await;
-            action = action.max(match answer {
-                Ok(Ok(TradeReport {
-                    trade: reported,
-                    other_ids,
-                    ..
-                })) if reported.state == TradeState::Paid => {
-                    // The payment is decided at the deadline, unless its notification arrives before.
-                    let wait = Duration::try_from(reminder.deadline.instant() - OffsetDateTime::now_utc());
-                    let payment = [ReceivedPayment {
-                        other_ids,
-                        ..received(&reminder.id, trade, reported.money())
-                    }];
-                    let stored = self
-                        .store
-                        .store
-                        .receive_payments(&payment, wait.unwrap_or_default())
-                        .await;
-                    if stored.is_ok() {
-                        ReminderAction::Skip
-                    } else {
-                        ReminderAction::Retry
-                    }
+            let trade_action = match tokio::time::timeout_at(until, query).await {
+                Ok(Ok(report)) if report.trade.state == TradeState::Paid => {
+                    self.store_payment(reminder, trade, report).await
                 }
                 Ok(Ok(report)) => action_for(&report.trade.state, client.gateway.capabilities()),
                 Ok(Err(_)) | Err(_) => ReminderAction::Retry,
-            });
+            };
+            action = action.max(trade_action);
         }
+
         (reminder, action)
+    }
+
+    /// Stores a payment that a query has found. It is processed at the deadline, or when its notification arrives.
+    async fn store_payment(&self, reminder: &DueReminder, trade: &PaymentFacts, report: TradeReport) -> ReminderAction {
+        let wait = Duration::try_from(reminder.deadline.instant() - OffsetDateTime::now_utc()).unwrap_or_default();
+        let payment = ReceivedPayment {
+            other_ids: report.other_ids,
+            ..received(&reminder.id, trade, report.trade.money())
+        };
+
+        match self.store.inner.receive_payments(&[payment], wait).await {
+            Ok(()) => ReminderAction::Skip,
+            Err(_) => ReminderAction::Retry,
+        }
     }
 }
 
-/// Returns the trades that the customer may have paid, or `Err` with the action if that is clear without a query. `Err`
-/// is no failure here.
-fn trades_to_query<'o>(
-    reminder: &DueReminder,
-    order: Option<&'o ItemReply<LoadedOrder>>,
-) -> Result<Vec<&'o PaymentFacts>, ReminderAction> {
+fn next_step<'o>(reminder: &DueReminder, order: Option<&'o ItemReply<LoadedOrder>>) -> NextStep<'o> {
     let facts = match order {
         Some(ItemReply::Done(order)) => &order.facts,
-        Some(ItemReply::Unknown) => return Err(ReminderAction::Skip),
-        _ => return Err(ReminderAction::Retry),
+        Some(ItemReply::Unknown) => return NextStep::Record(ReminderAction::Skip),
+        _ => return NextStep::Record(ReminderAction::Retry),
     };
+
     let is_paid = facts.payments.iter().any(|payment| payment.state == PaymentState::Paid);
     if facts.status != OrderStatus::Pending || facts.deadline != reminder.deadline || is_paid {
-        return Err(ReminderAction::Skip);
+        return NextStep::Record(ReminderAction::Skip);
     }
-    let has_begun = |payment: &&PaymentFacts| payment.state == PaymentState::Open && payment.prepay != Prepay::None;
-    let trades: Vec<&PaymentFacts> = facts.payments.iter().filter(has_begun).collect();
+
+    let has_started = |payment: &&PaymentFacts| payment.state == PaymentState::Open && payment.prepay != Prepay::None;
+    let trades: Vec<&PaymentFacts> = facts.payments.iter().filter(has_started).collect();
     if trades.is_empty() {
-        Err(ReminderAction::Send)
+        NextStep::Record(ReminderAction::Send)
     } else {
-        Ok(trades)
+        NextStep::Query(trades)
     }
 }
 

@@ -8,21 +8,21 @@ use time::OffsetDateTime;
 use crate::outcome::{BatchOutcome, Outcome};
 
 /// `BatchProgress` collects the outcomes of a batch of orders or timers, which is handled in rounds. Each round takes
-/// the IDs out of `open`, and either gives an ID its outcome with `end` or puts it back for the next round.
+/// the IDs out of `open`, and either calls `set_outcome` for an ID or puts it back for the next round.
 pub(crate) struct BatchProgress<'a, I> {
     due: &'a BTreeMap<I, Attempts>,
-    pub(crate) settled: BatchOutcome<I>,
+    pub(crate) result: BatchOutcome<I>,
     /// Orders or timers of the next round.
     pub(crate) open: Vec<I>,
 }
 
 impl<'a, I: Clone + Ord + Hash> BatchProgress<'a, I> {
     pub(crate) fn new(due: &'a BTreeMap<I, Attempts>) -> Self {
-        // The clock of this machine stands in until the order store has returned its time.
-        let settled = BatchOutcome::new(due.len(), ServerTime::from(OffsetDateTime::now_utc()));
+        // The local clock is used until the order store has returned its time.
+        let result = BatchOutcome::new(due.len(), ServerTime::from(OffsetDateTime::now_utc()));
         Self {
             due,
-            settled,
+            result,
             open: due.keys().cloned().collect(),
         }
     }
@@ -35,21 +35,21 @@ impl<'a, I: Clone + Ord + Hash> BatchProgress<'a, I> {
         self.due.get(id).unwrap_or(&NONE)
     }
 
-    pub(crate) fn end(&mut self, id: I, outcome: Outcome) {
-        self.settled.outcomes.insert(id, outcome);
+    pub(crate) fn set_outcome(&mut self, id: I, outcome: Outcome) {
+        self.result.outcomes.insert(id, outcome);
     }
 
     /// Records the reply to a change of an order or timer. `outcome_of` turns a success into an outcome. If the order
     /// or timer has changed meanwhile, or `outcome_of` returns `None`, the next round loads it again.
-    pub(crate) fn take_reply<R>(
+    pub(crate) fn apply_reply<R>(
         &mut self,
         id: I,
         reply: ItemReply<R>,
         now: OffsetDateTime,
         outcome_of: impl FnOnce(R) -> Option<Outcome>,
     ) {
-        match Outcome::of(reply, self.attempts(&id), now, outcome_of) {
-            Some(outcome) => self.end(id, outcome),
+        match Outcome::from_reply(reply, self.attempts(&id), now, outcome_of) {
+            Some(outcome) => self.set_outcome(id, outcome),
             None => self.open.push(id),
         }
     }
@@ -57,7 +57,7 @@ impl<'a, I: Clone + Ord + Hash> BatchProgress<'a, I> {
     /// Returns for each reason the parked orders or timers with their details.
     pub(crate) fn parked(&self) -> BTreeMap<ParkReason, Vec<(&I, &str)>> {
         let mut parked: BTreeMap<ParkReason, Vec<(&I, &str)>> = BTreeMap::new();
-        for (id, outcome) in &self.settled.outcomes {
+        for (id, outcome) in &self.result.outcomes {
             if let Outcome::Parked { reason, detail } = outcome {
                 parked.entry(*reason).or_default().push((id, detail));
             }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use futures_util::FutureExt;
-use order::{Attempts, ParkReason, RetryReason, TimeoutId, TimerDecision, TimerFacts, TimerId, decide_timer};
+use order::{Attempts, ParkReason, TimeoutId, TimerDecision, TimerFacts, TimerId, decide_timer};
 use store::{FireRequest, FiredTimer, ItemReply, Reply, ServerTime};
 use time::OffsetDateTime;
 use trace::TraceParent;
@@ -15,7 +15,7 @@ use tracing::Span;
 use super::batch_progress::BatchProgress;
 use super::handler::{Context, Handler};
 use super::shared_timers::SharedTimers;
-use super::unknown_orders::UnknownOrders;
+use super::unknown_orders::{Missing, UnknownOrders};
 use crate::call::isolate_failures::FailureIsolator;
 use crate::call::retry_until::{Interrupted, RetryUntil};
 use crate::outcome::{BatchOutcome, Outcome};
@@ -37,11 +37,11 @@ impl Handler for SharedTimers {
         // The queues of timers carry no other IDs.
         let timers = due
             .iter()
-            .filter_map(|(id, attempts)| Some((id.timer()?.clone(), attempts.clone())));
-        Ok(BatchOutcome::of(
-            self.fire(&timers.collect(), &context.retry_until, context.trace.as_ref())
-                .await?,
-        ))
+            .filter_map(|(id, attempts)| Some((id.timer()?.clone(), attempts.clone())))
+            .collect();
+
+        let result = self.fire(&timers, &context.retry_until, context.trace.as_ref()).await?;
+        Ok(BatchOutcome::from_typed(result))
     }
 
     async fn wait_until_ready(&self, retry_until: &RetryUntil) -> Result<Option<ServerTime>, Interrupted> {
@@ -62,16 +62,16 @@ impl SharedTimers {
         let Ok(permit) = Arc::clone(&self.requests).try_acquire_owned() else {
             return;
         };
+
         let due = BTreeMap::from([(id.clone(), Attempts::default())]);
-        let (retry_until, trace) = (
-            self.retry_until.within(REQUEST_TIME_MAX),
-            trace::onward(&Span::current(), &[]),
-        );
+        let retry_until = self.retry_until.within(REQUEST_TIME_MAX);
+        let trace = trace::onward(&Span::current(), &[]);
         let timers = self.clone();
         let firing = tokio::spawn(async move {
             let _ = timers.fire(&due, &retry_until, trace.as_ref()).await;
             drop(permit);
         });
+
         let _ = tokio::time::timeout(wait, firing).await;
     }
 
@@ -87,37 +87,37 @@ impl SharedTimers {
             if batch.open.is_empty() {
                 break;
             }
+
             let open = std::mem::take(&mut batch.open);
             let loads = FailureIsolator::new(self, &self.loads, retry_until, "timers cannot be looked up");
-            let loaded = loads
-                .call(
-                    &open,
-                    |id| id,
-                    batch.settled.time,
-                    |part| self.timers.load(part).boxed(),
-                )
-                .await?;
-            batch.settled.time = loaded.time;
+            let load = |part| self.table.load(part).boxed();
+            let loaded = loads.call(&open, |id| id, batch.result.time, load).await?;
+            batch.result.time = loaded.time;
+
             let now = loaded.time.now();
             let requests = self.decide(loaded, now, &mut batch);
+
             let writes = FailureIsolator::new(self, &self.writes, retry_until, "timers cannot be fired");
-            let fire = |part| self.timers.fire(part, trace).boxed();
+            let fire = |part| self.table.fire(part, trace).boxed();
             let fired = writes
-                .call(&requests, |request| &request.id, batch.settled.time, fire)
+                .call(&requests, |request| &request.id, batch.result.time, fire)
                 .await?;
+
             for (id, reply) in fired.items {
                 if let ItemReply::Done(FiredTimer { lateness }) = &reply {
                     self.metrics.timer_lateness.observe(id.kind(), *lateness);
                 }
-                batch.take_reply(id, reply, now, |_| Some(Outcome::Fired));
+                batch.apply_reply(id, reply, now, |_| Some(Outcome::Fired));
             }
         }
-        let now = batch.settled.time.now();
+
+        let now = batch.result.time.now();
         for id in std::mem::take(&mut batch.open) {
             let why = "it changes every time between being loaded and being fired".to_owned();
             let outcome = Outcome::reload_when_unlocked(batch.attempts(&id), why, now);
-            batch.end(id, outcome);
+            batch.set_outcome(id, outcome);
         }
+
         for (reason, timers) in batch.parked() {
             let (example, detail) = timers[0];
             tracing::error!(
@@ -128,8 +128,9 @@ impl SharedTimers {
                 "timers are parked; an operator must review them"
             );
         }
-        self.metrics.count_timers(batch.settled.outcomes.values());
-        Ok(batch.settled)
+
+        self.metrics.count_timers(batch.result.outcomes.values());
+        Ok(batch.result)
     }
 
     /// Returns the timers to fire, sorted by name. The outcomes of the others are decided.
@@ -145,35 +146,30 @@ impl SharedTimers {
                 ItemReply::Done(facts) => Some(facts),
                 ItemReply::Unknown => None,
                 reply => {
-                    batch.take_reply(id, reply, now, |_| None);
+                    batch.apply_reply(id, reply, now, |_| None);
                     continue;
                 }
             };
+
             match (decide_timer(facts.as_ref(), now), facts) {
                 (TimerDecision::Fire, Some(_)) if !self.is_expected(&id) => {
                     let detail = format!("timers of the kind {} are not expected here", id.kind());
-                    batch.end(
-                        id,
-                        Outcome::Parked {
-                            reason: ParkReason::UnexpectedTimer,
-                            detail,
-                        },
-                    );
+                    let reason = ParkReason::UnexpectedTimer;
+                    batch.set_outcome(id, Outcome::Parked { reason, detail });
                 }
                 (TimerDecision::Fire, Some(TimerFacts { due, revision, .. })) => {
                     requests.push(FireRequest { id, due, revision });
                 }
-                (TimerDecision::Wait(due), _) => batch.end(id, Outcome::Waiting(due)),
+                (TimerDecision::Wait(due), _) => batch.set_outcome(id, Outcome::Waiting(due)),
                 (TimerDecision::Unknown, _) => {
                     // A message that was published directly can be faster than the commit of its timer.
-                    let parking = (ParkReason::UnknownTimer, "the database has no such timer");
-                    let attempts = batch.attempts(&id);
-                    let outcome = UnknownOrders::default().outcome(attempts, now, &RetryReason::UnknownTimer, parking);
-                    batch.end(id, outcome);
+                    let outcome = UnknownOrders::default().outcome(batch.attempts(&id), now, Missing::Timer);
+                    batch.set_outcome(id, outcome);
                 }
-                _ => batch.end(id, Outcome::Unchanged),
+                _ => batch.set_outcome(id, Outcome::Unchanged),
             }
         }
+
         requests.sort_unstable_by(|a, b| a.id.cmp(&b.id));
         requests
     }
@@ -206,7 +202,8 @@ mod tests {
             purpose: Purpose::Settle,
         };
         let client = Client::new(&DatabaseUrl::parse(&url.into()).unwrap(), &settings).unwrap();
-        let (kinds, metrics) = (Some(["receipt".to_owned()].into()), Gateways::none().metrics());
+        let kinds = Some(["receipt".to_owned()].into());
+        let metrics = Gateways::none().metrics();
         let timers = SharedTimers::new(Timers::new(client), kinds, metrics, CancellationToken::new());
 
         let [expected, unexpected] = ["receipt", "review"].map(|kind| TimerId::new(kind, "1").unwrap());
@@ -220,14 +217,10 @@ mod tests {
         let items = [(expected.clone(), armed()), (unexpected.clone(), armed())].into();
         let due = BTreeMap::new();
         let mut batch = BatchProgress::new(&due);
-        let requests = timers.decide(
-            Reply {
-                time: ServerTime::from(now()),
-                items,
-            },
-            now(),
-            &mut batch,
-        );
+
+        let time = ServerTime::from(now());
+        let requests = timers.decide(Reply { time, items }, now(), &mut batch);
+
         assert_eq!(
             requests.into_iter().map(|request| request.id).collect::<Vec<_>>(),
             [expected]

@@ -35,6 +35,6 @@ pub(crate) struct Context {
     pub(crate) by: Actor,
     pub(crate) trace: Option<TraceParent>,
     pub(crate) retry_until: RetryUntil,
-    /// Maximum time during which gateways are queried. Orders without an answer by then are held, and return later.
+    /// Time limit for querying gateways. Orders without a response by then are deferred.
     pub(crate) gateway_time_max: Duration,
 }

@@ -1,6 +1,6 @@
-//! Settles orders and fires timers. The `resolver` loads a batch of orders, has the `plan` decide about each, queries
-//! gateways where payments are open, and writes the results to the order store. `fire_timers` does the same for timers,
-//! and `passive_close` for a single order that a request reads.
+//! Settles orders and fires timers. The `resolver` loads a batch of orders, makes a `plan` for them, queries gateways
+//! where payments are open, and writes the results to the order store. `fire_timers` does the same for timers, and
+//! `passive_close` for a single order that a request reads.
 
 pub(crate) mod batch_progress;
 pub(crate) mod fire_timers;

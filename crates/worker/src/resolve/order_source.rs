@@ -3,9 +3,9 @@
 pub(crate) enum OrderSource {
     /// Due queue of payment deadlines. An order whose gateway must be queried is handed over to `GatewayQueue`.
     PaymentQueue,
-    /// Due queue of orders whose gateways must be queried. It has pipelines of its own, because a slow gateway would
-    /// hold up the orders that need no query: the messages that wait for it would use up the prefetch. Every order
-    /// passes `PaymentQueue` first, because only at its deadline is it known whether a payment has begun.
+    /// Due queue of orders whose gateways must be queried. It has its own pipelines, because a slow gateway would
+    /// delay the orders that need no query: the messages that wait for it would use up the prefetch. Every order
+    /// passes `PaymentQueue` first, because only at its deadline is it known whether a payment has started.
     GatewayQueue,
     /// Sweep. Orders whose gateways must be queried are handed over to `SweepGateway`.
     Sweep,

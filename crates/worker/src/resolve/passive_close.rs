@@ -2,11 +2,12 @@
 //! operator requests its close.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use moka::sync::Cache;
 use order::{Attempts, OrderId};
+use parking_lot::Mutex;
 use store::Actor;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -73,26 +74,27 @@ impl PassiveClose {
     /// background. Simultaneous requests for an order share the work. `by` is the author in the order log if an
     /// operator requests the close. The caller must load the order to see the result.
     pub async fn settle_if_due(&self, id: &OrderId, by: Option<Actor>, wait: Duration) {
-        if let Some(mut ended) = self.start(id, by) {
+        if let Some(mut finished) = self.start(id, by) {
             // A timeout and a dropped sender are both expected.
-            let _ = tokio::time::timeout(wait, ended.changed()).await;
+            let _ = tokio::time::timeout(wait, finished.changed()).await;
         }
     }
 
     /// Starts to settle the order unless that is in progress. The receiver is notified of the end. `None` means that
     /// the order is left to its message.
     fn start(&self, id: &OrderId, by: Option<Actor>) -> Option<watch::Receiver<()>> {
-        let mut in_progress = self.in_progress();
-        if let Some(ended) = in_progress.get(id) {
-            return Some(ended.clone());
+        let mut in_progress = self.in_progress.lock();
+        if let Some(finished) = in_progress.get(id) {
+            return Some(finished.clone());
         }
+
         // An operator's request is tried even after a recent failure.
         if in_progress.len() >= IN_PROGRESS_MAX || (by.is_none() && self.failed.contains_key(id)) {
             return None;
         }
 
-        let (end, ended) = watch::channel(());
-        in_progress.insert(id.clone(), ended.clone());
+        let (sender, finished) = watch::channel(());
+        in_progress.insert(id.clone(), finished.clone());
         drop(in_progress);
 
         let resolver = Arc::clone(if by.is_some() {
@@ -107,28 +109,29 @@ impl PassiveClose {
             retry_until: self.retry_until.within(RETRY_TIME_MAX),
             gateway_time_max: GATEWAY_TIME_MAX,
         };
+
         let guard = InProgress {
             passive: self.clone(),
             id: id.clone(),
-            _end: end,
+            _sender: sender,
         };
         tokio::spawn(self.clone().settle(resolver, id.clone(), context, guard));
-        Some(ended)
+        Some(finished)
     }
 
     async fn settle(self, resolver: Arc<Resolver>, id: OrderId, context: Context, guard: InProgress) {
         let due = BTreeMap::from([(id.clone(), Attempts::default())]);
         let settled = resolver.settle(&due, &context).await.ok();
+
         match settled.and_then(|mut settled| settled.outcomes.remove(&id)) {
-            Some(Outcome::Closed | Outcome::Paid) => drop(self.metrics.passively_settled.inc()),
+            Some(Outcome::Closed | Outcome::Paid) => {
+                self.metrics.passively_settled.inc();
+            }
             Some(Outcome::Unchanged | Outcome::Waiting(_)) => {}
             _ => self.failed.insert(id.clone(), ()),
         }
-        drop(guard);
-    }
 
-    fn in_progress(&self) -> MutexGuard<'_, HashMap<OrderId, watch::Receiver<()>>> {
-        self.in_progress.lock().unwrap_or_else(PoisonError::into_inner)
+        drop(guard);
     }
 }
 
@@ -136,12 +139,13 @@ impl PassiveClose {
 struct InProgress {
     passive: PassiveClose,
     id: OrderId,
-    _end: watch::Sender<()>,
+    /// Wakes the waiting requests when it is dropped.
+    _sender: watch::Sender<()>,
 }
 
 impl Drop for InProgress {
     fn drop(&mut self) {
-        self.passive.in_progress().remove(&self.id);
+        self.passive.in_progress.lock().remove(&self.id);
     }
 }
 
@@ -165,14 +169,16 @@ mod tests {
         let passive = passive();
         let start = |number: usize| passive.start(&id(&number.to_string()), None);
         let started: Vec<_> = (0..IN_PROGRESS_MAX).map(|number| start(number).unwrap()).collect();
+
         assert!(start(0).unwrap().same_channel(&started[0]));
         assert!(start(IN_PROGRESS_MAX).is_none());
     }
 
     #[tokio::test]
-    async fn after_a_failure_only_an_operator_has_the_order_tried_again() {
+    async fn after_a_failure_only_an_operator_request_retries_the_order() {
         let passive = passive();
         let _ = passive.start(&id("unknown"), None).unwrap().changed().await;
+
         assert!(passive.start(&id("unknown"), None).is_none());
         assert!(
             passive

@@ -1,13 +1,18 @@
-//! Decisions about loaded orders: `order::decide` chooses the action for each, and the plan collects them into lists
-//! that the resolver carries out. Nothing here makes calls: the same orders, answers and time give the same plan.
+//! Decides what to do with each order of a batch.
+//!
+//! [`order::decide`] chooses the action for one order: close it, record its payment, query its gateway, wait, or park
+//! it. This file turns those decisions into a [`Plan`]: lists of writes and queries, which the resolver executes in
+//! bulk. An order that needs a query is planned again when the gateway has responded.
+//!
+//! Planning does no I/O, so the same orders, gateway responses and time always give the same plan.
 
 mod trade_rules;
 
 use std::time::Duration;
 
 use order::{
-    Attempts, Deadline, Decision, GatewayReport, OrderId, OrderStatus, ParkReason, PaymentFacts, Retry, RetryReason,
-    Verdict, decide,
+    Attempts, Deadline, Decision, GatewayReport, OrderId, OrderStatus, ParkReason, PaymentFacts, Receipt, Retry,
+    RetryReason, Verdict, decide,
 };
 use store::{CloseRequest, Hold, ItemReply, LoadedOrder, Payment, TradeNote, UnmatchedPayment};
 use time::OffsetDateTime;
@@ -15,9 +20,9 @@ use time::OffsetDateTime;
 pub(crate) use self::trade_rules::AfterClose;
 use self::trade_rules::TradeRules;
 use super::order_source::OrderSource;
-use super::unknown_orders::UnknownOrders;
+use super::unknown_orders::{Missing, UnknownOrders};
 use crate::gateway::gateway_settings::GatewaySettings;
-use crate::gateway::trade_answer::{TradeAnswer, TradeAnswers, TradeQuery, older_payment, payment_of};
+use crate::gateway::trade_response::{TradeQuery, TradeResponse, TradeResponses, older_payment, payment_of};
 use crate::outcome::{Outcome, Recheck, RetryTime};
 
 /// `DueOrder` is an order of a batch, as the order store returned it.
@@ -31,6 +36,7 @@ pub(crate) struct DueOrder<'a> {
 /// `Plan` lists the next steps for the orders of a batch.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Plan {
+    /// Orders to close.
     pub(crate) close: Vec<CloseRequest>,
     /// Notes and later queries that apply only if the close of their order succeeds.
     pub(crate) after_close: Vec<AfterClose>,
@@ -38,21 +44,21 @@ pub(crate) struct Plan {
     pub(crate) late_by_design: Vec<OrderId>,
     /// Payments to record.
     pub(crate) pay: Vec<Payment>,
-    /// Answers of gateways to record.
+    /// States of unpaid trades to record.
     pub(crate) notes: Vec<TradeNote>,
-    /// Money to record that cannot be credited.
+    /// Payments that cannot be credited to their order, for example because the amount is wrong.
     pub(crate) unmatched: Vec<UnmatchedPayment>,
     /// Trades to query, by order.
     pub(crate) queries: Vec<(OrderId, Vec<TradeQuery>)>,
-    /// Orders that need nothing more in this batch.
-    pub(crate) ended: Vec<(OrderId, Outcome)>,
+    /// Outcomes of the orders that need no more work in this batch.
+    pub(crate) outcomes: Vec<(OrderId, Outcome)>,
     /// Orders whose gateways are to be queried later.
     pub(crate) rechecks: Vec<Recheck>,
     /// Orders to load again, because the order store returned nothing about them.
     pub(crate) reload: Vec<OrderId>,
 }
 
-/// `PlanRules` decide the next steps for orders.
+/// `PlanRules` are the settings by which a resolver makes its plans.
 #[derive(Debug, Clone)]
 pub(crate) struct PlanRules {
     pub(crate) source: OrderSource,
@@ -61,14 +67,28 @@ pub(crate) struct PlanRules {
     trades: TradeRules,
 }
 
+/// `OrderPlanner` adds the steps for one loaded order to a plan.
+struct OrderPlanner<'a> {
+    rules: &'a PlanRules,
+    id: &'a OrderId,
+    attempts: &'a Attempts,
+    order: &'a LoadedOrder,
+    /// Gateway responses that still apply to the order, which may have changed during the queries.
+    responses: &'a [&'a TradeResponse],
+    /// All gateway responses for the order in this batch, including outdated ones.
+    all_responses: &'a [TradeResponse],
+    now: OffsetDateTime,
+    plan: &'a mut Plan,
+}
+
 impl PlanRules {
     pub(crate) fn new(source: OrderSource, gateways: &GatewaySettings, unknown: UnknownOrders) -> Self {
-        let (look_again_after, payable_for) = (gateways.look_again_after, gateways.rules.payable_for);
         let trades = TradeRules {
             source,
-            look_again_after,
-            payable_for,
+            recheck_after: gateways.look_again_after,
+            payable_for: gateways.rules.payable_for,
         };
+
         Self {
             source,
             unknown,
@@ -77,22 +97,26 @@ impl PlanRules {
         }
     }
 
-    /// Plans the next steps for these orders, given the answers of gateways and the order store's time.
-    pub(crate) fn plan(&self, orders: &[DueOrder<'_>], answers: &TradeAnswers, now: OffsetDateTime) -> Plan {
+    /// Plans the next steps for these orders, given the responses of gateways and the order store's time.
+    pub(crate) fn plan(&self, orders: &[DueOrder<'_>], responses: &TradeResponses, now: OffsetDateTime) -> Plan {
         let mut plan = Plan::default();
+
         for order in orders {
             match order.reply {
-                ItemReply::Done(loaded) => self.plan_order(order, Some(loaded), answers, now, &mut plan),
-                ItemReply::Unknown => self.plan_order(order, None, answers, now, &mut plan),
-                ItemReply::Refused(detail) => plan.end(order.id, parked(ParkReason::UnreadableOrder, detail.clone())),
-                ItemReply::Locked(why) => plan.end(
-                    order.id,
-                    Outcome::reload_when_unlocked(order.attempts, why.clone(), now),
-                ),
-                ItemReply::Later(wait) => plan.end(order.id, Outcome::reload_at(order.attempts, now + *wait)),
+                ItemReply::Done(loaded) => self.plan_order(order, Some(loaded), responses, now, &mut plan),
+                ItemReply::Unknown => self.plan_order(order, None, responses, now, &mut plan),
+                ItemReply::Refused(detail) => {
+                    plan.set_outcome(order.id, parked(ParkReason::UnreadableOrder, detail.clone()))
+                }
+                ItemReply::Locked(why) => {
+                    let outcome = Outcome::reload_when_unlocked(order.attempts, why.clone(), now);
+                    plan.set_outcome(order.id, outcome);
+                }
+                ItemReply::Later(wait) => plan.set_outcome(order.id, Outcome::reload_at(order.attempts, now + *wait)),
                 ItemReply::Changed => plan.reload.push(order.id.clone()),
             }
         }
+
         plan
     }
 
@@ -101,268 +125,327 @@ impl PlanRules {
         &self,
         order: &DueOrder<'_>,
         loaded: Option<&LoadedOrder>,
-        answers: &TradeAnswers,
+        responses: &TradeResponses,
         now: OffsetDateTime,
         plan: &mut Plan,
     ) {
-        let id = order.id;
-        // A held order stays pending until an operator decides. `Hold::Switch` always applies. `Hold::FirstStart`
-        // applies only to the sweep and to requests: a timeout message still closes such an order.
-        let is_held = |hold| hold == Hold::Switch || !self.source.is_queue();
-        if loaded.and_then(|loaded| loaded.hold).is_some_and(is_held) {
-            plan.end(id, Outcome::Unchanged);
+        if loaded.is_some_and(|loaded| self.is_on_hold(loaded)) {
+            plan.set_outcome(order.id, Outcome::Unchanged);
             return;
         }
+
         let facts = loaded.map(|loaded| &loaded.facts);
-        let all_answers = answers.of_order(id);
-        let applies = |answer: &&TradeAnswer| {
-            answer.applies_to(facts) && !loaded.is_some_and(|loaded| answer.is_of_replaced_order(loaded))
+        let all_responses = responses.of_order(order.id);
+        let responses: Vec<&TradeResponse> = all_responses
+            .iter()
+            .filter(|response| response.applies_to(facts))
+            .filter(|response| !loaded.is_some_and(|loaded| response.is_of_replaced_order(loaded)))
+            .collect();
+
+        // Money that cannot be credited is recorded whatever happens to the order.
+        for response in &responses {
+            plan.unmatched.extend(response.unmatched_payment(facts));
+        }
+        for response in all_responses {
+            plan.unmatched.extend(response.cancelled_authorization());
+        }
+
+        let Some(loaded) = loaded else {
+            let outcome = self.unknown_order_outcome(order.id, order.attempts, &responses, now);
+            plan.set_outcome(order.id, outcome);
+            return;
         };
-        let answers: Vec<&TradeAnswer> = all_answers.iter().filter(applies).collect();
-        let reports: Vec<GatewayReport<'_>> = answers.iter().map(|answer| answer.report()).collect();
-        plan.unmatched
-            .extend(answers.iter().filter_map(|answer| answer.unmatched_payment(facts)));
-        plan.unmatched
-            .extend(all_answers.iter().filter_map(TradeAnswer::cancelled_authorization));
-        let notes = answers.iter().filter_map(|answer| answer.note());
-        match (decide(facts, &reports, now), loaded) {
-            (Decision::Unknown, _) | (_, None) => plan.end(id, self.unknown_order(order, &reports, now)),
-            (Decision::Close(_) | Decision::Ask(_), Some(loaded)) if is_due_before_creation(loaded) => {
+
+        let mut planner = OrderPlanner {
+            rules: self,
+            id: order.id,
+            attempts: order.attempts,
+            order: loaded,
+            responses: &responses,
+            all_responses,
+            now,
+            plan,
+        };
+        planner.add_steps();
+    }
+
+    /// Returns true if a long-overdue order must stay pending until an operator decides.
+    fn is_on_hold(&self, order: &LoadedOrder) -> bool {
+        match order.hold {
+            Some(Hold::Switch) => true,
+            // A timeout message still closes such an order.
+            Some(Hold::FirstStart) => !self.source.is_queue(),
+            None => false,
+        }
+    }
+
+    /// Returns the outcome for a missing order: it is retried a few times, or parked immediately if it was paid.
+    fn unknown_order_outcome(
+        &self,
+        id: &OrderId,
+        attempts: &Attempts,
+        responses: &[&TradeResponse],
+        now: OffsetDateTime,
+    ) -> Outcome {
+        for response in responses {
+            if let Verdict::Paid(Receipt { transaction_id, .. }) = &response.verdict {
+                let detail = format!("order {id} does not exist, but was paid as {transaction_id}");
+                return parked(ParkReason::UnknownOrder, detail);
+            }
+        }
+
+        self.unknown.outcome(attempts, now, Missing::Order)
+    }
+}
+
+impl OrderPlanner<'_> {
+    fn add_steps(&mut self) {
+        let reports: Vec<GatewayReport<'_>> = self.responses.iter().map(|response| response.report()).collect();
+
+        match decide(Some(&self.order.facts), &reports, self.now) {
+            Decision::Close(_) | Decision::Ask(_) if is_due_before_creation(self.order) => {
                 let detail = "`payment_deadline` is before `created_at`: check the time zones of both".to_owned();
-                plan.end(id, parked(ParkReason::UnreadableOrder, detail));
+                self.set_outcome(parked(ParkReason::UnreadableOrder, detail));
             }
-            (Decision::Close(deadline), Some(loaded)) => self.close(id, deadline, loaded, &answers, now, plan),
-            (Decision::Pay(paid, receipt), Some(loaded)) => match older_payment(id, loaded, paid, receipt, now) {
-                Some(older) => {
-                    plan.end(id, parked(ParkReason::PaymentMismatch, older.problem.clone()));
-                    plan.unmatched.push(older);
-                }
-                None => plan
-                    .pay
-                    .push(payment_of(id, &paid.gateway, &paid.trade_no, receipt.clone())),
-            },
-            // A client may poll its order for weeks.
-            (Decision::Ask(_), Some(loaded)) if self.source == OrderSource::Read && loaded.has_payment_under_way() => {
-                plan.end(id, Outcome::UnderWay);
+            Decision::Close(deadline) => self.close(deadline),
+            Decision::Pay(trade, receipt) => self.pay(trade, receipt),
+            Decision::Ask(trades) => self.query_trades(&trades),
+            Decision::Retry(_) if only_waits_for_payments(self.responses) => self.wait_for_payment(),
+            Decision::Retry(retry) => self.retry(retry),
+            Decision::Hold(reason) => self.defer(reason),
+            Decision::Nothing(_) => self.follow_up_ended_order(),
+            Decision::Wait(_) if self.needs_query_before_deadline() => self.query_without_closing(),
+            Decision::Wait(deadline) => self.wait_for_deadline(deadline),
+            Decision::Park { reason, detail } => {
+                self.add_trade_notes();
+                self.set_outcome(parked(reason, detail));
             }
-            (Decision::Ask(payments), Some(loaded)) if self.source.queries_gateways() => {
-                let queries = payments
-                    .into_iter()
-                    .map(|payment| trade_query(id, loaded, payment, now));
-                plan.queries.push((id.clone(), queries.collect()));
-            }
-            (Decision::Ask(_), Some(loaded)) => plan.end(id, Outcome::HandedOver(loaded.facts.deadline)),
-            (Decision::Retry(_), Some(loaded)) if only_waits_for_payments(&answers) => {
-                plan.notes.extend(notes);
-                self.wait_for_payment(id, loaded, now, plan);
-            }
-            (Decision::Retry(retry), Some(loaded)) => {
-                plan.notes.extend(notes);
-                self.retry(order, loaded.facts.deadline, retry, now, plan);
-            }
-            (Decision::Hold(why), Some(LoadedOrder { facts, .. })) => {
-                plan.notes.extend(notes);
-                let (when, attempts) = (
-                    RetryTime::at(now + self.gateways.unavailable_delay),
-                    order.attempts.clone(),
-                );
-                plan.rechecks.push(Recheck {
-                    id: id.clone(),
-                    deadline: facts.deadline,
-                    attempts,
-                    when,
-                });
-                plan.end(id, Outcome::Held(why.to_owned()));
-            }
-            (Decision::Nothing(_), Some(loaded)) => {
-                let (notes, recheck) = self.trades.after_end(&answers, &loaded.facts, now);
-                plan.notes.extend(notes);
-                plan.rechecks.extend(recheck);
-                plan.end(id, Outcome::Unchanged);
-            }
-            (Decision::Wait(_), Some(loaded)) if self.queries_before_deadline(loaded, all_answers) => {
-                let query = |payment| TradeQuery {
-                    closes: false,
-                    ..trade_query(id, loaded, payment, now)
-                };
-                plan.queries
-                    .push((id.clone(), loaded.facts.payable().map(query).collect()));
-            }
-            (Decision::Wait(deadline), Some(loaded)) => {
-                plan.notes.extend(
-                    all_answers
-                        .iter()
-                        .filter_map(|answer| answer.note_after_extension(&loaded.facts)),
-                );
-                plan.end(id, self.outcome_before_deadline(deadline, all_answers));
-            }
-            (Decision::Park { reason, detail }, _) => {
-                plan.notes.extend(notes);
-                plan.end(id, parked(reason, detail));
+            Decision::Unknown => {
+                let outcome = self
+                    .rules
+                    .unknown_order_outcome(self.id, self.attempts, self.responses, self.now);
+                self.set_outcome(outcome);
             }
         }
     }
 
-    /// Returns true if the gateways are to be queried about an order that is not due. A notification may mean
-    /// that it is paid. The sweep brings such an order if its payment is undecided, or if its deadline was extended:
-    /// its trade may have been closed at the old deadline, and the customer then needs a new one.
-    fn queries_before_deadline(&self, loaded: &LoadedOrder, answers: &[TradeAnswer]) -> bool {
-        matches!(self.source, OrderSource::SweepGateway | OrderSource::Notification)
-            && answers.is_empty()
-            && loaded.facts.payable().next().is_some()
+    fn close(&mut self, deadline: Deadline) {
+        let trades = &self.rules.trades;
+        if let Some(after_close) = trades.after_close(self.id, deadline, self.responses, self.now) {
+            self.plan.after_close.push(after_close);
+        }
+
+        if self.order.has_payment_under_way() {
+            self.plan.late_by_design.push(self.id.clone());
+        }
+
+        self.plan.close.push(CloseRequest {
+            id: self.id.clone(),
+            deadline,
+            revision: self.order.revision.clone(),
+            payments: self
+                .responses
+                .iter()
+                .map(|response| response.query.payment.clone())
+                .collect(),
+            recheck: trades.store_recheck_delay(self.responses),
+        });
     }
 
-    fn outcome_before_deadline(&self, deadline: Deadline, answers: &[TradeAnswer]) -> Outcome {
-        let failure = answers.iter().find_map(|answer| match &answer.verdict {
-            Verdict::Held(why) | Verdict::Unclear(why) => Some(why),
+    /// Records the payment, unless it is older than the order and may belong to an earlier order with the same ID.
+    fn pay(&mut self, trade: &PaymentFacts, receipt: &Receipt) {
+        if let Some(older) = older_payment(self.id, self.order, trade, receipt, self.now) {
+            self.set_outcome(parked(ParkReason::PaymentMismatch, older.problem.clone()));
+            self.plan.unmatched.push(older);
+            return;
+        }
+
+        let payment = payment_of(self.id, &trade.gateway, &trade.trade_no, receipt.clone());
+        self.plan.pay.push(payment);
+    }
+
+    /// Queries these trades, or hands the order over to a resolver that queries gateways.
+    fn query_trades(&mut self, trades: &[&PaymentFacts]) {
+        let source = self.rules.source;
+
+        if source == OrderSource::Read && self.order.has_payment_under_way() {
+            // Such a payment can take weeks, and a client that polls its order must not cause a query each time.
+            self.set_outcome(Outcome::UnderWay);
+        } else if source.queries_gateways() {
+            let queries = trades
+                .iter()
+                .map(|trade| trade_query(self.id, self.order, trade, self.now))
+                .collect();
+            self.plan.queries.push((self.id.clone(), queries));
+        } else {
+            self.set_outcome(Outcome::HandedOver(self.order.facts.deadline));
+        }
+    }
+
+    /// Leaves the order to the sweep while its payment is under way.
+    fn wait_for_payment(&mut self) {
+        self.add_trade_notes();
+
+        // The sweep skips orders that are on hold, so these need another message.
+        if self.order.hold.is_some() {
+            let when = RetryTime::at(self.now + self.rules.gateways.back_off.max);
+            self.add_recheck(Attempts::default(), when);
+        }
+
+        self.set_outcome(Outcome::UnderWay);
+    }
+
+    /// Schedules another query for an order whose payment is unclear, or parks the order after the last attempt.
+    fn retry(&mut self, retry: Retry) {
+        let settings = &self.rules.gateways;
+        self.add_trade_notes();
+
+        // Waiting for a customer costs no attempts, up to a time limit.
+        let overdue_for = self.now - self.order.facts.deadline.instant();
+        let uses_attempt = retry.counts || overdue_for > settings.later_max;
+        let mut attempts = self.attempts.clone();
+        if uses_attempt {
+            attempts = attempts.plus(self.now, &retry.why);
+        }
+
+        if attempts.made >= settings.attempts_max {
+            let detail = format!(
+                "{} attempts to clarify its payment had no result; the last: {}",
+                attempts.made, retry.why
+            );
+            self.set_outcome(parked(ParkReason::PaymentUnknown, detail));
+            return;
+        }
+
+        let is_customer_paying = matches!(retry.why, RetryReason::UserPaying | RetryReason::Authorized);
+        let when = match retry.at {
+            Some(at) if !uses_attempt && is_customer_paying => {
+                // The longer a customer takes, the rarer the queries: each pause is a tenth of the time so far.
+                let pause = Duration::try_from(overdue_for / 10)
+                    .unwrap_or_default()
+                    .min(settings.back_off.max);
+                RetryTime::at(at.max(self.now + pause))
+            }
+            Some(at) if !uses_attempt => RetryTime::at(at),
+            // The order waits for the given time and for its back-off, whichever ends later.
+            at => RetryTime {
+                not_before: at.unwrap_or(self.now),
+                back_off: settings.back_off.nominal(attempts.made),
+            },
+        };
+
+        self.add_recheck(attempts, when);
+        self.set_outcome(Outcome::Retried(retry.why));
+    }
+
+    /// Schedules another query without using an attempt, because the gateway is unavailable.
+    fn defer(&mut self, reason: &str) {
+        self.add_trade_notes();
+
+        let when = RetryTime::at(self.now + self.rules.gateways.unavailable_delay);
+        self.add_recheck(self.attempts.clone(), when);
+        self.set_outcome(Outcome::Deferred(reason.to_owned()));
+    }
+
+    /// Keeps track of the trades of an order that has already ended, because a customer may still pay one.
+    fn follow_up_ended_order(&mut self) {
+        let (notes, recheck) = self.rules.trades.after_end(self.responses, &self.order.facts, self.now);
+
+        self.plan.notes.extend(notes);
+        self.plan.rechecks.extend(recheck);
+        self.set_outcome(Outcome::Unchanged);
+    }
+
+    /// Returns true if the trades must be queried although the order is not due. Two sources need that:
+    ///
+    /// - A notification may mean that the order is paid.
+    /// - The sweep selects such an order if its payment is undecided, or if its deadline was extended. The trade may
+    ///   have been closed at the old deadline, and the customer then needs a new one.
+    fn needs_query_before_deadline(&self) -> bool {
+        matches!(self.rules.source, OrderSource::SweepGateway | OrderSource::Notification)
+            && self.all_responses.is_empty()
+            && self.order.facts.payable().next().is_some()
+    }
+
+    fn query_without_closing(&mut self) {
+        let queries = self.order.facts.payable().map(|trade| TradeQuery {
+            closes: false,
+            ..trade_query(self.id, self.order, trade, self.now)
+        });
+        self.plan.queries.push((self.id.clone(), queries.collect()));
+    }
+
+    fn wait_for_deadline(&mut self, deadline: Deadline) {
+        for response in self.all_responses {
+            self.plan.notes.extend(response.note_after_extension(&self.order.facts));
+        }
+
+        let query_error = self.all_responses.iter().find_map(|response| match &response.verdict {
+            Verdict::Held(error) | Verdict::Unclear(error) => Some(error),
             _ => None,
         });
 
-        match failure {
-            // The gateway then repeats its notification.
-            Some(why) if self.source == OrderSource::Notification => Outcome::Held(why.clone()),
+        let outcome = match query_error {
+            // This outcome fails the notification, so that the gateway sends it again.
+            Some(error) if self.rules.source == OrderSource::Notification => Outcome::Deferred(error.clone()),
             // An order without a deadline needs no message. One is sent when the order gets a deadline.
             _ if deadline.is_never() => Outcome::Unchanged,
             _ => Outcome::Waiting(deadline),
-        }
-    }
-
-    fn close(
-        &self,
-        id: &OrderId,
-        deadline: Deadline,
-        loaded: &LoadedOrder,
-        answers: &[&TradeAnswer],
-        now: OffsetDateTime,
-        plan: &mut Plan,
-    ) {
-        let (after_close, recheck) = self.trades.after_close(id, deadline, answers, now);
-        plan.after_close.extend(after_close);
-        plan.late_by_design
-            .extend(loaded.has_payment_under_way().then(|| id.clone()));
-
-        let payments = answers.iter().map(|answer| answer.query.payment.clone()).collect();
-        let revision = loaded.revision.clone();
-        plan.close.push(CloseRequest {
-            id: id.clone(),
-            deadline,
-            revision,
-            payments,
-            recheck,
-        });
-    }
-
-    /// Leaves an order to the sweep while its payment is under way. The sweep skips held orders, so these keep their
-    /// message.
-    fn wait_for_payment(&self, id: &OrderId, loaded: &LoadedOrder, now: OffsetDateTime, plan: &mut Plan) {
-        if loaded.hold.is_some() {
-            let when = RetryTime::at(now + self.gateways.back_off.max);
-            let deadline = loaded.facts.deadline;
-            plan.rechecks.push(Recheck {
-                id: id.clone(),
-                deadline,
-                attempts: Attempts::default(),
-                when,
-            });
-        }
-        plan.end(id, Outcome::UnderWay);
-    }
-
-    /// Plans the next attempt at an order whose payment is not clear, or parks the order after the last one.
-    fn retry(&self, order: &DueOrder<'_>, deadline: Deadline, retry: Retry, now: OffsetDateTime, plan: &mut Plan) {
-        // `counts` is true if this retry uses up an attempt.
-        let Retry { at, counts, why } = retry;
-        // Waiting for a customer costs no attempts, up to a limit.
-        let waited = now - deadline.instant();
-        let counts = counts || waited > self.gateways.later_max;
-        let attempts = if counts {
-            order.attempts.clone().plus(now, &why)
-        } else {
-            order.attempts.clone()
         };
-        if attempts.made >= self.gateways.attempts_max {
-            let detail = format!(
-                "{} attempts to clarify its payment had no result; the last: {why}",
-                attempts.made
-            );
-            plan.end(order.id, parked(ParkReason::PaymentUnknown, detail));
-            return;
-        }
-        let when = match at {
-            // The longer a customer takes to pay, the less often the trade is queried.
-            Some(at) if !counts && matches!(why, RetryReason::UserPaying | RetryReason::Authorized) => {
-                let pause = Duration::try_from(waited / 10)
-                    .unwrap_or_default()
-                    .min(self.gateways.back_off.max);
-                RetryTime::at(at.max(now + pause))
-            }
-            Some(at) if !counts => RetryTime::at(at),
-            // The order waits for the given time and for its back-off, whichever ends later.
-            at => RetryTime {
-                not_before: at.unwrap_or(now),
-                back_off: self.gateways.back_off.nominal(attempts.made),
-            },
-        };
-        plan.rechecks.push(Recheck {
-            id: order.id.clone(),
-            deadline,
+        self.set_outcome(outcome);
+    }
+
+    fn add_trade_notes(&mut self) {
+        let notes = self.responses.iter().filter_map(|response| response.note());
+        self.plan.notes.extend(notes);
+    }
+
+    fn add_recheck(&mut self, attempts: Attempts, when: RetryTime) {
+        self.plan.rechecks.push(Recheck {
+            id: self.id.clone(),
+            deadline: self.order.facts.deadline,
             attempts,
             when,
         });
-        plan.end(order.id, Outcome::Retried(why));
     }
 
-    fn unknown_order(&self, order: &DueOrder<'_>, reports: &[GatewayReport<'_>], now: OffsetDateTime) -> Outcome {
-        let transaction_id = reports.iter().find_map(|report| match report.verdict {
-            Verdict::Paid(receipt) => Some(&receipt.transaction_id),
-            _ => None,
-        });
-        if let Some(transaction_id) = transaction_id {
-            let detail = format!("order {} does not exist, but was paid as {transaction_id}", order.id);
-            return parked(ParkReason::UnknownOrder, detail);
-        }
-        let parking = (ParkReason::UnknownOrder, "there is no such order");
-        self.unknown
-            .outcome(order.attempts, now, &RetryReason::UnknownOrder, parking)
+    fn set_outcome(&mut self, outcome: Outcome) {
+        self.plan.set_outcome(self.id, outcome);
     }
 }
 
 impl Plan {
-    fn end(&mut self, id: &OrderId, outcome: Outcome) {
-        self.ended.push((id.clone(), outcome));
+    fn set_outcome(&mut self, id: &OrderId, outcome: Outcome) {
+        self.outcomes.push((id.clone(), outcome));
     }
 }
 
 /// Returns true if every trade that needs another query has a payment under way.
-fn only_waits_for_payments(answers: &[&TradeAnswer]) -> bool {
+fn only_waits_for_payments(responses: &[&TradeResponse]) -> bool {
     let is_final = |verdict: &Verdict| {
         matches!(
             verdict,
             Verdict::Unpaid | Verdict::Absent { .. } | Verdict::Person { .. }
         )
     };
-    answers
+    responses
         .iter()
-        .all(|answer| answer.observed.is_under_way || is_final(&answer.verdict))
+        .all(|response| response.observed.is_under_way || is_final(&response.verdict))
 }
 
 fn is_due_before_creation(order: &LoadedOrder) -> bool {
     order.facts.status == OrderStatus::Pending && order.creation.is_some_and(|creation| creation.contradicts_deadline)
 }
 
+/// Returns the query for one trade, with the history that the order store has recorded for the order's trades.
 fn trade_query(id: &OrderId, loaded: &LoadedOrder, payment: &PaymentFacts, now: OffsetDateTime) -> TradeQuery {
-    let seen = loaded
-        .trades
-        .iter()
-        .filter(|trade| trade.is_seen && trade.gateway == payment.gateway);
-    let (own, others): (Vec<_>, Vec<_>) = seen.partition(|trade| trade.trade_no == payment.trade_no);
+    let at_gateway = || loaded.trades.iter().filter(|trade| trade.gateway == payment.gateway);
+    let is_seen = at_gateway().any(|trade| trade.is_seen && trade.trade_no == payment.trade_no);
+    let is_other_seen = at_gateway().any(|trade| trade.is_seen && trade.trade_no != payment.trade_no);
 
     // The recorded trades of a remote order may be older than its status.
     let has_ended = matches!(loaded.facts.status, OrderStatus::Closed | OrderStatus::Cancelled);
-    let recorded = loaded
-        .trades
-        .iter()
-        .find(|trade| trade.gateway == payment.gateway && trade.trade_no == payment.trade_no);
+    let recorded = at_gateway().find(|trade| trade.trade_no == payment.trade_no);
 
     TradeQuery {
         received: loaded
@@ -373,8 +456,8 @@ fn trade_query(id: &OrderId, loaded: &LoadedOrder, payment: &PaymentFacts, now: 
             .collect(),
         is_abandoned: has_ended && recorded.is_some_and(|trade| trade.is_abandoned),
         creation: loaded.creation,
-        is_seen: !own.is_empty(),
-        is_other_seen: !others.is_empty(),
+        is_seen,
+        is_other_seen,
         ..TradeQuery::new(id.clone(), loaded.facts.deadline, payment.clone(), now)
     }
 }

@@ -7,10 +7,10 @@ use store::{OrderStore, ServerTime, StoreError, UnmatchedPayment};
 use crate::call::failure_history::{FailureHistory, Problem, ReadinessCheck};
 
 /// `SharedStore` is the order store with the failure history of this process, which shows whether a single order or the
-/// database is at fault. All parts that settle orders use copies, which share the history.
+/// database has caused a failure. All parts that settle orders use clones, which share the history.
 #[derive(Clone)]
 pub struct SharedStore {
-    pub(crate) store: Arc<dyn OrderStore>,
+    pub(crate) inner: Arc<dyn OrderStore>,
     pub(crate) loads: FailureHistory,
     pub(crate) writes: FailureHistory,
 }
@@ -20,16 +20,20 @@ impl SharedStore {
     #[must_use]
     pub fn new(store: Arc<dyn OrderStore>) -> Self {
         Self {
-            store,
+            inner: store,
             loads: FailureHistory::default(),
             writes: FailureHistory::default(),
         }
     }
 
-    /// Returns a copy that shares the history, but makes its calls through `store`, which has connections of its own.
+    /// Returns a copy that shares the history, but makes its calls through `store`, which has its own connections.
     #[must_use]
+    // RENAME: with_store
     pub fn through(&self, store: Arc<dyn OrderStore>) -> Self {
-        Self { store, ..self.clone() }
+        Self {
+            inner: store,
+            ..self.clone()
+        }
     }
 
     /// Returns the problem that keeps every order from being settled, if there is one, and its duration.
@@ -39,9 +43,9 @@ impl SharedStore {
         Some((text, since.elapsed()))
     }
 
-    /// Decides about a payment that cannot be credited. Returns true, and logs an error, if it needs an operator.
+    /// Records a payment that cannot be credited. Returns true, and logs an error, if it needs an operator.
     pub(crate) async fn record_unmatched(&self, unmatched: &UnmatchedPayment) -> Result<bool, StoreError> {
-        let needs_operator = self.store.record_unmatched(unmatched).await?;
+        let needs_operator = self.inner.record_unmatched(unmatched).await?;
 
         if needs_operator {
             tracing::error!(
@@ -57,6 +61,6 @@ impl SharedStore {
 
 impl ReadinessCheck for SharedStore {
     fn ready(&self) -> BoxFuture<'_, Result<ServerTime, StoreError>> {
-        self.store.ready()
+        self.inner.ready()
     }
 }

@@ -17,10 +17,10 @@ use crate::call::retry_until::{Interrupted, RetryUntil};
 use crate::metrics::WorkerMetrics;
 
 /// `SharedTimers` is the table of timers with the failure history of this process, which shows whether a single timer
-/// or the database is at fault. All parts that fire timers use copies, which share the history.
+/// or the database has caused a failure. All parts that fire timers use clones, which share the history.
 #[derive(Clone)]
 pub struct SharedTimers {
-    pub(crate) timers: Timers,
+    pub(crate) table: Timers,
     pub(super) loads: FailureHistory<TimerId>,
     pub(super) writes: FailureHistory<TimerId>,
     commands: FailureHistory<TimerId>,
@@ -51,7 +51,7 @@ impl SharedTimers {
         Self {
             retry_until: RetryUntil::until_shutdown(shutdown, metrics.waits.clone()),
             requests: Arc::new(Semaphore::new(REQUESTS_MAX)),
-            timers,
+            table: timers,
             loads: FailureHistory::default(),
             writes: FailureHistory::default(),
             commands: FailureHistory::default(),
@@ -60,10 +60,14 @@ impl SharedTimers {
         }
     }
 
-    /// Returns a copy that shares the history, but makes its calls through `timers`, which has connections of its own.
+    /// Returns a copy that shares the history, but makes its calls through `timers`, which has its own connections.
     #[must_use]
+    // RENAME: with_timers
     pub fn through(&self, timers: Timers) -> Self {
-        Self { timers, ..self.clone() }
+        Self {
+            table: timers,
+            ..self.clone()
+        }
     }
 
     /// Returns true if timers of this kind may fire.
@@ -79,11 +83,11 @@ impl SharedTimers {
     pub fn problem(&self) -> Option<(String, Duration)> {
         let problem = [&self.writes, &self.loads, &self.commands]
             .into_iter()
-            .find_map(FailureHistory::problem);
-        problem.map(|problem| (problem.text, problem.since.elapsed()))
+            .find_map(FailureHistory::problem)?;
+        Some((problem.text, problem.since.elapsed()))
     }
 
-    /// Carries out commands. The reply has an entry for each timer.
+    /// Executes commands. The reply has an entry for each timer.
     pub(crate) async fn command(
         &self,
         commands: &[TimerCommand],
@@ -92,19 +96,14 @@ impl SharedTimers {
     ) -> Result<Reply<(), TimerId>, Interrupted> {
         let isolator = FailureIsolator::new(self, &self.commands, retry_until, COMMANDS_PROBLEM);
         let now = ServerTime::from(OffsetDateTime::now_utc());
-        isolator
-            .call(
-                commands,
-                |command| &command.id,
-                now,
-                |part| self.timers.command(part, trace).boxed(),
-            )
-            .await
+
+        let execute = |part| self.table.command(part, trace).boxed();
+        isolator.call(commands, |command| &command.id, now, execute).await
     }
 }
 
 impl ReadinessCheck for SharedTimers {
     fn ready(&self) -> BoxFuture<'_, Result<ServerTime, StoreError>> {
-        self.timers.ready().boxed()
+        self.table.ready().boxed()
     }
 }

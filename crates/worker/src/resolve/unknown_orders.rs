@@ -16,6 +16,13 @@ pub struct UnknownOrders {
     pub back_off: Policy,
 }
 
+/// Type of the item that the order store does not have.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Missing {
+    Order,
+    Timer,
+}
+
 impl Default for UnknownOrders {
     fn default() -> Self {
         let back_off = Policy {
@@ -30,21 +37,25 @@ impl Default for UnknownOrders {
 }
 
 impl UnknownOrders {
-    /// Counts an attempt, and returns `ReloadLater`, or after the last attempt `Parked` with `reason` and `detail`.
-    pub(crate) fn outcome(
-        &self,
-        attempts: &Attempts,
-        now: OffsetDateTime,
-        retry_reason: &RetryReason,
-        (reason, detail): (ParkReason, &str),
-    ) -> Outcome {
-        let attempts = attempts.clone().plus(now, retry_reason);
+    /// Counts an attempt and returns `ReloadLater`, or `Parked` after the last attempt.
+    pub(crate) fn outcome(&self, attempts: &Attempts, now: OffsetDateTime, missing: Missing) -> Outcome {
+        let retry_reason = match missing {
+            Missing::Order => RetryReason::UnknownOrder,
+            Missing::Timer => RetryReason::UnknownTimer,
+        };
+        let attempts = attempts.clone().plus(now, &retry_reason);
+
         if attempts.made >= self.attempts_max {
+            let (reason, detail) = match missing {
+                Missing::Order => (ParkReason::UnknownOrder, "there is no such order"),
+                Missing::Timer => (ParkReason::UnknownTimer, "the database has no such timer"),
+            };
             return Outcome::Parked {
                 reason,
                 detail: detail.to_owned(),
             };
         }
+
         let when = RetryTime {
             not_before: now,
             back_off: self.back_off.nominal(attempts.made),

@@ -14,19 +14,19 @@ use crate::resolve::resolver::Resolver;
 use crate::resolve::shared_store::SharedStore;
 
 /// `GatewaySweep` settles the orders that `OrderSweep` hands over because their gateways must be queried. It works in
-/// tasks of its own, beside the rounds of the sweep, so that a slow gateway delays no other order.
+/// background tasks, so that a slow gateway does not delay the rounds of the sweep.
 pub(crate) struct GatewaySweep {
     resolver: Arc<Resolver>,
     context: Context,
     /// Task for pending orders past their deadline. `take_outcomes` resets a task to `None` when it has finished.
-    pub(super) overdue: Option<Settling>,
-    /// Task for orders that have ended with an open payment. They have a task of their own, because they may be many
+    pub(super) overdue: Option<SettleTask>,
+    /// Task for orders that have ended with an open payment. They have their own task, because they may be many
     /// and must not delay the pending orders.
-    pub(super) ended: Option<Settling>,
+    pub(super) ended: Option<SettleTask>,
 }
 
 /// Task that settles orders, and returns their outcomes.
-type Settling = JoinHandle<HashMap<OrderId, Outcome>>;
+type SettleTask = JoinHandle<HashMap<OrderId, Outcome>>;
 
 /// Number of orders whose gateways are queried at the same time.
 const BATCH_ORDERS: usize = 256;
@@ -51,7 +51,9 @@ impl GatewaySweep {
         if ids.is_empty() || self.overdue.is_some() {
             return;
         }
-        let (resolver, context) = (Arc::clone(&self.resolver), self.context.clone());
+
+        let resolver = Arc::clone(&self.resolver);
+        let context = self.context.clone();
         self.overdue = Some(tokio::spawn(async move {
             let mut outcomes = HashMap::new();
             let _ = settle_batches(&resolver, &ids, &context, &mut outcomes).await;
@@ -65,20 +67,24 @@ impl GatewaySweep {
         if self.ended.is_some() || self.resolver.pause_needed().is_some() {
             return;
         }
-        let (resolver, context, store) = (Arc::clone(&self.resolver), self.context.clone(), store.clone());
+
+        let resolver = Arc::clone(&self.resolver);
+        let context = self.context.clone();
+        let store = store.clone();
         self.ended = Some(tokio::spawn(async move {
             let mut outcomes = HashMap::new();
             for _ in 0..ENDED_LOADS_MAX {
                 if resolver.pause_needed().is_some() {
                     break;
                 }
+
                 let retry_until = context.retry_until.within(SERVER_WAIT_MAX);
-                let load = || store.store.ended_with_open_payments(ENDED_ORDERS_MAX);
-                let loaded = retry_until
-                    .retry("payments of ended orders cannot be looked up", |_| false, load)
-                    .await;
-                // `retry` has logged the errors. After an interruption, the empty list ends the task.
-                let ids = loaded.ok().and_then(Result::ok).unwrap_or_default();
+                let load = || store.inner.ended_with_open_payments(ENDED_ORDERS_MAX);
+                let problem = "payments of ended orders cannot be looked up";
+                let Ok(ids) = retry_until.retry_all_errors(problem, load).await else {
+                    break;
+                };
+
                 if ids.is_empty() || settle_batches(&resolver, &ids, &context, &mut outcomes).await.is_err() {
                     break;
                 }
@@ -107,7 +113,9 @@ async fn settle_batches(
     outcomes: &mut HashMap<OrderId, Outcome>,
 ) -> Result<(), Interrupted> {
     for batch in ids.chunks(BATCH_ORDERS) {
-        outcomes.extend(settle(resolver, batch.to_vec(), context, GATEWAY_TIME_MAX + SERVER_WAIT_MAX).await?);
+        let wait_max = GATEWAY_TIME_MAX + SERVER_WAIT_MAX;
+        let batch_outcomes = settle(resolver, batch.to_vec(), context, wait_max).await?;
+        outcomes.extend(batch_outcomes);
     }
     Ok(())
 }

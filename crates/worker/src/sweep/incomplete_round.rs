@@ -4,7 +4,7 @@ use store::StoreError;
 
 use crate::call::retry_until::Interrupted;
 
-/// Reason for which a round of the sweep ended early.
+/// Reason why a round of the sweep ended early.
 #[derive(Debug)]
 pub(crate) enum IncompleteRound {
     /// The program stops, or a server was unavailable for too long.

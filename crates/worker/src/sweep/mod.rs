@@ -26,8 +26,8 @@ use crate::resolve::shared_timers::SharedTimers;
 /// leader. The sweep needs no broker.
 ///
 /// The sweep publishes nothing, not even orders whose gateways must be queried: it queries them itself. While a gateway
-/// is down, each round would otherwise publish the same orders again, and each of their messages would start retries of
-/// its own.
+/// is down, each round would otherwise publish the same orders again, and each of those messages would be retried
+/// separately.
 pub struct Sweep {
     /// Connections for the lock of the leader.
     client: Client,
@@ -81,6 +81,7 @@ impl Sweep {
                     }
                 }
             }
+
             self.pause().await;
         }
     }
@@ -88,7 +89,9 @@ impl Sweep {
     async fn run_rounds(&mut self, lock: &SweepLock) {
         while !self.shutdown.is_cancelled() {
             match self.run_round(lock).await {
-                Ok(()) => drop(self.metrics.sweep_rounds.inc()),
+                Ok(()) => {
+                    self.metrics.sweep_rounds.inc();
+                }
                 Err(IncompleteRound::LockLost(error)) => {
                     tracing::warn!(%error, "this process stops leading the sweep; another one may take over");
                     return;
@@ -105,6 +108,7 @@ impl Sweep {
         let orders = self.orders.run_round(grace, page_orders, || lock.check());
         let timers = self.timers.run_round(grace, page_orders, || lock.check());
         let (orders, timers) = tokio::join!(orders, timers);
+
         if matches!(orders, Err(IncompleteRound::NoPages)) {
             if self.warnings.lets_through("no pages").is_some() {
                 tracing::warn!("the sweep skips orders, because this order store cannot list overdue ones");

@@ -39,13 +39,13 @@ impl OrderSweep {
         let metrics = gateways.metrics();
         let resolver = |source| Resolver::new(&store, gateways, source, UnknownOrders::default());
         let retry_until = RetryUntil::until_shutdown(shutdown, metrics.waits.clone());
-        let (by, gateway_time_max) = (Actor::on_timeout("sweep"), GATEWAY_TIME_MAX);
         let context = Context {
-            by,
+            by: Actor::on_timeout("sweep"),
             trace: None,
             retry_until,
-            gateway_time_max,
+            gateway_time_max: GATEWAY_TIME_MAX,
         };
+
         Self {
             resolver: resolver(OrderSource::Sweep),
             gateways: GatewaySweep::new(resolver(OrderSource::SweepGateway), context.clone()),
@@ -70,42 +70,51 @@ impl OrderSweep {
     ) -> Result<(), IncompleteRound> {
         let outcomes = self.gateways.take_outcomes().await;
         self.record_outcomes(&outcomes).await;
-        let (mut after, mut at_gateway) = (None, Vec::new());
+
+        let mut after = None;
+        let mut at_gateway = Vec::new();
         self.back_off.start_round();
         let mut settle_wait_max = self.page_wait_max;
+
         let paging_result = loop {
             check_lock().await.map_err(IncompleteRound::LockLost)?;
-            let page = match self
-                .load_page(&PageRequest {
-                    grace,
-                    after,
-                    orders_max,
-                })
-                .await
-            {
+
+            let request = PageRequest {
+                grace,
+                after,
+                orders_max,
+            };
+            let page = match self.load_page(&request).await {
                 Ok(page) => page,
                 // The round does not return here, because ended orders are checked below even if no page can be loaded.
                 Err(incomplete) => break Err(incomplete),
             };
+
             let outcomes = self.settle_page(&page.ids, &mut settle_wait_max).await?;
             self.record_outcomes(&outcomes).await;
             self.park_unreadable(&outcomes).await;
-            let handed_over = |(id, outcome)| matches!(outcome, Outcome::HandedOver(_)).then_some(id);
-            let free = self.gateway_orders_max.saturating_sub(at_gateway.len());
-            at_gateway.extend(outcomes.into_iter().filter_map(handed_over).take(free));
+
+            for (id, outcome) in outcomes {
+                if matches!(outcome, Outcome::HandedOver(_)) && at_gateway.len() < self.gateway_orders_max {
+                    at_gateway.push(id);
+                }
+            }
+
             self.back_off.found_overdue(&page.ids);
             after = page.next;
             if after.is_none() {
                 break Ok(());
             }
         };
+
         if !matches!(paging_result, Err(IncompleteRound::Interrupted)) {
             self.back_off.remove_others();
-        } else if !self.can_go_on().await {
+        } else if !self.can_continue().await {
             // Loading ended orders postpones their next check, so they are not loaded while the order store is
             // unavailable.
             return paging_result;
         }
+
         self.gateways.settle_overdue(at_gateway);
         self.gateways.settle_ended(&self.store);
         self.report_delayed();
@@ -114,20 +123,17 @@ impl OrderSweep {
 
     async fn load_page(&self, request: &PageRequest) -> Result<OverduePage, IncompleteRound> {
         let retry_until = self.context.retry_until.within(self.page_wait_max);
-        let load = || self.store.store.overdue(request);
-        match retry_until
-            .retry("overdue orders cannot be looked up", |_| false, load)
-            .await?
-        {
-            Ok(Some(page)) => Ok(page),
-            // Only `Ok(None)` is left, because `|_| false` makes `retry` repeat every error.
-            _ => Err(IncompleteRound::NoPages),
-        }
+        let load = || self.store.inner.overdue(request);
+        let page = retry_until
+            .retry_all_errors("overdue orders cannot be looked up", load)
+            .await?;
+
+        page.ok_or(IncompleteRound::NoPages)
     }
 
     /// Settles the orders of a page that are not delayed. If the page runs out of time although the order store is
     /// ready, its orders are delayed, and `wait_max` is halved for the next page. A round in which every page is stuck
-    /// therefore ends soon, and does not hold up the next round of timers.
+    /// therefore ends soon, and does not delay the next round of timers.
     async fn settle_page(
         &mut self,
         ids: &[OrderId],
@@ -135,23 +141,26 @@ impl OrderSweep {
     ) -> Result<HashMap<OrderId, Outcome>, Interrupted> {
         let now = Instant::now();
         let due: Vec<OrderId> = ids.iter().filter(|id| self.back_off.is_due(id, now)).cloned().collect();
+
         match settle(&self.resolver, due.clone(), &self.context, *wait_max).await {
-            Err(Interrupted) if self.can_go_on().await => {
+            Err(Interrupted) if self.can_continue().await => {
                 *wait_max /= 2;
                 let now = Instant::now();
-                due.iter().for_each(|id| self.back_off.delay(id, now));
+                for id in &due {
+                    self.back_off.delay(id, now);
+                }
                 Ok(HashMap::new())
             }
             settled => settled,
         }
     }
 
-    /// Returns true after an interruption if the order store answers and the program does not stop.
-    async fn can_go_on(&self) -> bool {
-        !self.context.retry_until.shutdown().is_cancelled() && self.store.store.ready().await.is_ok()
+    /// Returns true if the round can continue after an interruption: there is no shutdown, and the order store is up.
+    async fn can_continue(&self) -> bool {
+        !self.context.retry_until.shutdown().is_cancelled() && self.store.inner.ready().await.is_ok()
     }
 
-    /// Has the orders parked whose rows are invalid, because they may have no message that would bring them to an
+    /// Requests that orders with invalid rows are parked, because they may have no message that would bring them to an
     /// operator. After an error, a later round tries again.
     async fn park_unreadable(&self, outcomes: &HashMap<OrderId, Outcome>) {
         let is_unreadable = |outcome: &Outcome| {
@@ -169,18 +178,19 @@ impl OrderSweep {
             .map(|(id, _)| id.clone())
             .collect();
 
-        if let Err(error) = self.store.store.request_parking(&ids).await {
+        if let Err(error) = self.store.inner.request_parking(&ids).await {
             tracing::warn!(%error, "orders with invalid rows cannot be parked");
         }
     }
 
     /// Counts the orders that were settled, and delays those that were not.
     async fn record_outcomes(&mut self, outcomes: &HashMap<OrderId, Outcome>) {
-        let (mut settled, now) = (Vec::new(), Instant::now());
+        let mut settled = Vec::new();
+        let now = Instant::now();
         for (id, outcome) in outcomes {
             match outcome {
                 Outcome::HandedOver(_) => {}
-                Outcome::Retried(_) | Outcome::Held(_) | Outcome::ReloadLater { .. } | Outcome::Parked { .. } => {
+                Outcome::Retried(_) | Outcome::Deferred(_) | Outcome::ReloadLater { .. } | Outcome::Parked { .. } => {
                     self.back_off.delay(id, now);
                 }
                 Outcome::Closed | Outcome::Paid => {
@@ -194,18 +204,19 @@ impl OrderSweep {
                 | Outcome::Waiting(_) => self.back_off.remove(id),
             }
         }
+
         if settled.is_empty() {
             return;
         }
+
         // If the order store cannot report which deadlines were moved into the past, every order counts as one whose
         // message was lost. An order whose message still waits in a lane for a retry is also counted as `rescued`.
-        let backdated = self.store.store.backdated(&settled).await.unwrap_or_default();
-        let (moved, rescued) = (
-            backdated.len() as u64,
-            settled.len().saturating_sub(backdated.len()) as u64,
-        );
+        let backdated = self.store.inner.backdated(&settled).await.unwrap_or_default();
+        let moved = backdated.len() as u64;
+        let rescued = settled.len().saturating_sub(backdated.len()) as u64;
         self.metrics.rescued.inc_by(rescued);
         self.metrics.moved.inc_by(moved);
+
         if rescued > 0 {
             tracing::warn!(
                 orders = rescued,

@@ -49,6 +49,7 @@ impl<I: Clone + Eq + Hash> SweepBackOff<I> {
             .delayed
             .get(id)
             .map_or(1, |delayed| delayed.rounds.saturating_add(1));
+
         if rounds > 1 || self.delayed.len() < DELAYED_MAX {
             let until = now + BACK_OFF.delay(rounds);
             self.delayed.insert(
@@ -106,8 +107,10 @@ mod tests {
 
     #[test]
     fn each_round_without_success_increases_the_delay() {
-        let (mut back_off, now) = (SweepBackOff::default(), Instant::now());
+        let mut back_off = SweepBackOff::default();
+        let now = Instant::now();
         assert!(back_off.is_due(&id(1), now));
+
         for (round, longest_s) in [(1, 30), (2, 60), (3, 120), (20, 900)] {
             while back_off
                 .delayed
@@ -116,6 +119,7 @@ mod tests {
             {
                 back_off.delay(&id(1), now);
             }
+
             // Delays are varied by half: 20 s become 10 to 30 s.
             assert!(
                 !back_off.is_due(&id(1), now + Duration::from_secs(longest_s / 3 - 1)),
@@ -126,15 +130,19 @@ mod tests {
                 "round {round}"
             );
         }
-        assert_eq!((back_off.len(), back_off.example()), (1, Some(&id(1))));
+
+        assert_eq!(back_off.len(), 1);
+        assert_eq!(back_off.example(), Some(&id(1)));
         back_off.remove(&id(1));
         assert!(back_off.is_due(&id(1), now));
     }
 
     #[test]
     fn the_number_of_delayed_orders_is_limited() {
-        let (mut back_off, now) = (SweepBackOff::default(), Instant::now());
+        let mut back_off = SweepBackOff::default();
+        let now = Instant::now();
         (0..DELAYED_MAX + 10).for_each(|number| back_off.delay(&id(number), now));
+
         assert_eq!(back_off.len(), DELAYED_MAX);
         assert!(
             back_off.is_due(&id(DELAYED_MAX + 1), now),
@@ -144,8 +152,10 @@ mod tests {
 
     #[test]
     fn orders_that_a_complete_round_has_not_found_are_removed() {
-        let (mut back_off, now) = (SweepBackOff::default(), Instant::now());
+        let mut back_off = SweepBackOff::default();
+        let now = Instant::now();
         (1..=3).for_each(|number| back_off.delay(&id(number), now));
+
         // An incomplete round removes nothing, and what it has found does not count in the next one.
         back_off.start_round();
         back_off.found_overdue(&[id(1)]);
@@ -153,6 +163,7 @@ mod tests {
         back_off.found_overdue(&[id(2), id(4)]);
         back_off.found_overdue(&[id(3)]);
         back_off.remove_others();
+
         assert_eq!(
             [1, 2, 3, 4].map(|number| back_off.is_due(&id(number), now)),
             [true, false, false, true]

@@ -16,10 +16,9 @@ pub struct SweepSettings {
 
 impl Default for SweepSettings {
     fn default() -> Self {
-        let (every, grace) = (Duration::from_secs(30), Duration::from_secs(60));
         Self {
-            every,
-            grace,
+            every: Duration::from_secs(30),
+            grace: Duration::from_secs(60),
             page_orders: 1024,
             keep_timers: Duration::from_hours(30 * 24),
         }

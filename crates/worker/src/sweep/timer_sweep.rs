@@ -40,6 +40,7 @@ impl TimerSweep {
     ) -> Result<(), IncompleteRound> {
         let mut after = None;
         self.back_off.start_round();
+
         loop {
             check_lock().await.map_err(IncompleteRound::LockLost)?;
             let request = PageRequest {
@@ -48,23 +49,28 @@ impl TimerSweep {
                 orders_max: timers_max,
             };
             let retry_until = self.timers.retry_until.within(SERVER_WAIT_MAX);
-            let load = || self.timers.timers.overdue(&request);
+            let load = || self.timers.table.overdue(&request);
             let page = retry_until
-                .retry("timers past their time cannot be looked up", |_| false, load)
+                .retry_all_errors("timers past their time cannot be looked up", load)
                 .await?;
-            // The `else` cannot happen, because `|_| false` makes `retry` repeat every error.
-            let Ok(page) = page else { return Ok(()) };
+
             let now = Instant::now();
-            let due = page.ids.iter().filter(|id| self.back_off.is_due(id, now));
-            let due: BTreeMap<TimerId, Attempts> = due.map(|id| (id.clone(), Attempts::default())).collect();
+            let due: BTreeMap<TimerId, Attempts> = page
+                .ids
+                .iter()
+                .filter(|id| self.back_off.is_due(id, now))
+                .map(|id| (id.clone(), Attempts::default()))
+                .collect();
             let settled = self.timers.fire(&due, &retry_until, None).await?;
             self.record_outcomes(&settled.outcomes);
             self.back_off.found_overdue(&page.ids);
+
             after = page.next;
             if after.is_none() {
                 break;
             }
         }
+
         self.back_off.remove_others();
         self.report_delayed();
         self.delete_ended(check_lock).await
@@ -72,7 +78,8 @@ impl TimerSweep {
 
     /// Counts the timers that were fired, and delays those that could not be.
     fn record_outcomes(&mut self, outcomes: &HashMap<TimerId, Outcome>) {
-        let (mut rescued, now) = (0, Instant::now());
+        let mut rescued = 0;
+        let now = Instant::now();
         for (id, outcome) in outcomes {
             match outcome {
                 Outcome::Fired => {
@@ -83,6 +90,7 @@ impl TimerSweep {
                 _ => self.back_off.delay(id, now),
             }
         }
+
         self.timers.metrics.timers_rescued.inc_by(rescued);
         if rescued > 0 {
             tracing::warn!(
@@ -113,12 +121,14 @@ impl TimerSweep {
     ) -> Result<(), IncompleteRound> {
         for _ in 0..DELETED_TIMERS_MAX / DELETE_BATCH_TIMERS {
             let retry_until = self.timers.retry_until.within(SERVER_WAIT_MAX);
-            let delete = || self.timers.timers.delete_ended(self.keep_ended, DELETE_BATCH_TIMERS);
-            let is_answer = |error: &StoreError| !matches!(error, StoreError::Unavailable(_));
-            match retry_until
-                .retry("old timers cannot be deleted", is_answer, delete)
-                .await?
-            {
+            let delete = || self.timers.table.delete_ended(self.keep_ended, DELETE_BATCH_TIMERS);
+            let is_final = |error: &StoreError| !matches!(error, StoreError::Unavailable(_));
+            let deleted = retry_until
+                .retry("old timers cannot be deleted", is_final, delete)
+                .await?;
+
+            match deleted {
+                // A full batch means that more timers may be left.
                 Ok(DELETE_BATCH_TIMERS) => check_lock().await.map_err(IncompleteRound::LockLost)?,
                 Ok(_) => break,
                 Err(error) => {

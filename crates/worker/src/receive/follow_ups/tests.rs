@@ -9,7 +9,7 @@ fn message(body: &str) -> TimeoutMessage {
     TimeoutMessage::for_test("30m.payment", body.as_bytes())
 }
 
-fn settled(outcomes: impl IntoIterator<Item = (String, Outcome)>) -> BatchOutcome<TimeoutId> {
+fn batch_outcome(outcomes: impl IntoIterator<Item = (String, Outcome)>) -> BatchOutcome<TimeoutId> {
     let mut settled = BatchOutcome::new(0, ServerTime::from(now()));
     settled.outcomes = outcomes
         .into_iter()
@@ -33,8 +33,10 @@ fn attempts(made: u32) -> Attempts {
 fn waiting_orders_with_close_deadlines_share_a_message() {
     let waits = [("a", 1_000), ("b", 1_008), ("c", 1_020), ("d", 60_000)];
     let outcomes = waits.map(|(name, in_ms)| (name.to_owned(), Outcome::Waiting(deadline(in_ms))));
-    let settled = settled(outcomes);
+    let settled = batch_outcome(outcomes);
+
     let follow_ups = follow_ups(&[], &settled, Vec::new(), WINDOW, now());
+
     let groups: Vec<Vec<&str>> = follow_ups
         .iter()
         .map(|follow_up| match follow_up {
@@ -47,7 +49,8 @@ fn waiting_orders_with_close_deadlines_share_a_message() {
 
 #[test]
 fn orders_are_handed_over_in_small_messages() {
-    let settled = settled((0..200).map(|number| (format!("o-{number}"), Outcome::HandedOver(deadline(0)))));
+    let settled = batch_outcome((0..200).map(|number| (format!("o-{number}"), Outcome::HandedOver(deadline(0)))));
+
     let sizes: Vec<usize> = follow_ups(&[], &settled, Vec::new(), WINDOW, now())
         .iter()
         .map(|follow_up| match follow_up {
@@ -55,11 +58,12 @@ fn orders_are_handed_over_in_small_messages() {
             _ => panic!("unexpected follow-up"),
         })
         .collect();
+
     assert_eq!(sizes, [64, 64, 64, 8]);
 }
 
 #[test]
-fn rechecks_share_messages_with_the_same_attempts_and_back_off_only() {
+fn rechecks_share_a_message_only_if_their_attempts_and_back_off_match() {
     let at = |s| now() + Duration::from_secs(s);
     let recheck = |name: &str, made, not_before, back_off_s| Recheck {
         id: id(name),
@@ -70,7 +74,8 @@ fn rechecks_share_messages_with_the_same_attempts_and_back_off_only() {
             back_off: Duration::from_secs(back_off_s),
         },
     };
-    let mut settled = settled([]);
+
+    let mut settled = batch_outcome([]);
     settled.rechecks = vec![
         recheck("a", 1, at(0), 2),
         recheck("b", 1, at(1), 2),
@@ -78,7 +83,9 @@ fn rechecks_share_messages_with_the_same_attempts_and_back_off_only() {
         recheck("d", 1, at(0), 0),
         recheck("e", 1, at(30), 2),
     ];
+
     let follow_ups = follow_ups(&[], &settled, Vec::new(), WINDOW, now());
+
     let mut groups: Vec<(Vec<&str>, u32, OffsetDateTime)> = Vec::new();
     for follow_up in &follow_ups {
         let FollowUp::Recheck { orders, attempts, when } = follow_up else {
@@ -91,6 +98,8 @@ fn rechecks_share_messages_with_the_same_attempts_and_back_off_only() {
         ));
     }
     groups.sort();
+
+    // The orders, attempts and earliest time of each message.
     let expected = [
         (vec!["a", "b"], 1, at(1)),
         (vec!["c"], 2, at(0)),
@@ -109,13 +118,14 @@ fn unsettled_orders_of_a_message_stay_together() {
         attempts: attempts(made),
         when: RetryTime::at(now() + Duration::from_secs(in_s)),
     };
-    let settled = settled([
+    let settled = batch_outcome([
         ("a".to_owned(), reload(1, 5)),
         ("b".to_owned(), reload(3, 9)),
         ("c".to_owned(), Outcome::Closed),
     ]);
     let body = r#"{"v":1,"orders":[{"id":"a"},{"id":"b"},{"id":"c"},{"id":"a"}]}"#;
     let messages = [message(body), message("c")];
+
     let follow_ups = follow_ups(
         &messages.iter().collect::<Vec<_>>(),
         &settled,
@@ -123,6 +133,7 @@ fn unsettled_orders_of_a_message_stay_together() {
         WINDOW,
         now(),
     );
+
     let [
         FollowUp::ReloadLater {
             orders, attempts, when, ..
@@ -136,10 +147,8 @@ fn unsettled_orders_of_a_message_stay_together() {
         &[id("a").into(), id("b").into()],
         "each order once, without the closed one"
     );
-    assert_eq!(
-        (attempts.made, *when),
-        (3, RetryTime::at(now() + Duration::from_secs(9)))
-    );
+    assert_eq!(attempts.made, 3);
+    assert_eq!(*when, RetryTime::at(now() + Duration::from_secs(9)));
 }
 
 #[test]
@@ -148,7 +157,7 @@ fn parts_that_cannot_be_handled_are_parked_by_reason() {
         reason,
         detail: "why".to_owned(),
     };
-    let settled = settled([
+    let settled = batch_outcome([
         ("a".to_owned(), parked(ParkReason::RefusedByDatabase)),
         ("b".to_owned(), Outcome::Closed),
     ]);
@@ -160,6 +169,7 @@ fn parts_that_cannot_be_handled_are_parked_by_reason() {
         message("[[842317], {}]"),
         message(r#"["a", "a"]"#),
     ];
+
     let follow_ups = follow_ups(
         &messages.iter().collect::<Vec<_>>(),
         &settled,
@@ -167,6 +177,7 @@ fn parts_that_cannot_be_handled_are_parked_by_reason() {
         WINDOW,
         now(),
     );
+
     let parts: Vec<(String, ParkReason)> = follow_ups
         .iter()
         .map(|follow_up| {
@@ -181,6 +192,7 @@ fn parts_that_cannot_be_handled_are_parked_by_reason() {
             (part, *reason)
         })
         .collect();
+
     let expected = [
         (r#"{"id":"no\tid"}"#.to_owned(), ParkReason::IllegalOrderId),
         ("a".to_owned(), ParkReason::RefusedByDatabase),

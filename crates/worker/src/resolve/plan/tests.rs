@@ -1,4 +1,7 @@
+mod ended_orders;
+mod several_trades;
 mod special_orders;
+mod store_replies;
 
 use order::{OrderFacts, OrderStatus, PaymentFacts, Prepay, ReportedPayment};
 use store::{Revision, TradeFinding};
@@ -39,37 +42,38 @@ fn absent() -> Verdict {
 }
 
 /// Plans one order after `made` attempts.
-fn plan(source: OrderSource, reply: &ItemReply<LoadedOrder>, made: u32, answer: Option<TradeAnswer>) -> Plan {
-    let (id, attempts) = (id("1"), attempts(made));
-    let mut answers = TradeAnswers::default();
-    answer.into_iter().for_each(|answer| answers.add(answer));
-    rules(source).plan(
-        &[DueOrder {
-            id: &id,
-            reply,
-            attempts: &attempts,
-        }],
-        &answers,
-        now(),
-    )
+fn plan(source: OrderSource, reply: &ItemReply<LoadedOrder>, made: u32, response: Option<TradeResponse>) -> Plan {
+    let id = id("1");
+    let attempts = attempts(made);
+    let mut responses = TradeResponses::default();
+    if let Some(response) = response {
+        responses.add(response);
+    }
+
+    let order = DueOrder {
+        id: &id,
+        reply,
+        attempts: &attempts,
+    };
+    rules(source).plan(&[order], &responses, now())
 }
 
-/// Returns the answer to a query of a second ago about the order's first trade.
-fn answer(facts: &OrderFacts, verdict: Verdict) -> TradeAnswer {
+/// Returns the response to a query of a second ago about the order's first trade.
+fn response(facts: &OrderFacts, verdict: Verdict) -> TradeResponse {
     let payment = facts.payments[0].clone();
     let queried_at = now() - Duration::from_secs(1);
-    TradeAnswer::new(TradeQuery::new(id("1"), facts.deadline, payment, queried_at), verdict)
+    TradeResponse::new(TradeQuery::new(id("1"), facts.deadline, payment, queried_at), verdict)
 }
 
 /// Plans an overdue order in the pipeline that queries gateways.
-fn plan_answered(verdict: Verdict, made: u32) -> Plan {
+fn plan_with_verdict(verdict: Verdict, made: u32) -> Plan {
     let facts = overdue_at_gateway();
-    let answer = answer(&facts, verdict);
-    plan(OrderSource::GatewayQueue, &loaded(facts), made, Some(answer))
+    let response = response(&facts, verdict);
+    plan(OrderSource::GatewayQueue, &loaded(facts), made, Some(response))
 }
 
-fn ended(plan: &Plan) -> &Outcome {
-    let [(_, outcome)] = plan.ended.as_slice() else {
+fn only_outcome(plan: &Plan) -> &Outcome {
+    let [(_, outcome)] = plan.outcomes.as_slice() else {
         panic!("{plan:?}")
     };
     outcome
@@ -84,15 +88,15 @@ fn only_recheck(plan: &Plan) -> (&Recheck, &Outcome) {
     let [recheck] = plan.rechecks.as_slice() else {
         panic!("{plan:?}")
     };
-    (recheck, ended(plan))
+    (recheck, only_outcome(plan))
 }
 
-fn parked_for(plan: &Plan) -> ParkReason {
+fn park_reason(plan: &Plan) -> ParkReason {
     assert!(
         plan.close.is_empty() && plan.pay.is_empty() && plan.rechecks.is_empty(),
         "{plan:?}"
     );
-    let Outcome::Parked { reason, .. } = ended(plan) else {
+    let Outcome::Parked { reason, .. } = only_outcome(plan) else {
         panic!("{plan:?}")
     };
     *reason
@@ -105,49 +109,56 @@ fn finding(plan: &Plan) -> TradeFinding {
     note.finding
 }
 
+fn plan_of(source: OrderSource, facts: OrderFacts, response: TradeResponse) -> Plan {
+    plan(source, &loaded(facts), 0, Some(response))
+}
+
+/// Returns the verdict that the trade must be queried again at this time.
+fn later(at: OffsetDateTime, why: RetryReason) -> Verdict {
+    Verdict::Later { at, why }
+}
+
 // The rows of the table in `docs/payments.md`.
 
 #[test]
 fn a_payment_of_the_right_amount_is_recorded() {
-    let plan = plan_answered(Verdict::Paid(receipt()), 3);
+    let plan = plan_with_verdict(Verdict::Paid(receipt()), 3);
+
     let [payment] = plan.pay.as_slice() else {
         panic!("{plan:?}")
     };
-    assert_eq!(
-        (payment.receipt.transaction_id.as_str(), payment.trade_no.as_str()),
-        ("4200", "842317")
-    );
+    assert_eq!(payment.receipt.transaction_id.as_str(), "4200");
+    assert_eq!(payment.trade_no.as_str(), "842317");
+
     let refund_no = payment::refund_no(&id("1"), "wechat", "4200");
     assert_eq!(
         payment.refund_no, refund_no,
         "the refund number is needed if the payment is late"
     );
-    assert!(plan.close.is_empty() && plan.ended.is_empty() && plan.rechecks.is_empty());
+    assert!(plan.close.is_empty() && plan.outcomes.is_empty() && plan.rechecks.is_empty());
 }
 
 #[test]
 fn an_order_closes_if_its_trade_is_unpaid_and_closed() {
-    let plan = plan_answered(Verdict::Unpaid, 0);
+    let plan = plan_with_verdict(Verdict::Unpaid, 0);
+
     let [closing] = plan.close.as_slice() else {
         panic!("{plan:?}")
     };
-    assert_eq!(
-        (closing.deadline, &closing.revision),
-        (deadline(), &Some(Revision("7".to_owned())))
-    );
+    assert_eq!(closing.deadline, deadline());
+    assert_eq!(closing.revision, Some(Revision("7".to_owned())));
     assert_eq!(
         closing.payments,
         [payment_facts()],
         "a payment that changes meanwhile prevents the close"
     );
     assert_eq!(closing.recheck, None);
+
     let [after_close] = plan.after_close.as_slice() else {
         panic!("{plan:?}")
     };
-    assert_eq!(
-        (after_close.notes[0].finding, &after_close.recheck),
-        (TradeFinding::Gone, &None)
-    );
+    assert_eq!(after_close.notes[0].finding, TradeFinding::Gone);
+    assert_eq!(after_close.recheck, None);
     assert!(
         plan.notes.is_empty(),
         "nothing is recorded of the trade before the order is closed"
@@ -155,39 +166,30 @@ fn an_order_closes_if_its_trade_is_unpaid_and_closed() {
 }
 
 #[test]
-fn trades_that_are_being_paid_or_are_too_young_are_queried_later() {
+fn a_trade_that_is_being_paid_is_queried_later_without_using_an_attempt() {
     let at = now() + Duration::from_secs(5);
     for made in [0, 59] {
-        let paying = plan_answered(
-            Verdict::Later {
-                at,
-                why: RetryReason::UserPaying,
-            },
-            made,
-        );
+        let paying = plan_with_verdict(later(at, RetryReason::UserPaying), made);
+
         let (recheck, outcome) = only_recheck(&paying);
-        assert_eq!(
-            (recheck.attempts.made, recheck.when),
-            (made, RetryTime::at(at)),
-            "waiting is no attempt"
-        );
+        assert_eq!(recheck.attempts.made, made, "waiting is no attempt");
+        assert_eq!(recheck.when, RetryTime::at(at), "waiting is no attempt");
         assert_eq!(outcome, &Outcome::Retried(RetryReason::UserPaying));
     }
-    // The longer the customer takes, the less often the trade is queried. After some hours each query counts.
+}
+
+#[test]
+fn queries_become_rarer_while_a_customer_pays_and_eventually_use_attempts() {
+    let at = now() + Duration::from_secs(5);
     let after = |waited: Duration, made| {
         let facts = OrderFacts {
             deadline: Deadline::at(now() - waited),
             ..overdue_at_gateway()
         };
-        let answer = answer(
-            &facts,
-            Verdict::Later {
-                at,
-                why: RetryReason::UserPaying,
-            },
-        );
-        plan(OrderSource::GatewayQueue, &loaded(facts), made, Some(answer))
+        let response = response(&facts, later(at, RetryReason::UserPaying));
+        plan(OrderSource::GatewayQueue, &loaded(facts), made, Some(response))
     };
+
     assert_eq!(
         only_recheck(&after(20 * MINUTE, 0)).0.when,
         RetryTime::at(now() + 2 * MINUTE)
@@ -196,28 +198,30 @@ fn trades_that_are_being_paid_or_are_too_young_are_queried_later() {
         only_recheck(&after(300 * MINUTE, 0)).0.when,
         RetryTime::at(now() + 10 * MINUTE)
     );
+
     let long = after(361 * MINUTE, 0);
     assert_eq!(only_recheck(&long).0.attempts.made, 1);
-    assert_eq!(parked_for(&after(361 * MINUTE, 59)), ParkReason::PaymentUnknown);
+    assert_eq!(park_reason(&after(361 * MINUTE, 59)), ParkReason::PaymentUnknown);
+}
 
-    let young = plan_answered(
-        Verdict::Later {
-            at,
-            why: RetryReason::TooEarly,
-        },
-        0,
-    );
+#[test]
+fn a_trade_that_is_too_new_to_close_is_queried_later() {
+    let at = now() + Duration::from_secs(5);
+    let young = plan_with_verdict(later(at, RetryReason::TooEarly), 0);
+
     let (recheck, _) = only_recheck(&young);
+    assert_eq!(recheck.attempts.made, 0, "waiting for a known time is no attempt");
     assert_eq!(
-        (recheck.attempts.made, recheck.when),
-        (0, RetryTime::at(at)),
+        recheck.when,
+        RetryTime::at(at),
         "waiting for a known time is no attempt"
     );
 }
 
 #[test]
 fn an_order_without_its_trade_closes_and_the_trade_is_queried_once_more() {
-    let plan = plan_answered(absent(), 0);
+    let plan = plan_with_verdict(absent(), 0);
+
     let [after_close] = plan.after_close.as_slice() else {
         panic!("{plan:?}")
     };
@@ -227,11 +231,14 @@ fn an_order_without_its_trade_closes_and_the_trade_is_queried_once_more() {
         RetryTime::at(now() + 15 * MINUTE)
     );
     assert_eq!(plan.close[0].recheck, None, "a message schedules the recheck");
+}
 
+#[test]
+fn the_store_schedules_the_recheck_if_the_source_publishes_no_messages() {
     for source in [OrderSource::SweepGateway, OrderSource::Request] {
         let facts = overdue_at_gateway();
-        let answer = answer(&facts, absent());
-        let plan = plan_of(source, facts, answer);
+        let response = response(&facts, absent());
+        let plan = plan_of(source, facts, response);
         assert_eq!(
             plan.close[0].recheck,
             Some(15 * MINUTE),
@@ -241,30 +248,28 @@ fn an_order_without_its_trade_closes_and_the_trade_is_queried_once_more() {
     }
 }
 
-fn plan_of(source: OrderSource, facts: OrderFacts, answer: TradeAnswer) -> Plan {
-    plan(source, &loaded(facts), 0, Some(answer))
-}
-
 #[test]
 fn a_trade_that_may_still_appear_is_queried_again() {
     let at = now() + Duration::from_secs(30);
-    let plan = plan_answered(Verdict::NotFoundYet(at), 0);
+    let plan = plan_with_verdict(Verdict::NotFoundYet(at), 0);
+
     let (recheck, _) = only_recheck(&plan);
-    assert_eq!((recheck.attempts.made, recheck.when.not_before), (1, at));
+    assert_eq!(recheck.attempts.made, 1);
+    assert_eq!(recheck.when.not_before, at);
     assert_eq!(finding(&plan), TradeFinding::NotFound);
 }
 
 #[test]
-fn an_order_is_parked_if_its_confirmed_trade_is_denied() {
+fn an_order_is_parked_if_the_gateway_cannot_find_its_confirmed_trade() {
     let missing = Verdict::needs_operator(ParkReason::TradeMissing, String::new());
-    assert_eq!(parked_for(&plan_answered(missing, 0)), ParkReason::TradeMissing);
+    assert_eq!(park_reason(&plan_with_verdict(missing, 0)), ParkReason::TradeMissing);
 }
 
 #[test]
-fn an_order_without_a_clear_answer_is_parked_after_sixty_attempts_with_growing_delays() {
+fn an_order_without_a_clear_response_is_parked_after_sixty_attempts_with_growing_delays() {
     let unclear = || Verdict::Unclear("timeout".to_owned());
     for (made, back_off_s) in [(0, 2), (1, 4), (5, 64), (30, 600), (58, 600)] {
-        let plan = plan_answered(unclear(), made);
+        let plan = plan_with_verdict(unclear(), made);
         let (recheck, outcome) = only_recheck(&plan);
         assert_eq!(recheck.attempts.made, made + 1);
         assert_eq!(
@@ -277,18 +282,21 @@ fn an_order_without_a_clear_answer_is_parked_after_sixty_attempts_with_growing_d
         );
         assert_eq!(outcome, &Outcome::Retried(RetryReason::Unclear("timeout".to_owned())));
     }
-    assert_eq!(parked_for(&plan_answered(unclear(), 59)), ParkReason::PaymentUnknown);
+
+    assert_eq!(
+        park_reason(&plan_with_verdict(unclear(), 59)),
+        ParkReason::PaymentUnknown
+    );
 }
 
 #[test]
 fn an_unavailable_gateway_costs_no_attempt() {
-    let plan = plan_answered(Verdict::Held("wrong key".to_owned()), 7);
+    let plan = plan_with_verdict(Verdict::Held("wrong key".to_owned()), 7);
+
     let (recheck, outcome) = only_recheck(&plan);
-    assert_eq!(
-        (recheck.attempts.made, recheck.when),
-        (7, RetryTime::at(now() + Duration::from_secs(30)))
-    );
-    assert_eq!(outcome, &Outcome::Held("wrong key".to_owned()));
+    assert_eq!(recheck.attempts.made, 7);
+    assert_eq!(recheck.when, RetryTime::at(now() + Duration::from_secs(30)));
+    assert_eq!(outcome, &Outcome::Deferred("wrong key".to_owned()));
 }
 
 #[test]
@@ -298,8 +306,8 @@ fn a_wrong_payment_parks_the_order_and_changes_nothing() {
         ParkReason::RefundedAtGateway,
         ParkReason::IllegalTradeNo,
     ] {
-        let plan = plan_answered(Verdict::needs_operator(reason, String::new()), 0);
-        assert_eq!(parked_for(&plan), reason);
+        let plan = plan_with_verdict(Verdict::needs_operator(reason, String::new()), 0);
+        assert_eq!(park_reason(&plan), reason);
     }
 }
 
@@ -308,10 +316,12 @@ fn a_wrong_payment_parks_the_order_and_changes_nothing() {
 #[test]
 fn an_order_without_a_payment_closes_by_its_own_status() {
     let plan = plan(OrderSource::PaymentQueue, &loaded(overdue()), 0, None);
+
     let [closing] = plan.close.as_slice() else {
         panic!("{plan:?}")
     };
-    assert_eq!((closing.payments.len(), closing.recheck), (0, None));
+    assert_eq!(closing.payments.len(), 0);
+    assert_eq!(closing.recheck, None);
     assert!(plan.after_close.is_empty());
 }
 
@@ -329,11 +339,13 @@ fn orders_of_gateways_are_queried_or_handed_over_depending_on_the_source() {
         let [query] = queries.as_slice() else {
             panic!("{source:?}: {plan:?}")
         };
-        assert_eq!((query.queried_at, &query.payment), (now(), &payment_facts()));
+        assert_eq!(query.queried_at, now());
+        assert_eq!(query.payment, payment_facts());
     }
+
     for source in [OrderSource::PaymentQueue, OrderSource::Sweep] {
         let plan = plan(source, &loaded(overdue_at_gateway()), 0, None);
-        assert_eq!(ended(&plan), &Outcome::HandedOver(deadline()), "{source:?}");
+        assert_eq!(only_outcome(&plan), &Outcome::HandedOver(deadline()), "{source:?}");
         assert!(plan.queries.is_empty());
     }
 }
@@ -346,40 +358,45 @@ fn an_order_that_is_settled_or_not_due_needs_nothing() {
     };
     let due = ahead.deadline;
     assert_eq!(
-        ended(&plan(OrderSource::PaymentQueue, &loaded(ahead), 0, None)),
+        only_outcome(&plan(OrderSource::PaymentQueue, &loaded(ahead), 0, None)),
         &Outcome::Waiting(due)
     );
+
     for status in [OrderStatus::Paid, OrderStatus::Closed, OrderStatus::Cancelled] {
         let settled = OrderFacts { status, ..overdue() };
         assert_eq!(
-            ended(&plan(OrderSource::PaymentQueue, &loaded(settled), 0, None)),
+            only_outcome(&plan(OrderSource::PaymentQueue, &loaded(settled), 0, None)),
             &Outcome::Unchanged
         );
     }
 }
 
 #[test]
-fn an_answer_about_another_trade_or_another_deadline_does_not_count() {
+fn a_response_about_another_trade_or_another_deadline_does_not_count() {
     let queried = overdue_at_gateway();
     let changed: [fn(&mut OrderFacts, &mut PaymentFacts); 3] = [
         |_, payment| payment.trade_no = "842318".to_owned(),
         |_, payment| payment.prepay = Prepay::Created,
         |facts, _| facts.deadline = Deadline::at(now() - MINUTE),
     ];
+
     for change in changed {
-        let (mut facts, mut payment) = (queried.clone(), payment_facts());
+        let mut facts = queried.clone();
+        let mut payment = payment_facts();
         change(&mut facts, &mut payment);
         facts.payments = vec![payment];
+
         let plan = plan_of(
             OrderSource::GatewayQueue,
             facts.clone(),
-            answer(&queried, Verdict::Unpaid),
+            response(&queried, Verdict::Unpaid),
         );
         assert!(plan.close.is_empty() && plan.queries.len() == 1, "{facts:?}: {plan:?}");
+
         let plan = plan_of(
             OrderSource::GatewayQueue,
             facts,
-            answer(&queried, Verdict::Paid(receipt())),
+            response(&queried, Verdict::Paid(receipt())),
         );
         assert_eq!(plan.pay.len(), 1, "money that has come in always counts");
     }
@@ -392,210 +409,44 @@ fn the_state_of_a_trade_is_recorded_although_its_order_was_extended() {
         deadline: Deadline::at(now() + MINUTE),
         ..queried.clone()
     };
-    let noted = |facts: &OrderFacts, verdict, exists| {
-        let answer = TradeAnswer {
+    let recorded_finding = |facts: &OrderFacts, verdict, exists| {
+        let response = TradeResponse {
             exists,
-            ..answer(&queried, verdict)
+            ..response(&queried, verdict)
         };
-        let plan = plan_of(OrderSource::GatewayQueue, facts.clone(), answer);
-        assert_eq!(ended(&plan), &Outcome::Waiting(extended.deadline));
+        let plan = plan_of(OrderSource::GatewayQueue, facts.clone(), response);
+        assert_eq!(only_outcome(&plan), &Outcome::Waiting(extended.deadline));
         plan.notes.first().map(|note| note.finding)
     };
-    assert_eq!(noted(&extended, Verdict::Unpaid, true), Some(TradeFinding::Gone));
+
     assert_eq!(
-        noted(&extended, Verdict::Unclear("timeout".to_owned()), true),
+        recorded_finding(&extended, Verdict::Unpaid, true),
+        Some(TradeFinding::Gone)
+    );
+    assert_eq!(
+        recorded_finding(&extended, Verdict::Unclear("timeout".to_owned()), true),
         Some(TradeFinding::Exists)
     );
     assert_eq!(
-        noted(&extended, Verdict::NotFoundYet(now()), false),
+        recorded_finding(&extended, Verdict::NotFoundYet(now()), false),
         None,
         "it may appear until the new deadline"
     );
-    // The shop has begun the payment anew meanwhile.
-    let mut anew = extended.clone();
-    anew.payments[0].created_at = now();
-    assert_eq!(noted(&anew, Verdict::Unpaid, true), None);
-}
 
-#[test]
-fn the_trade_of_an_ended_order_is_queried_until_it_can_no_longer_appear() {
-    let first_missed = |ago: Duration, payable_until: Option<OffsetDateTime>, verdict: Verdict| {
-        let payment = PaymentFacts {
-            not_found_at: Some(now() - ago),
-            payable_until,
-            ..payment_facts()
-        };
-        let facts = OrderFacts {
-            status: OrderStatus::Cancelled,
-            payments: vec![payment],
-            ..overdue()
-        };
-        let answer = answer(&facts, verdict);
-        plan_of(OrderSource::GatewayQueue, facts, answer)
-    };
-    let early = first_missed(MINUTE, None, absent());
-    assert_eq!(
-        (finding(&early), ended(&early)),
-        (TradeFinding::NotFound, &Outcome::Unchanged)
-    );
-    assert_eq!(early.rechecks[0].when, RetryTime::at(now() + 14 * MINUTE));
-    // The query was a second ago, half a second too early: the trade may have appeared since.
-    let barely = first_missed(15 * MINUTE + Duration::from_millis(500), None, absent());
-    assert_eq!((finding(&barely), barely.rechecks.len()), (TradeFinding::NotFound, 1));
-    // The sweep repeats the query until the trade can no longer appear.
-    let late = first_missed(15 * MINUTE + Duration::from_secs(1), None, absent());
-    assert_eq!((finding(&late), late.rechecks.len()), (TradeFinding::NotFound, 0));
-    let over = Verdict::Absent {
-        payable_until: now() - Duration::from_secs(2),
-    };
-    let last = first_missed(20 * MINUTE, None, over);
-    assert_eq!((finding(&last), last.rechecks.len()), (TradeFinding::Absent, 0));
-    let denied = || Verdict::needs_operator(ParkReason::TradeMissing, String::new());
-    assert_eq!(
-        finding(&first_missed(20 * MINUTE, None, denied())),
-        TradeFinding::NotFound
-    );
-    let since = Some(now() - MINUTE);
-    assert_eq!(finding(&first_missed(20 * MINUTE, since, denied())), TradeFinding::Gone);
-    // Nobody has scanned the code.
-    let payment = PaymentFacts {
-        not_found_at: Some(now() - 20 * MINUTE),
-        prepay: Prepay::Created,
-        ..payment_facts()
-    };
-    let unscanned = OrderFacts {
-        status: OrderStatus::Cancelled,
-        payments: vec![payment],
-        ..overdue()
-    };
-    let over = answer(
-        &unscanned,
-        Verdict::Absent {
-            payable_until: now() - Duration::from_secs(2),
-        },
-    );
-    assert_eq!(
-        finding(&plan_of(OrderSource::GatewayQueue, unscanned, over)),
-        TradeFinding::Gone
-    );
-
-    let facts = OrderFacts {
-        status: OrderStatus::Cancelled,
-        ..overdue_at_gateway()
-    };
-    let answer = answer(&facts, Verdict::Unpaid);
-    assert_eq!(
-        finding(&plan_of(OrderSource::GatewayQueue, facts, answer)),
-        TradeFinding::Gone
-    );
-}
-
-#[test]
-fn money_that_cannot_be_credited_is_recorded_for_every_status_of_the_order() {
-    let money = ReportedPayment {
-        transaction_id: None,
-        paid_at: None,
-        amount: None,
-        said: b"signed".to_vec(),
-    };
-    for status in [OrderStatus::Pending, OrderStatus::Closed, OrderStatus::Paid] {
-        let facts = OrderFacts {
-            status,
-            ..overdue_at_gateway()
-        };
-        let (reason, money) = (ParkReason::PaymentMismatch, Some(Box::new(money.clone())));
-        let answer = answer(
-            &facts,
-            Verdict::Person {
-                reason,
-                detail: "too little".to_owned(),
-                money,
-            },
-        );
-        let plan = plan_of(OrderSource::GatewayQueue, facts, answer);
-        let [unmatched] = plan.unmatched.as_slice() else {
-            panic!("{plan:?}")
-        };
-        assert_eq!(
-            (unmatched.problem.as_str(), unmatched.payment.money.said.as_slice()),
-            ("too little", b"signed".as_slice())
-        );
-        let parked = matches!(ended(&plan), Outcome::Parked { .. });
-        assert_eq!(
-            parked,
-            status == OrderStatus::Pending,
-            "{status}: an ended order is not parked"
-        );
-        assert_eq!(plan.notes.len(), usize::from(!parked), "the trade is not queried again");
-    }
-}
-
-/// Returns an order with payments at two gateways.
-fn two_payments(status: OrderStatus) -> OrderFacts {
-    let other = PaymentFacts {
-        gateway: "http".to_owned(),
-        ..payment_facts()
-    };
-    OrderFacts {
-        status,
-        payments: vec![payment_facts(), other],
-        ..overdue()
-    }
-}
-
-fn plan_of_two(facts: &OrderFacts, verdicts: [Verdict; 2]) -> Plan {
-    let mut answers = TradeAnswers::default();
-    for (payment, verdict) in facts.payments.iter().zip(verdicts) {
-        let query = TradeQuery::new(id("1"), facts.deadline, payment.clone(), now());
-        answers.add(TradeAnswer::new(query, verdict));
-    }
-    let (id, attempts) = (id("1"), attempts(0));
-    let orders = [DueOrder {
-        id: &id,
-        reply: &loaded(facts.clone()),
-        attempts: &attempts,
-    }];
-    rules(OrderSource::GatewayQueue).plan(&orders, &answers, now())
-}
-
-#[test]
-fn an_order_with_several_payments_closes_if_each_gateway_confirms_that_it_is_unpaid() {
-    let facts = two_payments(OrderStatus::Pending);
-    let queried = plan(OrderSource::GatewayQueue, &loaded(facts.clone()), 0, None);
-    assert_eq!(queried.queries[0].1.len(), 2);
-    let closed = plan_of_two(&facts, [Verdict::Unpaid, absent()]);
-    assert_eq!(closed.close[0].payments, facts.payments);
-    let notes: Vec<TradeFinding> = closed.after_close[0].notes.iter().map(|note| note.finding).collect();
-    assert_eq!(notes, [TradeFinding::Gone, TradeFinding::Missed]);
-    assert!(closed.after_close[0].recheck.is_some());
-
-    // The finding about one trade is recorded while the other is not clear.
-    let waits = plan_of_two(&facts, [Verdict::Unpaid, Verdict::Unclear("timeout".to_owned())]);
-    assert_eq!((finding(&waits), waits.close.len()), (TradeFinding::Gone, 0));
-    let held = plan_of_two(&facts, [Verdict::Unpaid, Verdict::Held("down".to_owned())]);
-    assert_eq!(
-        (finding(&held), ended(&held)),
-        (TradeFinding::Gone, &Outcome::Held("down".to_owned()))
-    );
-    for (verdicts, gateway) in [
-        (
-            [Verdict::Unclear("timeout".to_owned()), Verdict::Paid(receipt())],
-            "http",
-        ),
-        ([Verdict::Paid(receipt()), Verdict::Held("down".to_owned())], "wechat"),
-    ] {
-        let paid = plan_of_two(&facts, verdicts);
-        assert_eq!((paid.pay.len(), paid.pay[0].gateway.as_str()), (1, gateway));
-    }
+    // The shop has restarted the payment in the meantime.
+    let mut restarted = extended.clone();
+    restarted.payments[0].created_at = now();
+    assert_eq!(recorded_finding(&restarted, Verdict::Unpaid, true), None);
 }
 
 #[test]
 fn a_trade_that_was_seen_is_recorded_as_existing() {
     let facts = overdue_at_gateway();
-    let seen = TradeAnswer {
+    let seen = TradeResponse {
         exists: true,
-        ..answer(&facts, Verdict::Unclear("timeout".to_owned()))
+        ..response(&facts, Verdict::Unclear("timeout".to_owned()))
     };
+
     assert_eq!(
         finding(&plan_of(OrderSource::GatewayQueue, facts, seen)),
         TradeFinding::Exists
@@ -603,86 +454,7 @@ fn a_trade_that_was_seen_is_recorded_as_existing() {
 }
 
 #[test]
-fn an_unknown_order_is_loaded_again_and_then_parked() {
-    for (made, back_off_s) in [(0, 1), (3, 8)] {
-        let plan = plan(OrderSource::PaymentQueue, &ItemReply::Unknown, made, None);
-        let Outcome::ReloadLater { attempts, when } = ended(&plan) else {
-            panic!("{plan:?}")
-        };
-        assert_eq!(
-            (attempts.made, when),
-            (
-                made + 1,
-                &RetryTime {
-                    not_before: now(),
-                    back_off: Duration::from_secs(back_off_s)
-                }
-            )
-        );
-    }
-    assert_eq!(
-        parked_for(&plan(OrderSource::PaymentQueue, &ItemReply::Unknown, 4, None)),
-        ParkReason::UnknownOrder
-    );
-
-    let paid = answer(&overdue_at_gateway(), Verdict::Paid(receipt()));
-    let plan = plan(OrderSource::GatewayQueue, &ItemReply::Unknown, 0, Some(paid));
-    let Outcome::Parked { detail, .. } = ended(&plan) else {
-        panic!("{plan:?}")
-    };
-    assert!(detail.contains("4200"), "the detail names the transaction: {detail}");
-}
-
-#[test]
-fn locked_and_delayed_orders_are_loaded_again() {
-    let locked = plan(
-        OrderSource::PaymentQueue,
-        &ItemReply::Locked("in use".to_owned()),
-        1,
-        None,
-    );
-    let Outcome::ReloadLater { attempts, when } = ended(&locked) else {
-        panic!("{locked:?}")
-    };
-    assert_eq!(
-        (attempts.made, *when),
-        (
-            2,
-            RetryTime {
-                not_before: now(),
-                back_off: Duration::from_secs(2)
-            }
-        )
-    );
-    let locked = plan(
-        OrderSource::PaymentQueue,
-        &ItemReply::Locked("in use".to_owned()),
-        31,
-        None,
-    );
-    assert_eq!(parked_for(&locked), ParkReason::StaysLocked);
-
-    let later = plan(OrderSource::PaymentQueue, &ItemReply::Later(MINUTE), 1, None);
-    let Outcome::ReloadLater { attempts, when } = ended(&later) else {
-        panic!("{later:?}")
-    };
-    assert_eq!((attempts.made, *when), (1, RetryTime::at(now() + MINUTE)));
-
-    assert_eq!(
-        plan(OrderSource::PaymentQueue, &ItemReply::Changed, 0, None).reload,
-        [id("1")]
-    );
-    let unreadable = plan(
-        OrderSource::PaymentQueue,
-        &ItemReply::Refused("no deadline".to_owned()),
-        0,
-        None,
-    );
-    assert_eq!(parked_for(&unreadable), ParkReason::UnreadableOrder);
-}
-
-#[test]
-fn the_same_orders_answers_and_time_give_the_same_plan() {
+fn the_same_orders_responses_and_time_give_the_same_plan() {
     let at: OffsetDateTime = now() + MINUTE;
     for verdict in [
         Verdict::Unpaid,
@@ -691,8 +463,8 @@ fn the_same_orders_answers_and_time_give_the_same_plan() {
         Verdict::Unclear("x".to_owned()),
     ] {
         assert_eq!(
-            plan_answered(verdict.clone(), 9),
-            plan_answered(verdict, 9),
+            plan_with_verdict(verdict.clone(), 9),
+            plan_with_verdict(verdict, 9),
             "plans are deterministic"
         );
     }

@@ -10,20 +10,20 @@ use crate::call::failure_history::CallStart;
 use crate::call::retry_until::SHORT_BACK_OFF;
 use crate::gateway::gateway_queries::GatewayQueries;
 use crate::gateway::gateways::Gateways;
-use crate::gateway::trade_answer::{TradeAnswer, TradeAnswers};
+use crate::gateway::trade_response::{TradeResponse, TradeResponses};
 use crate::outcome::Outcome;
 use crate::resolve::batch_progress::BatchProgress;
-use crate::resolve::plan::{AfterClose, DueOrder, Plan};
+use crate::resolve::plan::{DueOrder, Plan};
 
 /// `OrderProgress` is the resolver's state of a batch between its rounds. A round loads the open orders, which are
 /// those that need more work, makes a plan for them, and carries it out.
 pub(crate) struct OrderProgress<'a> {
     pub(crate) batch: BatchProgress<'a, OrderId>,
-    pub(crate) answers: TradeAnswers,
+    pub(crate) responses: TradeResponses,
     pub(crate) queries: GatewayQueries<'a>,
-    /// Number of rounds since the last answer of a gateway.
+    /// Number of rounds since the last response of a gateway.
     pub(crate) round: u32,
-    /// Successes of the order store before this round, by which `FailureHistory` judges the orders that fail in it.
+    /// Successes of the order store before this round, from which `FailureHistory` finds the cause of a failure.
     pub(crate) start: CallStart,
     /// Back-off between rounds.
     pub(crate) delays: Delays,
@@ -38,7 +38,7 @@ impl<'a> OrderProgress<'a> {
     ) -> Self {
         Self {
             batch: BatchProgress::new(due),
-            answers: TradeAnswers::default(),
+            responses: TradeResponses::default(),
             queries: GatewayQueries::new(gateways, gateway_time_max),
             round: 0,
             start,
@@ -46,16 +46,17 @@ impl<'a> OrderProgress<'a> {
         }
     }
 
-    /// Stores the answers of gateways, and adds their orders to the next round.
-    pub(crate) fn take_answers(&mut self, answers: Vec<TradeAnswer>) {
+    /// Stores the responses of gateways, and adds their orders to the next round.
+    pub(crate) fn add_responses(&mut self, responses: Vec<TradeResponse>) {
         self.round = 0;
         self.delays.reset();
-        for answer in answers {
-            // The answers about one order are adjacent, so comparing with the last ID avoids duplicates.
-            if self.batch.open.last() != Some(&answer.query.id) {
-                self.batch.open.push(answer.query.id.clone());
+
+        for response in responses {
+            // The responses about one order are adjacent, so comparing with the last ID avoids duplicates.
+            if self.batch.open.last() != Some(&response.query.id) {
+                self.batch.open.push(response.query.id.clone());
             }
-            self.answers.add(answer);
+            self.responses.add(response);
         }
     }
 
@@ -64,19 +65,23 @@ impl<'a> OrderProgress<'a> {
     where
         'a: 'b,
     {
-        let orders = loaded.items.iter().map(|(id, reply)| DueOrder {
-            id,
-            reply,
-            attempts: self.batch.attempts(id),
-        });
-        let mut orders: Vec<DueOrder<'b>> = orders.collect();
+        let mut orders: Vec<DueOrder<'b>> = loaded
+            .items
+            .iter()
+            .map(|(id, reply)| DueOrder {
+                id,
+                reply,
+                attempts: self.batch.attempts(id),
+            })
+            .collect();
+
         orders.sort_unstable_by_key(|order| order.id);
         orders
     }
 
     /// Records the reply to a payment. The next round settles the other trades of the order: one may be paid as well,
     /// and one that a customer can still pay must be queried again.
-    pub(crate) fn take_payment_reply(
+    pub(crate) fn apply_payment_reply(
         &mut self,
         id: OrderId,
         mut reply: ItemReply<PaymentOutcome>,
@@ -84,6 +89,7 @@ impl<'a> OrderProgress<'a> {
         now: OffsetDateTime,
     ) {
         let payment = paid.iter().find(|payment| payment.id == id);
+
         // The operator needs the transaction to find the money.
         if let (ItemReply::Refused(detail), Some(payment)) = (&mut reply, payment) {
             *detail = format!(
@@ -91,48 +97,41 @@ impl<'a> OrderProgress<'a> {
                 payment.receipt.transaction_id
             );
         }
+
         let is_recorded = matches!(&reply, ItemReply::Done(outcome) if *outcome != PaymentOutcome::Unchanged);
-        let has_more = is_recorded && payment.is_some_and(|payment| self.answers.remove_recorded(payment));
-        self.batch.take_reply(id.clone(), reply, now, outcome_of_payment);
-        if has_more {
+        let has_other_trades = is_recorded && payment.is_some_and(|payment| self.responses.remove_recorded(payment));
+
+        self.batch.apply_reply(id.clone(), reply, now, outcome_of_payment);
+        if has_other_trades {
             self.batch.open.push(id);
         }
     }
 
     /// Records the parts of a plan that need no call. Returns the notes about trades that are to be recorded.
     pub(crate) fn finish_plan(&mut self, plan: Plan) -> Vec<TradeNote> {
-        let Plan {
-            mut notes,
-            after_close,
-            ended,
-            rechecks,
-            reload,
-            ..
-        } = plan;
-        for (id, outcome) in ended {
+        for (id, outcome) in plan.outcomes {
             // An outcome that changes nothing must not replace that of an earlier round, such as `Paid`.
             let only_waits = matches!(
                 outcome,
-                Outcome::Unchanged | Outcome::Retried(_) | Outcome::UnderWay | Outcome::Held(_)
+                Outcome::Unchanged | Outcome::Retried(_) | Outcome::UnderWay | Outcome::Deferred(_)
             );
-            if only_waits && self.batch.settled.outcomes.contains_key(&id) {
+            if only_waits && self.batch.result.outcomes.contains_key(&id) {
                 continue;
             }
-            self.batch.end(id, outcome);
+            self.batch.set_outcome(id, outcome);
         }
-        self.batch.settled.rechecks.extend(rechecks);
-        self.batch.open.extend(reload);
-        for AfterClose {
-            id,
-            notes: notes_after_close,
-            recheck,
-        } in after_close
-        {
-            if self.batch.settled.outcomes.get(&id) == Some(&Outcome::Closed) {
-                notes.extend(notes_after_close);
-                self.batch.settled.rechecks.extend(recheck);
+
+        self.batch.result.rechecks.extend(plan.rechecks);
+        self.batch.open.extend(plan.reload);
+
+        let mut notes = plan.notes;
+        for after_close in plan.after_close {
+            if self.batch.result.outcomes.get(&after_close.id) == Some(&Outcome::Closed) {
+                notes.extend(after_close.notes);
+                self.batch.result.rechecks.extend(after_close.recheck);
             }
         }
+
         notes
     }
 }

@@ -21,6 +21,13 @@ async fn run_round(sweep: &mut OrderSweep) -> Result<(), IncompleteRound> {
     sweep.run_round(GRACE, 3, async || Ok(())).await
 }
 
+/// Waits until the gateways of the orders that the last round handed over have been queried.
+async fn wait_for_gateway_task(sweep: &OrderSweep) {
+    while !sweep.gateways.overdue.as_ref().is_some_and(JoinHandle::is_finished) {
+        tokio::task::yield_now().await;
+    }
+}
+
 /// Moves the deadline of an order into the past.
 fn due_since(facts: OrderFacts, ago: Duration) -> OrderFacts {
     OrderFacts {
@@ -30,7 +37,7 @@ fn due_since(facts: OrderFacts, ago: Duration) -> OrderFacts {
 }
 
 #[tokio::test]
-async fn a_round_closes_every_page_of_orders_past_the_grace_and_no_other() {
+async fn a_round_closes_only_orders_past_the_grace_period_on_every_page() {
     let store = FakeStore::with(&[("fresh", due_since(overdue(), GRACE - Duration::from_secs(1)))]);
     for number in 0..10 {
         let facts = due_since(overdue(), GRACE + Duration::from_secs(1 + number));
@@ -38,20 +45,17 @@ async fn a_round_closes_every_page_of_orders_past_the_grace_and_no_other() {
     }
     let gateways = Gateways::none();
     let mut sweep = order_sweep(&store, &gateways);
+
     run_round(&mut sweep).await.unwrap();
+
     assert!((0..10).all(|number| store.status(&format!("o-{number}")) == OrderStatus::Closed));
     assert_eq!(store.status("fresh"), OrderStatus::Pending);
-    assert_eq!(
-        (
-            gateways.metrics().rescued.get(),
-            gateways.metrics().sweep_stuck_orders.get()
-        ),
-        (10, 0)
-    );
+    assert_eq!(gateways.metrics().rescued.get(), 10);
+    assert_eq!(gateways.metrics().sweep_stuck_orders.get(), 0);
 }
 
 #[tokio::test]
-async fn gateways_are_queried_beside_the_rounds() {
+async fn gateways_are_queried_in_the_background() {
     let gate = CancellationToken::new();
     let gateway = FakeGateway {
         gate: gate.clone(),
@@ -64,6 +68,7 @@ async fn gateways_are_queried_beside_the_rounds() {
         ("2", due_since(overdue(), late)),
     ]);
     let mut sweep = order_sweep(&store, &gateways);
+
     run_round(&mut sweep).await.unwrap();
     assert_eq!(
         store.status("2"),
@@ -71,13 +76,13 @@ async fn gateways_are_queried_beside_the_rounds() {
         "a slow gateway delays no other order"
     );
     assert_eq!(store.status("1"), OrderStatus::Pending);
+
     gate.cancel();
     while store.status("1") != OrderStatus::Closed {
         tokio::task::yield_now().await;
     }
-    while !sweep.gateways.overdue.as_ref().is_some_and(JoinHandle::is_finished) {
-        tokio::task::yield_now().await;
-    }
+    wait_for_gateway_task(&sweep).await;
+
     run_round(&mut sweep).await.unwrap();
     assert_eq!(gateways.metrics().rescued.get(), 2);
 }
@@ -94,11 +99,11 @@ async fn orders_beyond_the_limit_of_a_round_are_queried_by_the_next_ones() {
     }
     let mut sweep = order_sweep(&store, &gateways);
     sweep.gateway_orders_max = 4;
+
     for closed in [4, 7] {
         run_round(&mut sweep).await.unwrap();
-        while !sweep.gateways.overdue.as_ref().is_some_and(JoinHandle::is_finished) {
-            tokio::task::yield_now().await;
-        }
+        wait_for_gateway_task(&sweep).await;
+
         let is_closed = |number: &i32| store.status(&format!("o-{number}")) == OrderStatus::Closed;
         assert_eq!((0..7).filter(is_closed).count(), closed);
     }
@@ -106,35 +111,32 @@ async fn orders_beyond_the_limit_of_a_round_are_queried_by_the_next_ones() {
 
 #[tokio::test]
 async fn an_order_that_cannot_be_settled_is_skipped_for_some_rounds() {
-    let gateway = FakeGateway::answering(Err(GatewayFault::Protocol("not signed".to_owned())));
+    let gateway = FakeGateway::returning(Err(GatewayFault::Protocol("not signed".to_owned())));
     let queries = Arc::clone(&gateway.queries);
     let gateways = gateways(gateway);
     let store = FakeStore::with(&[("1", due_since(overdue_at_gateway(), 2 * GRACE))]);
     let mut sweep = order_sweep(&store, &gateways);
+
     for _ in 0..5 {
         run_round(&mut sweep).await.unwrap();
-        while sweep
-            .gateways
-            .overdue
-            .as_ref()
-            .is_some_and(|running| !running.is_finished())
-        {
-            tokio::task::yield_now().await;
+        if sweep.gateways.overdue.is_some() {
+            wait_for_gateway_task(&sweep).await;
         }
     }
+
     assert_eq!(queries.load(std::sync::atomic::Ordering::Relaxed), 1);
-    assert_eq!(
-        (gateways.metrics().sweep_stuck_orders.get(), store.status("1")),
-        (1, OrderStatus::Pending)
-    );
+    assert_eq!(gateways.metrics().sweep_stuck_orders.get(), 1);
+    assert_eq!(store.status("1"), OrderStatus::Pending);
 }
 
 #[tokio::test]
 async fn a_lost_lock_ends_a_round_before_anything_is_closed() {
     let store = FakeStore::with(&[("1", due_since(overdue(), 2 * GRACE))]);
     let lost = async || Err(StoreError::Unavailable("the connection is gone".to_owned()));
-    let ended = order_sweep(&store, &Gateways::none()).run_round(GRACE, 3, lost).await;
-    assert!(matches!(ended, Err(IncompleteRound::LockLost(_))));
+
+    let result = order_sweep(&store, &Gateways::none()).run_round(GRACE, 3, lost).await;
+
+    assert!(matches!(result, Err(IncompleteRound::LockLost(_))));
     assert_eq!(store.status("1"), OrderStatus::Pending);
 }
 
@@ -147,18 +149,15 @@ async fn payments_of_ended_orders_are_checked_while_pages_are_unavailable() {
         ..overdue_at_gateway()
     };
     let store = FakeStore::with(&[("1", ended)]);
-    store.state().pages_away = true;
+    store.state().pages_unavailable = true;
     store.state().unfinished = vec![id("1")];
     let mut sweep = order_sweep(&store, &gateways(gateway));
     sweep.page_wait_max = Duration::ZERO;
+
     assert!(matches!(run_round(&mut sweep).await, Err(IncompleteRound::Interrupted)));
-    sweep
-        .gateways
-        .ended
-        .take()
-        .expect("its gateway is queried")
-        .await
-        .unwrap();
+
+    let task = sweep.gateways.ended.take().expect("its gateway is queried");
+    task.await.unwrap();
     assert_eq!(queries.load(std::sync::atomic::Ordering::Relaxed), 1);
 }
 
@@ -176,14 +175,11 @@ async fn a_round_queries_the_payments_of_all_ended_orders_that_are_due() {
     store.state().orders = ids.iter().map(|id| (id.clone(), ended.clone())).collect();
     store.state().unfinished = ids;
     let mut sweep = order_sweep(&store, &gateways(gateway));
+
     run_round(&mut sweep).await.unwrap();
-    sweep
-        .gateways
-        .ended
-        .take()
-        .expect("their gateway is queried")
-        .await
-        .unwrap();
+    let task = sweep.gateways.ended.take().expect("their gateway is queried");
+    task.await.unwrap();
+
     assert_eq!(queries.load(std::sync::atomic::Ordering::Relaxed), 2_500);
 }
 
@@ -194,22 +190,23 @@ async fn a_page_that_cannot_be_settled_delays_no_other() {
         let facts = due_since(overdue(), GRACE + Duration::from_secs(10 - number));
         store.state().orders.insert(id(&format!("o-{number}")), facts);
     }
-    store.state().away = vec![id("o-1")];
+    store.state().unavailable = vec![id("o-1")];
     let gateways = Gateways::none();
     let mut sweep = order_sweep(&store, &gateways);
     sweep.page_wait_max = Duration::ZERO;
+
     run_round(&mut sweep).await.unwrap();
+
     assert!((3..9).all(|number| store.status(&format!("o-{number}")) == OrderStatus::Closed));
-    assert_eq!(
-        (store.status("o-1"), gateways.metrics().sweep_stuck_orders.get()),
-        (OrderStatus::Pending, 3)
-    );
+    assert_eq!(store.status("o-1"), OrderStatus::Pending);
+    assert_eq!(gateways.metrics().sweep_stuck_orders.get(), 3);
 }
 
 #[tokio::test]
 async fn a_store_that_cannot_list_overdue_orders_has_no_sweep() {
     let store = FakeStore::with(&[("1", due_since(overdue(), 2 * GRACE))]);
     store.state().no_pages = true;
-    let ended = run_round(&mut order_sweep(&store, &Gateways::none())).await;
-    assert!(matches!(ended, Err(IncompleteRound::NoPages)));
+
+    let result = run_round(&mut order_sweep(&store, &Gateways::none())).await;
+    assert!(matches!(result, Err(IncompleteRound::NoPages)));
 }

@@ -1,4 +1,4 @@
-//! Plans for orders that are held, extended or long overdue, and for trades with a history.
+//! Plans for orders that are on hold, extended or long overdue, and for trades with a history.
 
 use order::{PaymentState, Receipt};
 use store::{Creation, RecordedTrade};
@@ -7,7 +7,7 @@ use super::*;
 use crate::fakes::cny;
 
 #[test]
-fn a_held_order_stays_pending_except_that_a_message_overrides_the_hold_of_the_first_start() {
+fn an_order_on_hold_stays_pending_unless_a_message_overrides_a_first_start_hold() {
     for (hold, source, closes) in [
         (Hold::FirstStart, OrderSource::PaymentQueue, true),
         (Hold::FirstStart, OrderSource::Sweep, false),
@@ -15,14 +15,15 @@ fn a_held_order_stays_pending_except_that_a_message_overrides_the_hold_of_the_fi
         (Hold::Switch, OrderSource::PaymentQueue, false),
         (Hold::Switch, OrderSource::Sweep, false),
     ] {
-        let held = LoadedOrder {
+        let order = LoadedOrder {
             creation: None,
             facts: overdue(),
             revision: None,
             hold: Some(hold),
             trades: Vec::new(),
         };
-        let plan = plan(source, &ItemReply::Done(held), 0, None);
+
+        let plan = plan(source, &ItemReply::Done(order), 0, None);
         assert_eq!(plan.close.len(), usize::from(closes), "{hold:?} {source:?}");
     }
 }
@@ -52,7 +53,8 @@ fn money_that_was_returned_needs_an_operator_only_while_its_order_is_pending() {
             detail: String::new(),
             money,
         };
-        let plan = plan_of(OrderSource::GatewayQueue, facts.clone(), answer(&facts, verdict));
+
+        let plan = plan_of(OrderSource::GatewayQueue, facts.clone(), response(&facts, verdict));
         assert_eq!(plan.unmatched[0].mismatch, mismatch, "{status} with {left_minor} left");
     }
 }
@@ -65,8 +67,9 @@ fn the_sweep_queries_the_trade_of_an_extended_order_once_and_does_not_close_it()
     };
     let queried = plan(OrderSource::SweepGateway, &loaded(extended.clone()), 0, None);
     assert!(!queried.queries[0].1[0].closes);
-    for (case, facts, answer) in [
-        ("answered", extended.clone(), Some(answer(&extended, Verdict::Unpaid))),
+
+    for (case, facts, response) in [
+        ("queried", extended.clone(), Some(response(&extended, Verdict::Unpaid))),
         (
             "without a trade",
             OrderFacts {
@@ -76,9 +79,9 @@ fn the_sweep_queries_the_trade_of_an_extended_order_once_and_does_not_close_it()
             None,
         ),
     ] {
-        let plan = plan(OrderSource::SweepGateway, &loaded(facts), 0, answer);
+        let plan = plan(OrderSource::SweepGateway, &loaded(facts), 0, response);
         assert_eq!(plan.queries, [], "{case}");
-        assert_eq!(ended(&plan), &Outcome::Waiting(extended.deadline), "{case}");
+        assert_eq!(only_outcome(&plan), &Outcome::Waiting(extended.deadline), "{case}");
     }
 }
 
@@ -101,8 +104,9 @@ fn queries_become_rarer_while_a_customer_pays_and_back_off_after_six_hours() {
             deadline: Deadline::at(now() - waited_minutes * MINUTE),
             ..overdue_at_gateway()
         };
-        let answer = answer(&facts, Verdict::Later { at, why: why.clone() });
-        let plan = plan_of(OrderSource::GatewayQueue, facts, answer);
+        let response = response(&facts, Verdict::Later { at, why: why.clone() });
+
+        let plan = plan_of(OrderSource::GatewayQueue, facts, response);
         assert_eq!(
             only_recheck(&plan).0.when,
             expected,
@@ -113,29 +117,36 @@ fn queries_become_rarer_while_a_customer_pays_and_back_off_after_six_hours() {
 
 #[test]
 fn a_query_states_which_trades_its_gateway_has_reported_before() {
-    for (case, gateway, trade_no, is_seen, expected) in [
-        ("own", "wechat", "842317", true, (true, false)),
-        ("never reported", "wechat", "842317", false, (false, false)),
-        ("other gateway", "alipay", "842317", true, (false, false)),
-        ("other trade", "wechat", "842318", true, (false, true)),
-    ] {
-        let trades = vec![RecordedTrade {
+    let query_after = |gateway: &str, trade_no: &str, is_seen| {
+        let trade = RecordedTrade {
             gateway: gateway.to_owned(),
             trade_no: trade_no.to_owned(),
             is_seen,
             ..RecordedTrade::default()
-        }];
+        };
         let order = LoadedOrder {
             creation: None,
             facts: overdue_at_gateway(),
             revision: None,
             hold: None,
-            trades,
+            trades: vec![trade],
         };
         let plan = plan(OrderSource::GatewayQueue, &ItemReply::Done(order), 0, None);
-        let query = &plan.queries[0].1[0];
-        assert_eq!((query.is_seen, query.is_other_seen), expected, "{case}");
-    }
+        let (_, queries) = &plan.queries[0];
+        queries[0].clone()
+    };
+
+    let same_trade = query_after("wechat", "842317", true);
+    assert!(same_trade.is_seen && !same_trade.is_other_seen);
+
+    let never_reported = query_after("wechat", "842317", false);
+    assert!(!never_reported.is_seen && !never_reported.is_other_seen);
+
+    let other_gateway = query_after("alipay", "842317", true);
+    assert!(!other_gateway.is_seen && !other_gateway.is_other_seen);
+
+    let other_trade = query_after("wechat", "842318", true);
+    assert!(!other_trade.is_seen && other_trade.is_other_seen);
 }
 
 #[test]
@@ -144,8 +155,9 @@ fn a_closed_trade_is_not_queried_again_after_the_sweep_has_closed_its_order() {
     let plan = plan_of(
         OrderSource::SweepGateway,
         facts.clone(),
-        answer(&facts, Verdict::Unpaid),
+        response(&facts, Verdict::Unpaid),
     );
+
     assert_eq!(plan.close[0].recheck, None);
 }
 
@@ -155,13 +167,15 @@ fn a_missing_trade_is_queried_once_more_even_if_it_can_no_longer_be_paid() {
         status: OrderStatus::Cancelled,
         ..overdue_at_gateway()
     };
-    let answer = answer(
+    let response = response(
         &facts,
         Verdict::Absent {
             payable_until: now() - MINUTE,
         },
     );
-    let plan = plan_of(OrderSource::GatewayQueue, facts, answer);
+
+    let plan = plan_of(OrderSource::GatewayQueue, facts, response);
+
     assert_eq!(finding(&plan), TradeFinding::NotFound);
     assert_eq!(only_recheck(&plan).0.when, RetryTime::at(now() + 15 * MINUTE));
 }
@@ -183,6 +197,7 @@ fn a_payment_from_before_the_order_does_not_pay_it() {
     use OrderStatus::{Closed, Pending};
     use PaymentState::{Open, Paid};
 
+    // Times are in minutes from now.
     for (case, status, state, created_at, paid_at, is_recorded) in [
         ("older", Pending, Open, -30, Some(-36), false),
         ("within the drift of clocks", Pending, Open, -30, Some(-34), true),
@@ -206,25 +221,22 @@ fn a_payment_from_before_the_order_does_not_pay_it() {
             },
         );
         let paid_at = paid_at.map(|minutes| now() + time::Duration::minutes(minutes));
-        let answer = answer(&order.facts, Verdict::Paid(Receipt { paid_at, ..receipt() }));
+        let response = response(&order.facts, Verdict::Paid(Receipt { paid_at, ..receipt() }));
 
-        let plan = plan(OrderSource::GatewayQueue, &ItemReply::Done(order), 0, Some(answer));
-        assert_eq!(
-            (plan.pay.len(), plan.unmatched.len()),
-            if is_recorded { (1, 0) } else { (0, 1) },
-            "{case}"
-        );
+        let plan = plan(OrderSource::GatewayQueue, &ItemReply::Done(order), 0, Some(response));
+        assert_eq!(plan.pay.len(), usize::from(is_recorded), "{case}");
+        assert_eq!(plan.unmatched.len(), usize::from(!is_recorded), "{case}");
     }
 }
 
 #[test]
-fn an_answer_does_not_pay_an_order_that_took_the_id_during_the_query() {
+fn a_response_does_not_pay_an_order_that_took_the_id_during_the_query() {
     for (created_at, has_trade, payments) in [(-30, false, 0), (-30, true, 1), (-60, false, 1)] {
         let queried = created(-60, overdue_at_gateway());
         let query = trade_query(&id("1"), &queried, &payment_facts(), now());
-        let answer = TradeAnswer {
+        let response = TradeResponse {
             exists: true,
-            ..TradeAnswer::new(
+            ..TradeResponse::new(
                 query,
                 Verdict::Paid(Receipt {
                     paid_at: None,
@@ -235,12 +247,15 @@ fn an_answer_does_not_pay_an_order_that_took_the_id_during_the_query() {
 
         let mut order = created(created_at, overdue());
         let PaymentFacts { gateway, trade_no, .. } = payment_facts();
-        order.trades.extend(has_trade.then_some(RecordedTrade {
-            gateway,
-            trade_no,
-            ..RecordedTrade::default()
-        }));
-        let plan = plan(OrderSource::GatewayQueue, &ItemReply::Done(order), 0, Some(answer));
+        if has_trade {
+            order.trades.push(RecordedTrade {
+                gateway,
+                trade_no,
+                ..RecordedTrade::default()
+            });
+        }
+
+        let plan = plan(OrderSource::GatewayQueue, &ItemReply::Done(order), 0, Some(response));
         assert_eq!(plan.pay.len(), payments, "{created_at} {has_trade}");
     }
 }
@@ -255,11 +270,8 @@ fn no_trade_of_a_pending_order_is_closed_if_it_is_due_before_its_creation() {
                 ..overdue_at_gateway()
             },
         );
-        assert_eq!(
-            plan(OrderSource::GatewayQueue, &ItemReply::Done(order), 0, None)
-                .queries
-                .len(),
-            queries
-        );
+
+        let plan = plan(OrderSource::GatewayQueue, &ItemReply::Done(order), 0, None);
+        assert_eq!(plan.queries.len(), queries);
     }
 }

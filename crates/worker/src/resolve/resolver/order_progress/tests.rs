@@ -6,21 +6,23 @@ use store::TradeFinding;
 use super::*;
 use crate::call::failure_history::FailureHistory;
 use crate::fakes::{deadline, due, id, now, payment_facts, receipt};
-use crate::gateway::trade_answer::{TradeQuery, payment_of};
+use crate::gateway::trade_response::{TradeQuery, payment_of};
+use crate::resolve::plan::AfterClose;
 
 /// Runs a test with a batch whose orders have all been taken out for a round.
 fn in_round(test: impl FnOnce(&mut OrderProgress<'_>)) {
-    let (due, gateways) = (due(&[]), Gateways::none());
+    let due = due(&[]);
+    let gateways = Gateways::none();
     let start = FailureHistory::<OrderId>::default().start_call(false);
     test(&mut OrderProgress::new(&due, &gateways, Duration::from_mins(1), start));
 }
 
-fn answer(order: &str, trade_no: &str) -> TradeAnswer {
+fn response(order: &str, trade_no: &str) -> TradeResponse {
     let payment = PaymentFacts {
         trade_no: trade_no.to_owned(),
         ..payment_facts()
     };
-    TradeAnswer {
+    TradeResponse {
         observed: Default::default(),
         query: TradeQuery::new(id(order), deadline(), payment, now()),
         verdict: Verdict::Unpaid,
@@ -41,19 +43,24 @@ fn payment(order: &str, transaction_id: &str) -> Payment {
 }
 
 #[test]
-fn an_order_with_several_answers_is_loaded_once() {
+fn an_order_with_several_responses_is_loaded_once() {
     in_round(|progress| {
-        progress.take_answers(vec![answer("1", "first"), answer("1", "second"), answer("2", "first")]);
+        progress.add_responses(vec![
+            response("1", "first"),
+            response("1", "second"),
+            response("2", "first"),
+        ]);
         assert_eq!(progress.batch.open, [id("1"), id("2")]);
     });
 }
 
 #[test]
-fn a_refused_payment_is_reported_with_its_own_transaction() {
+fn a_rejected_payment_is_reported_with_its_own_transaction() {
     in_round(|progress| {
         let paid = [payment("1", "4201"), payment("2", "4202")];
-        progress.take_payment_reply(id("2"), ItemReply::Refused("a rule is broken".to_owned()), &paid, now());
-        let outcome = &progress.batch.settled.outcomes[&id("2")];
+        progress.apply_payment_reply(id("2"), ItemReply::Refused("a rule is broken".to_owned()), &paid, now());
+
+        let outcome = &progress.batch.result.outcomes[&id("2")];
         assert!(
             matches!(outcome, Outcome::Parked { detail, .. } if detail.contains("4202")),
             "{outcome:?}"
@@ -68,9 +75,10 @@ fn the_other_trades_of_an_order_wait_until_its_payment_is_recorded() {
         (ItemReply::Locked("in use".to_owned()), 0),
     ] {
         in_round(|progress| {
-            progress.answers.add(answer("1", "first"));
-            progress.answers.add(answer("1", "second"));
-            progress.take_payment_reply(id("1"), reply, &[payment("1", "4200")], now());
+            progress.responses.add(response("1", "first"));
+            progress.responses.add(response("1", "second"));
+
+            progress.apply_payment_reply(id("1"), reply, &[payment("1", "4200")], now());
             assert_eq!(progress.batch.open.len(), reloads);
         });
     }
@@ -84,12 +92,13 @@ fn a_later_round_replaces_an_outcome_unless_the_order_only_waits() {
     };
     for (later, expected) in [(Outcome::Unchanged, Outcome::Paid), (parked(), parked())] {
         in_round(|progress| {
-            progress.batch.end(id("1"), Outcome::Paid);
+            progress.batch.set_outcome(id("1"), Outcome::Paid);
             progress.finish_plan(Plan {
-                ended: vec![(id("1"), later)],
+                outcomes: vec![(id("1"), later)],
                 ..Plan::default()
             });
-            assert_eq!(progress.batch.settled.outcomes[&id("1")], expected);
+
+            assert_eq!(progress.batch.result.outcomes[&id("1")], expected);
         });
     }
 }
@@ -97,21 +106,21 @@ fn a_later_round_replaces_an_outcome_unless_the_order_only_waits() {
 #[test]
 fn the_notes_of_a_close_are_recorded_only_if_it_has_succeeded() {
     in_round(|progress| {
-        let note = |order| answer(order, "first").note_finding(TradeFinding::Gone);
+        let note = |order| response(order, "first").note_finding(TradeFinding::Gone);
         let after_close = |order| AfterClose {
             id: id(order),
             notes: vec![note(order)],
             recheck: None,
         };
-        progress.batch.end(id("closed"), Outcome::Closed);
-        progress.batch.end(id("unchanged"), Outcome::Unchanged);
+
+        progress.batch.set_outcome(id("closed"), Outcome::Closed);
+        progress.batch.set_outcome(id("unchanged"), Outcome::Unchanged);
         let after_close = ["closed", "unchanged", "open"].map(after_close).into();
-        assert_eq!(
-            progress.finish_plan(Plan {
-                after_close,
-                ..Plan::default()
-            }),
-            [note("closed")]
-        );
+
+        let notes = progress.finish_plan(Plan {
+            after_close,
+            ..Plan::default()
+        });
+        assert_eq!(notes, [note("closed")]);
     });
 }

@@ -8,15 +8,12 @@ use super::*;
 
 #[tokio::test]
 async fn the_payment_of_a_pending_order_does_not_count_as_a_revival() {
-    let (store, gateways) = (
-        FakeStore::with(&[("1", overdue_at_gateway())]),
-        gateways(FakeGateway::paid()),
-    );
+    let store = FakeStore::with(&[("1", overdue_at_gateway())]);
+    let gateways = gateways(FakeGateway::paid());
+
     settle(&store, &gateways, OrderSource::GatewayQueue, &["1"]).await;
-    assert_eq!(
-        (store.status("1"), gateways.metrics().revived.get()),
-        (OrderStatus::Paid, 0)
-    );
+    assert_eq!(store.status("1"), OrderStatus::Paid);
+    assert_eq!(gateways.metrics().revived.get(), 0);
 }
 
 #[test]
@@ -27,18 +24,21 @@ fn many_orders_with_the_same_problem_cause_one_warning() {
         lateness: Duration::ZERO,
         without_stock: Some("tea".to_owned()),
     };
+
     assert_eq!(
-        warnings_of(|| due.keys().for_each(|id| resolver.warn_about_stock(id, &closed))),
+        count_warnings(|| due.keys().for_each(|id| resolver.logger.warn_about_stock(id, &closed))),
         1,
         "without stock"
     );
+
     let mut batch = BatchProgress::new(&due);
-    due.keys()
-        .for_each(|id| batch.end(id.clone(), Outcome::Retried(RetryReason::UserPaying)));
-    assert_eq!(warnings_of(|| resolver.log_outcomes(&batch)), 1, "retried");
+    for id in due.keys() {
+        batch.set_outcome(id.clone(), Outcome::Retried(RetryReason::UserPaying));
+    }
+    assert_eq!(count_warnings(|| resolver.logger.log_outcomes(&batch)), 1, "retried");
 }
 
-fn warnings_of(work: impl FnOnce()) -> u32 {
+fn count_warnings(work: impl FnOnce()) -> u32 {
     // With a single subscriber, `tracing` disables a log statement for all threads if another test reaches it first.
     let _second = Dispatch::new(NoSubscriber::default());
     let count = Arc::<AtomicU32>::default();

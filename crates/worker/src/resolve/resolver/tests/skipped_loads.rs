@@ -7,9 +7,11 @@ async fn loads_next(source: OrderSource, can_close_due: bool, between: impl Asyn
     let store = FakeStore::with(&[("1", overdue()), ("2", overdue())]);
     store.state().can_close_due = can_close_due;
     let resolver = resolver(&store, &Gateways::none(), source);
+
     resolver.settle(&due(&["1"]), &context()).await.unwrap();
     between(&resolver).await;
     resolver.settle(&due(&["2"]), &context()).await.unwrap();
+
     store.state().loaded.contains(&id("2"))
 }
 
@@ -21,18 +23,22 @@ async fn only_the_payment_queue_skips_loads_and_only_if_the_store_supports_that(
 
 #[tokio::test]
 async fn orders_are_loaded_again_when_the_time_of_the_last_load_is_too_old() {
-    let expire = async |resolver: &Resolver| *resolver.skips_load_until() = Some(Instant::now());
+    let expire = async |resolver: &Resolver| *resolver.fast_path_until.lock() = Some(Instant::now());
     assert!(loads_next(OrderSource::PaymentQueue, true, expire).await);
 }
 
 #[tokio::test]
 async fn orders_are_loaded_again_after_a_batch_in_which_none_was_closed() {
-    let settle_closed = async |resolver: &Resolver| drop(resolver.settle(&due(&["1"]), &context()).await.unwrap());
+    let settle_closed = async |resolver: &Resolver| {
+        resolver.settle(&due(&["1"]), &context()).await.unwrap();
+    };
     assert!(loads_next(OrderSource::PaymentQueue, true, settle_closed).await);
 }
 
 #[tokio::test]
 async fn orders_are_loaded_again_after_a_batch_without_orders() {
-    let settle_none = async |resolver: &Resolver| drop(resolver.settle(&due(&[]), &context()).await.unwrap());
+    let settle_none = async |resolver: &Resolver| {
+        resolver.settle(&due(&[]), &context()).await.unwrap();
+    };
     assert!(loads_next(OrderSource::PaymentQueue, true, settle_none).await);
 }

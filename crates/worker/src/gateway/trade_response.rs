@@ -14,7 +14,7 @@ use store::{
 };
 use time::OffsetDateTime;
 
-/// `TradeQuery` names a trade whose state a gateway is to report, with the facts of its order that the answer depends
+/// `TradeQuery` names a trade whose state a gateway is to report, with the facts of its order that the response depends
 /// on.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct TradeQuery {
@@ -55,9 +55,9 @@ impl TradeQuery {
     }
 }
 
-/// `TradeAnswer` is the result of the close protocol for one trade.
+/// `TradeResponse` is the result of the close protocol for one trade.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct TradeAnswer {
+pub(crate) struct TradeResponse {
     pub(crate) query: TradeQuery,
     pub(crate) verdict: Verdict,
     /// True if the gateway confirmed that the trade exists.
@@ -78,52 +78,56 @@ pub(crate) struct Observations {
     pub(crate) cancelled_authorization: Option<ReportedPayment>,
 }
 
-/// Answers of a batch by order. Each trade has one at most.
+/// Responses of a batch by order. Each trade has one at most.
 #[derive(Debug, Default)]
-pub(crate) struct TradeAnswers {
-    by_order: HashMap<OrderId, Vec<TradeAnswer>>,
+pub(crate) struct TradeResponses {
+    by_order: HashMap<OrderId, Vec<TradeResponse>>,
     /// Trades whose payment was recorded in this batch: order, gateway and trade number.
     recorded: HashSet<(OrderId, String, String)>,
 }
 
-impl TradeAnswers {
-    pub(crate) fn of_order(&self, id: &OrderId) -> &[TradeAnswer] {
+impl TradeResponses {
+    pub(crate) fn of_order(&self, id: &OrderId) -> &[TradeResponse] {
         self.by_order.get(id).map_or(&[], Vec::as_slice)
     }
 
-    /// Adds an answer, and removes the previous one about the same trade. Payments are decided in the order in
+    /// Adds a response, and removes the previous one about the same trade. Payments are decided in the order in
     /// which they were made.
-    pub(crate) fn add(&mut self, answer: TradeAnswer) {
-        let answers = self.by_order.entry(answer.query.id.clone()).or_default();
-        answers.retain(|other| !other.query.payment.is_of_trade(&answer.query.payment));
-        answers.push(answer);
-        answers.sort_by_key(|answer| match &answer.verdict {
+    pub(crate) fn add(&mut self, response: TradeResponse) {
+        let responses = self.by_order.entry(response.query.id.clone()).or_default();
+        responses.retain(|other| !other.query.payment.is_of_trade(&response.query.payment));
+        responses.push(response);
+
+        responses.sort_by_key(|response| match &response.verdict {
             Verdict::Paid(receipt) => receipt.paid_at,
             _ => None,
         });
     }
 
-    /// Removes the answer about a payment that has been recorded. Returns true if answers about other trades of the
+    /// Removes the response about a payment that has been recorded. Returns true if responses about other trades of the
     /// order are left, so that it must be settled by them, too.
     ///
     /// Returns false if this batch has recorded the same payment before. The order has then stayed pending in spite of
-    /// the payment, and further rounds would repeat that without end.
+    /// the payment, and further rounds would repeat that forever.
     pub(crate) fn remove_recorded(&mut self, payment: &Payment) -> bool {
         let Payment {
             id, gateway, trade_no, ..
         } = payment;
-        let Some(answers) = self.by_order.get_mut(id) else {
+        let Some(responses) = self.by_order.get_mut(id) else {
             return false;
         };
-        answers.retain(|TradeAnswer { query, .. }| {
-            (&query.payment.gateway, &query.payment.trade_no) != (gateway, trade_no)
+
+        responses.retain(|TradeResponse { query, .. }| {
+            query.payment.gateway != *gateway || query.payment.trade_no != *trade_no
         });
-        self.recorded.insert((id.clone(), gateway.clone(), trade_no.clone())) && !answers.is_empty()
+
+        let is_first_time = self.recorded.insert((id.clone(), gateway.clone(), trade_no.clone()));
+        is_first_time && !responses.is_empty()
     }
 }
 
-impl TradeAnswer {
-    /// Returns an answer in which the gateway has reported nothing about the trade.
+impl TradeResponse {
+    /// Returns a response in which the gateway has reported nothing about the trade.
     pub(crate) fn new(query: TradeQuery, verdict: Verdict) -> Self {
         Self {
             query,
@@ -133,27 +137,29 @@ impl TradeAnswer {
         }
     }
 
-    /// Returns true if the answer still applies to the order. The order is not locked during the query, which may take
-    /// minutes, so it may have changed:
+    /// Returns true if the response still applies to the order. The order is not locked during the query, which may
+    /// take minutes, so it may have changed:
     ///
-    /// - An answer about one trade does not apply to another.
-    /// - An answer from before an extension of the deadline does not apply to the time after it.
-    /// - If the order has ended, no answer applies to a recorded payment, because its refund may be under way.
+    /// - A response about one trade does not apply to another.
+    /// - A response from before an extension of the deadline does not apply to the time after it.
+    /// - If the order has ended, no response applies to a recorded payment, because its refund may be under way.
     /// - The verdict `Paid` always applies.
     pub(crate) fn applies_to(&self, order: Option<&OrderFacts>) -> bool {
-        let TradeQuery {
-            deadline,
-            payment: queried,
-            ..
-        } = &self.query;
-        let applies = |order: &OrderFacts| {
-            let pending = order.status == OrderStatus::Pending;
-            let same_deadline = !pending || order.deadline == *deadline;
-            let can_change = |row: &PaymentFacts| pending || row.state != PaymentState::Paid;
-            let same = |row: &PaymentFacts| row.is_of_trade(queried) && row.prepay == queried.prepay && can_change(row);
-            same_deadline && order.payments.iter().any(same)
-        };
-        matches!(self.verdict, Verdict::Paid(_)) || order.is_none_or(applies)
+        if matches!(self.verdict, Verdict::Paid(_)) {
+            return true;
+        }
+        let Some(order) = order else { return true };
+
+        let is_pending = order.status == OrderStatus::Pending;
+        if is_pending && order.deadline != self.query.deadline {
+            return false;
+        }
+
+        let queried = &self.query.payment;
+        order.payments.iter().any(|trade| {
+            let can_change = is_pending || trade.state != PaymentState::Paid;
+            trade.is_of_trade(queried) && trade.prepay == queried.prepay && can_change
+        })
     }
 
     /// Returns true if another order has taken the ID during the query. The trade has then moved to the record of the
@@ -172,7 +178,7 @@ impl TradeAnswer {
         is_other_order && !has_trade
     }
 
-    /// Returns the answer in the form that [`order::decide`] takes.
+    /// Returns the response in the form that [`order::decide`] takes.
     pub(crate) fn report(&self) -> GatewayReport<'_> {
         GatewayReport {
             payment: &self.query.payment,
@@ -181,7 +187,8 @@ impl TradeAnswer {
     }
 
     /// Returns the note to record if the deadline of the order was moved during the query. A new deadline does not
-    /// change whether the trade is closed or exists, so that is recorded, unless the shop has begun the payment anew.
+    /// change whether the trade is closed or exists, so that is recorded, unless the shop has started the payment
+    /// again.
     pub(crate) fn note_after_extension(&self, order: &OrderFacts) -> Option<TradeNote> {
         let queried = &self.query.payment;
         let is_same = |row: &PaymentFacts| row.is_of_trade(queried) && row.created_at == queried.created_at;
@@ -192,10 +199,11 @@ impl TradeAnswer {
             _ if self.exists => TradeFinding::Exists,
             _ => return None,
         };
+
         order.payments.iter().any(is_same).then(|| self.note_finding(finding))
     }
 
-    /// Returns the note to record if the order stays open after this answer.
+    /// Returns the note to record if the order stays open after this response.
     pub(crate) fn note(&self) -> Option<TradeNote> {
         match self.verdict {
             Verdict::NotFoundYet(_) if !self.exists => Some(self.note_finding(TradeFinding::NotFound)),
@@ -207,11 +215,10 @@ impl TradeAnswer {
 
     pub(crate) fn note_finding(&self, finding: TradeFinding) -> TradeNote {
         let TradeQuery { id, payment, .. } = &self.query;
-        let (gateway, trade_no) = (payment.gateway.clone(), payment.trade_no.clone());
         TradeNote {
             id: id.clone(),
-            gateway,
-            trade_no,
+            gateway: payment.gateway.clone(),
+            trade_no: payment.trade_no.clone(),
             finding,
             exists: self.exists,
             next_query: None,
@@ -304,8 +311,8 @@ fn money_of(receipt: &Receipt) -> ReportedPayment {
     }
 }
 
-/// Returns a payment as money for an operator if it is older than the pending order that it would pay. For an order
-/// that has ended, the order store makes this decision.
+/// Returns a payment as unmatched if it is older than the pending order that it would pay. For an order that has ended,
+/// the order store makes this decision.
 pub(crate) fn older_payment(
     id: &OrderId,
     order: &LoadedOrder,
