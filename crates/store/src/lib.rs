@@ -2,7 +2,7 @@
 //! the interface [`OrderStore`], which the crate `remote` also implements for orders in the shop's own database or
 //! service. Everything else that Overdue stores in its database is here, too.
 //!
-//! Begin with `orders/order_store.rs`, the interface. Then read `orders/postgres/settle`, which closes orders.
+//! Start with `orders/order_store.rs`, the interface. Then read `orders/postgres/settle`, which closes orders.
 //!
 //! | folder | topic |
 //! | --- | --- |

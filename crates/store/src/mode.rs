@@ -1,5 +1,6 @@
-//! Mode of a deployment, which either watches or closes. A switch is a change between the two. At the switch to
-//! closing, orders that have been overdue for over an hour are held: they stay pending until `overdue order close-old`.
+//! Mode of a deployment, which either watches (a dry run) or closes orders. A switch is a change between the two. At
+//! the switch to closing, orders that have been overdue for over an hour are put on hold until
+//! `overdue order close-old`.
 
 use std::time::Duration;
 
@@ -21,7 +22,7 @@ pub enum Mode {
     Watching,
 }
 
-/// Present or last watch of a deployment.
+/// Current or last watch of a deployment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, FromRow)]
 pub struct WatchPeriod {
     /// Position among the watches of the deployment, from 1.
@@ -36,9 +37,9 @@ pub struct WatchPeriod {
     pub ended_at: Option<OffsetDateTime>,
     /// Number of pending orders that were due within [`CATCH_UP`] before the switch to closing.
     pub closed_at_once: Option<i64>,
-    /// Number of pending orders that were due earlier, and were therefore held.
+    /// Number of pending orders that were due earlier, and were therefore put on hold.
     pub held: Option<i64>,
-    /// True if Overdue had settled no order when the watch began.
+    /// True if Overdue had settled no order when the watch started.
     #[serde(skip)]
     pub is_first: bool,
     /// True if the orders that were pending at the last switch have got their timeouts.
@@ -56,12 +57,12 @@ pub struct WatchPeriod {
 /// The SQL function `overdue_end_watch` has the same value.
 pub const CATCH_UP: Duration = Duration::from_hours(1);
 
-/// Message with which a change is refused during a watch. The SQL function `overdue_refuse_while_watching` has the same
-/// text.
+/// Message with which a change is rejected during a watch. The SQL function `overdue_refuse_while_watching` has the
+/// same text.
 pub const WATCHING: &str =
     "Overdue only watches, and changes no order, stock, payment or refund: docs/deploy.md describes how to switch over";
 
-/// Statement that lets its transaction change orders during a watch. The trigger function `overdue_watch_guard` refuses
+/// Statement that lets its transaction change orders during a watch. The trigger function `overdue_watch_guard` rejects
 /// changes by sessions in which `overdue.is_program` is on, as it is in all of Overdue's.
 pub(crate) const UNGUARDED: &str = "set local overdue.is_program = off";
 
@@ -69,9 +70,9 @@ impl Mode {
     /// Returns the mode of the deployment.
     pub async fn of(client: &Client) -> Result<Self, StoreError> {
         // The query also works before an upgrade's migration, which `watch_period` does not.
-        let watches = client
-            .query("select from watch_mode where ended_at is null", &[])
-            .await?;
+        let query = "select from watch_mode where ended_at is null";
+        let watches = client.query(query, &[]).await?;
+
         Ok(if watches.is_empty() {
             Self::Closing
         } else {
@@ -98,7 +99,7 @@ impl WatchPeriod {
     }
 }
 
-/// Returns the present or last watch, or `None` if the deployment has never watched.
+/// Returns the current or last watch, or `None` if the deployment has never watched.
 pub async fn watch_period(client: &Client) -> Result<Option<WatchPeriod>, StoreError> {
     recorded_period(client, WatchRecords::Latest).await
 }
@@ -108,14 +109,15 @@ pub async fn recorded_period(client: &Client, records: WatchRecords) -> Result<O
     let find = "select number, by_command, begun_at, ended_at, closed_at_once, held, is_first,
                        armed_at is not null as is_armed, listed_at is not null as is_listed, closing_problem
                 from watch_mode where is_only";
+
     Ok(client.query_as(&records.query(find), &[]).await?.pop())
 }
 
 /// Sets the mode as an operator's decision, which running processes follow. Only this function ends such a watch.
 pub async fn set_mode(client: &Client, mode: Mode) -> Result<(), StoreError> {
-    call_switch(client, "select overdue_set_mode($1)", &[&(mode == Mode::Watching)])
-        .await
-        .map(drop)
+    let is_watching = mode == Mode::Watching;
+    call_switch(client, "select overdue_set_mode($1)", &[&is_watching]).await?;
+    Ok(())
 }
 
 /// Switches the deployment to this mode. Returns false, and changes nothing, while processes still run in the other
@@ -124,25 +126,24 @@ pub async fn set_mode(client: &Client, mode: Mode) -> Result<(), StoreError> {
 /// # Errors
 /// [`StoreError`] if the database cannot be changed, or if the clocks differ.
 pub async fn switch_mode(client: &Client, mode: Mode, silent_after: Duration) -> Result<bool, StoreError> {
-    let (watches, silent_s) = (mode == Mode::Watching, silent_after.as_secs_f64());
-    call_switch(
-        client,
-        "select overdue_switch_mode($1, $2 * interval '1 second')",
-        &[&watches, &silent_s],
-    )
-    .await
+    let is_watching = mode == Mode::Watching;
+    let switch = "select overdue_switch_mode($1, $2 * interval '1 second')";
+
+    call_switch(client, switch, &[&is_watching, &silent_after.as_secs_f64()]).await
 }
 
 async fn call_switch(client: &Client, switch: &str, arguments: &[&(dyn ToSql + Sync)]) -> Result<bool, StoreError> {
     // This query fails if the clocks of database and process differ. With a wrong clock, running processes could count
-    // as stopped, and the wrong orders would be held.
+    // as stopped, and the wrong orders would be on hold.
     DatabaseClock::default().query(client).await?;
 
     // A watch needs a guard trigger on several tables, and the function adds one per call. It returns null until all of
     // them exist.
     loop {
-        let row = client.long_transaction(async |client| client.query_one(switch, arguments).await);
-        if let Some(is_switched) = row.await?.try_get(0)? {
+        let row = client
+            .long_transaction(async |client| client.query_one(switch, arguments).await)
+            .await?;
+        if let Some(is_switched) = row.try_get(0)? {
             return Ok(is_switched);
         }
     }

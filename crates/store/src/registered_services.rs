@@ -37,36 +37,38 @@ pub async fn register_services(
     let Some(here) = places.first().map(TablePlace::mark) else {
         return Ok(Vec::new());
     };
+
     let names: Vec<&str> = services.iter().map(|(name, _)| *name).collect();
     let fingerprints: Vec<String> = services
         .iter()
         .map(|(_, url)| HEXLOWER.encode(&Sha256::digest(url)))
         .collect();
+
     let register = "insert into registered_services (kind, fingerprint, name, owner)
                     select $1, s.fingerprint, s.name, $4 from unnest($2::text[], $3::text[]) as s (fingerprint, name)
                     on conflict do nothing";
+
     client
         .execute(register, &[&kind.as_str(), &fingerprints, &names, &here])
         .await?;
+
     let find = "select s.name, r.owner from unnest($2::text[], $3::text[]) as s (fingerprint, name)
                 join registered_services r on r.kind = $1 and r.fingerprint = s.fingerprint";
     let mut foreign = Vec::new();
     for row in client.query(find, &[&kind.as_str(), &fingerprints, &names]).await? {
-        let name = row.try_get(0)?;
-        foreign.extend(foreign_owner(&places, row.try_get(1)?).map(|owner| (name, owner)));
+        if let Some(owner) = foreign_owner(&places, row.try_get("owner")?) {
+            foreign.push((row.try_get("name")?, owner));
+        }
     }
+
     Ok(foreign)
 }
 
 /// Returns the names of the services that processes have registered.
 pub async fn registered_service_names(client: &Client, kind: ServiceKind) -> Result<Vec<String>, StoreError> {
-    let rows = client
-        .query(
-            "select name from registered_services where kind = $1",
-            &[&kind.as_str()],
-        )
-        .await?;
-    Ok(rows.iter().map(|row| row.try_get(0)).collect::<Result<_, _>>()?)
+    let query = "select name from registered_services where kind = $1";
+    let rows = client.query(query, &[&kind.as_str()]).await?;
+    Ok(rows.iter().map(|row| row.try_get("name")).collect::<Result<_, _>>()?)
 }
 
 /// Makes this database the owner of all gateway accounts and services that it has on record. This is for a copy that
@@ -75,17 +77,12 @@ pub async fn claim_registrations(client: &Client) -> Result<(), StoreError> {
     let Some(here) = table_places(client).await?.first().map(TablePlace::mark) else {
         return Ok(());
     };
-    client
-        .execute(
-            "update gateways set owner = $1 where owner is distinct from $1",
-            &[&here],
-        )
-        .await?;
-    client
-        .execute(
-            "update registered_services set owner = $1 where owner is distinct from $1",
-            &[&here],
-        )
-        .await?;
+
+    let statement = "update gateways set owner = $1 where owner is distinct from $1";
+    client.execute(statement, &[&here]).await?;
+
+    let statement = "update registered_services set owner = $1 where owner is distinct from $1";
+    client.execute(statement, &[&here]).await?;
+
     Ok(())
 }

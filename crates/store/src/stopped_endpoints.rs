@@ -1,5 +1,5 @@
 //! Stopped webhook endpoints, which are the rows of `webhook_endpoints`. An operator stops an endpoint, or the role
-//! `webhooks` does if the endpoint answers 410.
+//! `webhooks` does if the endpoint returns HTTP 410.
 
 use database::Client;
 use postgres_from_row::FromRow;
@@ -24,7 +24,7 @@ pub struct StoppedEndpoint {
     pub stopped_at: OffsetDateTime,
     /// Reason for stopping the endpoint.
     pub reason: String,
-    /// Part of the program, or operator, that stopped the endpoint.
+    /// Component, or operator, that stopped the endpoint.
     pub stopped_by: String,
 }
 
@@ -50,17 +50,16 @@ impl StoppedEndpoints {
              )
              insert into outbox (order_id, due_at, traceparent, event, event_id, data)
              select e.* from stopped, overdue_event('endpoint.stopped', stopped.name,
-                 concat_ws(':', 'endpoint', stopped.name, extract(epoch from stopped.stopped_at)), stopped.stopped_at, null, null, null,
+                 concat_ws(':', 'endpoint', stopped.name, extract(epoch from stopped.stopped_at)),
+                 stopped.stopped_at, null, null, null,
                  fact_at => stopped.stopped_at, reason => stopped.reason, actor => stopped.stopped_by) e";
+
         Ok(self.client.execute(stop, &[&name, &reason, &by]).await? > 0)
     }
 
     /// Resumes an endpoint. Returns true if it was stopped.
     pub async fn resume(&self, name: &str) -> Result<bool, StoreError> {
-        Ok(self
-            .client
-            .execute("delete from webhook_endpoints where name = $1", &[&name])
-            .await?
-            > 0)
+        let delete = "delete from webhook_endpoints where name = $1";
+        Ok(self.client.execute(delete, &[&name]).await? > 0)
     }
 }

@@ -1,6 +1,7 @@
-//! Identity of Overdue's database, by which a copy of it detects that it is one. A place consists of the IDs of server,
-//! database and schema, which a copy does not share. Its mark is these IDs as a text, which is stored as the owner of
-//! gateway accounts and services.
+//! Detects that Overdue's database is a copy, such as a restored backup, which must not call live services.
+//!
+//! A *place* consists of the IDs of server, database and schema, which a copy does not share. Its *mark* is the string
+//! `server/database/schema`, which is stored as the owner of gateway accounts and services.
 
 use database::{CallError, Client};
 use postgres_from_row::FromRow;
@@ -22,8 +23,7 @@ pub struct TablePlace {
 }
 
 impl TablePlace {
-    /// Returns a text that identifies the place. Processes store it with what belongs to their database, so that a copy
-    /// of the database recognises that it is one.
+    /// Returns the string that identifies the place.
     #[must_use]
     pub fn mark(&self) -> String {
         format!("{}/{}/{}", self.server, self.database, self.schema)
@@ -36,12 +36,14 @@ impl TablePlace {
 #[must_use]
 pub fn foreign_owner(places: &[TablePlace], mark: &str) -> Option<String> {
     let (here, others) = places.split_first()?;
+
     if mark == here.mark() {
         return None;
     }
     if !mark.starts_with(&format!("{}/", here.server)) {
         return Some("a database on another server".to_owned());
     }
+
     // Schemas of other databases cannot be read, so the database alone decides.
     let has_mark = |place: &&TablePlace| match place.schema {
         0 => mark.starts_with(&format!("{}/{}/", place.server, place.database)),
@@ -70,6 +72,7 @@ pub async fn table_places(client: &Client) -> Result<Vec<TablePlace>, StoreError
          select here.server, d.oid::bigint, 0, 'the database ' || d.datname, 2
          from here, pg_database d where d.oid::bigint <> here.database and not d.datistemplate
          order by rank, name limit 1000";
+
     // Some database services deny these queries.
     let denials = [
         SqlState::INSUFFICIENT_PRIVILEGE,
@@ -88,17 +91,18 @@ mod tests {
 
     #[test]
     fn a_mark_is_foreign_while_its_database_may_exist() {
-        let at = |database, schema, name: &str| TablePlace {
+        let place = |database, schema, name: &str| TablePlace {
             server: "7".to_owned(),
             database,
             schema,
             name: name.to_owned(),
         };
         let places = [
-            at(1, 10, "this database"),
-            at(1, 11, "the schema b"),
-            at(2, 0, "the database shop"),
+            place(1, 10, "this database"),
+            place(1, 11, "the schema b"),
+            place(2, 0, "the database shop"),
         ];
+
         let owner = |mark| foreign_owner(&places, mark);
         assert_eq!(owner("7/1/10"), None);
         assert_eq!(owner("7/1/12"), None, "that schema is gone");

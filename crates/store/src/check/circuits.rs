@@ -1,4 +1,4 @@
-//! Findings about gateways and endpoints that return no usable answers, from the circuit breakers of all processes.
+//! Findings about failing gateways and endpoints, from the circuit breakers of all processes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,69 +15,91 @@ const FAILURE_AGE_MAX: Duration = Duration::from_mins(15);
 /// Minimum number of successive failures, which is the number of calls in one attempt to settle an order.
 const FAILURES_MIN: u32 = 3;
 
-/// Circuit breaker with the time at which its process reported it.
-type Report<'a> = (OffsetDateTime, &'a CircuitState);
+/// State of a circuit breaker in one process.
+struct Report<'a> {
+    reported_at: OffsetDateTime,
+    circuit: &'a CircuitState,
+}
 
-/// Returns a finding for each kind of call that fails at the moment, in whichever process.
+/// Returns a finding for each kind of call that currently fails in any process.
 #[must_use]
 pub fn circuit_findings(processes: &[ProcessRow]) -> Vec<Finding> {
-    let mut calls: BTreeMap<(CircuitTarget, &str, &str), Vec<Report<'_>>> = BTreeMap::new();
+    let mut reports_by_call: BTreeMap<_, Vec<Report<'_>>> = BTreeMap::new();
     for process in processes.iter().filter(|process| !process.is_silent()) {
         for circuit in &process.heartbeat.circuits {
-            calls
-                .entry((circuit.target, &circuit.name, &circuit.call))
-                .or_default()
-                .push((process.seen_at, circuit));
+            let call = (circuit.target, &circuit.name, &circuit.call);
+            reports_by_call.entry(call).or_default().push(Report {
+                reported_at: process.seen_at,
+                circuit,
+            });
         }
     }
-    calls
-        .into_iter()
-        .filter_map(|((target, name, call), circuits)| finding(target, name, call, &circuits))
+
+    reports_by_call
+        .values()
+        .filter_map(|reports| failing_circuit(reports))
+        .map(finding)
         .collect()
 }
 
-fn finding(target: CircuitTarget, name: &str, call: &str, circuits: &[Report<'_>]) -> Option<Finding> {
-    // A failure counts only if no process has received a usable answer since.
-    let answered_at = circuits.iter().filter_map(|(_, circuit)| circuit.answered_at).max();
-    let is_failing = |(now, circuit): &&Report<'_>| {
-        circuit
-            .fault_at
-            .is_some_and(|at| *now - at < FAILURE_AGE_MAX && answered_at.is_none_or(|answered| answered < at))
+/// Takes the reports about one kind of call, and returns a circuit breaker that shows it failing, if any.
+fn failing_circuit<'a>(reports: &[Report<'a>]) -> Option<&'a CircuitState> {
+    // An open circuit breaker counts even if other processes receive responses, because its process may have a wrong
+    // key or clock.
+    if let Some(open) = reports.iter().find(|report| report.circuit.open_since.is_some()) {
+        return Some(open.circuit);
+    }
+
+    let last_success = reports.iter().filter_map(|report| report.circuit.answered_at).max();
+    let failing: Vec<&CircuitState> = reports
+        .iter()
+        .filter(|report| is_failing(report, last_success))
+        .map(|report| report.circuit)
+        .collect();
+
+    let failures: u32 = failing.iter().map(|circuit| circuit.failures).sum();
+    if failures < FAILURES_MIN {
+        return None;
+    }
+
+    failing.into_iter().max_by_key(|circuit| circuit.fault_at)
+}
+
+/// Returns true if the last failure is recent, and no process has received a usable response since.
+fn is_failing(report: &Report<'_>, last_success: Option<OffsetDateTime>) -> bool {
+    let Some(failed_at) = report.circuit.fault_at else {
+        return false;
     };
-    let failing: Vec<_> = circuits.iter().filter(is_failing).collect();
-    let failures: u32 = failing.iter().map(|(_, circuit)| circuit.failures).sum();
-    // An open circuit breaker counts even if other processes receive answers, because its process may have a wrong key
-    // or clock.
-    let open = circuits.iter().find(|(_, circuit)| circuit.open_since.is_some());
-    let (_, last) = match open {
-        Some(open) => open,
-        None if failures < FAILURES_MIN => return None,
-        None => *failing.iter().max_by_key(|(_, circuit)| circuit.fault_at)?,
-    };
-    let fault = last.fault.as_deref().unwrap_or("unknown fault");
-    Some(match target {
+
+    report.reported_at - failed_at < FAILURE_AGE_MAX && last_success.is_none_or(|success| success < failed_at)
+}
+
+fn finding(circuit: &CircuitState) -> Finding {
+    let CircuitState { name, call, .. } = circuit;
+    let error = circuit.fault.as_deref().unwrap_or("unknown error");
+
+    match circuit.target {
         CircuitTarget::Gateway => {
-            let problem = format!("returns no usable answer to a {call}: {fault}");
-            let waits = if call.contains("refund") {
+            let consequence = if call.contains("refund") {
                 "refunds wait"
             } else {
                 "orders that are paid there stay open"
             };
+
+            let problem = format!("returns no usable response to a {call}: {error}");
             let advice = format!(
-                "check that it can be reached, and correct the setting that it rejects; if it limits requests, reduce `OVERDUE_GATEWAY_CALLS_PER_SECOND_MAX`; {waits} until it answers"
+                "check that it can be reached, and correct the setting that it rejects; if it limits requests, \
+                 reduce `OVERDUE_GATEWAY_CALLS_PER_SECOND_MAX`; {consequence} until it responds"
             );
             Finding::new(format!("payment gateway {name}"), problem, advice)
         }
         CircuitTarget::Endpoint => {
-            let advice = "find out from its log why it refuses the events; they wait until it answers 2xx. If it reads only JSON, as Express does, set \
-                          `content_type = \"application/json\"`";
-            Finding::new(
-                format!("endpoint {name}"),
-                format!("does not accept events: {fault}"),
-                advice,
-            )
+            let problem = format!("does not accept events: {error}");
+            let advice = "find out from its log why it rejects the events; they wait until it returns 2xx. If it \
+                          reads only JSON, as Express does, set `content_type = \"application/json\"`";
+            Finding::new(format!("endpoint {name}"), problem, advice)
         }
-    })
+    }
 }
 
 #[cfg(test)]
@@ -85,59 +107,82 @@ mod tests {
     use super::*;
     use crate::check::processes::tests::process;
 
-    fn at(second: i64) -> OffsetDateTime {
-        process(1, &[], "1", 0).seen_at + time::Duration::seconds(second)
+    fn seconds_ago(seconds: u64) -> OffsetDateTime {
+        process(1, &[]).seen_at - Duration::from_secs(seconds)
     }
 
-    /// Returns a circuit breaker with this number of failures, and with the seconds of the last failure and the last
-    /// answer.
-    fn circuit(failures: u32, fault_at: i64, answered_at: Option<i64>) -> CircuitState {
+    fn failed(failures: u32, last_at: OffsetDateTime) -> CircuitState {
         CircuitState {
             target: CircuitTarget::Gateway,
             name: "wechat".to_owned(),
             call: "query".to_owned(),
             open_since: None,
             failures,
-            answered_at: answered_at.map(at),
+            answered_at: None,
             next_probe: None,
             fault: Some("HTTP 502".to_owned()),
-            fault_at: Some(at(fault_at)),
+            fault_at: Some(last_at),
             in_flight: 0,
         }
     }
 
-    fn found(circuits: &[CircuitState]) -> usize {
-        let process = |circuit: &CircuitState| {
-            let mut process = process(1, &["worker"], "1", 0);
-            process.heartbeat.circuits = vec![circuit.clone()];
-            process
-        };
-        circuit_findings(&circuits.iter().map(process).collect::<Vec<_>>()).len()
+    fn succeeded(at: OffsetDateTime) -> CircuitState {
+        CircuitState {
+            answered_at: Some(at),
+            ..failed(0, seconds_ago(900))
+        }
+    }
+
+    /// Returns the number of findings if each circuit breaker belongs to a separate process.
+    fn finding_count(circuits: &[CircuitState]) -> usize {
+        let mut workers = Vec::new();
+        for circuit in circuits {
+            let mut worker = process(1, &["worker"]);
+            worker.heartbeat.circuits = vec![circuit.clone()];
+            workers.push(worker);
+        }
+
+        circuit_findings(&workers).len()
     }
 
     #[test]
-    fn failures_of_all_processes_count_until_one_gets_an_answer() {
-        assert_eq!(found(&[circuit(3, -5, None)]), 1);
-        assert_eq!(found(&[circuit(2, -5, None)]), 0, "too few failures");
-        assert_eq!(
-            found(&[circuit(1, -5, None), circuit(1, -6, None), circuit(1, -7, None)]),
-            1
-        );
-        assert_eq!(
-            found(&[circuit(9, -5, None), circuit(0, -900, Some(-1))]),
-            0,
-            "another process received an answer later"
-        );
-        assert_eq!(found(&[circuit(9, -5, Some(-60))]), 1);
-        assert_eq!(found(&[circuit(9, -3_600, None)]), 0, "the last call was an hour ago");
-        let open = CircuitState {
-            open_since: Some(at(-1)),
-            ..circuit(0, -1, None)
-        };
-        assert_eq!(
-            found(&[open, circuit(0, -900, Some(0))]),
-            1,
-            "wrong credentials open the circuit breaker at once"
-        );
+    fn a_finding_needs_three_failures() {
+        assert_eq!(finding_count(&[failed(3, seconds_ago(5))]), 1);
+        assert_eq!(finding_count(&[failed(2, seconds_ago(5))]), 0);
+    }
+
+    #[test]
+    fn failures_of_all_processes_add_up() {
+        let circuits = [5, 6, 7].map(|age| failed(1, seconds_ago(age)));
+
+        assert_eq!(finding_count(&circuits), 1);
+    }
+
+    #[test]
+    fn a_later_success_in_any_process_clears_failures() {
+        let circuits = [failed(9, seconds_ago(5)), succeeded(seconds_ago(1))];
+
+        assert_eq!(finding_count(&circuits), 0);
+    }
+
+    #[test]
+    fn an_earlier_success_does_not_clear_failures() {
+        let mut circuit = failed(9, seconds_ago(5));
+        circuit.answered_at = Some(seconds_ago(60));
+
+        assert_eq!(finding_count(&[circuit]), 1);
+    }
+
+    #[test]
+    fn old_failures_are_ignored() {
+        assert_eq!(finding_count(&[failed(9, seconds_ago(3_600))]), 0);
+    }
+
+    #[test]
+    fn an_open_circuit_breaker_is_reported_even_if_other_processes_succeed() {
+        let mut open = failed(0, seconds_ago(1));
+        open.open_since = Some(seconds_ago(1));
+
+        assert_eq!(finding_count(&[open, succeeded(seconds_ago(0))]), 1);
     }
 }

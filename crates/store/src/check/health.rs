@@ -1,6 +1,5 @@
 //! Counts of orders, timers, refunds and messages that wait for too long, and missing indexes, for `overdue doctor` and
-//! the metrics. Held orders do not count, because they wait for an operator. They are those that were due before
-//! `held_before` in the only row of the table `order_book`.
+//! the metrics. Orders on hold (due before `order_book.held_before`) do not count, because they wait for an operator.
 
 use database::Client;
 use support::finding::Finding;
@@ -20,7 +19,7 @@ const INDEXES: [(&str, &str); 26] = [
     ),
     ("outbox_timeouts", "the timeouts of new orders wait behind events"),
     ("outbox_events", "queries for events also scan all timeouts"),
-    ("outbox_refused", "queries for refused events scan all other events"),
+    ("outbox_refused", "queries for rejected events scan all other events"),
     ("payments_by_trade", "notifications are slow to find their order"),
     ("payments_by_transaction", "one payment could pay two orders"),
     ("payments_by_combined", "payments of several orders are slow to find"),
@@ -58,6 +57,7 @@ pub async fn orders_past_deadline(client: &Client) -> Result<i64, StoreError> {
          where status = 'pending' and payment_deadline < statement_timestamp() - interval '1 minute'
            and payment_deadline >= coalesce((select held_before from order_book where is_only), '-infinity')
            and not exists (select 1 from payments p where p.order_id = o.id collate \"C\" and p.gateway <> 'none')";
+
     Ok(client.query_value(count, &[]).await?)
 }
 
@@ -69,6 +69,7 @@ pub async fn orders_unclear_at_gateway(client: &Client) -> Result<i64, StoreErro
            and o.payment_deadline >= coalesce((select held_before from order_book where is_only), '-infinity')
            and not exists (select from overdue_trades_under_way(o.id))
            and exists (select from payments p where p.order_id = o.id collate \"C\" and p.gateway <> 'none')";
+
     Ok(client.query_value(count, &[]).await?)
 }
 
@@ -78,60 +79,58 @@ pub async fn timers_past_due(client: &Client) -> Result<i64, StoreError> {
     let past = "select count(*) from timers
                 where state = 'armed' and due_at < statement_timestamp() - interval '1 minute'
                   and changed_at < statement_timestamp() - interval '1 minute'";
+
     Ok(client.query_value(past, &[]).await?)
 }
 
 /// Returns the number of refunds that need an operator.
 pub async fn refunds_needing_operator(client: &Client) -> Result<i64, StoreError> {
-    Ok(client
-        .query_value("select count(*) from refunds where state = 'needs_person'", &[])
-        .await?)
+    let query = "select count(*) from refunds where state = 'needs_person'";
+    Ok(client.query_value(query, &[]).await?)
 }
 
 /// Returns the number of refunds that their gateway has not accepted for an hour or more.
 pub async fn refunds_waiting(client: &Client) -> Result<i64, StoreError> {
     let waiting = "select count(*) from refunds
          where state = 'requested' and coalesce(retried_at, created_at) < statement_timestamp() - interval '1 hour'";
+
     Ok(client.query_value(waiting, &[]).await?)
 }
 
 /// Returns the number of parked messages that wait for an operator. The metrics need it every ten seconds, so this
 /// query uses an index. [`ParkedTable::count`](crate::ParkedTable::count) cannot use it, because of its filters.
 pub async fn parked_messages(client: &Client) -> Result<i64, StoreError> {
-    Ok(client
-        .query_value("select count(*) from parked where state = 'held'", &[])
-        .await?)
+    let query = "select count(*) from parked where state = 'held'";
+    Ok(client.query_value(query, &[]).await?)
 }
 
 /// Finds missing and invalid indexes.
 pub async fn missing_indexes(client: &Client) -> Result<Vec<Finding>, StoreError> {
-    let usable = "select coalesce(array_agg(c.relname::text), '{}')
+    let list_indexes = "select coalesce(array_agg(c.relname::text), '{}')
          from pg_index i join pg_class c on c.oid = i.indexrelid
          where i.indisvalid and i.indisready
            and c.relnamespace = (select relnamespace from pg_class where oid = 'outbox'::regclass)";
-    let usable: Vec<String> = client.query_value(usable, &[]).await?;
+    let usable: Vec<String> = client.query_value(list_indexes, &[]).await?;
+
     // The indexes of `orders` are checked only if it is a plain table, because those of a partitioned table and of a
     // shop's own table behind a view have other names.
-    let is_plain = "select coalesce((select relkind = 'r' from pg_class where oid = to_regclass('orders')), false)";
-    let is_plain: bool = client.query_value(is_plain, &[]).await?;
-    let is_missing =
-        |index: &str| (is_plain || !index.starts_with("orders")) && !usable.iter().any(|name| name == index);
-    let advice = "create it as migrations/ does (`create index concurrently`), or `reindex` it if it is invalid";
-    let finding = |(index, consequence)| {
-        let advice = if index == "orders_ended_by_deadline" {
-            "run `overdue migrate`"
-        } else {
-            advice
+    let query = "select coalesce((select relkind = 'r' from pg_class where oid = to_regclass('orders')), false)";
+    let is_plain: bool = client.query_value(query, &[]).await?;
+
+    let mut findings = Vec::new();
+    for (index, consequence) in INDEXES {
+        let is_expected = is_plain || !index.starts_with("orders");
+        if !is_expected || usable.iter().any(|name| name == index) {
+            continue;
+        }
+
+        let problem = format!("is missing or invalid: {consequence}");
+        let advice = match index {
+            "orders_ended_by_deadline" => "run `overdue migrate`",
+            _ => "create it as migrations/ does (`create index concurrently`), or `reindex` it if it is invalid",
         };
-        Finding::new(
-            format!("index {index}"),
-            format!("is missing or invalid: {consequence}"),
-            advice,
-        )
-    };
-    Ok(INDEXES
-        .into_iter()
-        .filter(|(index, _)| is_missing(index))
-        .map(finding)
-        .collect())
+        findings.push(Finding::new(format!("index {index}"), problem, advice));
+    }
+
+    Ok(findings)
 }

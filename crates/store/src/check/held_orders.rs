@@ -1,29 +1,32 @@
-//! The finding about held orders, for `overdue doctor` and the log at the start. An order is held if it was overdue
-//! before Overdue first ran, or long before a watch ended. It stays pending until `overdue order close-old`.
+//! The finding about orders on hold, for `overdue doctor` and the log at the start. An order is on hold if it was
+//! overdue before Overdue first ran, or long before a watch ended. It stays pending until `overdue order close-old`.
 
 use database::Client;
 use support::finding::Finding;
 
 use crate::{OrderLocation, Sightings, StoreError, registered_order_location};
 
-/// Returns a finding with the number of held orders and what to do about them, or `None` if there are none.
+/// Returns a finding with the number of orders on hold and what to do about them, or `None` if there are none.
 pub async fn held_orders_finding(client: &Client) -> Result<Option<Finding>, StoreError> {
-    // Pending orders that were due before `order_book.held_before` are held, unless they have a row in their log (since
-    // the end of the watch, if there was one), which shows that Overdue or an operator has handled them. During a watch
-    // `held_before` is infinity, and nothing is counted.
-    let held = "select coalesce((
+    // Pending orders that were due before `order_book.held_before` are on hold, unless they have a row in their log
+    // (since the end of the watch, if there was one), which shows that Overdue or an operator has handled them. During
+    // a watch `held_before` is infinity, and nothing is counted.
+    let query = "select coalesce((
                     select case when isfinite(held_before) then (
                         select count(*) from orders
                         where status = 'pending' and payment_deadline < held_before
                           and not exists (select from order_log l where l.order_id = orders.id collate \"C\"
                                                                     and l.at >= coalesce(switched_at, '-infinity'))) end
                     from order_book where is_only), 0)";
-    let count: i64 = client.query_value(held, &[]).await?;
-    let advice = "run `overdue order close-old --with-stock` if their stock is reserved here, or `overdue order close-old --without-stock` if it \
-                  is not, as after an import; customers are notified of each close. Cancel the orders that must not be closed";
+
+    let count: i64 = client.query_value(query, &[]).await?;
     if count > 0 && registered_order_location(client).await? == Some(OrderLocation::Database) {
+        let advice = "run `overdue order close-old --with-stock` if their stock is reserved here, or \
+                      `overdue order close-old --without-stock` if it is not, as after an import; customers are \
+                      notified of each close. Cancel the orders that must not be closed";
         return Ok(Some(Finding::new("orders", problem(count), advice)));
     }
+
     // Old orders in the shop's tables have no row in `orders`. The search for orders stores only their number.
     let in_shop = "select coalesce((select old_orders from order_book where old_before is not null), 0)";
     let count = count + client.query_value::<i64>(in_shop, &[]).await?;
@@ -31,12 +34,11 @@ pub async fn held_orders_finding(client: &Client) -> Result<Option<Finding>, Sto
         return Ok(None);
     }
 
-    let advice = match is_time_zone_in_doubt(client).await? {
-        true => {
-            "leave them until new orders have confirmed `time_zone`, because a wrong zone makes fresh orders look \
-             old: place an order, then run `overdue doctor` (docs/shop-file.md#time-zone)"
-        }
-        false => "cancel those that must not be closed, then run `overdue order close-old`",
+    let advice = if is_time_zone_in_doubt(client).await? {
+        "leave them until new orders have confirmed `time_zone`, because a wrong zone makes fresh orders look \
+         old: place an order, then run `overdue doctor` (docs/shop-file.md#time-zone)"
+    } else {
+        "cancel those that must not be closed, then run `overdue order close-old`"
     };
     Ok(Some(Finding::new("orders of the shop", problem(count), advice)))
 }

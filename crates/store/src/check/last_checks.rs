@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use database::Client;
 use time::OffsetDateTime;
-use tokio_postgres::Row;
 
 use crate::StoreError;
 
@@ -37,25 +36,29 @@ impl Checks {
     /// Returns the last report of a check, or `None` if it was never run.
     pub async fn last(&self, name: &str) -> Result<Option<CheckRow>, StoreError> {
         let last = "select ran_at, ran_by, took_ms, report::text as report from checks where name = $1";
-        let row = self.client.query(last, &[&name]).await?.pop();
-        let check = |row: &Row| {
-            Ok(CheckRow {
-                ran_at: row.try_get("ran_at")?,
-                ran_by: row.try_get("ran_by")?,
-                took: Duration::from_millis(row.try_get::<_, i64>("took_ms")?.unsigned_abs()),
-                report: row.try_get("report")?,
-            })
+
+        let Some(row) = self.client.query(last, &[&name]).await?.pop() else {
+            return Ok(None);
         };
-        row.as_ref().map(check).transpose()
+
+        Ok(Some(CheckRow {
+            ran_at: row.try_get("ran_at")?,
+            ran_by: row.try_get("ran_by")?,
+            took: Duration::from_millis(row.try_get::<_, i64>("took_ms")?.unsigned_abs()),
+            report: row.try_get("report")?,
+        }))
     }
 
     /// Stores the report of a check, and replaces the one before.
+    // RENAME: save
     pub async fn keep(&self, name: &str, by: &str, took: Duration, report: &str) -> Result<(), StoreError> {
         let took_ms = i64::try_from(took.as_millis()).unwrap_or(i64::MAX);
-        let keep = "insert into checks (name, ran_by, took_ms, report) values ($1, $2, $3, $4::text::jsonb)
+        let upsert = "insert into checks (name, ran_by, took_ms, report) values ($1, $2, $3, $4::text::jsonb)
                     on conflict (name) do update
-                    set ran_at = clock_timestamp(), ran_by = excluded.ran_by, took_ms = excluded.took_ms, report = excluded.report";
-        self.client.execute(keep, &[&name, &by, &took_ms, &report]).await?;
+                    set ran_at = clock_timestamp(), ran_by = excluded.ran_by, took_ms = excluded.took_ms,
+                        report = excluded.report";
+
+        self.client.execute(upsert, &[&name, &by, &took_ms, &report]).await?;
         Ok(())
     }
 }

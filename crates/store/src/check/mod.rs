@@ -1,11 +1,11 @@
 //! Checks for `overdue doctor`, `overdue audit`, the metrics and the console. They only read, or roll back what they
-//! try. Two items here do write: `grant_roles` grants rights, and `Checks` stores the last reports for the console.
+//! try. Two items here do write: `grant_roles` grants privileges, and `Checks` stores the last reports for the console.
 //!
 //! | file | finds |
 //! | --- | --- |
 //! | `audit`, `balance` | orders, stock, payments and timers that break a rule |
-//! | `setup`, `rights`, `triggers`, `trial_close` | faults in the setup of the database |
-//! | `views`, `view_assumptions`, `slow_lookups` | faults in views over a shop's own tables |
+//! | `setup`, `privileges`, `triggers`, `trial_close` | problems in the setup of the database |
+//! | `views`, `view_assumptions`, `slow_lookups` | problems in views over a shop's own tables |
 //! | `health` | orders, timers and refunds that wait for too long, and missing indexes |
 //! | `held_orders` | orders that were overdue before Overdue first ran |
 //! | `clocks` | a difference between the clocks of the database and of this process |
@@ -18,8 +18,8 @@ mod clocks;
 mod health;
 mod held_orders;
 mod last_checks;
+mod privileges;
 mod processes;
-mod rights;
 mod setup;
 mod slow_lookups;
 mod trial_close;
@@ -37,8 +37,8 @@ pub use self::health::{
 };
 pub use self::held_orders::{held_orders_finding, is_time_zone_in_doubt};
 pub use self::last_checks::{CheckRow, Checks};
+pub use self::privileges::{grant_roles, remote_order_findings, role_names, uses_roles};
 pub use self::processes::process_findings;
-pub use self::rights::{grant_roles, remote_order_findings, role_names, uses_roles};
 pub use self::setup::setup_findings;
 pub use self::slow_lookups::{list_index_advice, slow_lookups};
 pub use self::trial_close::try_closing;

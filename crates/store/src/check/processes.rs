@@ -12,50 +12,71 @@ use crate::ProcessRow;
 /// among the roles, because [`crate::has_sweep_leader()`] checks it by its lock.
 #[must_use]
 pub fn process_findings(processes: &[ProcessRow], needs_webhooks: bool) -> Vec<Finding> {
-    let needed: &[&str] = if needs_webhooks {
-        &["relay", "worker", "webhooks"]
-    } else {
-        &["relay", "worker"]
-    };
-    let mut findings = Vec::new();
     let alive: Vec<&ProcessRow> = processes.iter().filter(|process| !process.is_silent()).collect();
+
+    let mut findings = missing_roles(&alive, needs_webhooks);
+    findings.extend(mixed_versions(&alive));
+    findings.extend(alive.iter().copied().filter_map(dropped_log_lines));
+
+    for process in processes {
+        if process.is_silent() && !is_replaced(process, &alive) {
+            findings.push(missing_heartbeat(process));
+        }
+    }
+
+    findings
+}
+
+fn missing_roles(alive: &[&ProcessRow], needs_webhooks: bool) -> Vec<Finding> {
     if alive.is_empty() {
         let advice = "start `overdue run`; without a process no order is closed";
-        findings.push(Finding::new("processes", "none is running", advice));
+        return vec![Finding::new("processes", "none is running", advice)];
     }
-    // If no process runs, the finding above stands for all roles.
-    let is_served = |role: &str| processes.iter().any(|process| process.serves(role));
-    for role in needed.iter().filter(|role| !alive.is_empty() && !is_served(role)) {
-        let advice = format!("start one: `overdue run --only {role}`");
-        findings.push(Finding::new(format!("role {role}"), "no process runs it", advice));
+
+    let mut needed = vec!["relay", "worker"];
+    if needs_webhooks {
+        needed.push("webhooks");
     }
+
+    needed
+        .into_iter()
+        .filter(|role| !alive.iter().any(|process| process.serves(role)))
+        .map(|role| {
+            let advice = format!("start one: `overdue run --only {role}`");
+            Finding::new(format!("role {role}"), "no process runs it", advice)
+        })
+        .collect()
+}
+
+fn mixed_versions(alive: &[&ProcessRow]) -> Option<Finding> {
     let versions: BTreeSet<&str> = alive.iter().map(|process| process.heartbeat.version.as_str()).collect();
-    if versions.len() > 1 {
-        let versions: Vec<&str> = versions.into_iter().collect();
-        let advice = "finish the upgrade or undo it: restart the processes of the other version";
-        let problem = format!("run in different versions: {}", versions.join(", "));
-        findings.push(Finding::new("processes", problem, advice));
+    if versions.len() <= 1 {
+        return None;
     }
-    for process in &alive {
-        let Some(lines @ 1..) = process.heartbeat.counters.get("log_lines_dropped") else {
-            continue;
-        };
-        let problem =
-            format!("has dropped {lines} lines of its log, because its standard error is not read fast enough");
-        let advice =
-            "check that the program that collects the logs runs and reaches its server, then restart the process";
-        findings.push(Finding::new(name(process), problem, advice));
+
+    let problem = format!("run in different versions: {}", Vec::from_iter(versions).join(", "));
+    let advice = "finish the upgrade or undo it: restart the processes of the other version";
+    Some(Finding::new("processes", problem, advice))
+}
+
+fn dropped_log_lines(process: &ProcessRow) -> Option<Finding> {
+    let lines = *process.heartbeat.counters.get("log_lines_dropped")?;
+    if lines == 0 {
+        return None;
     }
-    for process in processes
-        .iter()
-        .filter(|process| process.is_silent() && !is_replaced(process, &alive))
-    {
-        let (roles, silent) = (process.heartbeat.roles.join(", "), rough(process.silent_for));
-        let problem = format!("has sent no heartbeat for {silent} ({roles})");
-        let advice = "check that it runs and reaches the database; this finding ends an hour after its last heartbeat";
-        findings.push(Finding::new(name(process), problem, advice));
-    }
-    findings
+
+    let problem = format!("has dropped {lines} lines of its log, because its standard error is not read fast enough");
+    let advice = "check that the program that collects the logs runs and reaches its server, then restart the process";
+    Some(Finding::new(name(process), problem, advice))
+}
+
+fn missing_heartbeat(process: &ProcessRow) -> Finding {
+    let roles = process.heartbeat.roles.join(", ");
+    let silent_for = format_duration(process.silent_for);
+
+    let problem = format!("has sent no heartbeat for {silent_for} ({roles})");
+    let advice = "check that it runs and reaches the database; this finding ends an hour after its last heartbeat";
+    Finding::new(name(process), problem, advice)
 }
 
 /// Returns true if a process that was started later on the same machine has the same roles.
@@ -70,7 +91,7 @@ fn name(process: &ProcessRow) -> String {
     format!("process {} on {}", process.heartbeat.pid, process.heartbeat.host)
 }
 
-fn rough(duration: Duration) -> String {
+fn format_duration(duration: Duration) -> String {
     match duration.as_secs() {
         seconds @ ..120 => format!("{seconds} s"),
         seconds => format!("{} min", seconds / 60),
@@ -86,13 +107,14 @@ pub(crate) mod tests {
     use super::*;
     use crate::{Heartbeat, Lateness};
 
-    pub(crate) fn process(pid: u32, roles: &[&str], version: &str, silent_s: u64) -> ProcessRow {
+    /// Returns a running process of version 1. Processes with a higher PID have started later.
+    pub(crate) fn process(pid: u32, roles: &[&str]) -> ProcessRow {
         let now = OffsetDateTime::UNIX_EPOCH + Duration::from_secs(1_000_000);
         let heartbeat = Heartbeat {
             id: format!("{pid}"),
             host: "a".to_owned(),
             pid,
-            version: version.to_owned(),
+            version: "1".to_owned(),
             roles: roles.iter().map(|role| (*role).to_owned()).collect(),
             started_at: now + Duration::from_secs(pid.into()),
             is_first: false,
@@ -106,56 +128,77 @@ pub(crate) mod tests {
             fired: 0,
             rescued: 0,
         };
+
         ProcessRow {
             heartbeat,
             seen_at: now,
-            silent_for: Duration::from_secs(silent_s),
+            silent_for: Duration::ZERO,
             up_for: Duration::from_secs(9),
         }
     }
 
+    fn silent_for(seconds: u64, mut process: ProcessRow) -> ProcessRow {
+        process.silent_for = Duration::from_secs(seconds);
+        process
+    }
+
     fn problems(processes: &[ProcessRow], needs_webhooks: bool) -> Vec<String> {
-        let findings = process_findings(processes, needs_webhooks).into_iter();
-        findings
+        process_findings(processes, needs_webhooks)
+            .into_iter()
             .map(|finding| format!("{}: {}", finding.object, finding.problem))
             .collect()
     }
 
-    const ALL: [&str; 3] = ["relay", "worker", "sweep"];
+    const ROLES: &[&str] = &["relay", "worker", "sweep"];
+    const NO_PROBLEMS: [&str; 0] = [];
 
     #[test]
     fn one_version_with_every_role_has_no_finding() {
-        assert_eq!(problems(&[process(1, &ALL, "1", 14)], false), [""; 0]);
+        let single = [silent_for(14, process(1, ROLES))];
+        assert_eq!(problems(&single, false), NO_PROBLEMS);
+
+        let split = [process(1, &["relay"]), process(2, &["worker"])];
+        assert_eq!(problems(&split, false), NO_PROBLEMS);
+    }
+
+    #[test]
+    fn missing_roles_are_reported() {
+        assert_eq!(problems(&[], true), ["processes: none is running"]);
+
+        let only_worker = [process(1, &["worker"])];
+        assert_eq!(problems(&only_worker, false), ["role relay: no process runs it"]);
+
+        let no_webhooks = [process(1, ROLES)];
+        assert_eq!(problems(&no_webhooks, true), ["role webhooks: no process runs it"]);
+    }
+
+    #[test]
+    fn mixed_versions_are_reported() {
+        let mut upgraded = process(2, ROLES);
+        upgraded.heartbeat.version = "2".to_owned();
+
         assert_eq!(
-            problems(
-                &[process(1, &["relay"], "1", 0), process(2, &["worker"], "1", 0)],
-                false
-            ),
-            [""; 0]
+            problems(&[process(1, ROLES), upgraded], false),
+            ["processes: run in different versions: 1, 2"]
         );
     }
 
     #[test]
-    fn missing_roles_different_versions_and_silent_processes_are_findings() {
-        assert_eq!(problems(&[], true), ["processes: none is running"]);
+    fn a_silent_process_is_reported() {
+        let processes = [process(1, ROLES), silent_for(200, process(2, &["relay"]))];
+
         assert_eq!(
-            problems(&[process(1, &["worker"], "1", 0)], false),
-            ["role relay: no process runs it"]
-        );
-        assert_eq!(
-            problems(&[process(1, &ALL, "1", 0)], true),
-            ["role webhooks: no process runs it"]
-        );
-        let two = [process(1, &ALL, "1", 0), process(2, &ALL, "2", 0)];
-        assert_eq!(problems(&two, false), ["processes: run in different versions: 1, 2"]);
-        let silent = [process(1, &ALL, "1", 0), process(2, &["relay"], "1", 200)];
-        assert_eq!(
-            problems(&silent, false),
+            problems(&processes, false),
             ["process 2 on a: has sent no heartbeat for 3 min (relay)"]
         );
-        let dead = [process(1, &ALL, "1", 16)];
+    }
+
+    #[test]
+    fn a_silent_process_does_not_count_as_running() {
+        let processes = [silent_for(16, process(1, ROLES))];
+
         assert_eq!(
-            problems(&dead, false),
+            problems(&processes, false),
             [
                 "processes: none is running",
                 "process 1 on a: has sent no heartbeat for 16 s (relay, worker, sweep)"
@@ -164,10 +207,9 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_restarted_process_is_not_missed() {
-        assert_eq!(
-            problems(&[process(1, &ALL, "1", 60), process(2, &ALL, "1", 0)], false),
-            [""; 0]
-        );
+    fn a_restarted_process_is_not_reported() {
+        let processes = [silent_for(60, process(1, ROLES)), process(2, ROLES)];
+
+        assert_eq!(problems(&processes, false), NO_PROBLEMS);
     }
 }

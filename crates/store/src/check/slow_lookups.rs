@@ -1,6 +1,6 @@
-//! Check of `overdue doctor` for frequent look-ups that lack an index. The tables may be the shop's own, behind views
+//! Check of `overdue doctor` for frequent lookups that lack an index. The tables may be the shop's own, behind views
 //! whose columns are expressions, so names of indexes prove nothing. The check therefore runs `explain` on each
-//! look-up, searches the plan for scans of whole tables, and derives the missing index from the scan.
+//! lookup, searches the plan for scans of whole tables, and derives the missing index from the scan.
 
 use database::{Client, ClientWrapper};
 use serde_json::Value;
@@ -10,7 +10,7 @@ use tokio_postgres::error::SqlState;
 
 use crate::StoreError;
 
-/// Tables and columns of the look-ups by ID for each batch.
+/// Tables and columns of the lookups by ID for each batch.
 const LOOKUPS: [(&str, &str); 6] = [
     ("orders", "id"),
     ("order_items", "order_id"),
@@ -20,7 +20,7 @@ const LOOKUPS: [(&str, &str); 6] = [
     ("idempotency_keys", "key"),
 ];
 
-/// Condition of a look-up by ID, as `explain` writes it.
+/// Condition of a lookup by ID, as `explain` writes it.
 const CONDITION: &str = " = ANY ('{a,b}'::text[])";
 
 /// Query of the sweep for overdue orders, the oldest first.
@@ -44,40 +44,41 @@ struct Scan {
     output: Vec<String>,
 }
 
-/// Returns the frequent look-ups without an index. `client` must have connections for settling
+/// Returns the frequent lookups without an index. `client` must have connections for settling
 /// ([`database::Purpose::Settle`]), on which PostgreSQL scans a whole table only if there is no other way, however
 /// small the table is.
 pub async fn slow_lookups(client: &Client) -> Result<Vec<Finding>, StoreError> {
-    let mut slow = Vec::new();
+    let mut findings = Vec::new();
     for (relation, column) in LOOKUPS {
         let lookup = format!("select from {relation} where {column}{CONDITION}");
         if let Some(scan) = largest_scan(client, &lookup).await? {
             let expression = compared_expression(&scan.filter, &scan.alias).unwrap_or_else(|| column.to_owned());
-            slow.push(
-                scan.finding(client, format!("{relation}.{column}"), &[expression])
-                    .await?,
-            );
+            let object = format!("{relation}.{column}");
+            findings.push(scan.finding(client, object, &[expression]).await?);
         }
     }
+
     if let Some(scan) = largest_scan(client, OVERDUE).await? {
-        let whole = scan_behind_orders(client).await?;
-        let expressions = whole.map_or_else(|| OVERDUE_COLUMNS.map(str::to_owned).to_vec(), |whole| whole.output);
-        slow.push(
-            scan.finding(client, "orders.payment_deadline".to_owned(), &expressions)
-                .await?,
-        );
+        let expressions = match scan_behind_orders(client).await? {
+            Some(table_scan) => table_scan.output,
+            None => OVERDUE_COLUMNS.map(str::to_owned).to_vec(),
+        };
+        let object = "orders.payment_deadline".to_owned();
+        findings.push(scan.finding(client, object, &expressions).await?);
     }
-    Ok(slow)
+
+    Ok(findings)
 }
 
 /// Returns what to do if [`OrderList::lacks_index`](crate::OrderList::lacks_index) is true.
 pub async fn list_index_advice(client: &Client) -> Result<String, StoreError> {
     let is_ours =
         "select relkind in ('r', 'p') and relowner = (select relowner from pg_class where oid = 'outbox'::regclass)
-                   from pg_class where oid = 'orders'::regclass";
+         from pg_class where oid = 'orders'::regclass";
     if client.query_value(is_ours, &[]).await? {
         return Ok("run `overdue migrate`, which builds the index without blocking writes".to_owned());
     }
+
     Ok(match scan_behind_orders(client).await? {
         Some(scan) => scan.advice(client, &scan.output).await?,
         None => "create an index on the status, deadline and ID of your orders, as in docs/own-tables.md".to_owned(),
@@ -102,64 +103,76 @@ impl Scan {
             "is queried without an index: each query reads all of {}{rows}",
             self.table
         );
+
         Ok(Finding::new(column, problem, self.advice(client, expressions).await?))
     }
 
     /// Returns how to create an index on these expressions.
     async fn advice(&self, client: &Client, expressions: &[String]) -> Result<String, StoreError> {
         let expressions: Vec<String> = expressions.iter().map(|expression| format!("({expression})")).collect();
-        let (table, expressions) = (&self.table, expressions.join(", "));
-        Ok(match can_be_indexed(client, table, &expressions).await? {
-            true => format!("run `create index concurrently on {table} ({expressions})`"),
-            false => format!(
-                "PostgreSQL cannot create an index on `{expressions}`, because the expression depends on settings of the session. Change the view, then repeat this check: \
-                 a time with `pay_until at time zone 'UTC'`, or `(created_at at time zone 'UTC' + interval '30 minutes') at time zone 'UTC'`; a text with \
-                 `||`, `lpad` and `::text` in place of `concat`, `format` and `to_char`"
-            ),
-        })
+        let expressions = expressions.join(", ");
+        let table = &self.table;
+
+        if can_be_indexed(client, table, &expressions).await? {
+            return Ok(format!("run `create index concurrently on {table} ({expressions})`"));
+        }
+
+        Ok(format!(
+            "PostgreSQL cannot create an index on `{expressions}`, because the expression depends on settings of the \
+             session. Change the view, then repeat this check: a time with `pay_until at time zone 'UTC'`, or \
+             `(created_at at time zone 'UTC' + interval '30 minutes') at time zone 'UTC'`; a string with `||`, \
+             `lpad` and `::text` in place of `concat`, `format` and `to_char`"
+        ))
     }
 }
 
 /// Returns true if PostgreSQL can create this index. The attempt uses an empty temporary copy of the table.
 async fn can_be_indexed(client: &Client, table: &str, expressions: &str) -> Result<bool, StoreError> {
     let statements = format!(
-        "create temporary table overdue_copy (like {table}) on commit drop; create index on overdue_copy ({expressions})"
+        "create temporary table overdue_copy (like {table}) on commit drop;
+         create index on overdue_copy ({expressions})"
     );
-    let is_not_immutable = |error: &tokio_postgres::Error| error.code() == Some(&SqlState::INVALID_OBJECT_DEFINITION);
-    // Statements that are sent together are one transaction, which drops the copy. If no copy can be created, the index
-    // counts as possible.
-    let is_refused = async |client: &mut ClientWrapper| {
-        Ok(client
-            .batch_execute(&statements)
-            .await
-            .is_err_and(|error| is_not_immutable(&error)))
-    };
-    Ok(!client.within(is_refused).await?)
+
+    // Statements that are sent together are one transaction, which drops the copy.
+    let result = client
+        .within(async |client: &mut ClientWrapper| Ok(client.batch_execute(&statements).await))
+        .await?;
+
+    // After any other error, for example if no copy can be created, the index counts as possible.
+    let is_mutable = result.is_err_and(|error| error.code() == Some(&SqlState::INVALID_OBJECT_DEFINITION));
+    Ok(!is_mutable)
 }
 
 /// Returns the scan of the largest table that this query reads as a whole.
 async fn largest_scan(client: &Client, query: &str) -> Result<Option<Scan>, StoreError> {
     let plan = plan(client, query).await?;
-    let (mut scans, mut largest) = (Vec::new(), None::<Scan>);
-    whole_scans(&plan, &mut scans);
+    let mut scans = Vec::new();
+    collect_full_scans(&plan, &mut scans);
+
+    let mut largest: Option<Scan> = None;
     for scan in scans {
         let text = |field: &str| scan[field].as_str().unwrap_or_default().to_owned();
-        let (schema, name, alias) = (text("Schema"), text("Relation Name"), text("Alias"));
+        let schema = text("Schema");
+        let name = text("Relation Name");
+        let alias = text("Alias");
+
         let count = "select nullif(reltuples, -1)::bigint from pg_class join pg_namespace n on n.oid = relnamespace
                      where nspname = $1::text and relname = $2::text";
         let rows: Option<i64> = client.query_value(count, &[&schema, &name]).await?;
         if largest.as_ref().is_some_and(|largest| rows < largest.rows) {
             continue;
         }
-        let table = client
-            .query_value("select format('%I.%I', $1::text, $2::text)", &[&schema, &name])
-            .await?;
+
+        let query = "select format('%I.%I', $1::text, $2::text)";
+        let table = client.query_value(query, &[&schema, &name]).await?;
         let output = scan["Output"]
             .as_array()
             .into_iter()
             .flatten()
-            .filter_map(Value::as_str);
-        let output = output.map(|expression| without_alias(expression, &alias)).collect();
+            .filter_map(Value::as_str)
+            .map(|expression| without_alias(expression, &alias))
+            .collect();
+
         largest = Some(Scan {
             table,
             rows,
@@ -168,18 +181,21 @@ async fn largest_scan(client: &Client, query: &str) -> Result<Option<Scan>, Stor
             output,
         });
     }
+
     Ok(largest)
 }
 
 /// Returns the plan of a query from `explain`. The simple protocol runs both statements in one transaction, and
-/// returns all values as texts.
+/// returns all values as strings.
 async fn plan(client: &Client, query: &str) -> Result<Value, StoreError> {
     // Index-only scans are disabled, because in a small table PostgreSQL would read all of a covering index although
     // the right index exists, which would cause a false finding.
     let explain = format!("set local enable_indexonlyscan = off; explain (format json, verbose) {query}");
+
     let messages = client
         .within(async |client| client.simple_query(&explain).await)
         .await?;
+
     let text: String = messages
         .iter()
         .filter_map(|message| match message {
@@ -187,21 +203,23 @@ async fn plan(client: &Client, query: &str) -> Result<Value, StoreError> {
             _ => None,
         })
         .collect();
+
     serde_json::from_str(&text)
         .map_err(|error| StoreError::Refused(format!("the plan of a look-up is not JSON: {error}")))
 }
 
 /// Adds the nodes of a plan that scan a whole table or index.
-fn whole_scans<'p>(plan: &'p Value, found: &mut Vec<&'p Value>) {
+fn collect_full_scans<'p>(plan: &'p Value, found: &mut Vec<&'p Value>) {
     let is_whole = |kind: &str| match kind {
         "Seq Scan" => true,
         "Index Scan" | "Index Only Scan" => plan["Index Cond"].is_null(),
         _ => false,
     };
+
     match plan {
-        Value::Array(parts) => parts.iter().for_each(|part| whole_scans(part, found)),
+        Value::Array(parts) => parts.iter().for_each(|part| collect_full_scans(part, found)),
         Value::Object(node) if node.get("Node Type").and_then(Value::as_str).is_some_and(is_whole) => found.push(plan),
-        Value::Object(node) => node.values().for_each(|part| whole_scans(part, found)),
+        Value::Object(node) => node.values().for_each(|part| collect_full_scans(part, found)),
         _ => {}
     }
 }
@@ -210,18 +228,19 @@ fn whole_scans<'p>(plan: &'p Value, found: &mut Vec<&'p Value>) {
 /// `(t.is_live AND ((t.id)::text = ANY ('{a,b}'::text[])))`.
 fn compared_expression(filter: &str, alias: &str) -> Option<String> {
     let before = &filter[..filter.find(CONDITION)?];
+
     // The expression starts after the last parenthesis that is still open.
     let mut closed = 0;
-    let begins = before.char_indices().rev().find_map(|(at, character)| {
+    for (index, character) in before.char_indices().rev() {
         match character {
             ')' => closed += 1,
-            '(' if closed == 0 => return Some(at + 1),
+            '(' if closed == 0 => return Some(without_alias(&before[index + 1..], alias)),
             '(' => closed -= 1,
             _ => {}
         }
-        None
-    })?;
-    Some(without_alias(&before[begins..], alias))
+    }
+
+    None
 }
 
 fn without_alias(expression: &str, alias: &str) -> String {
@@ -249,6 +268,7 @@ mod tests {
             ),
             ("(t.id > 7)", None),
         ];
+
         for (filter, compared) in cases {
             assert_eq!(compared_expression(filter, "t").as_deref(), compared, "{filter}");
         }
@@ -260,8 +280,10 @@ mod tests {
             { "Node Type": "Index Scan", "Index Cond": "(id = 1)" }, { "Node Type": "Seq Scan", "Alias": "t" },
             { "Node Type": "Index Only Scan", "Alias": "u" }
         ] } }]);
+
         let mut found = Vec::new();
-        whole_scans(&plan, &mut found);
+        collect_full_scans(&plan, &mut found);
+
         assert_eq!(found.iter().map(|scan| &scan["Alias"]).collect::<Vec<_>>(), ["t", "u"]);
     }
 }

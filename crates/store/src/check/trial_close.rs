@@ -1,4 +1,4 @@
-//! A trial close, by which `overdue doctor` finds views, triggers, rules and policies of the shop that refuse, discard
+//! A trial close, by which `overdue doctor` finds views, triggers, rules and policies of the shop that reject, discard
 //! or distort the change of an order or its stock.
 
 use database::{Client, ClientWrapper, means_busy};
@@ -10,7 +10,7 @@ use tokio_postgres::error::SqlState;
 use crate::StoreError;
 use crate::mode::UNGUARDED;
 
-/// Begins the trial. The limits are short, because checkouts wait for its locks. `overdue.writes_log` keeps Overdue's
+/// Starts the trial. The limits are short, because checkouts wait for its locks. `overdue.writes_log` keeps Overdue's
 /// trigger from logging the change as a manual one.
 const BEGIN: &str = "begin; set local lock_timeout = '300ms'; set local statement_timeout = '2s';
                      set local overdue.writes_log = on";
@@ -18,7 +18,8 @@ const BEGIN: &str = "begin; set local lock_timeout = '300ms'; set local statemen
 /// Returns true if this session can make the changes of the trial.
 const MAY_WRITE: &str = "select current_setting('transaction_read_only') = 'off'
     and has_column_privilege('orders', 'status', 'update') and has_column_privilege('orders', 'closed_at', 'update')
-    and has_column_privilege('inventory', 'available', 'update') and has_column_privilege('inventory', 'reserved', 'update')";
+    and has_column_privilege('inventory', 'available', 'update')
+    and has_column_privilege('inventory', 'reserved', 'update')";
 
 /// Returns true if `orders` or `inventory` is a view, or has a trigger of the shop.
 const IS_CUSTOMIZED: &str = "select bool_or(c.relkind = 'v' or exists (
@@ -26,7 +27,7 @@ const IS_CUSTOMIZED: &str = "select bool_or(c.relkind = 'v' or exists (
         where t.tgrelid = c.oid and not t.tgisinternal and not starts_with(f.proname, 'overdue_')))
     from pg_class c where c.oid in ('orders'::regclass, 'inventory'::regclass)";
 
-/// Result of a trial that the database did not refuse.
+/// Result of a trial that the database did not reject.
 enum Trial {
     /// The order has ended, and the stock of this many SKUs has returned.
     Closed { id: String, skus: usize },
@@ -38,7 +39,8 @@ enum Trial {
     Skipped(&'static str),
 }
 
-/// Stock that must result from the close, as one array per column. Numbers are texts, because they may have fractions.
+/// Stock that must result from the close, as one array per column. Numbers are strings, because they may have
+/// fractions.
 #[derive(Default)]
 struct ExpectedStock {
     skus: Vec<String>,
@@ -47,34 +49,36 @@ struct ExpectedStock {
 }
 
 /// Closes an order in a transaction that is rolled back, also during a watch. In Overdue's own tables without triggers
-/// of the shop, it leaves the stock alone and reports only faults.
+/// of the shop, it does not touch the stock and reports only failures.
 pub async fn try_closing(client: &Client) -> Result<Evidence, StoreError> {
     let is_customized: bool = client.query_value(IS_CUSTOMIZED, &[]).await?;
 
-    let tried = client.within(async |client| {
+    let attempt = client.within(async |client| {
         client.batch_execute(&format!("{BEGIN}; {UNGUARDED}")).await?;
         let trial = close_one(client, is_customized).await;
         client.batch_execute("rollback").await?;
         Ok(trial)
     });
 
-    let evidence = match tried.await? {
+    let evidence = match attempt.await? {
         Ok(trial) => evidence_of(client, trial).await?,
         Err(error) if is_temporary(&error) => not_verified("the database is busy, or the rows are locked"),
-        Err(error) => refusal(&error),
+        Err(error) => rejection(&error),
     };
-    Ok(if is_customized {
-        evidence
-    } else {
-        Evidence {
-            failed: evidence.failed,
-            ..Evidence::default()
-        }
+
+    if is_customized {
+        return Ok(evidence);
+    }
+
+    Ok(Evidence {
+        failed: evidence.failed,
+        ..Evidence::default()
     })
 }
 
 async fn close_one(client: &ClientWrapper, with_stock: bool) -> Result<Trial, Error> {
-    if !client.query_one(MAY_WRITE, &[]).await?.try_get::<_, bool>(0)? {
+    let may_write: bool = client.query_one(MAY_WRITE, &[]).await?.try_get(0)?;
+    if !may_write {
         return Ok(Trial::Skipped("this database user cannot update orders and stock"));
     }
 
@@ -119,17 +123,21 @@ async fn close_one(client: &ClientWrapper, with_stock: bool) -> Result<Trial, Er
 }
 
 async fn lock_stock(client: &ClientWrapper, id: &str) -> Result<ExpectedStock, Error> {
-    let lock = "select s.sku_id::text, (s.available + i.quantity)::text, (s.reserved - i.quantity)::text
-        from (select sku_id, sum(quantity) as quantity from order_items where order_id = $1 and quantity > 0 group by sku_id) i
+    let lock = "
+        select s.sku_id::text as sku, (s.available + i.quantity)::text as available,
+               (s.reserved - i.quantity)::text as reserved
+        from (select sku_id, sum(quantity) as quantity from order_items where order_id = $1 and quantity > 0
+              group by sku_id) i
         join inventory s on s.sku_id = i.sku_id
         order by s.sku_id for no key update of s";
 
     let mut expected = ExpectedStock::default();
     for row in client.query(lock, &[&id]).await? {
-        expected.skus.push(row.try_get(0)?);
-        expected.available.push(row.try_get(1)?);
-        expected.reserved.push(row.try_get(2)?);
+        expected.skus.push(row.try_get("sku")?);
+        expected.available.push(row.try_get("available")?);
+        expected.reserved.push(row.try_get("reserved")?);
     }
+
     Ok(expected)
 }
 
@@ -138,6 +146,7 @@ async fn differing_sku(client: &ClientWrapper, expected: &ExpectedStock) -> Resu
         "select min(e.sku_id) from unnest($1::text[], $2::text[], $3::text[]) as e (sku_id, available, reserved)
         left join inventory s on s.sku_id = e.sku_id
         where (s.available, s.reserved) is distinct from (e.available::numeric, e.reserved::numeric)";
+
     client
         .query_one(compare, &[&expected.skus, &expected.available, &expected.reserved])
         .await?
@@ -168,9 +177,10 @@ async fn evidence_of(client: &Client, trial: Trial) -> Result<Evidence, StoreErr
             }
         }
         Trial::Discarded { id } => {
-            let by = suspects(client).await?;
+            let suspects = suspects(client).await?;
             let problem = format!(
-                "the database accepts the close of the order {id} but does not change the order: something discards the change{by}"
+                "the database accepts the close of the order {id} but does not change the order: something discards \
+                 the change{suspects}"
             );
             let advice = "correct the trigger, rule or policy that causes this; `\\d orders` in psql lists them";
             failed(Finding::new("orders", problem, advice))
@@ -179,8 +189,8 @@ async fn evidence_of(client: &Client, trial: Trial) -> Result<Evidence, StoreErr
             let problem = format!(
                 "a trial close of the order {id} did not move its quantity of {sku:?} from `reserved` to `available`"
             );
-            let advice = "check that the view stores both columns, and that no trigger of the shop returns the stock as well \
-                          (docs/own-tables.md#stock-triggers)";
+            let advice = "check that the view stores both columns, and that no trigger of the shop returns the stock \
+                          as well (docs/own-tables.md#stock-triggers)";
             failed(Finding::new("inventory", problem, advice))
         }
         Trial::Skipped(reason) => not_verified(reason),
@@ -193,11 +203,14 @@ fn is_temporary(error: &Error) -> bool {
         .is_some_and(|code| *code == SqlState::LOCK_NOT_AVAILABLE || means_busy(code.code()))
 }
 
-fn refusal(error: &Error) -> Evidence {
-    let refusal = error.as_db_error();
-    let cause = refusal.map_or_else(|| trace::causes(error), |refusal| refusal.message().to_owned());
+fn rejection(error: &Error) -> Evidence {
+    let server_error = error.as_db_error();
+    let cause = server_error.map_or_else(
+        || trace::causes(error),
+        |server_error| server_error.message().to_owned(),
+    );
     // The first line of the context names the function or statement that has failed.
-    let context = refusal.and_then(|refusal| refusal.where_()?.lines().next());
+    let context = server_error.and_then(|server_error| server_error.where_()?.lines().next());
     let place = context.map(|context| format!(" ({context})")).unwrap_or_default();
 
     let unknown_names = [
@@ -206,13 +219,15 @@ fn refusal(error: &Error) -> Evidence {
         SqlState::UNDEFINED_OBJECT,
     ];
     let advice = if error.code().is_some_and(|code| unknown_names.contains(code)) {
-        "if a trigger of the shop omits the schema, set the search_path of its function (docs/own-tables.md#your-own-triggers)"
+        "if a trigger of the shop omits the schema, set the search_path of its function \
+         (docs/own-tables.md#your-own-triggers)"
     } else {
         "correct the view, trigger, constraint, rule or policy of orders or stock that causes this"
     };
+
     failed(Finding::new(
         "orders",
-        format!("the database refuses a trial close: {cause}{place}"),
+        format!("the database rejects a trial close: {cause}{place}"),
         advice,
     ))
 }
@@ -226,7 +241,8 @@ fn failed(finding: Finding) -> Evidence {
 
 fn not_verified(reason: &str) -> Evidence {
     let problem = format!("were not tested with a complete close, because {reason}");
-    let advice = "repeat this while an order with items is pending, as a user with the roles overdue_operator and overdue_worker";
+    let advice = "repeat this while an order with items is pending, as a user with the roles overdue_operator and \
+                  overdue_worker";
     Evidence {
         not_verified: vec![Finding::new("the shop's views and triggers", problem, advice)],
         ..Evidence::default()
@@ -234,13 +250,16 @@ fn not_verified(reason: &str) -> Evidence {
 }
 
 /// Returns the triggers, rules and policies on `orders` that do not belong to Overdue, in parentheses for the end of a
-/// message. Returns an empty text if there are none.
+/// message. Returns an empty string if there are none.
 async fn suspects(client: &Client) -> Result<String, StoreError> {
     let query = "select coalesce(string_agg(what, ', '), '') from (
              select 'trigger ' || tgname as what from pg_trigger t join pg_proc f on f.oid = t.tgfoid
-             where tgrelid = 'orders'::regclass and not tgisinternal and not starts_with(f.proname, 'overdue_') and tgenabled <> 'D'
-             union all select 'rule ' || rulename from pg_rewrite where ev_class = 'orders'::regclass and rulename <> '_RETURN'
+             where tgrelid = 'orders'::regclass and not tgisinternal and not starts_with(f.proname, 'overdue_')
+               and tgenabled <> 'D'
+             union all select 'rule ' || rulename from pg_rewrite
+             where ev_class = 'orders'::regclass and rulename <> '_RETURN'
              union all select 'policy ' || polname from pg_policy where polrelid = 'orders'::regclass) s";
-    let named: String = client.query_value(query, &[]).await?;
-    Ok(if named.is_empty() { named } else { format!(" ({named})") })
+
+    let names: String = client.query_value(query, &[]).await?;
+    Ok(if names.is_empty() { names } else { format!(" ({names})") })
 }

@@ -3,7 +3,7 @@
 use database::Client;
 use support::finding::{Evidence, Finding};
 
-use super::views::{STOCK_MODEL, texts};
+use super::views::{STOCK_MODEL, query_strings};
 use crate::StoreError;
 
 /// Finds a SKU with more reserved stock than all pending orders need.
@@ -22,7 +22,7 @@ pub async fn view_assumptions(client: &Client) -> Result<Evidence, StoreError> {
     let mut evidence = Evidence::default();
 
     if is_view(client, "inventory").await? {
-        if let Some(sku) = texts(client, OVER_RESERVED).await?.first() {
+        if let Some(sku) = query_strings(client, OVER_RESERVED).await?.first() {
             let problem =
                 format!("is higher for {sku:?} than pending orders need, as if paid orders kept their reservation");
             evidence
@@ -37,16 +37,18 @@ pub async fn view_assumptions(client: &Client) -> Result<Evidence, StoreError> {
     }
 
     if is_view(client, "orders").await?
-        && let Some(id) = texts(client, UNDATED_PAYMENT).await?.first()
+        && let Some(id) = query_strings(client, UNDATED_PAYMENT).await?.first()
     {
         let problem = format!(
-            "is null for the paid order {id:?}, so Overdue cannot tell whether an order was paid before the shop cancelled it"
+            "is null for the paid order {id:?}, so Overdue cannot tell whether an order was paid before the shop \
+             cancelled it"
         );
         let advice = "show the time of payment, or use a shop file (docs/own-tables.md#missing-columns)";
         evidence
             .not_verified
             .push(Finding::new("orders.paid_at", problem, advice));
     }
+
     Ok(evidence)
 }
 

@@ -8,13 +8,13 @@ use tokio_postgres::error::SqlState;
 
 use crate::StoreError;
 
-/// Begins the transaction of a check. The time limit is short, because there may be no index for the query.
+/// Starts the transaction of a check. The time limit is short, because there may be no index for the query.
 const BEGIN: &str = "begin read only; set local statement_timeout = '2s'";
 
 /// Advice on the way of counting stock that the view `inventory` requires.
-pub(super) const STOCK_MODEL: &str = "views need a shop whose checkout moves items from `available` to `reserved`, and whose \
-    payment removes them from `reserved` (docs/own-tables.md#stock-model). If yours stores stock on hand, allocates until \
-    shipping or has a single count, use a shop file (docs/shop-file.md)";
+pub(super) const STOCK_MODEL: &str = "views need a shop whose checkout moves items from `available` to `reserved`, \
+    and whose payment removes them from `reserved` (docs/own-tables.md#stock-model). If yours stores stock on hand, \
+    allocates until shipping or has a single count, use a shop file (docs/shop-file.md)";
 
 /// Columns that closing or paying an order updates.
 const WRITTEN_COLUMNS: [(&str, &str); 6] = [
@@ -28,18 +28,21 @@ const WRITTEN_COLUMNS: [(&str, &str); 6] = [
 
 /// Finds an order ID with several rows, among the orders that are due next.
 const DUPLICATE_ORDER: &str = "select o.id::text
-    from (select distinct id from (select id from orders where status = 'pending' order by payment_deadline, id limit 1000) due) due
+    from (select distinct id
+          from (select id from orders where status = 'pending' order by payment_deadline, id limit 1000) due) due
     join orders o on o.id = due.id group by o.id having count(*) > 1 limit 1";
 
 /// Finds a SKU with several rows.
-const DUPLICATE_SKU: &str = "select sku_id::text from (select sku_id from inventory limit 100000) s group by sku_id having count(*) > 1 limit 1";
+const DUPLICATE_SKU: &str = "select sku_id::text from (select sku_id from inventory limit 100000) s
+    group by sku_id having count(*) > 1 limit 1";
 
 /// Query for the distinct statuses. It jumps from each status to the next greater one, so that it reads few rows if an
-/// index begins with the status, whereas `select distinct` would read all.
+/// index starts with the status, whereas `select distinct` would read all.
 const STATUSES: &str = "with recursive found (status) as (
         (select min(status::text) from orders)
         union all
-        select (select min(o.status::text) from orders o where o.status::text > f.status) from found f where f.status is not null
+        select (select min(o.status::text) from orders o where o.status::text > f.status) from found f
+        where f.status is not null
     )
     select status from found where status is not null limit 50";
 
@@ -59,81 +62,85 @@ pub async fn view_findings(client: &Client) -> Result<Vec<Finding>, StoreError> 
             findings.push(Finding::new(format!("{view}.{column}"), problem, advice));
         }
     }
+
     if !has_key(client, "orders", "id").await? {
-        if let Some(id) = texts(client, DUPLICATE_ORDER).await?.first() {
+        if let Some(id) = query_strings(client, DUPLICATE_ORDER).await?.first() {
             let problem = format!("is not unique: there is more than one order {id:?}, and none of them is closed");
-            let advice = "make the view return a unique ID, such as `store || '-' || number`, the same in order_items and in what \
-                          you publish, with an index on that expression; docs/own-tables.md has an example";
+            let advice = "make the view return a unique ID, such as `store || '-' || number`, the same in \
+                          order_items and in what you publish, with an index on that expression; docs/own-tables.md \
+                          has an example";
             findings.push(Finding::new("orders.id", problem, advice));
         }
-        findings.extend(status_finding(&texts(client, STATUSES).await?));
+        findings.extend(status_finding(&query_strings(client, STATUSES).await?));
     }
+
     if !has_key(client, "inventory", "sku_id").await?
-        && let Some(sku) = texts(client, DUPLICATE_SKU).await?.first()
+        && let Some(sku) = query_strings(client, DUPLICATE_SKU).await?.first()
     {
         let problem = format!("is not unique: there is more than one row for {sku:?}, and no order with it is closed");
-        let advice = "make the view return one row per SKU: of one warehouse, or with the warehouse in the SKU (`warehouse || '/' || sku`), the \
-                      same in order_items";
+        let advice = "make the view return one row per SKU: of one warehouse, or with the warehouse in the SKU \
+                      (`warehouse || '/' || sku`), the same in order_items";
         findings.push(Finding::new("inventory.sku_id", problem, advice));
     }
+
     Ok(findings)
 }
 
 fn status_finding(statuses: &[String]) -> Option<Finding> {
     let is_misspelled =
         |status: &&String| status.parse::<OrderStatus>().is_err() && OrderStatus::like(status).is_some();
-    let advice = "write pending, paid, cancelled and closed exactly like this, or translate them as in docs/own-tables.md#other-names-of-statuses";
-    let finding = |problem| Finding::new("orders.status", problem, advice);
+    let advice = "write pending, paid, cancelled and closed exactly like this, or translate them as in \
+                  docs/own-tables.md#other-names-of-statuses";
+
     if let Some(status) = statuses.iter().find(is_misspelled) {
-        return Some(finding(format!("is {status:?} for some orders: they are never closed")));
+        let problem = format!("is {status:?} for some orders: they are never closed");
+        return Some(Finding::new("orders.status", problem, advice));
     }
-    let are_all_unknown = !statuses.is_empty() && statuses.iter().all(|status| status.parse::<OrderStatus>().is_err());
-    let found = || {
-        statuses
-            .iter()
-            .take(5)
-            .map(|status| format!("{status:?}"))
-            .collect::<Vec<_>>()
-            .join(", ")
-    };
-    are_all_unknown.then(|| {
-        finding(format!(
-            "has no known status, only {}: no order is ever closed",
-            found()
-        ))
-    })
+
+    if statuses.is_empty() || statuses.iter().any(|status| status.parse::<OrderStatus>().is_ok()) {
+        return None;
+    }
+
+    let examples: Vec<String> = statuses.iter().take(5).map(|status| format!("{status:?}")).collect();
+    let problem = format!(
+        "has no known status, only {}: no order is ever closed",
+        examples.join(", ")
+    );
+    Some(Finding::new("orders.status", problem, advice))
 }
 
-/// Returns true if PostgreSQL cannot update this column of a view. The update is only prepared, which needs no right.
+/// Returns true if PostgreSQL cannot update this column of a view. Preparing the update needs no privilege.
 async fn is_read_only(client: &Client, view: &str, column: &str) -> Result<bool, StoreError> {
     let update = format!("update {view} set {column} = {column}");
-    let refusals = [
+    let not_updatable = [
         SqlState::FEATURE_NOT_SUPPORTED,
         SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
     ];
-    let prepare = async |client: &mut ClientWrapper| {
-        Ok(client
-            .prepare(&update)
-            .await
-            .is_err_and(|error| error.code().is_some_and(|code| refusals.contains(code))))
-    };
-    Ok(client.within(prepare).await?)
+
+    let result = client
+        .within(async |client: &mut ClientWrapper| Ok(client.prepare(&update).await.map(drop)))
+        .await?;
+
+    Ok(result.is_err_and(|error| error.code().is_some_and(|code| not_updatable.contains(code))))
 }
 
 /// Returns true if a unique index of the table covers just this column.
 async fn has_key(client: &Client, table: &str, column: &str) -> Result<bool, StoreError> {
     let key = "select exists (
         select from pg_index i join pg_attribute a on a.attrelid = i.indrelid and a.attnum = i.indkey[0]
-        where i.indrelid = to_regclass($1) and i.indisunique and i.indnkeyatts = 1 and i.indpred is null and a.attname = $2)";
+        where i.indrelid = to_regclass($1) and i.indisunique and i.indnkeyatts = 1 and i.indpred is null
+          and a.attname = $2)";
+
     Ok(client.query_value(key, &[&table, &column]).await?)
 }
 
-/// Returns the texts that a query finds, or nothing if it takes too long.
-pub(super) async fn texts(client: &Client, query: &str) -> Result<Vec<String>, StoreError> {
+/// Returns the strings that a query finds, or nothing if it takes too long.
+pub(super) async fn query_strings(client: &Client, query: &str) -> Result<Vec<String>, StoreError> {
     let found = client.within(async |client: &mut ClientWrapper| {
         client.batch_execute(BEGIN).await?;
         let rows = client.query(query, &[]).await;
         client.batch_execute("rollback").await?;
+
         match rows {
             Ok(rows) => rows.iter().map(|row| row.try_get(0)).collect(),
             Err(error) if error.code() == Some(&SqlState::QUERY_CANCELED) => Ok(Vec::new()),
@@ -153,6 +160,7 @@ mod tests {
             let statuses: Vec<String> = statuses.iter().map(|status| (*status).to_owned()).collect();
             status_finding(&statuses).map(|finding| finding.problem)
         };
+
         assert_eq!(problem(&["closed", "paid", "pending", "shipped"]), None);
         assert_eq!(problem(&[]), None);
         assert!(

@@ -1,5 +1,5 @@
--- Claims rows of `refunds` that are due for a comparison with their order. An accepted payment is retried until a worker has passed it to
--- the shop.
+-- Claims rows of `refunds` that are due for a comparison with their order. An accepted payment is retried until a
+-- worker has passed it to the shop.
 --
 -- $1: maximum number of rows.
 -- $2: earliest and latest time that the database's clock may show, as in claim_refunds.sql.
@@ -12,10 +12,14 @@ with due as materialized (
     limit $1
     for update skip locked
 )
+
 update refunds r
-set recheck_at = case r.kind when 'refund' then overdue_next_recheck(r.created_at) else clock_timestamp() + interval '30 seconds' end
+set recheck_at = case r.kind when 'refund' then overdue_next_recheck(r.created_at)
+                      else clock_timestamp() + interval '30 seconds' end
 from due
 where r.refund_no = due.refund_no
-returning r.refund_no, r.kind <> 'refund' as is_accepted, r.order_id, r.gateway, r.trade_no, r.transaction_id, r.amount_minor, r.currency,
+returning r.refund_no, r.kind <> 'refund' as is_accepted, r.order_id, r.gateway, r.trade_no, r.transaction_id,
+          r.amount_minor, r.currency,
           (select m.paid_at from received_payments m
-           where (m.trade_no, m.gateway, m.transaction_id) = (r.trade_no, split_part(r.gateway, '@', 1), r.transaction_id)) as paid_at
+           where (m.trade_no, m.gateway, m.transaction_id)
+               = (r.trade_no, split_part(r.gateway, '@', 1), r.transaction_id)) as paid_at

@@ -1,5 +1,8 @@
-//! Payments that need another look: undecided ones, those that an operator has accepted for a pending remote order,
-//! and refunded ones whose order the shop may still mark as paid, or whose refund may still fail.
+//! Payments that need a follow-up:
+//!
+//! - undecided payments,
+//! - payments that an operator has accepted for a pending remote order, and that must be passed to the shop,
+//! - refunded payments whose order the shop may still mark as paid, or whose refund may still fail.
 
 use std::time::Duration;
 
@@ -7,10 +10,10 @@ use database::Client;
 use order::{Money, OrderId, ReportedPayment};
 use tokio_postgres::Row;
 
-use crate::sql::agreeing_array;
+use crate::sql::accepted_clock_range;
 use crate::{ReceivedPayment, StoreError};
 
-/// Queries for payments that need another look.
+/// Queries for payments that need a follow-up.
 #[derive(Clone)]
 pub struct FollowUps {
     client: Client,
@@ -45,28 +48,27 @@ impl FollowUps {
         Ok(rows.iter().map(received_payment).collect::<Result<_, _>>()?)
     }
 
-    /// Has the sweep query the trades of payments that are about to go to an operator as undecided. The gateway may
+    /// Makes the sweep query the trades of payments that are about to go to an operator as undecided. The gateway may
     /// repeat its notification too late for that, and the order may have no message before its deadline.
     pub async fn query_undecided_soon(&self) -> Result<(), StoreError> {
-        self.client
-            .execute(include_str!("query_undecided_soon.sql"), &[])
-            .await?;
+        let statement = include_str!("query_undecided_soon.sql");
+        self.client.execute(statement, &[]).await?;
         Ok(())
     }
 
     /// Returns the rechecks that are due, and schedules the next one of each.
     pub async fn claim_rechecks(&self, count_max: i64) -> Result<Vec<Recheck>, StoreError> {
+        let statement = include_str!("claim_rechecks.sql");
         let rows = self
             .client
-            .query(include_str!("claim_rechecks.sql"), &[&count_max, &agreeing_array()])
+            .query(statement, &[&count_max, &accepted_clock_range()])
             .await?;
 
         let recheck = |row: &Row| {
-            let (refund_no, is_accepted) = (row.try_get("refund_no")?, row.try_get("is_accepted")?);
             Ok(Recheck {
-                refund_no,
+                refund_no: row.try_get("refund_no")?,
                 payment: received_payment(row)?,
-                is_accepted,
+                is_accepted: row.try_get("is_accepted")?,
             })
         };
         rows.iter().map(recheck).collect()
@@ -84,7 +86,7 @@ impl FollowUps {
 
         let rows = self
             .client
-            .query(claim, &[&gateway, &count_max, &seconds, &agreeing_array()])
+            .query(claim, &[&gateway, &count_max, &seconds, &accepted_clock_range()])
             .await?;
         rows.iter().map(|row| Ok(row.try_get("refund_no")?)).collect()
     }
@@ -92,21 +94,14 @@ impl FollowUps {
     /// Creates an entry for an operator about a refund whose order is paid, unless another payment pays the order.
     /// Returns true if this call has created it.
     pub async fn report_paid_order(&self, refund_no: &str) -> Result<bool, StoreError> {
-        Ok(self
-            .client
-            .execute(include_str!("paid_after_refund.sql"), &[&refund_no])
-            .await?
-            == 1)
+        let insert = include_str!("paid_after_refund.sql");
+        Ok(self.client.execute(insert, &[&refund_no]).await? == 1)
     }
 
     /// Records that an accepted payment was passed to the shop.
     pub async fn finish_acceptance(&self, refund_no: &str) -> Result<(), StoreError> {
-        self.client
-            .execute(
-                "update refunds set recheck_at = null where refund_no = $1",
-                &[&refund_no],
-            )
-            .await?;
+        let statement = "update refunds set recheck_at = null where refund_no = $1";
+        self.client.execute(statement, &[&refund_no]).await?;
         Ok(())
     }
 

@@ -11,7 +11,7 @@ use crate::StoreError;
 /// Rule for payments that arrive after the timeout has closed their order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LatePaymentRule {
-    /// Treatment of orders without a setting of their own.
+    /// Treatment of orders that do not override it.
     pub treatment: LatePayments,
     /// Time after the close within which a payment can revive its order.
     pub within: Duration,
@@ -20,7 +20,7 @@ pub struct LatePaymentRule {
 /// Origin of the registered rule.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RuleOrigin {
-    /// The settings of a process that started alone, or the default.
+    /// The settings of a process that started while no other was running, or the default.
     Process,
     /// A command of an operator.
     Command,
@@ -39,22 +39,23 @@ impl Default for LatePaymentRule {
 impl LatePaymentRule {
     /// Returns the rule of the deployment.
     pub async fn registered(client: &Client) -> Result<(Self, RuleOrigin), StoreError> {
-        let find = "select late_payments, (extract(epoch from late_payments_within) * 1000)::bigint, is_set_by_command
+        let find = "select late_payments, (extract(epoch from late_payments_within) * 1000)::bigint as within_ms,
+                           is_set_by_command
                     from order_policy where is_only";
         let Some(row) = client.query(find, &[]).await?.pop() else {
             return Ok((Self::default(), RuleOrigin::Process));
         };
+
         // Parsing cannot fail, because a constraint of the table allows only `refund` and `accept`.
-        let treatment = row.try_get::<_, &str>(0)?.parse().unwrap_or_default();
-        let within = Duration::from_millis(row.try_get::<_, i64>(1)?.unsigned_abs());
-        Ok((
-            Self { treatment, within },
-            if row.try_get(2)? {
-                RuleOrigin::Command
-            } else {
-                RuleOrigin::Process
-            },
-        ))
+        let treatment = row.try_get::<_, &str>("late_payments")?.parse().unwrap_or_default();
+        let within = Duration::from_millis(row.try_get::<_, i64>("within_ms")?.unsigned_abs());
+        let origin = if row.try_get("is_set_by_command")? {
+            RuleOrigin::Command
+        } else {
+            RuleOrigin::Process
+        };
+
+        Ok((Self { treatment, within }, origin))
     }
 
     /// Makes this the rule of the deployment, for all payments from now on.
@@ -65,7 +66,9 @@ impl LatePaymentRule {
                         set late_payments = excluded.late_payments,
                             late_payments_within = excluded.late_payments_within,
                             is_set_by_command = excluded.is_set_by_command";
-        let (within_s, is_command) = (self.within.as_secs_f64(), origin == RuleOrigin::Command);
+        let within_s = self.within.as_secs_f64();
+        let is_command = origin == RuleOrigin::Command;
+
         client
             .execute(register, &[&self.treatment.as_str(), &within_s, &is_command])
             .await?;

@@ -1,6 +1,6 @@
-//! Gateways and money: the gateways that all processes share (`gateways`), the orders behind trade numbers
+//! Gateways and payments: the gateways that all processes share (`gateways`), the orders behind trade numbers
 //! (`trades`), the rule for late payments (`late_payment_rule`), refunds (`refunds`), the outcomes of payments
-//! (`outcomes`, `paid_orders`), and payments that need another look (`follow_ups`) or an operator (`operator_reason`).
+//! (`outcomes`, `paid_orders`), and payments that need a follow-up (`follow_ups`) or an operator (`operator_reason`).
 
 mod follow_ups;
 mod gateways;

@@ -1,18 +1,26 @@
--- Creates an entry for an operator because the shop has marked an order as paid whose payment is refunded. $1: refund number.
+-- Creates an entry for an operator because the shop has marked an order as paid whose payment is refunded.
+--
+-- $1: refund number.
 --
 -- A refund that the gateway has not accepted yet needs none, because the worker checks the order before each request.
-insert into refunds (refund_no, kind, cause, order_id, gateway, trade_no, transaction_id, amount_minor, currency, state, reason, problem)
-select 'refunded-' || md5(r.refund_no), 'notice', 'paid_after_refund', r.order_id, r.gateway, r.trade_no, r.transaction_id, r.amount_minor,
-       r.currency, 'needs_person', 'the order is marked as paid, but its payment is refunded', 'the refund is ' || r.refund_no
+insert into refunds (refund_no, kind, cause, order_id, gateway, trade_no, transaction_id, amount_minor, currency, state,
+                     reason, problem)
+select 'refunded-' || md5(r.refund_no), 'notice', 'paid_after_refund', r.order_id, r.gateway, r.trade_no,
+       r.transaction_id, r.amount_minor, r.currency, 'needs_person',
+       'the order is marked as paid, but its payment is refunded', 'the refund is ' || r.refund_no
 from refunds r
 where r.refund_no = $1 and r.state in ('processing', 'succeeded') and r.resolution is null
+  -- The order does not name another transaction as its payment.
   and not exists (select from orders o
                   where o.id = (select r.order_id collate "default")
-                    and overdue_transaction_named(o.id, o.transaction_id::text collate "default") <> r.transaction_id offset 0)
+                    and overdue_transaction_named(o.id, o.transaction_id::text collate "default") <> r.transaction_id
+                  offset 0)
+  -- Every payment of the order is refunded.
   and not exists (
       select from payments p
       where p.order_id = r.order_id and p.state = 'paid'
         and not exists (select from refunds other
-                        where other.order_id = p.order_id and other.transaction_id = p.transaction_id and other.kind = 'refund' offset 0)
+                        where other.order_id = p.order_id and other.transaction_id = p.transaction_id
+                          and other.kind = 'refund' offset 0)
       offset 0)
 on conflict do nothing

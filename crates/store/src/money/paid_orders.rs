@@ -35,8 +35,10 @@ pub async fn recent_paid_orders(
 
 /// Returns the gateways that take new trades, which are those that should have recent payments.
 pub async fn gateways_in_use(client: &Client) -> Result<Vec<String>, StoreError> {
-    let registered = registered_gateways(client).await?.into_iter();
-    let in_use = registered.filter(|gateway| gateway.account.is_some() && gateway_of(&gateway.name) == gateway.name);
-
-    Ok(in_use.map(|gateway| gateway.name).collect())
+    Ok(registered_gateways(client)
+        .await?
+        .into_iter()
+        .filter(|gateway| gateway.account.is_some() && gateway_of(&gateway.name) == gateway.name)
+        .map(|gateway| gateway.name)
+        .collect())
 }

@@ -1,5 +1,5 @@
--- Returns the latest paid orders as `PaidOrder`. A payment counts even if it is under way, was refunded or needs an operator, because it
--- shows that the trade number is right.
+-- Returns the latest paid orders as `PaidOrder`. A payment counts even if it is under way, was refunded or needs an
+-- operator, because it shows that the trade number is right.
 --
 -- $1: earliest deadline.
 -- $2: maximum number of orders.
@@ -10,6 +10,7 @@ with paid as materialized (
     order by payment_deadline desc
     limit $2
 )
+
 select paid.id, trades.*
 from paid,
 lateral (

@@ -1,5 +1,5 @@
--- Returns the latest paid orders of the watch as `PaidOrder`. Refunded orders are left out, and so are those with a payment under way
--- or with a problem, which the report lists separately.
+-- Returns the latest paid orders of the watch as `PaidOrder`. Refunded orders are left out, and so are those with a
+-- payment under way or with a problem, which the report lists separately.
 --
 -- $1: earliest deadline.
 -- $2: maximum number of orders.
@@ -10,6 +10,7 @@ with paid as materialized (
     order by payment_deadline desc
     limit $2
 )
+
 select paid.order_id as id, paid.gateway as confirmed_by, trades.*
 from paid,
 lateral (

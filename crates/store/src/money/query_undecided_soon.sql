@@ -1,4 +1,6 @@
--- Brings the sweep's next query forward for trades whose payment has been undecided for ten seconds. `decide_by` allows two minutes.
+-- Makes the sweep query a trade within five seconds if its payment has been undecided for ten seconds or more.
+--
+-- `decide_by` is two minutes after the expected decision, so such a payment has at most 110 seconds left.
 with waiting as materialized (
     select trade.*
     from received_payments m,
@@ -8,6 +10,7 @@ with waiting as materialized (
                   for update skip locked) trade
     where m.decide_by between statement_timestamp() and statement_timestamp() + interval '110 seconds'
 )
+
 update payments p
 set ask_at = clock_timestamp() + interval '5 seconds'
 from waiting

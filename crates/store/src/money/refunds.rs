@@ -12,7 +12,7 @@ use tokio_postgres::Row;
 use super::follow_ups::FollowUps;
 use super::operator_reason::OperatorReason;
 use crate::StoreError;
-use crate::sql::{agreeing_array, seconds};
+use crate::sql::{accepted_clock_range, seconds};
 
 /// Refunds of payments that do not pay an order.
 #[derive(Clone)]
@@ -76,6 +76,7 @@ pub enum RefundProgress {
     /// The money has arrived, at this time if the gateway reports it.
     Succeeded(Option<OffsetDateTime>),
     /// An operator must decide, for this reason.
+    // RENAME: NeedsOperator
     NeedsPerson(String),
     /// The refund was not requested, because the shop has marked the order as paid. An operator must decide.
     Kept,
@@ -146,7 +147,7 @@ pub struct RefundRecord {
     /// Time at which the money arrived.
     #[serde(with = "time::serde::rfc3339::option")]
     pub succeeded_at: Option<OffsetDateTime>,
-    /// True if the gateway has refunded money that could not be credited.
+    /// True if the gateway has already refunded a payment that could not be credited.
     pub went_back: bool,
     /// Report that the gateway has signed, if an operator must read it.
     pub said: Option<String>,
@@ -155,7 +156,7 @@ pub struct RefundRecord {
     pub next_attempt_at: OffsetDateTime,
     /// Kind of the row.
     pub kind: RefundKind,
-    /// Code of the reason for the row or, if a refund needs an operator, for that.
+    /// Code of the reason why the row was created or, for a refund that needs an operator, why it does.
     pub cause: String,
     /// `accepted`, `returned`, `resolved` or `matched` if the row has ended without a refund by Overdue.
     pub resolution: Option<String>,
@@ -165,7 +166,11 @@ impl RefundRecord {
     /// Returns the reason why the row needs an operator, if it does.
     #[must_use]
     pub fn operator_reason(&self) -> Option<OperatorReason> {
-        self.cause.parse().ok().filter(|_| self.state == "needs_person")
+        if self.state != "needs_person" {
+            return None;
+        }
+
+        self.cause.parse().ok()
     }
 
     /// Returns the amount, if the gateway has reported it.
@@ -185,7 +190,7 @@ impl Refunds {
         Self { client }
     }
 
-    /// Returns the payments of the same database that need another look.
+    /// Returns the payments of the same database that need a follow-up.
     #[must_use]
     pub fn follow_ups(&self) -> FollowUps {
         FollowUps::new(self.client.clone())
@@ -198,13 +203,15 @@ impl Refunds {
         count_max: i64,
         lease: Duration,
     ) -> Result<Vec<DueRefund>, StoreError> {
+        let statement = include_str!("claim_refunds.sql");
         let rows = self
             .client
             .query(
-                include_str!("claim_refunds.sql"),
-                &[&gateways, &count_max, &lease.as_secs_f64(), &agreeing_array()],
+                statement,
+                &[&gateways, &count_max, &lease.as_secs_f64(), &accepted_clock_range()],
             )
             .await?;
+
         Ok(rows
             .iter()
             .filter_map(|row| due_refund(row).transpose())
@@ -213,56 +220,30 @@ impl Refunds {
 
     /// Records the result of a step, and returns true if it was recorded. `record_refund.sql` has the conditions.
     pub async fn record(&self, refund_no: &str, progress: &RefundProgress) -> Result<bool, StoreError> {
-        let (state, attempts, problem, wait, succeeded_at) = match progress {
-            RefundProgress::Again {
-                step,
-                attempts,
-                problem,
-                wait,
-            } => {
-                let state = if *step == RefundStep::Request {
-                    "requested"
-                } else {
-                    "processing"
-                };
-                let attempts = i32::try_from(*attempts).unwrap_or(i32::MAX);
-                (state, Some(attempts), problem.as_deref(), wait.as_secs_f64(), None)
-            }
-            RefundProgress::Succeeded(at) => ("succeeded", None, None, 0.0, *at),
-            _ => ("needs_person", None, progress.operator_problem(), 0.0, None),
-        };
-        let obstacle = match progress {
-            RefundProgress::Kept => Some(OperatorReason::PaidAfterClose.code()),
-            RefundProgress::Reversed => Some(OperatorReason::RefundReversed.code()),
-            _ => None,
-        };
+        let update = RefundUpdate::new(progress);
+        let arguments: Arguments<'_> = &[
+            &refund_no,
+            &update.state,
+            &update.attempts,
+            &update.problem,
+            &update.wait.as_secs_f64(),
+            &update.succeeded_at,
+            &accepted_clock_range(),
+            &update.blocker.map(OperatorReason::code),
+        ];
 
-        let recorded = self
-            .client
-            .query(
-                include_str!("record_refund.sql"),
-                &[
-                    &refund_no,
-                    &state,
-                    &attempts,
-                    &problem,
-                    &wait,
-                    &succeeded_at,
-                    &agreeing_array(),
-                    &obstacle,
-                ],
-            )
-            .await?;
+        let recorded = self.client.query(include_str!("record_refund.sql"), arguments).await?;
         Ok(!recorded.is_empty())
     }
 
-    /// Returns refunds, the newest first. `None` stands for any state.
+    /// Returns refunds, the newest first. `None` means any state.
     pub async fn list(&self, state: Option<&str>, count_max: i64) -> Result<Vec<RefundRecord>, StoreError> {
         let condition = "$1::text is null or state = $1 order by created_at desc, refund_no limit $2";
         self.records(condition, &[&state, &count_max]).await
     }
 
     /// Returns refunds that need an operator, the oldest first, starting after the refund with this time and number.
+    // RENAME: needing_operator
     pub async fn needing_person(
         &self,
         after: Option<(OffsetDateTime, &str)>,
@@ -287,12 +268,13 @@ impl Refunds {
 
     async fn records(&self, condition: &str, values: Arguments<'_>) -> Result<Vec<RefundRecord>, StoreError> {
         let list = format!(
-            "select refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason, state, problem,
-                 attempts, created_at, succeeded_at, went_back, said, next_attempt_at, kind, resolution,
-                 case when kind = 'refund' and state = 'needs_person' then coalesce(obstacle, 'refund_failed')
-                      else cause end as cause
+            "select refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason, state,
+                    problem, attempts, created_at, succeeded_at, went_back, said, next_attempt_at, kind, resolution,
+                    case when kind = 'refund' and state = 'needs_person' then coalesce(obstacle, 'refund_failed')
+                         else cause end as cause
              from refunds where {condition}"
         );
+
         let rows = self.client.replanning().query(&list, values).await?;
         Ok(rows.iter().map(refund_record).collect::<Result<_, _>>()?)
     }
@@ -304,17 +286,19 @@ impl Refunds {
                      set state = 'requested', attempts = 0, next_attempt_at = clock_timestamp(),
                          retried_at = clock_timestamp(), updated_at = clock_timestamp()
                      where refund_no = $1 and state = 'needs_person' and kind = 'refund'";
+
         Ok(self.client.execute(retry, &[&refund_no]).await? == 1)
     }
 
-    /// Makes all refunds due at once that need an operator or wait for their next request, for example after the
-    /// merchant has deposited money at the gateway. Returns the number of refunds.
+    /// Immediately retries all refunds that need an operator or wait for their next request, for example after the
+    /// merchant has deposited funds at the gateway. Returns the number of refunds.
     pub async fn retry_all(&self) -> Result<u64, StoreError> {
         let retry = "update refunds
                      set state = 'requested', next_attempt_at = clock_timestamp(), updated_at = clock_timestamp(),
                          attempts = case state when 'requested' then attempts else 0 end,
                          retried_at = case state when 'requested' then retried_at else clock_timestamp() end
                      where state in ('needs_person', 'requested') and kind = 'refund'";
+
         Ok(self.client.replanning().execute(retry, &[]).await?)
     }
 
@@ -325,7 +309,57 @@ impl Refunds {
                        set state = 'succeeded', succeeded_at = clock_timestamp(), updated_at = clock_timestamp(),
                            resolution = 'resolved', problem = concat_ws('; ', problem, 'resolved by hand: ' || $2)
                        where refund_no = $1 and state = 'needs_person'";
+
         Ok(self.client.execute(resolve, &[&refund_no, &note]).await? == 1)
+    }
+}
+
+/// Values that `record_refund.sql` stores for the result of a step.
+#[derive(Default)]
+struct RefundUpdate<'a> {
+    state: &'static str,
+    /// `None` keeps the stored number.
+    attempts: Option<i32>,
+    problem: Option<&'a str>,
+    wait: Duration,
+    succeeded_at: Option<OffsetDateTime>,
+    blocker: Option<OperatorReason>,
+}
+
+impl<'a> RefundUpdate<'a> {
+    fn new(progress: &'a RefundProgress) -> Self {
+        let needs_operator = |blocker| Self {
+            state: "needs_person",
+            problem: progress.operator_problem(),
+            blocker,
+            ..Self::default()
+        };
+
+        match progress {
+            RefundProgress::Again {
+                step,
+                attempts,
+                problem,
+                wait,
+            } => Self {
+                state: match step {
+                    RefundStep::Request => "requested",
+                    RefundStep::Query => "processing",
+                },
+                attempts: Some(i32::try_from(*attempts).unwrap_or(i32::MAX)),
+                problem: problem.as_deref(),
+                wait: *wait,
+                ..Self::default()
+            },
+            RefundProgress::Succeeded(at) => Self {
+                state: "succeeded",
+                succeeded_at: *at,
+                ..Self::default()
+            },
+            RefundProgress::NeedsPerson(_) => needs_operator(None),
+            RefundProgress::Kept => needs_operator(Some(OperatorReason::PaidAfterClose)),
+            RefundProgress::Reversed => needs_operator(Some(OperatorReason::RefundReversed)),
+        }
     }
 }
 
@@ -334,10 +368,12 @@ fn due_refund(row: &Row) -> Result<Option<DueRefund>, tokio_postgres::Error> {
     let Ok(order_id) = OrderId::new(row.try_get("order_id")?) else {
         return Ok(None);
     };
+
     let step = match row.try_get("state")? {
         "requested" => RefundStep::Request,
         _ => RefundStep::Query,
     };
+
     Ok(Some(DueRefund {
         refund_no: row.try_get("refund_no")?,
         order_id,
@@ -377,7 +413,7 @@ fn refund_record(row: &Row) -> Result<RefundRecord, tokio_postgres::Error> {
             .try_get::<_, Option<&[u8]>>("said")?
             .map(|bytes| String::from_utf8_lossy(bytes).into_owned()),
         next_attempt_at: row.try_get("next_attempt_at")?,
-        // A newer program may write further kinds.
+        // A newer version may write other kinds.
         kind: row.try_get::<_, &str>("kind")?.parse().unwrap_or(RefundKind::Notice),
         cause: row.try_get("cause")?,
         resolution: row.try_get("resolution")?,

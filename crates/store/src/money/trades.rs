@@ -1,3 +1,5 @@
+//! Queries for trades by their number. A trade is one payment attempt at a gateway, and a row of `payments`.
+
 use database::Client;
 use order::OrderId;
 
@@ -5,7 +7,7 @@ use crate::StoreError;
 use crate::orders::registered_order_location;
 use crate::sql::order_ids;
 
-/// Recorded trades by their numbers, which is all that a gateway's notification has.
+/// Access to trades by their number, which is the only key in a gateway's notification.
 #[derive(Clone)]
 pub struct Trades {
     client: Client,
@@ -27,6 +29,7 @@ impl Trades {
                  select id from orders
                  where id = $1 and not exists (select from named)
                    and not exists (select from order_book where is_elsewhere)";
+
         order_ids(&self.client.query(find, &[&trade_no, &gateway]).await?, "id")
     }
 
@@ -34,10 +37,11 @@ impl Trades {
     pub async fn orders_with_open(&self, gateway: &str, trade_numbers: &[String]) -> Result<Vec<OrderId>, StoreError> {
         let find = "select distinct order_id from payments
                     where trade_no = any($2) and split_part(gateway, '@', 1) = $1 and (state = 'open') is true";
+
         order_ids(&self.client.query(find, &[&gateway, &trade_numbers]).await?, "order_id")
     }
 
-    /// Opens trades again that are recorded as closed, because their gateway indicates a payment. That includes the
+    /// Reopens trades that are recorded as closed, because their gateway indicates a payment. That includes the
     /// other trades of their orders that the gateway has, which may be the same payment under another number.
     pub async fn reopen(&self, gateway: &str, trade_numbers: &[String]) -> Result<(), StoreError> {
         let reopen = "
@@ -50,10 +54,11 @@ impl Trades {
         Ok(())
     }
 
-    /// Returns the numbers of some open trades at a gateway, those first whose query is next.
+    /// Returns the numbers of some open trades at a gateway, in the order of their next queries.
     pub async fn open_sample(&self, gateway: &str, count_max: i64) -> Result<Vec<String>, StoreError> {
         let find = "select array(select trade_no from payments
                                  where state = 'open' and gateway = $1 order by ask_at limit $2)";
+
         Ok(self.client.query_value(find, &[&gateway, &count_max]).await?)
     }
 

@@ -27,19 +27,19 @@ pub struct CircuitState {
     /// Time at which the circuit breaker opened, or `None` if it is closed.
     #[serde(default, with = "time::serde::rfc3339::option")]
     pub open_since: Option<OffsetDateTime>,
-    /// Number of failed calls since the last usable answer, while the circuit breaker is closed.
+    /// Number of failed calls since the last usable response, while the circuit breaker is closed.
     #[serde(default)]
     pub failures: u32,
-    /// Time of the last usable answer.
+    /// Time of the last usable response.
     #[serde(default, with = "time::serde::rfc3339::option")]
     pub answered_at: Option<OffsetDateTime>,
     /// Time of the next probe, or `None` if the circuit breaker is closed or a probe is running.
     #[serde(default, with = "time::serde::rfc3339::option")]
     pub next_probe: Option<OffsetDateTime>,
-    /// Last fault.
+    /// Last error.
     #[serde(default)]
     pub fault: Option<String>,
-    /// Time of the last fault.
+    /// Time of the last error.
     #[serde(default, with = "time::serde::rfc3339::option")]
     pub fault_at: Option<OffsetDateTime>,
     /// Number of running calls of all kinds to the gateway or endpoint.

@@ -41,9 +41,11 @@ impl Lateness {
         if self.counts.len() < other.counts.len() {
             self.counts.resize(other.counts.len(), 0);
         }
+
         for (count, more) in self.counts.iter_mut().zip(&other.counts) {
             *count += more;
         }
+
         self.max = self.max.max(other.max);
     }
 
@@ -51,22 +53,21 @@ impl Lateness {
     /// the greatest lateness. Returns `None` without any close.
     #[must_use]
     pub fn bound_of(&self, share: f64) -> Option<Duration> {
-        let wanted = (self.count() as f64 * share).ceil().max(1.0);
-        let mut seen = 0;
-        let place = self.counts.iter().position(|count| {
-            seen += count;
-            seen as f64 >= wanted
+        let rank = (self.count() as f64 * share).ceil().max(1.0);
+        let mut cumulative = 0;
+        let bucket = self.counts.iter().position(|count| {
+            cumulative += count;
+            cumulative as f64 >= rank
         })?;
-        let bound = LATENESS_BOUNDS_S
-            .get(place)
-            .map(|bound| Duration::from_secs_f64(*bound));
-        // A maximum of zero means that it is unknown.
-        let max = Some(self.max).filter(|max| !max.is_zero());
+
+        // The last bucket has no bound, and a maximum of zero means that it is unknown.
+        let bound = LATENESS_BOUNDS_S.get(bucket).copied().map(Duration::from_secs_f64);
+        let max = (!self.max.is_zero()).then_some(self.max);
+
         match (bound, max) {
             (Some(bound), Some(max)) => Some(bound.min(max)),
-            (bound, max) => bound
-                .or(max)
-                .or_else(|| LATENESS_BOUNDS_S.last().map(|s| Duration::from_secs_f64(*s))),
+            (Some(known), None) | (None, Some(known)) => Some(known),
+            (None, None) => LATENESS_BOUNDS_S.last().copied().map(Duration::from_secs_f64),
         }
     }
 }
@@ -75,11 +76,12 @@ impl Lateness {
 mod tests {
     use super::*;
 
-    fn of(pairs: &[(usize, u64)], max_ms: u64) -> Lateness {
+    fn histogram(counts_by_bucket: &[(usize, u64)], max_ms: u64) -> Lateness {
         let mut counts = vec![0; LATENESS_BOUNDS_S.len() + 1];
-        for (place, count) in pairs {
-            counts[*place] = *count;
+        for (bucket, count) in counts_by_bucket {
+            counts[*bucket] = *count;
         }
+
         Lateness {
             counts,
             max: Duration::from_millis(max_ms),
@@ -88,23 +90,28 @@ mod tests {
 
     #[test]
     fn a_quantile_is_bounded_by_its_bucket_and_by_the_maximum() {
-        let mixed = of(&[(0, 98), (3, 1), (14, 1)], 9_000_000);
+        let mixed = histogram(&[(0, 98), (3, 1), (14, 1)], 9_000_000);
         let bounds = [0.5, 0.98, 0.99, 1.0].map(|share| mixed.bound_of(share).unwrap().as_millis());
         assert_eq!(bounds, [10, 10, 100, 9_000_000]);
+
         assert_eq!(
-            of(&[(0, 1)], 3).bound_of(0.5),
+            histogram(&[(0, 1)], 3).bound_of(0.5),
             Some(Duration::from_millis(3)),
             "not above the greatest"
         );
-        assert_eq!(of(&[], 0).bound_of(0.5), None);
+
+        assert_eq!(histogram(&[], 0).bound_of(0.5), None);
         assert_eq!(Lateness::default().bound_of(0.5), None);
     }
 
     #[test]
     fn added_histograms_sum_up() {
         let mut all = Lateness::default();
-        all.add(&of(&[(0, 2), (14, 1)], 5));
-        all.add(&of(&[(0, 1)], 9));
-        assert_eq!((all.count(), all.counts[0], all.max), (4, 3, Duration::from_millis(9)));
+        all.add(&histogram(&[(0, 2), (14, 1)], 5));
+        all.add(&histogram(&[(0, 1)], 9));
+
+        assert_eq!(all.count(), 4);
+        assert_eq!(all.counts[0], 3);
+        assert_eq!(all.max, Duration::from_millis(9));
     }
 }

@@ -1,6 +1,5 @@
 //! Log of the actions that operators take in the console. An action is stored with `begin` before it runs, reports its
-//! `progress` while it runs, and gets its result with `end`. An action that was not allowed is stored with `refused`
-//! instead.
+//! `progress` while it runs, and gets its result with `end`. Denied actions are stored, too.
 
 use std::time::Duration;
 
@@ -44,7 +43,7 @@ pub struct NewAction {
 pub struct ActionRow {
     /// ID of the action.
     pub id: i64,
-    /// Time at which the action began.
+    /// Time at which the action started.
     pub at: OffsetDateTime,
     /// Action as it was requested.
     pub action: NewAction,
@@ -70,9 +69,9 @@ pub enum ActionEnd {
 /// Result of [`OperatorActions::begin`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ActionStart {
-    /// The action began under this ID.
+    /// The action started under this ID.
     Started(i64),
-    /// The action did not begin, because only one may run at a time and one is running under this ID.
+    /// The action did not start, because only one may run at a time and one is running under this ID.
     AlreadyRunning(i64),
 }
 
@@ -81,7 +80,7 @@ pub enum ActionStart {
 pub const ACTION_DEAD_AFTER: Duration = Duration::from_secs(30);
 
 /// Result that an abandoned action gets after a day, or as soon as it blocks a new run in `begin`.
-const END_UNKNOWN: &str = "the result is unknown: the process died, or could not record it";
+const UNKNOWN_RESULT: &str = "the result is unknown: the process died, or could not record it";
 
 /// Time for which an abandoned action is shown as such.
 const ABANDONED_SHOWN_FOR: Duration = Duration::from_hours(24);
@@ -99,18 +98,19 @@ impl OperatorActions {
         Self { client }
     }
 
-    /// Records that an action begins. The actions `doctor.run` and `audit.run` may each run only once at a time in the
-    /// whole deployment, so a second one does not begin.
+    /// Records that an action starts. The actions `doctor.run` and `audit.run` may each run only once at a time in the
+    /// whole deployment, so a second one does not start.
     ///
     /// # Errors
-    /// [`StoreError`] if the action cannot be recorded. It must not begin then.
+    /// [`StoreError`] if the action cannot be recorded. It must not start then.
     pub async fn begin(&self, action: &NewAction) -> Result<ActionStart, StoreError> {
         loop {
             if let Some(id) = self.insert(action, "begun", None).await? {
                 return Ok(ActionStart::Started(id));
             }
-            // The same action is already stored as begun. If that run was abandoned, or ends at this moment, the query
-            // below finds no row, and the loop tries the insert again.
+
+            // The same action is already stored as running. If that run was abandoned, or ends at this moment, the
+            // query below finds no row, and the loop tries the insert again.
             self.fail_abandoned(Some(&action.action), ACTION_DEAD_AFTER).await?;
             let condition = "where state = 'begun' and action = $1 order by id desc limit 1";
             if let Some(row) = self.rows(condition, &[&action.action]).await?.pop() {
@@ -119,7 +119,8 @@ impl OperatorActions {
         }
     }
 
-    /// Records that an action was refused.
+    /// Records that an action was denied.
+    // RENAME: record_denied
     pub async fn refused(&self, action: &NewAction, reason: &str) -> Result<(), StoreError> {
         self.insert(action, "refused", Some(reason)).await.map(drop)
     }
@@ -139,18 +140,21 @@ impl OperatorActions {
         let values: Arguments<'_> = &[
             operator, role, address, action, subject, note, before, total, &state, &after,
         ];
-        let insert =
-            "insert into operator_actions (operator, role, address, action, subject, note, before, total, state, after)
-                      values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)
-                      on conflict (action) where state = 'begun' and action in ('doctor.run', 'audit.run') do nothing
-                      returning id";
+
+        let insert = "
+            insert into operator_actions (operator, role, address, action, subject, note, before, total, state, after)
+            values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)
+            on conflict (action) where state = 'begun' and action in ('doctor.run', 'audit.run') do nothing
+            returning id";
+
         let row = self.client.query(insert, values).await?.pop();
-        Ok(row.map(|row| row.try_get(0)).transpose()?)
+        Ok(row.map(|row| row.try_get("id")).transpose()?)
     }
 
     /// Records the number of processed subjects.
     pub async fn progress(&self, id: i64, handled: i64) -> Result<(), StoreError> {
-        let update = "update operator_actions set handled = $2, changed_at = clock_timestamp() where id = $1 and state = 'begun'";
+        let update = "update operator_actions set handled = $2, changed_at = clock_timestamp()
+                      where id = $1 and state = 'begun'";
         self.client.execute(update, &[&id, &handled]).await?;
         Ok(())
     }
@@ -158,7 +162,9 @@ impl OperatorActions {
     /// Records the result of an action, with the state of its subject or the reason for the failure.
     pub async fn end(&self, id: i64, end: ActionEnd, after: &str, handled: i64) -> Result<(), StoreError> {
         let state = if end == ActionEnd::Done { "done" } else { "failed" };
-        let update = "update operator_actions set state = $2, after = $3, handled = $4, changed_at = clock_timestamp() where id = $1";
+
+        let update = "update operator_actions set state = $2, after = $3, handled = $4, changed_at = clock_timestamp()
+                      where id = $1";
         self.client.execute(update, &[&id, &state, &after, &handled]).await?;
         Ok(())
     }
@@ -174,6 +180,7 @@ impl OperatorActions {
         let mut rows = self
             .rows("where subject = $1 order by id desc limit $2", &[&subject, &count_max])
             .await?;
+
         rows.reverse();
         Ok(rows)
     }
@@ -183,7 +190,7 @@ impl OperatorActions {
         Ok(self.rows("where id = $1", &[&id]).await?.pop())
     }
 
-    /// Returns actions that have begun and not ended, the newest first.
+    /// Returns actions that have started and not ended, the newest first.
     pub async fn under_way(&self, count_max: i64) -> Result<Vec<ActionRow>, StoreError> {
         self.rows("where state = 'begun' order by id desc limit $1", &[&count_max])
             .await
@@ -192,6 +199,7 @@ impl OperatorActions {
     /// Deletes old actions and returns their number. Marks actions as failed that have been abandoned for a day.
     pub async fn tidy(&self) -> Result<i64, StoreError> {
         self.fail_abandoned(None, ABANDONED_SHOWN_FOR).await?;
+
         // The oldest actions have the lowest IDs, so it suffices to check the first thousand.
         let delete = format!(
             "with deleted as (
@@ -201,16 +209,18 @@ impl OperatorActions {
                  returning 1)
              select count(*) from deleted"
         );
+
         Ok(self.client.query_value(&delete, &[]).await?)
     }
 
-    /// Marks actions as failed that had no update for this time. `None` stands for all actions.
+    /// Marks actions as failed that had no update for this time. `None` means all actions.
     async fn fail_abandoned(&self, action: Option<&str>, silent_for: Duration) -> Result<(), StoreError> {
         let seconds = silent_for.as_secs_f64();
         let end = "update operator_actions set state = 'failed', after = $3, changed_at = clock_timestamp()
                    where state = 'begun' and ($1::text is null or action = $1)
                      and changed_at < statement_timestamp() - $2 * interval '1 second'";
-        self.client.execute(end, &[&action, &seconds, &END_UNKNOWN]).await?;
+
+        self.client.execute(end, &[&action, &seconds, &UNKNOWN_RESULT]).await?;
         Ok(())
     }
 

@@ -2,6 +2,7 @@
 
 use database::Client;
 use time::OffsetDateTime;
+use tokio_postgres::Row;
 
 use crate::sql::{bigint, unsigned};
 use crate::{StoreError, has_sweep_leader};
@@ -68,38 +69,41 @@ impl Count {
 pub async fn overview(client: &Client) -> Result<Overview, StoreError> {
     let bound = bigint(COUNT_MAX + 1);
     let row = client.query_one(include_str!("overview.sql"), &[&bound]).await?;
-    let count = |name: &str| -> Result<Count, StoreError> {
-        Ok(Count::up_to(
-            COUNT_MAX,
-            row.try_get::<_, i64>(format!("{name}_count").as_str())?,
-        ))
-    };
-    let waiting = |name: &str| -> Result<Waiting, StoreError> {
-        Ok(Waiting {
-            count: count(name)?,
-            oldest: row.try_get(format!("{name}_oldest").as_str())?,
-        })
-    };
+
     Ok(Overview {
         now: row.try_get("now")?,
-        overdue: waiting("overdue")?,
-        due_in_an_hour: count("due_in_an_hour")?,
-        due_in_minutes: count("due_in_minutes")?,
-        timeouts: waiting("timeouts")?,
-        events: waiting("events")?,
-        timers_overdue: waiting("timers_overdue")?,
-        timers_due: count("timers_due")?,
-        refunds: waiting("refunds")?,
-        refunds_waiting: waiting("refunds_waiting")?,
+        overdue: read_waiting(&row, "overdue")?,
+        due_in_an_hour: read_count(&row, "due_in_an_hour")?,
+        due_in_minutes: read_count(&row, "due_in_minutes")?,
+        timeouts: read_waiting(&row, "timeouts")?,
+        events: read_waiting(&row, "events")?,
+        timers_overdue: read_waiting(&row, "timers_overdue")?,
+        timers_due: read_count(&row, "timers_due")?,
+        refunds: read_waiting(&row, "refunds")?,
+        refunds_waiting: read_waiting(&row, "refunds_waiting")?,
         is_swept: has_sweep_leader(client).await?,
     })
+}
+
+fn read_waiting(row: &Row, name: &str) -> Result<Waiting, StoreError> {
+    Ok(Waiting {
+        count: read_count(row, name)?,
+        oldest: row.try_get(format!("{name}_oldest").as_str())?,
+    })
+}
+
+fn read_count(row: &Row, name: &str) -> Result<Count, StoreError> {
+    let count = row.try_get(format!("{name}_count").as_str())?;
+    Ok(Count::up_to(COUNT_MAX, count))
 }
 
 /// Returns the numbers of timeouts and of event rows about an order among the oldest [`COUNT_MAX`] rows of the outbox.
 /// A row with several events counts only for its first order.
 pub async fn waiting_in_outbox(client: &Client, id: &str) -> Result<(i64, i64), StoreError> {
-    let waiting = "select count(*) filter (where event is null), count(*) filter (where event is not null)
+    let waiting = "select count(*) filter (where event is null) as timeouts,
+                          count(*) filter (where event is not null) as events
                    from (select order_id, event from outbox order by id limit $2) oldest where order_id = $1";
+
     let row = client.query_one(waiting, &[&id, &bigint(COUNT_MAX)]).await?;
-    Ok((row.try_get(0)?, row.try_get(1)?))
+    Ok((row.try_get("timeouts")?, row.try_get("events")?))
 }

@@ -1,7 +1,7 @@
--- Counts what the start page of the console shows. Each part of the `from` list returns one row with a count and the time of its oldest
--- item, and `Overview` in overview.rs describes them. $1 is `COUNT_MAX + 1`, which limits the index entries that each part reads.
--- Orders that were due before `held_before` do not count as overdue during or after a watch, because they wait for an operator.
--- The last part repeats the condition of the partial index `refunds_to_follow_up` before its own condition on `state`.
+-- Returns the counts for the console's start page (`Overview` in overview.rs). Each subquery returns one row with a
+-- count and the time of its oldest item.
+--
+-- $1: `COUNT_MAX + 1`, which limits the index entries that each subquery reads.
 select clock_timestamp() as now,
     overdue.count as overdue_count, overdue.oldest as overdue_oldest,
     due_in_an_hour.count as due_in_an_hour_count, due_in_an_hour.oldest as due_in_an_hour_oldest,
@@ -13,12 +13,16 @@ select clock_timestamp() as now,
     refunds.count as refunds_count, refunds.oldest as refunds_oldest,
     refunds_waiting.count as refunds_waiting_count, refunds_waiting.oldest as refunds_waiting_oldest
 from
+    -- Overdue orders, without those that a watch or its end has put on hold.
     (select count(*) as count, min(at) as oldest from (
         select greatest(payment_deadline, '2000-01-01Z') as at from orders
         where status = 'pending' and payment_deadline < statement_timestamp() - interval '1 minute'
-          and payment_deadline >= coalesce((select held_before from order_book where is_only and switched_at is not null), '-infinity')
+          and payment_deadline >= coalesce((select held_before from order_book
+                                            where is_only and switched_at is not null), '-infinity')
           and not exists (select from overdue_trades_under_way(id))
         order by payment_deadline limit $1) each_one) overdue,
+
+    -- Orders that are due soon.
     (select count(*) as count, null::timestamptz as oldest,
             count(*) filter (where at < statement_timestamp() + interval '5 minutes') as soon
      from (
@@ -26,22 +30,34 @@ from
         where status = 'pending' and payment_deadline >= statement_timestamp()
           and payment_deadline < statement_timestamp() + interval '1 hour'
         order by payment_deadline limit $1) each_one) due_in_an_hour,
+
+    -- Timeouts and events in the outbox.
     (select count(*) as count, min(at) as oldest from (
         select created_at as at from outbox where event is null order by id limit $1) each_one) timeouts,
     (select count(*) as count, min(at) as oldest from (
         select created_at as at from outbox where event is not null order by id limit $1) each_one) events,
+
+    -- Overdue timers.
     (select count(*) as count, min(at) as oldest from (
         select due_at as at from timers
         where state = 'armed' and due_at < statement_timestamp() - interval '1 minute'
           and changed_at < statement_timestamp() - interval '1 minute'
         order by timers.due_at limit $1) each_one) timers_overdue,
+
+    -- Timers that are due soon.
     (select count(*) as count, min(at) as oldest from (
         select null::timestamptz as at from timers
         where state = 'armed' and due_at >= statement_timestamp() and due_at < statement_timestamp() + interval '1 hour'
         order by timers.due_at limit $1) each_one) timers_due,
+
+    -- Refunds that need an operator.
     (select count(*) as count, min(at) as oldest from (
-        select created_at as at from refunds where state = 'needs_person' order by created_at limit $1) each_one) refunds,
+        select created_at as at from refunds where state = 'needs_person'
+        order by created_at limit $1) each_one) refunds,
+
+    -- Stuck refunds. The first condition on `state` selects the partial index `refunds_to_follow_up`.
     (select count(*) as count, min(at) as oldest from (
         select coalesce(retried_at, created_at) as at from refunds
         where state in ('requested', 'processing') and state = 'requested'
-          and coalesce(retried_at, created_at) < statement_timestamp() - interval '1 hour' limit $1) each_one) refunds_waiting
+          and coalesce(retried_at, created_at) < statement_timestamp() - interval '1 hour'
+        limit $1) each_one) refunds_waiting

@@ -42,7 +42,7 @@ pub struct Heartbeat {
     pub follows_mode: bool,
     /// True if the process leads the sweep.
     pub sweep_leader: bool,
-    /// Number of orders that are held in memory until they are due.
+    /// Number of orders that are buffered in memory until they are due.
     pub held_orders: i64,
     /// Counters since the start, by name.
     pub counters: BTreeMap<String, u64>,
@@ -94,9 +94,10 @@ const RETENTION: &str = "1 hour";
 /// Retention of the totals per minute and process.
 const MINUTES_RETENTION: &str = "25 hours";
 
-const COLUMNS: &str = "id::text as id, host, pid, version, roles, started_at, seen_at, follows_mode, sweep_leader, held_orders,
-    counters::text as counters, circuits::text as circuits, late, paid, fired, rescued,
-    extract(epoch from clock_timestamp() - seen_at)::float8 as silent_s, extract(epoch from clock_timestamp() - started_at)::float8 as up_s";
+const COLUMNS: &str = "id::text as id, host, pid, version, roles, started_at, seen_at, follows_mode, sweep_leader,
+    held_orders, counters::text as counters, circuits::text as circuits, late, paid, fired, rescued,
+    extract(epoch from clock_timestamp() - seen_at)::float8 as silent_s,
+    extract(epoch from clock_timestamp() - started_at)::float8 as up_s";
 
 impl Processes {
     /// Returns the processes of this database.
@@ -111,20 +112,20 @@ impl Processes {
     /// [`StoreError`] if the heartbeat was not recorded, or if the result is unknown. It can be repeated safely.
     pub async fn record_heartbeat(&self, beat: &Heartbeat) -> Result<Vec<ProbeRequest>, StoreError> {
         let counters = serde_json::json!(beat.counters).to_string();
-        // The text of a fault may come from a gateway. PostgreSQL accepts no zero character, not even in JSON.
+
+        // An error message may come from a gateway. PostgreSQL rejects NUL characters, even in JSON.
         let mut circuits = beat.circuits.clone();
-        circuits
-            .iter_mut()
-            .filter_map(|circuit| circuit.fault.as_mut())
-            .for_each(|fault| fault.retain(|c| c != '\0'));
+        for error in circuits.iter_mut().filter_map(|circuit| circuit.fault.as_mut()) {
+            error.retain(|c| c != '\0');
+        }
         let circuits = serde_json::json!(circuits).to_string();
+
         let late: Vec<i64> = beat.lateness.counts.iter().copied().map(bigint).collect();
-        let (pid, max_ms) = (i64::from(beat.pid), bigint(beat.lateness.max.as_millis()));
-        let (paid, fired, rescued) = (bigint(beat.paid), bigint(beat.fired), bigint(beat.rescued));
+
         let values: [&(dyn ToSql + Sync); 17] = [
             &beat.id,
             &beat.host,
-            &pid,
+            &i64::from(beat.pid),
             &beat.version,
             &beat.roles,
             &beat.started_at,
@@ -133,24 +134,22 @@ impl Processes {
             &counters,
             &circuits,
             &late,
-            &max_ms,
-            &fired,
-            &rescued,
+            &bigint(beat.lateness.max.as_millis()),
+            &bigint(beat.fired),
+            &bigint(beat.rescued),
             &beat.is_first,
-            &paid,
+            &bigint(beat.paid),
             &beat.follows_mode,
         ];
+
         let rows = self.client.query(include_str!("record_heartbeat.sql"), &values).await?;
         rows.iter().filter_map(|row| probe(row).transpose()).collect()
     }
 
     /// Removes a process that has stopped. Returns true if it had a row.
     pub async fn remove(&self, id: &str) -> Result<bool, StoreError> {
-        Ok(self
-            .client
-            .execute("delete from processes where id::text = $1", &[&id])
-            .await?
-            > 0)
+        let delete = "delete from processes where id::text = $1";
+        Ok(self.client.execute(delete, &[&id]).await? > 0)
     }
 
     /// Removes a silent process, so that it is not reported as missing. Returns false if no silent process has this ID.
@@ -173,16 +172,20 @@ impl Processes {
     /// Hours without any are left out.
     pub async fn rescued_by_hour(&self) -> Result<Vec<(OffsetDateTime, u64)>, StoreError> {
         let hours = "select date_trunc('hour', minute) as hour, sum(rescued)::bigint as rescued from process_minutes
-                     where rescued > 0 and minute > statement_timestamp() - interval '1 day' group by 1 order by 1 desc";
+                     where rescued > 0 and minute > statement_timestamp() - interval '1 day'
+                     group by 1 order by 1 desc";
+
         let rows = self.client.query(hours, &[]).await?;
         let hour = |row: &Row| Ok((row.try_get("hour")?, unsigned(row.try_get("rescued")?)));
         rows.iter().map(hour).collect()
     }
 
-    /// Requests that every process calls a gateway or endpoint at once, even if its circuit breaker is open.
+    /// Requests that every process calls a gateway or endpoint immediately, even if its circuit breaker is open.
     pub async fn request_probe(&self, target: CircuitTarget, name: &str, by: &str) -> Result<(), StoreError> {
         let request = "insert into probes (kind, name, requested_by) values ($1, $2, $3)
-                       on conflict (kind, name) do update set requested_at = clock_timestamp(), requested_by = excluded.requested_by";
+                       on conflict (kind, name) do update
+                       set requested_at = clock_timestamp(), requested_by = excluded.requested_by";
+
         self.client.execute(request, &[&target.as_str(), &name, &by]).await?;
         Ok(())
     }
@@ -198,6 +201,7 @@ impl Processes {
             );
             client.batch_execute(&delete).await
         });
+
         Ok(tidied.await?)
     }
 }
@@ -209,6 +213,7 @@ fn probe(row: &Row) -> Result<Option<ProbeRequest>, StoreError> {
         "endpoint" => CircuitTarget::Endpoint,
         _ => return Ok(None),
     };
+
     Ok(Some(ProbeRequest {
         target,
         name: row.try_get("name")?,
@@ -236,6 +241,7 @@ fn process(row: &Row) -> Result<ProcessRow, StoreError> {
         fired: unsigned(row.try_get("fired")?),
         rescued: unsigned(row.try_get("rescued")?),
     };
+
     Ok(ProcessRow {
         heartbeat,
         seen_at: row.try_get("seen_at")?,

@@ -8,7 +8,7 @@
 -- $5: roles.
 -- $6: start time.
 -- $7: true if the process leads the sweep.
--- $8: number of orders held in memory.
+-- $8: number of orders that are buffered in memory.
 -- $9: counters.
 -- $10: circuit breakers.
 -- $11: closes by lateness.
@@ -21,26 +21,34 @@
 with before as (
     select late, paid, fired, rescued from processes where id = $1::text::uuid
 ),
+
 heartbeat as (
-    insert into processes (id, host, pid, version, roles, started_at, sweep_leader, held_orders, counters, circuits, late, fired, rescued,
-                           paid, follows_mode)
+    insert into processes (id, host, pid, version, roles, started_at, sweep_leader, held_orders, counters, circuits,
+                           late, fired, rescued, paid, follows_mode)
     values ($1::text::uuid, $2, $3, $4, $5, $6, $7, $8, $9::text::jsonb, $10::text::jsonb, $11, $13, $14, $16, $17)
     on conflict (id) do update
-    set seen_at = clock_timestamp(), roles = excluded.roles, sweep_leader = excluded.sweep_leader, held_orders = excluded.held_orders,
+    set seen_at = clock_timestamp(), roles = excluded.roles, sweep_leader = excluded.sweep_leader,
+        held_orders = excluded.held_orders,
         counters = excluded.counters, circuits = excluded.circuits, late = excluded.late, fired = excluded.fired,
         rescued = excluded.rescued, paid = excluded.paid
 ),
--- $11, $13, $14 and $16 count since the start of the process, so the stored values are subtracted. Without a stored row, a first heartbeat
--- counts in full, and a later one adds nothing, because its earlier work is already in the totals.
+
+-- $11, $13, $14 and $16 count since the start of the process, so the stored values are subtracted. Without a stored
+-- row, a first heartbeat counts in full, and a later one adds nothing, because its earlier work is already in the
+-- totals.
 increase as (
     select array(
-               select n - coalesce(before.late[place], case when $15::boolean then 0 else n end) from unnest($11::bigint[]) with ordinality total (n, place) order by place
+               select n - coalesce(before.late[place], case when $15::boolean then 0 else n end)
+               from unnest($11::bigint[]) with ordinality total (n, place)
+               order by place
            ) as late,
            $13::bigint - coalesce(before.fired, case when $15::boolean then 0 else $13::bigint end) as fired,
            $14::bigint - coalesce(before.rescued, case when $15::boolean then 0 else $14::bigint end) as rescued,
            $16::bigint - coalesce(before.paid, case when $15::boolean then 0 else $16::bigint end) as paid
     from (select) one left join before on true
 ),
+
+-- Adds the increase to this minute. `late` is a histogram, so its buckets are added one by one.
 minute as (
     insert into process_minutes as m (minute, process, late, late_max_ms, fired, rescued, paid)
     select date_trunc('minute', clock_timestamp()), $1::text::uuid, late, $12, fired, rescued, paid
@@ -53,4 +61,5 @@ minute as (
         late_max_ms = greatest(m.late_max_ms, excluded.late_max_ms),
         fired = m.fired + excluded.fired, rescued = m.rescued + excluded.rescued, paid = m.paid + excluded.paid
 )
+
 select kind, name, requested_at from probes where requested_at > clock_timestamp() - interval '1 minute'

@@ -19,6 +19,7 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use crate::StoreError;
+use crate::sql::array_of;
 
 /// Log of steps. Clones share the same log. Without a [`StepLogWriter`], steps are dropped.
 #[derive(Clone, Default)]
@@ -77,7 +78,7 @@ pub struct OrderStepRow {
     /// Name of the step: `relayed`, `announced`, `came`, `sent_on`, `asked`, `blocked`, `notified`, `refund`,
     /// `delivered` or `undelivered`. The relay writes the first two.
     pub step: String,
-    /// Part of the program, gateway or endpoint that took the step.
+    /// Component, gateway or endpoint that took the step.
     pub actor: String,
     /// Details of the step.
     pub detail: String,
@@ -90,7 +91,7 @@ const FREQUENT_STEPS_BURST: NonZeroU32 = NonZeroU32::new(1_000).unwrap();
 /// Maximum number of steps that wait for the writer.
 const WAITING_MAX: usize = 8_192;
 
-/// Number of steps from which a batch is written at once, and the maximum time for which it is collected.
+/// Number of steps from which a batch is written immediately, and the maximum time for which it is collected.
 const BATCH_MAX: usize = 512;
 const BATCH_TIME: Duration = Duration::from_millis(200);
 
@@ -141,6 +142,7 @@ impl StepLog {
     pub fn writer(&self, client: Client) -> Option<StepLogWriter> {
         let (sender, receiver) = mpsc::channel(WAITING_MAX);
         self.inner.sender.set(sender).ok()?;
+
         Some(StepLogWriter {
             client,
             receiver,
@@ -162,17 +164,20 @@ impl StepLog {
         let Some(count) = u32::try_from(subjects.len()).ok().and_then(NonZeroU32::new) else {
             return;
         };
+
         // The orders of a message are recorded or left out together.
         if step.is_frequent() && !matches!(self.inner.frequent_steps.check_n(count), Ok(Ok(()))) {
             self.leave_out(u64::from(count.get()));
             return;
         }
-        // Details may come from other programs. PostgreSQL accepts no zero character in a text.
+
+        // Details may come from other programs, and PostgreSQL rejects NUL characters.
         let detail: String = detail
             .chars()
             .filter(|c| *c != '\0')
             .take(DETAIL_CHARACTERS_MAX)
             .collect();
+
         for subject in subjects {
             let step = Step {
                 subject: subject.to_owned(),
@@ -209,21 +214,33 @@ impl StepLogWriter {
                 () = stop.cancelled() => true,
                 _ = self.receiver.recv_many(&mut steps, BATCH_MAX) => false,
             };
+
             if is_last {
-                steps.extend(std::iter::from_fn(|| self.receiver.try_recv().ok()));
+                while let Ok(step) = self.receiver.try_recv() {
+                    steps.push(step);
+                }
             } else {
-                let more = async {
-                    while steps.len() < BATCH_MAX && self.receiver.recv_many(&mut steps, BATCH_MAX).await > 0 {}
-                };
-                let _ = timeout(BATCH_TIME, more).await;
+                // After the timeout, the partial batch is written.
+                let _ = timeout(BATCH_TIME, self.fill_batch(&mut steps)).await;
             }
+
             if let Err(error) = self.write(&steps).await {
                 self.log.leave_out(steps.len() as u64);
                 if let Some(more) = warnings.lets_through("step log") {
                     tracing::warn!(%error, more, "cannot store the steps of orders");
                 }
             }
+
             if is_last {
+                return;
+            }
+        }
+    }
+
+    async fn fill_batch(&mut self, steps: &mut Vec<Step>) {
+        while steps.len() < BATCH_MAX {
+            let received = self.receiver.recv_many(steps, BATCH_MAX).await;
+            if received == 0 {
                 return;
             }
         }
@@ -233,12 +250,16 @@ impl StepLogWriter {
         if steps.is_empty() {
             return Ok(());
         }
-        let texts = |text: fn(&Step) -> &str| steps.iter().map(text).collect::<Vec<&str>>();
-        let (subjects, names) = (texts(|step| &step.subject), texts(|step| step.step.as_str()));
-        let (actors, details) = (texts(|step| &step.actor), texts(|step| &step.detail));
+
+        let subjects = array_of(steps, |step| &step.subject);
+        let names = array_of(steps, |step| step.step.as_str());
+        let actors = array_of(steps, |step| &step.actor);
+        let details = array_of(steps, |step| &step.detail);
+
         let written = self.client.within(async |client| {
             let (server_time, own_time) = read_clocks(client).await?;
             let times: Vec<OffsetDateTime> = steps.iter().map(|step| server_time - (own_time - step.at)).collect();
+
             let insert = "insert into order_trail (subject, step, actor, detail, at)
                           select * from unnest($1::text[], $2::text[], $3::text[], $4::text[], $5::timestamptz[])";
             let insert = client.prepare_cached(insert).await?;
@@ -246,27 +267,30 @@ impl StepLogWriter {
                 .execute(&insert, &[&subjects, &names, &actors, &details, &times])
                 .await
         });
-        Ok(written.await.map(drop)?)
+
+        written.await?;
+        Ok(())
     }
 }
 
-/// Returns the database's time with the same moment on this machine. A reading is late by the time that its query took
-/// to arrive, and on a busy machine that could put a step behind the close that it has caused. Of three readings, the
-/// least late one therefore counts.
+/// Returns the database's time and the corresponding local instant.
+///
+/// A reading is too late by the latency of its query, which on a busy machine could put a step after the close that it
+/// caused. The earliest of three readings is therefore used.
 async fn read_clocks(client: &ClientWrapper) -> Result<(OffsetDateTime, Instant), tokio_postgres::Error> {
     let query = client.prepare_cached("select statement_timestamp()").await?;
     let start = Instant::now();
     let time_at_start = async || {
         let sent_after = start.elapsed();
-        Ok(client.query_one(&query, &[]).await?.try_get::<_, OffsetDateTime>(0)? - sent_after)
+        let server_time: OffsetDateTime = client.query_one(&query, &[]).await?.try_get(0)?;
+        Ok(server_time - sent_after)
     };
-    Ok((
-        time_at_start()
-            .await?
-            .min(time_at_start().await?)
-            .min(time_at_start().await?),
-        start,
-    ))
+
+    let first = time_at_start().await?;
+    let second = time_at_start().await?;
+    let third = time_at_start().await?;
+
+    Ok((first.min(second).min(third), start))
 }
 
 /// Returns the last `count_max` steps of an order or timer, the oldest first.
@@ -284,13 +308,18 @@ pub async fn delete_old_steps(client: &Client) -> Result<bool, StoreError> {
         // which may differ per row.
         let newest = format!(
             "select max(at) from (
-                 select at from order_trail where at < statement_timestamp() - interval '{RETENTION}' order by at limit $1) oldest"
+                 select at from order_trail where at < statement_timestamp() - interval '{RETENTION}'
+                 order by at limit $1) oldest"
         );
         let bound: Option<OffsetDateTime> = client.query_one(&newest, &[&DELETED_MAX]).await?.try_get(0)?;
         let Some(bound) = bound else { return Ok(0) };
+
         // With a constant bound, the planner expects few rows and uses the index.
-        client.execute("delete from order_trail where at <= $1", &[&bound]).await
+        client
+            .execute("delete from order_trail where at <= $1", &[&bound])
+            .await
     });
+
     Ok(deleted.await? >= DELETED_MAX.unsigned_abs())
 }
 
@@ -304,21 +333,33 @@ mod tests {
     }
 
     #[test]
-    fn in_a_burst_frequent_steps_are_left_out_and_money_is_not() {
+    fn steps_are_not_counted_without_a_writer() {
         let log = StepLog::default();
+
         record(&log, OrderStep::Received, 10);
-        assert_eq!(log.left_out(), 0, "steps do not count without a writer");
+
+        assert_eq!(log.left_out(), 0);
+    }
+
+    #[test]
+    fn only_frequent_steps_are_rate_limited() {
+        let log = StepLog::default();
+        // Steps without a writer must not use up the limit.
+        record(&log, OrderStep::Received, 10);
         let (sender, mut receiver) = mpsc::channel(WAITING_MAX);
         assert!(log.inner.sender.set(sender).is_ok());
+
         record(&log, OrderStep::Received, 1_000);
         record(&log, OrderStep::Received, 900);
-        assert_eq!((receiver.len(), log.left_out()), (1_000, 900));
+        assert_eq!(receiver.len(), 1_000);
+        assert_eq!(log.left_out(), 900);
+
         record(&log, OrderStep::GatewayQueried, 2_000);
-        assert_eq!((receiver.len(), log.left_out()), (3_000, 900));
-        assert!(
-            receiver
-                .try_recv()
-                .is_ok_and(|step| step.subject == "A-1" && step.detail == "by the lane 30m")
-        );
+        assert_eq!(receiver.len(), 3_000);
+        assert_eq!(log.left_out(), 900);
+
+        let first = receiver.try_recv().unwrap();
+        assert_eq!(first.subject, "A-1");
+        assert_eq!(first.detail, "by the lane 30m");
     }
 }

@@ -1,4 +1,4 @@
-//! Totals over time, for the curves of the console. Heartbeats add the work of each process to `process_minutes`, which
+//! Totals over time, for the charts of the console. Heartbeats add the work of each process to `process_minutes`, which
 //! keeps a day. Once a minute, `record_minute` sums that up in `minute_totals`, which has one row per minute.
 
 use std::time::Duration;
@@ -10,7 +10,7 @@ use tokio_postgres::Row;
 use crate::sql::{bigint, seconds, unsigned};
 use crate::{Count, Lateness, StoreError};
 
-/// Work of all processes in an interval, and the largest backlogs in it. `None` stands for a value that no process has
+/// Work of all processes in an interval, and the largest backlogs in it. `None` means a value that no process has
 /// counted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Totals {
@@ -33,10 +33,11 @@ pub const TOTALS_RETENTION: Duration = Duration::from_hours(31 * 24);
 const BACKLOG_MAX: u64 = 100_000;
 
 /// Returns the totals of the current interval and of `count` intervals before it, the oldest first. `interval` is a
-/// number of whole minutes, and intervals begin at its multiples since 1970. Those in which no process ran are left
+/// number of whole minutes, and intervals start at its multiples since 1970. Those in which no process ran are left
 /// out.
 pub async fn totals(client: &Client, interval: Duration, count: u32) -> Result<Vec<Totals>, StoreError> {
-    let (interval_s, count) = (interval.as_secs_f64(), f64::from(count));
+    let interval_s = interval.as_secs_f64();
+    let count = f64::from(count);
     let rows = client.query(include_str!("totals.sql"), &[&interval_s, &count]).await?;
     rows.iter().map(totals_of).collect()
 }
@@ -44,17 +45,19 @@ pub async fn totals(client: &Client, interval: Duration, count: u32) -> Result<V
 /// Counts the parked messages and the rows of the outbox, and sums up past minutes, unless a process has done so in
 /// this minute. Returns the time until the next minute.
 pub async fn record_minute(client: &Client) -> Result<Duration, StoreError> {
-    let rest_s = client.transaction(async |transaction| {
-        // The limits are short, because the caller's next heartbeat waits meanwhile.
+    let remaining_s = client.transaction(async |transaction| {
+        // The limits are short, because this call delays the next heartbeat.
         transaction
             .batch_execute("set local lock_timeout = '100ms'; set local statement_timeout = '4s'; set local jit = off")
             .await?;
+
         transaction
             .query_one(include_str!("record_minute.sql"), &[&bigint(BACKLOG_MAX + 1)])
             .await?
             .try_get(0)
     });
-    Ok(seconds(rest_s.await?))
+
+    Ok(seconds(remaining_s.await?))
 }
 
 fn totals_of(row: &Row) -> Result<Totals, StoreError> {
@@ -63,6 +66,7 @@ fn totals_of(row: &Row) -> Result<Totals, StoreError> {
             .try_get::<_, Option<i64>>(name)?
             .map(|counted| Count::up_to(BACKLOG_MAX, counted)))
     };
+
     Ok(Totals {
         at: row.try_get("at")?,
         lateness: Lateness::from_columns(row.try_get("late")?, row.try_get("late_max_ms")?),

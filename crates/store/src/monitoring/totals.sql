@@ -1,8 +1,14 @@
--- Returns totals per interval. $1: length of an interval in seconds. $2: number of intervals before the current one.
+-- Returns totals per interval.
+--
+-- $1: length of an interval in seconds.
+-- $2: number of intervals before the current one.
 with bounds as (
     select to_timestamp((floor(date_part('epoch', statement_timestamp()) / $1) - $2) * $1) as first,
-           (select max(minute) - interval '1 minute' from minute_totals where minute <= statement_timestamp()) as first_unsummed
+           (select max(minute) - interval '1 minute' from minute_totals
+            where minute <= statement_timestamp()) as first_unsummed
 ),
+
+-- Rows per minute, each with the start of its interval.
 minutes as (
     select floor(date_part('epoch', minute) / $1) * $1 as start_s, *
     from (select minute, late, late_max_ms, paid, parked_messages, outbox_rows from minute_totals
@@ -12,11 +18,14 @@ minutes as (
           select minute, late, late_max_ms, paid, null, null from process_minutes
           where minute between (select greatest(first, first_unsummed) from bounds) and statement_timestamp()) each_one
 ),
+
 sums as (
     select start_s, max(late_max_ms) as late_max_ms, sum(paid)::bigint as paid,
            max(parked_messages) as parked_messages, max(outbox_rows) as outbox_rows
     from minutes group by start_s
 ),
+
+-- Adds up the lateness histograms of each interval, bucket by bucket.
 histograms as (
     select start_s, array_agg(closed order by place) as late
     from (select start_s, place, sum(closed)::bigint as closed
@@ -24,6 +33,7 @@ histograms as (
           group by start_s, place) buckets
     group by start_s
 )
+
 select to_timestamp(start_s) as at, coalesce(late, '{}') as late, late_max_ms, paid, parked_messages, outbox_rows
 from sums left join histograms using (start_s)
 order by start_s

@@ -1,5 +1,7 @@
 //! Check of the column types of `orders`, `order_items` and `inventory`, which may be views over a shop's own tables.
 
+use std::collections::HashMap;
+
 use database::Client;
 use postgres_from_row::FromRow;
 
@@ -54,68 +56,75 @@ struct Column {
 /// Returns a sentence for each column of `orders`, `order_items` and `inventory` that is missing or has an unsuitable
 /// type, with the type that it must have.
 pub async fn unfit_columns(client: &Client) -> Result<Vec<String>, StoreError> {
-    let mut found = std::collections::HashMap::new();
-    for row in client.query(include_str!("column_types.sql"), &[]).await? {
-        let column = Column::try_from_row(&row)?;
-        found.insert(
-            (row.try_get::<_, String>("relation")?, row.try_get::<_, String>("name")?),
-            column,
-        );
+    let rows = client.query(include_str!("column_types.sql"), &[]).await?;
+    let mut columns: HashMap<(&str, &str), Column> = HashMap::new();
+    for row in &rows {
+        let key = (row.try_get("relation")?, row.try_get("name")?);
+        columns.insert(key, Column::try_from_row(row)?);
     }
-    let column = |table: &str, name: &str| found.get(&(table.to_owned(), name.to_owned()));
-    let mut unfit: Vec<String> = Vec::new();
+
+    let mut problems = Vec::new();
     for (table, name, required) in COLUMNS {
-        match column(table, name) {
-            None => unfit.push(format!("{table}.{name} is missing")),
-            Some(column) => {
-                unfit.extend(advice(column, required).map(|advice| {
-                    format!(
-                        "{table}.{name} is of the type {}; it must be {advice}",
-                        column.type_name
-                    )
-                }));
-            }
+        let Some(column) = columns.get(&(table, name)) else {
+            problems.push(format!("{table}.{name} is missing"));
+            continue;
+        };
+
+        if let Some(advice) = advice(column, required) {
+            let actual = &column.type_name;
+            problems.push(format!("{table}.{name} is of the type {actual}; it must be {advice}"));
         }
     }
-    let fractional = |table, name| column(table, name).is_some_and(|column| column.base == "numeric");
-    if fractional("order_items", "quantity") {
-        let integers = ["available", "reserved"]
-            .into_iter()
-            .filter(|name| !fractional("inventory", name));
-        unfit.extend(integers.map(|name| {
-            format!("order_items.quantity is numeric and inventory.{name} is not: fractions would be lost; give both the same type")
-        }));
+
+    let is_numeric = |table, name| {
+        columns
+            .get(&(table, name))
+            .is_some_and(|column| column.base == "numeric")
+    };
+    for name in ["available", "reserved"] {
+        if is_numeric("order_items", "quantity") && !is_numeric("inventory", name) {
+            problems.push(format!(
+                "order_items.quantity is numeric and inventory.{name} is not: fractions would be lost; give both the \
+                 same type"
+            ));
+        }
     }
-    Ok(unfit)
+
+    Ok(problems)
 }
 
 /// Returns the type that the column must have, or `None` if its type is suitable.
 fn advice(column: &Column, required: ColumnType) -> Option<&'static str> {
-    let text = matches!(column.base.as_str(), "text" | "varchar" | "bpchar");
-    let integer = matches!(column.base.as_str(), "int2" | "int4" | "int8");
+    let is_text = matches!(column.base.as_str(), "text" | "varchar" | "bpchar");
+    let is_integer = matches!(column.base.as_str(), "int2" | "int4" | "int8");
+    let has_status_labels = STATUSES
+        .iter()
+        .all(|status| column.labels.iter().any(|label| label == status));
+
     let (fits, advice) = match required {
-        ColumnType::Id => (text && column.base != "bpchar", TEXT_ADVICE),
-        ColumnType::Text => (text, TEXT_ADVICE),
+        ColumnType::Id => (is_text && column.base != "bpchar", TEXT_ADVICE),
+        ColumnType::Text => (is_text, TEXT_ADVICE),
         ColumnType::Status => (
-            text || STATUSES
-                .iter()
-                .all(|status| column.labels.iter().any(|label| label == status)),
+            is_text || has_status_labels,
             "text, varchar, or an enum with the labels pending, paid, cancelled and closed",
         ),
         ColumnType::Integer => (
-            integer,
-            "bigint, integer or smallint, in the smallest unit of the currency; a view can convert it ((amount * 100)::bigint)",
+            is_integer,
+            "bigint, integer or smallint, in the smallest unit of the currency; a view can convert it ((amount * \
+             100)::bigint)",
         ),
         ColumnType::Quantity => (
-            integer || column.base == "numeric",
+            is_integer || column.base == "numeric",
             "bigint, integer, smallint or numeric",
         ),
         ColumnType::Instant => (
             column.base == "timestamptz",
-            "timestamptz; without a time zone the instant is ambiguous. Alter it (`using … at time zone 'UTC'`) or, if it is only read, convert it in a view",
+            "timestamptz; without a time zone the instant is ambiguous. Alter it (`using … at time zone 'UTC'`) or, \
+             if it is only read, convert it in a view",
         ),
     };
-    (!fits).then_some(advice)
+
+    if fits { None } else { Some(advice) }
 }
 
 #[cfg(test)]
@@ -131,48 +140,36 @@ mod tests {
     }
 
     #[test]
+    fn suitable_types_are_accepted() {
+        let cases = [
+            ("varchar", ColumnType::Text),
+            ("bpchar", ColumnType::Text),
+            ("varchar", ColumnType::Id),
+            ("int4", ColumnType::Integer),
+            ("numeric", ColumnType::Quantity),
+        ];
+
+        for (base, required) in cases {
+            assert_eq!(advice(&column(base, &[]), required), None, "{base} as {required:?}");
+        }
+    }
+
+    #[test]
     fn an_unsuitable_column_gets_the_type_that_it_must_have() {
-        assert_eq!(advice(&column("varchar", &[]), ColumnType::Text), None);
-        assert_eq!(
-            (
-                advice(&column("bpchar", &[]), ColumnType::Text),
-                advice(&column("varchar", &[]), ColumnType::Id)
-            ),
-            (None, None)
-        );
-        assert!(
-            advice(&column("bpchar", &[]), ColumnType::Id)
-                .unwrap()
-                .contains("::text")
-        );
-        assert_eq!(advice(&column("int4", &[]), ColumnType::Integer), None);
-        assert_eq!(advice(&column("numeric", &[]), ColumnType::Quantity), None);
-        assert_eq!(
-            advice(
-                &column("order_state", &["closed", "paid", "cancelled", "pending", "lost"]),
-                ColumnType::Status
-            ),
-            None
-        );
-        assert!(
-            advice(&column("order_state", &["closed", "paid"]), ColumnType::Status)
-                .unwrap()
-                .contains("cancelled")
-        );
-        assert!(
-            advice(&column("uuid", &[]), ColumnType::Text)
-                .unwrap()
-                .contains("::text")
-        );
-        assert!(
-            advice(&column("numeric", &[]), ColumnType::Integer)
-                .unwrap()
-                .contains("smallest unit")
-        );
-        assert!(
-            advice(&column("timestamp", &[]), ColumnType::Instant)
-                .unwrap()
-                .contains("timestamptz")
-        );
+        let advice_for = |base, required| advice(&column(base, &[]), required).unwrap();
+
+        assert!(advice_for("bpchar", ColumnType::Id).contains("::text"));
+        assert!(advice_for("uuid", ColumnType::Text).contains("::text"));
+        assert!(advice_for("numeric", ColumnType::Integer).contains("smallest unit"));
+        assert!(advice_for("timestamp", ColumnType::Instant).contains("timestamptz"));
+    }
+
+    #[test]
+    fn a_status_enum_needs_a_label_for_each_status() {
+        let complete = column("order_state", &["closed", "paid", "cancelled", "pending", "lost"]);
+        assert_eq!(advice(&complete, ColumnType::Status), None);
+
+        let incomplete = column("order_state", &["closed", "paid"]);
+        assert!(advice(&incomplete, ColumnType::Status).unwrap().contains("cancelled"));
     }
 }

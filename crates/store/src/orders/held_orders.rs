@@ -1,45 +1,49 @@
-//! Held orders: they were overdue before Overdue first ran in a database, as after an import, or long before the switch
-//! from watching to closing. The sweep skips them until an operator runs `overdue order close-old`.
+//! Orders on hold: they were overdue before Overdue first ran in a database, as after an import, or long before the
+//! switch from watching to closing. The sweep skips them until an operator runs `overdue order close-old`.
 
 use database::Client;
 
 use crate::StoreError;
 
-/// Releases the held orders to the sweep, which closes them, and returns their number. `with_stock` means that their
+/// Releases the orders on hold to the sweep, which closes them, and returns their number. `with_stock` means that their
 /// stock was reserved in this database and becomes available again.
 pub async fn close_held_orders(client: &Client, with_stock: bool) -> Result<i64, StoreError> {
-    Ok(client
-        .query_value("select overdue_close_held($1)", &[&with_stock])
-        .await?)
+    let query = "select overdue_close_held($1)";
+    Ok(client.query_value(query, &[&with_stock]).await?)
 }
 
-/// Releases the held orders in the shop's own tables, so that the search for orders (crate `remote`) arms them. Returns
-/// their number, or `None` if the search has not read the tables yet; nothing is changed then.
+/// Releases the orders on hold in the shop's own tables, so that the search for orders (crate `remote`) arms them.
+/// Returns their number, or `None` if the search has not read the tables yet; nothing is changed then.
 ///
 /// The search skips orders that were due before `order_book.old_before`, and stores their number in `old_orders`.
-/// Clearing `old_before` therefore releases them. Held orders that already have a row in `orders` are released too.
+/// Clearing `old_before` therefore releases them. Orders on hold that already have a row in `orders` are released too.
 pub async fn close_held_shop_orders(client: &Client) -> Result<Option<i64>, StoreError> {
-    let is_read: bool = client
-        .query_value(
-            "select exists (select from order_book where old_orders is not null)",
-            &[],
-        )
-        .await?;
+    let query = "select exists (select from order_book where old_orders is not null)";
+    let is_read: bool = client.query_value(query, &[]).await?;
     if !is_read {
         return Ok(None);
     }
-    let known = close_held_orders(client, true).await?;
+
+    let copied_count = close_held_orders(client, true).await?;
+
     let release = "update order_book set old_before = null, old_orders = 0
                    from (select old_orders as count from order_book where old_before is not null) before
                    returning count";
+
     let rows = client.query(release, &[]).await?;
-    Ok(Some(known + rows.first().map_or(Ok(0), |row| row.try_get(0))?))
+    let uncopied_count: i64 = match rows.first() {
+        Some(row) => row.try_get("count")?,
+        None => 0,
+    };
+
+    Ok(Some(copied_count + uncopied_count))
 }
 
-/// Returns the number of orders that the switch from watching has held, which is 0 after a start without a watch.
-/// Returns `None` if old orders are not held.
+/// Returns the number of orders that the switch from watching has put on hold, which is 0 after a start without a
+/// watch. Returns `None` if old orders are not on hold.
 pub async fn held_at_switch(client: &Client) -> Result<Option<i64>, StoreError> {
     let count = "select (select coalesce((select held from watch_mode), 0) from order_book
                          where held_before is not null)";
+
     Ok(client.query_value(count, &[]).await?)
 }

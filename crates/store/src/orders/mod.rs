@@ -2,7 +2,7 @@
 //! as the registered location of the orders, the check of a shop's own tables, repairs of stock, the deletion of old
 //! orders, the console's lists, and the lock by which one process leads the sweep.
 //!
-//! Begin with `order_store.rs`, then read `postgres/mod.rs`.
+//! Start with `order_store.rs`, then read `postgres/mod.rs`.
 
 mod column_types;
 mod held_orders;

@@ -27,11 +27,17 @@ pub enum OrderLocation {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum LocationConflict {
     /// Another location is registered.
-    #[error("all processes use orders {}, but {}. To move the orders for all processes, run `overdue shop forget` instead; after a trial, start with an empty database", .0.place(), .0.advice())]
+    #[error(
+        "all processes use orders {}, but {}. To move the orders for all processes, run `overdue shop forget` \
+         instead; after a trial, start with an empty database",
+        .0.place(),
+        .0.advice()
+    )]
     Registered(OrderLocation),
     /// The setting names a remote location, but orders in this database are pending, and the shop does not have them.
     #[error(
-        "OVERDUE_SHOP_URL or OVERDUE_SHOP_FILE is set, but orders in this database are pending, and the shop does not have them. Wait until they have ended, or give Overdue a database of its own"
+        "OVERDUE_SHOP_URL or OVERDUE_SHOP_FILE is set, but orders in this database are pending, and the shop does \
+         not have them. Wait until they have ended, or give Overdue a dedicated database"
     )]
     Pending,
 }
@@ -56,7 +62,8 @@ impl OrderLocation {
             Self::Database => "OVERDUE_SHOP_URL or OVERDUE_SHOP_FILE is set here: unset it",
             Self::ShopService => "OVERDUE_SHOP_URL is not set here: set it, with OVERDUE_SHOP_SECRET",
             Self::ShopTables(_) => {
-                "OVERDUE_SHOP_FILE is not set to a file for this table: correct it, or give each order table its own deployment (docs/shop-file.md#limits)"
+                "OVERDUE_SHOP_FILE is not set to a file for this table: correct it, or give each order table its own \
+                 deployment (docs/shop-file.md#limits)"
             }
         }
     }
@@ -72,7 +79,7 @@ pub async fn set_function_search_paths(client: &Client) -> Result<(), StoreError
 }
 
 /// Registers the location that this process has in its settings, unless one is registered. A remote location is
-/// registered only if no order is pending in this database. Orders that are overdue already are held from then on
+/// registered only if no order is pending in this database. Orders that are overdue already are on hold from then on
 /// ([`crate::held_orders_finding()`]). Returns the conflict with the registered location, if any.
 ///
 /// # Errors
@@ -86,28 +93,22 @@ pub async fn register_order_location(
         OrderLocation::ShopTables(table) => Some(table),
         _ => None,
     };
+
     if registered_order_location(client).await?.is_none() {
-        // This query fails if the clocks of database and process differ. With a wrong clock, orders would be held that
-        // are not overdue.
+        // This query fails if the clocks of database and process differ. With a wrong clock, orders would be put on
+        // hold that are not overdue.
         DatabaseClock::default().query(client).await?;
     }
-    let registered = client.long_transaction(async |transaction| {
-        // `never` is infinity during a watch, and null otherwise. As `held_before` it holds all orders, and as
-        // `switched_at` it shows that the switch to closing is still to come. Without a watch, `overdue_first_start`
-        // returns the time before which the orders of this database are held. For the shop's tables, the search sets
-        // that time instead (`ShopSearch::begin`).
-        let register = "insert into order_book (is_elsewhere, held_before, switched_at, place)
-                        select $1, coalesce(never, case when not $1 then overdue_first_start()
-                                                        when $2::text is null then clock_timestamp() end), never, $2
-                        from (select (select timestamptz 'infinity' from watch_mode where ended_at is null) as never) watch
-                        where not ($1 and exists (select from orders where status = 'pending'))
-                        on conflict do nothing";
+
+    let registration = client.long_transaction(async |transaction| {
+        let register = include_str!("register_location.sql");
         if transaction.query("select from order_book", &[]).await?.is_empty() {
             transaction.execute(register, &[&is_remote, &place]).await?;
         }
         Ok(())
     });
-    registered.await?;
+    registration.await?;
+
     Ok(match registered_order_location(client).await? {
         Some(registered) if registered == location => None,
         Some(registered) => Some(LocationConflict::Registered(registered)),
@@ -132,6 +133,7 @@ pub async fn registered_order_location(client: &Client) -> Result<Option<OrderLo
     let Some(row) = rows.into_iter().next() else {
         return Ok(None);
     };
+
     Ok(Some(match (row.try_get("is_elsewhere")?, row.try_get("place")?) {
         (false, _) => OrderLocation::Database,
         (true, Some(table)) => OrderLocation::ShopTables(table),
@@ -142,8 +144,8 @@ pub async fn registered_order_location(client: &Client) -> Result<Option<OrderLo
 /// Result of [`reset_order_location`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LocationReset {
-    /// The registered location was deleted, so the next process that starts registers its own. The number is that of
-    /// the rows about remote orders that were pending and are now cancelled.
+    /// The registered location was deleted, so the next process that starts registers its own. The value is the number
+    /// of pending copies of remote orders that were cancelled.
     Done(u64),
     /// Nothing was done, because orders are pending. The values are their number and the registered location.
     Pending(i64, OrderLocation),
@@ -156,12 +158,12 @@ pub async fn reset_order_location(client: &Client, cancel: bool) -> Result<Locat
     let location = registered_order_location(client)
         .await?
         .unwrap_or(OrderLocation::Database);
-    let pending = client
-        .query_value("select count(*) from orders where status = 'pending'", &[])
-        .await?;
+    let query = "select count(*) from orders where status = 'pending'";
+    let pending = client.query_value(query, &[]).await?;
     if pending > 0 && !(cancel && location.is_remote()) {
         return Ok(LocationReset::Pending(pending, location));
     }
+
     let is_watching = Mode::of(client).await? == Mode::Watching;
     let cancelled = client.transaction(async |transaction| {
         transaction.execute("delete from order_book", &[]).await?;
@@ -170,12 +172,15 @@ pub async fn reset_order_location(client: &Client, cancel: bool) -> Result<Locat
                 .batch_execute("delete from watched_orders; delete from watched_trades")
                 .await?;
         }
+
         if !location.is_remote() || (is_watching && pending == 0) {
             return Ok(0);
         }
+
         transaction
             .execute("update orders set status = 'cancelled' where status = 'pending'", &[])
             .await
     });
+
     Ok(LocationReset::Done(cancelled.await?))
 }

@@ -1,10 +1,10 @@
 //! The trait `OrderStore`, through which the worker loads, closes and pays orders. The child modules have the types of
 //! its requests and replies.
 
+mod blocker;
 mod closing;
 mod creation;
 mod early_timeout;
-mod obstacle;
 mod page;
 mod payment;
 mod received_payment;
@@ -19,10 +19,10 @@ use database::ServerTime;
 use order::OrderId;
 use trace::TraceParent;
 
+pub use self::blocker::{Obstacle, ObstacleKind};
 pub use self::closing::{Actor, CloseRequest, ClosedOrder, Hold, LoadedOrder, RecordedTrade, Revision};
 pub use self::creation::Creation;
 pub use self::early_timeout::EarlyTimeout;
-pub use self::obstacle::{Obstacle, ObstacleKind};
 pub use self::page::{OverduePage, PageCursor, PageRequest};
 pub use self::payment::{Payment, PaymentOutcome, TradeFinding, TradeNote};
 pub use self::received_payment::{Mismatch, ReceivedPayment, UnmatchedPayment};
@@ -39,7 +39,7 @@ use crate::StoreError;
 /// because a type parameter would spread through the whole worker and save only one indirect call per batch.
 #[async_trait]
 pub trait OrderStore: Send + Sync {
-    /// Loads orders. `gateway` is where an order without a known payment is paid; `None` stands for the default gateway
+    /// Loads orders. `gateway` is where an order without a known payment is paid; `None` means the default gateway
     /// of the store.
     async fn load(&self, ids: &[OrderId], gateway: Option<&str>) -> StoreResult<LoadedOrder>;
 
@@ -57,8 +57,8 @@ pub trait OrderStore: Send + Sync {
         false
     }
 
-    /// Closes those of these orders that are pending past their deadline and have no payment, without loading them
-    /// before. The others have no result. `ids` has each ID once.
+    /// Closes the given orders that are pending past their deadline and have no payment, without loading them
+    /// first. The others have no result. `ids` has each ID once.
     async fn close_due(&self, ids: &[OrderId], by: &Actor, trace: Option<&TraceParent>) -> StoreResult<ClosedOrder> {
         let _ = (ids, by, trace);
         Err(StoreError::Refused(
@@ -87,8 +87,9 @@ pub trait OrderStore: Send + Sync {
 
     /// Records why orders could not be settled. Only the store of a watch implements this, for its report. Outside a
     /// watch, the messages of such orders are retried or parked instead.
-    async fn record_obstacles(&self, obstacles: &[Obstacle]) -> Result<(), StoreError> {
-        let _ = obstacles;
+    // RENAME: record_blockers
+    async fn record_obstacles(&self, blockers: &[Obstacle]) -> Result<(), StoreError> {
+        let _ = blockers;
         Ok(())
     }
 
@@ -103,13 +104,13 @@ pub trait OrderStore: Send + Sync {
     /// Changes nothing. Returns the store's time.
     ///
     /// # Errors
-    /// [`StoreError::Misconfigured`] names a fault that concerns every order, and [`StoreError::Unavailable`] means that
-    /// the store does not answer.
+    /// [`StoreError::Misconfigured`] names a problem that concerns every order, and [`StoreError::Unavailable`] means
+    /// that the store does not respond.
     async fn ready(&self) -> Result<ServerTime, StoreError> {
         self.load(&[], None).await.map(|reply| reply.time)
     }
 
-    /// Returns those of these orders whose deadline was in the past when it was set: it was moved there, or the order
+    /// Returns the given orders whose deadline was in the past when it was set: it was moved there, or the order
     /// was created or opened again with it. If the sweep finds such an order past its deadline, no message was lost.
     async fn backdated(&self, ids: &[OrderId]) -> Result<HashSet<OrderId>, StoreError> {
         let _ = ids;
@@ -138,8 +139,8 @@ pub trait OrderStore: Send + Sync {
         Ok(Vec::new())
     }
 
-    /// Returns a page of orders that are pending past their deadline, or `None` if this store cannot list them; there is
-    /// no sweep then.
+    /// Returns a page of orders that are pending past their deadline, or `None` if this store cannot list them; there
+    /// is no sweep then.
     async fn overdue(&self, page: &PageRequest) -> Result<Option<OverduePage>, StoreError> {
         let _ = page;
         Ok(None)

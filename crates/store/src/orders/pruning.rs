@@ -33,9 +33,9 @@ pub struct PruneReport {
     pub ended_before: OffsetDateTime,
     /// Number of rows by table. Items go with their orders, and are not counted.
     pub rows: BTreeMap<String, u64>,
-    /// Number of orders that stay, because a foreign key or trigger of the shop refuses their deletion.
+    /// Number of orders that stay, because a foreign key or trigger of the shop rejects their deletion.
     pub refused: u64,
-    /// Error of one of the refused deletions, as an example.
+    /// Error of one of the rejected deletions, as an example.
     pub refusal: Option<String>,
 }
 
@@ -76,18 +76,21 @@ const PAGE_ROWS_MAX: i32 = 500;
 const PAGE_TIME: Duration = Duration::from_millis(100);
 
 impl Pruning {
-    /// Begins a run for orders that ended longer ago than `keep`, which must be a day or more.
+    /// Starts a run for orders that ended longer ago than `keep`, which must be a day or more.
     ///
     /// # Errors
     /// [`StoreError`] if the database cannot be queried, or if the clocks of database and process differ, because a
     /// wrong clock could make any order seem old.
     pub async fn begin(client: &Client, keep: Duration, is_dry_run: bool) -> Result<Self, StoreError> {
         let ended_before = DatabaseClock::default().query(client).await?.now() - keep;
-        let (mut parts, mut rows) = (Vec::new(), BTreeMap::new());
+
+        let mut parts = Vec::new();
+        let mut rows = BTreeMap::new();
         for row in client.query(PARTS, &[]).await?.iter().rev() {
             parts.push(row.try_get("part")?);
             rows.insert(row.try_get("name")?, 0);
         }
+
         let report = PruneReport {
             ended_before,
             rows,
@@ -111,28 +114,47 @@ impl Pruning {
         let Some(part) = self.parts.last().cloned() else {
             return Ok(None);
         };
+
         while !self.is_dry_run && self.client.query_value(IS_BUSY, &[]).await? {
             tokio::time::sleep(PAUSE).await;
         }
+
         let (row, took) = self.prune(&part).await?;
         match row.try_get("last")? {
             Some(last) => self.after = last,
-            None => (_, self.after) = (self.parts.pop(), String::new()),
-        }
-        self.report.refused += row.try_get::<_, i64>("refused")?.unsigned_abs();
-        self.report.refusal = self.report.refusal.take().or(row.try_get("refusal")?);
-        let counts: Vec<BTreeMap<String, u64>> = serde_json::from_str(row.try_get("deleted")?)
-            .map_err(|error| StoreError::Refused(format!("overdue_prune has returned invalid counts: {error}")))?;
-        let mut rows = 0;
-        for (table, count) in counts.into_iter().flatten() {
-            if let Some(total) = self.report.rows.get_mut(&table) {
-                (*total, rows) = (*total + count, rows + count);
+            None => {
+                self.parts.pop();
+                self.after.clear();
             }
         }
+        let rows = self.add_to_report(&row)?;
+
         if !self.is_dry_run {
             tokio::time::sleep(took * REST_FACTOR).await;
         }
+
         Ok(Some(rows))
+    }
+
+    /// Adds a result of `overdue_prune` to the report, and returns its number of rows.
+    fn add_to_report(&mut self, page: &Row) -> Result<u64, StoreError> {
+        self.report.refused += page.try_get::<_, i64>("refused")?.unsigned_abs();
+        if self.report.refusal.is_none() {
+            self.report.refusal = page.try_get("refusal")?;
+        }
+
+        let counts: Vec<BTreeMap<String, u64>> = serde_json::from_str(page.try_get("deleted")?)
+            .map_err(|error| StoreError::Refused(format!("overdue_prune has returned invalid counts: {error}")))?;
+
+        let mut rows = 0;
+        for (table, count) in counts.into_iter().flatten() {
+            if let Some(total) = self.report.rows.get_mut(&table) {
+                *total += count;
+                rows += count;
+            }
+        }
+
+        Ok(rows)
     }
 
     /// Returns what the run has done so far.
@@ -146,30 +168,38 @@ impl Pruning {
     async fn prune(&mut self, part: &str) -> Result<(Row, Duration), StoreError> {
         let prune =
             "select last, deleted::text, refused, refusal from overdue_prune($1::text::regclass, $2, $3, $4, $5)";
+
         loop {
-            let (begun, before, rows) = (Instant::now(), self.report.ended_before, self.page_rows);
+            let start = Instant::now();
+            let before = self.report.ended_before;
+            let rows = self.page_rows;
             let page = self
                 .client
                 .query(prune, &[&part, &self.after, &before, &self.is_dry_run, &rows])
                 .await;
-            let took = begun.elapsed();
+            let took = start.elapsed();
+
             let is_quick = page.is_ok() && took < PAGE_TIME;
-            self.page_rows = if is_quick { rows + rows / 4 + 1 } else { rows / 2 }.clamp(1, PAGE_ROWS_MAX);
+            let next_rows = if is_quick { rows + rows / 4 + 1 } else { rows / 2 };
+            self.page_rows = next_rows.clamp(1, PAGE_ROWS_MAX);
+
             match page.map_err(StoreError::from) {
                 Err(StoreError::Slow(_) | StoreError::Busy(_)) if rows > 1 => tokio::time::sleep(PAUSE).await,
-                page => return Ok((page?.swap_remove(0), took)),
+                Err(error) => return Err(error),
+                Ok(mut page) => return Ok((page.swap_remove(0), took)),
             }
         }
     }
 }
 
 /// Returns true if the database has at least this many settled orders, and none was deleted within a week. If `orders`
-/// is a view, the idempotency keys are counted instead, which stand for the orders that Overdue has settled.
+/// is a view, the idempotency keys are counted instead, which represent the orders that Overdue has settled.
 pub async fn keeps_settled_orders(client: &Client, count: i64) -> Result<bool, StoreError> {
     let keeps = "select case
         when exists (select from order_policy where pruned_at > statement_timestamp() - interval '7 days') then false
         when (select relkind in ('r', 'p') from pg_class where oid = 'orders'::regclass)
             then (select count(*) from (select from orders where status <> 'pending' limit $1) settled) = $1
         else (select count(*) from (select from idempotency_keys limit $1) settled) = $1 end";
+
     Ok(client.query_value(keeps, &[&count]).await?)
 }

@@ -22,15 +22,17 @@ pub async fn settle_reopened_stock(client: &Client) -> Result<(), StoreError> {
     // Checkouts that need the same stock wait for each call, so calls are short and leave time in between.
     const ORDERS_PER_CALL: i32 = 200;
     const PAUSE: Duration = Duration::from_millis(50);
+
     // The SQL function calls the reopened orders "revived", although no late payment is involved.
-    while client
-        .query_value::<i64>("select overdue_settle_revived($1)", &[&ORDERS_PER_CALL])
-        .await?
-        >= ORDERS_PER_CALL.into()
-    {
+    let settle = "select overdue_settle_revived($1)";
+    loop {
+        let count: i64 = client.query_value(settle, &[&ORDERS_PER_CALL]).await?;
+        if count < i64::from(ORDERS_PER_CALL) {
+            return Ok(());
+        }
+
         tokio::time::sleep(PAUSE).await;
     }
-    Ok(())
 }
 
 /// Makes the reserved stock of deleted orders available again.
@@ -47,6 +49,7 @@ pub async fn tidy_unreserved_orders(client: &Client) -> Result<(), StoreError> {
                     where u.noted_at < clock_timestamp() - interval '1 day'
                       and not exists (select from orders o where o.id = u.order_id and o.status = 'pending')
                     limit 10000)";
+
     client.replanning().execute(tidy, &[]).await?;
     Ok(())
 }
@@ -55,5 +58,6 @@ pub async fn tidy_unreserved_orders(client: &Client) -> Result<(), StoreError> {
 pub async fn missing_stock(client: &Client) -> Result<Vec<MissingStock>, StoreError> {
     let missing = "select order_id as order, string_agg(quantity || ' x ' || sku_id, ', ' order by sku_id) as items
                    from missing_stock group by order_id order by min(noted_at) limit 100";
+
     Ok(client.query_as(missing, &[]).await?)
 }

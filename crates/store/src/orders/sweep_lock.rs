@@ -9,19 +9,20 @@ use tokio::time::timeout;
 
 use crate::StoreError;
 
-/// Lock that the leader of the sweep holds. It is an advisory lock of the database on a connection of its own. If that
+/// Lock that the leader of the sweep holds. It is a PostgreSQL advisory lock on a dedicated connection. If that
 /// connection ends, another process can acquire the lock. A process does not lead if its clock differs from the
 /// database's, because a wrong clock would make all orders or none seem overdue.
 pub struct SweepLock {
     connection: ClientWrapper,
-    answer_timeout: Duration,
+    response_timeout: Duration,
 }
 
-/// SQL expression for the key of the advisory lock. Each schema has a key of its own. That of `public` is `overdue!` in
-/// ASCII, because versions without keys per schema use it everywhere, and they may run beside this one. Other programs
+/// SQL expression for the key of the advisory lock, which differs per schema. The key of `public` is `overdue!` in
+/// ASCII, because older versions use it for every schema, and they may run alongside this one. Other programs
 /// must not use these keys in the same database.
 const KEY: &str = "coalesce((
-    select hashtextextended('overdue.sweep', n.oid::bigint) from pg_class c join pg_namespace n on n.oid = c.relnamespace
+    select hashtextextended('overdue.sweep', n.oid::bigint)
+    from pg_class c join pg_namespace n on n.oid = c.relnamespace
     where c.oid = to_regclass('overdue_migrations') and n.nspname <> 'public'), 8031718527447950625)";
 
 impl SweepLock {
@@ -33,8 +34,9 @@ impl SweepLock {
         // The connection leaves the pool for good: in the pool, it would serve other calls and keep the lock.
         let lock = Self {
             connection: client.take().await?,
-            answer_timeout: client.answer_timeout(),
+            response_timeout: client.answer_timeout(),
         };
+
         let is_acquired = lock.query(&format!("pg_try_advisory_lock({KEY})")).await?;
         Ok(is_acquired.then_some(lock))
     }
@@ -48,23 +50,28 @@ impl SweepLock {
             "exists (select from ({}) holder where pid = pg_backend_pid())",
             sweep_lock_holders()
         );
-        match self.query(&is_held).await? {
-            true => Ok(()),
-            false => Err(StoreError::Unavailable(
-                "the connection does not hold the sweep's lock".to_owned(),
-            )),
+
+        if !self.query(&is_held).await? {
+            let problem = "the connection does not hold the sweep's lock";
+            return Err(StoreError::Unavailable(problem.to_owned()));
         }
+
+        Ok(())
     }
 
     /// Evaluates an SQL condition on the lock's connection. Fails if the clocks of database and process differ.
     async fn query(&self, condition: &str) -> Result<bool, StoreError> {
-        let statement = format!("select {condition}, clock_timestamp()");
-        let row = timeout(self.answer_timeout, self.connection.query_one(&statement, &[])).await;
-        let no_answer = || StoreError::Unavailable(format!("no answer within {} ms", self.answer_timeout.as_millis()));
-        let row = row.map_err(|_| no_answer())??;
-        compare_clocks(row.try_get(1)?, OffsetDateTime::now_utc())
+        let statement = format!("select {condition} as is_true, clock_timestamp() as now");
+        let Ok(result) = timeout(self.response_timeout, self.connection.query_one(&statement, &[])).await else {
+            let problem = format!("no response within {} ms", self.response_timeout.as_millis());
+            return Err(StoreError::Unavailable(problem));
+        };
+        let row = result?;
+
+        compare_clocks(row.try_get("now")?, OffsetDateTime::now_utc())
             .map_err(|difference| StoreError::Unavailable(difference.to_string()))?;
-        Ok(row.try_get(0)?)
+
+        Ok(row.try_get("is_true")?)
     }
 }
 

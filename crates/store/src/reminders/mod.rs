@@ -61,7 +61,7 @@ const AHEAD: Duration = Duration::from_secs(2);
 const PAGE_ORDERS: i64 = 1000;
 
 impl ReminderSearch {
-    /// Returns a search that begins with the orders that are due now.
+    /// Returns a search that starts with the orders that are due now.
     #[must_use]
     pub fn new(before_s: i32) -> Self {
         Self { before_s, after: None }
@@ -87,46 +87,53 @@ impl Reminders {
         let find = "select min(next_attempt_at) as at, clock_timestamp() as now from reminders";
         let rows = self.client.query(find, &[]).await?;
         let now = self.clock.time_of_load(&rows)?.now();
-        let at: Option<OffsetDateTime> = rows.first().map(|row| row.try_get("at")).transpose()?.flatten();
-        Ok(at.map(|at| Duration::try_from(at - now).unwrap_or_default()))
+
+        let Some(row) = rows.first() else { return Ok(None) };
+        let next_attempt: Option<OffsetDateTime> = row.try_get("at")?;
+        Ok(next_attempt.map(|at| Duration::try_from(at - now).unwrap_or_default()))
     }
 
     /// Continues a search by one page, and adds its reminders. Returns true if there may be another page.
     pub async fn find_by_time(&self, search: &mut ReminderSearch) -> Result<bool, StoreError> {
-        let (deadline, id) = search
-            .after
-            .as_ref()
-            .map_or((None, ""), |(deadline, id)| (Some(deadline), id));
-        let (find, ahead_s) = (include_str!("find_by_time.sql"), AHEAD.as_secs_f64());
+        let (deadline, id) = match &search.after {
+            Some((deadline, id)) => (Some(deadline), id.as_str()),
+            None => (None, ""),
+        };
+        let find = include_str!("find_by_time.sql");
+        let ahead_s = AHEAD.as_secs_f64();
+
         let rows = self
             .client
             .query(find, &[&search.before_s, &ahead_s, &deadline, &id, &PAGE_ORDERS])
             .await?;
         let Some(last) = rows.first() else { return Ok(false) };
+
         search.after = Some((last.try_get("payment_deadline")?, last.try_get("id")?));
         Ok(last.try_get("has_more")?)
     }
 
-    /// Adds the reminders of orders that have reminder times of their own. Returns true if there may be more.
+    /// Adds the reminders of orders that have custom reminder times. Returns true if there may be more.
     pub async fn find_by_order(&self) -> Result<bool, StoreError> {
         let find = include_str!("find_by_order.sql");
-        Ok(self
+        let count: i64 = self
             .client
-            .query_value::<i64>(find, &[&AHEAD.as_secs_f64(), &PAGE_ORDERS])
-            .await?
-            >= PAGE_ORDERS)
+            .query_value(find, &[&AHEAD.as_secs_f64(), &PAGE_ORDERS])
+            .await?;
+
+        Ok(count >= PAGE_ORDERS)
     }
 
     /// Claims up to this many due reminders for the time of `lease`, and returns those that may be needed.
     pub async fn claim(&self, count_max: i64, lease: Duration) -> Result<Vec<DueReminder>, StoreError> {
+        let claim = include_str!("claim.sql");
+        let rows = self.client.query(claim, &[&count_max, &lease.as_secs_f64()]).await?;
+
         let mut due = Vec::new();
-        for row in self
-            .client
-            .query(include_str!("claim.sql"), &[&count_max, &lease.as_secs_f64()])
-            .await?
-        {
+        for row in rows {
+            let is_needed: bool = row.try_get("is_needed")?;
+
             // An order without a valid ID cannot have an event.
-            if let (true, Ok(id)) = (row.try_get("is_needed")?, OrderId::new(row.try_get("order_id")?)) {
+            if is_needed && let Ok(id) = OrderId::new(row.try_get("order_id")?) {
                 let deadline = Deadline::at(row.try_get("payment_deadline")?);
                 due.push(DueReminder {
                     id,
@@ -135,6 +142,7 @@ impl Reminders {
                 });
             }
         }
+
         Ok(due)
     }
 
@@ -145,16 +153,18 @@ impl Reminders {
             ReminderAction::Retry => "retry",
             ReminderAction::Skip => "skip",
         };
+
         let deadlines: Vec<OffsetDateTime> = results.iter().map(|(due, _)| due.deadline.instant()).collect();
         let ids: Vec<&str> = results.iter().map(|(due, _)| due.id.as_str()).collect();
         let times: Vec<i32> = results.iter().map(|(due, _)| due.before_s).collect();
         let actions: Vec<&str> = results.iter().map(|(_, action)| name(*action)).collect();
+
         let record = include_str!("record.sql");
-        Ok(self
+        let event_count: i64 = self
             .client
-            .query_value::<i64>(record, &[&deadlines, &ids, &times, &actions])
-            .await?
-            .unsigned_abs())
+            .query_value(record, &[&deadlines, &ids, &times, &actions])
+            .await?;
+        Ok(event_count.unsigned_abs())
     }
 
     /// Deletes a page of reminders whose deadline has passed. Returns true if there may be more.
@@ -168,6 +178,7 @@ impl Reminders {
                           returning 1
                       )
                       select count(*) from deleted";
+
         Ok(self.client.query_value::<i64>(delete, &[&PAGE_ORDERS]).await? >= PAGE_ORDERS)
     }
 }

@@ -4,18 +4,21 @@ use database::{CallError, DatabaseError, is_conversion_error, is_refused_by_row_
 use tokio_postgres::error::SqlState;
 use trace::causes;
 
+/// SQLSTATE with which the guard trigger of a watch rejects a change.
+const WATCH_GUARD: &str = "OV007";
+
 /// Failure of a whole call to an order store. A change that has failed may still have been committed. All changes are
 /// idempotent, so the caller can repeat them safely.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum StoreError {
-    /// The store does not answer. The orders are not at fault: retry the call later.
+    /// The store does not respond. The orders are not the cause: retry the call later.
     #[error("the order store cannot be used now: {0}")]
     Unavailable(String),
-    /// The store is set up wrongly, for example without a right. The orders are not at fault: retry the call later.
+    /// The store is misconfigured, for example a privilege is missing. The orders are not the cause: retry later.
     #[error("the order store is misconfigured: {0}")]
     Misconfigured(String),
-    /// The store reports that it cannot do this now. Most often the orders are not at fault, and a retry soon succeeds.
-    /// If it does not, calls with fewer orders show whether one of them is the cause.
+    /// The store reports that it cannot do this now. Most often the orders are not the cause, and a retry soon
+    /// succeeds. If it does not, calls with fewer orders show whether one of them is the cause.
     #[error("the order store is busy: {0}")]
     Busy(String),
     /// The call took too long, or waited too long for another transaction. Calls with fewer orders may succeed.
@@ -23,13 +26,14 @@ pub enum StoreError {
     Slow(String),
     /// The call probably has an order that breaks a rule. Calls with fewer orders show which.
     #[error("the order store refused: {0}")]
+    // RENAME: Rejected
     Refused(String),
 }
 
 impl StoreError {
-    /// Converts `Refused` to `Misconfigured`. It is for test calls without orders: if such a call is refused, a call
+    /// Converts `Refused` to `Misconfigured`. It is for test calls without orders: if such a call is rejected, a call
     /// for any order would be.
-    pub(crate) fn of_all_orders(self) -> Self {
+    pub(crate) fn into_misconfigured(self) -> Self {
         match self {
             Self::Refused(text) => Self::Misconfigured(text),
             other => other,
@@ -41,15 +45,17 @@ impl StoreError {
 /// `OrderLocks` can continue without the locked rows.
 #[derive(Debug)]
 pub(crate) enum Failure {
-    /// The server did not answer.
+    /// The server did not respond.
     Unavailable(String),
     /// The server reports that it cannot do this now.
     Busy(String),
-    /// Another transaction holds a row for longer than the lock timeout. Nothing was changed.
+    /// Another transaction has locked a row for longer than the lock timeout. Nothing was changed.
     Locked(String),
+    /// The statement has timed out.
     Slow(String),
-    Refused(String),
-    /// The database has refused a change because a watch is on.
+    /// The server has rejected the statement, or a value could not be converted.
+    Rejected(String),
+    /// The database has rejected a change because a watch is on.
     Watching(String),
 }
 
@@ -60,7 +66,7 @@ impl From<Failure> for StoreError {
             Failure::Busy(text) => Self::Busy(text),
             Failure::Locked(text) => Self::Slow(format!("another transaction holds a row locked: {text}")),
             Failure::Slow(text) => Self::Slow(text),
-            Failure::Refused(text) => Self::Refused(text),
+            Failure::Rejected(text) => Self::Refused(text),
             Failure::Watching(text) => Self::Misconfigured(text),
         }
     }
@@ -69,7 +75,7 @@ impl From<Failure> for StoreError {
 impl From<CallError> for Failure {
     fn from(error: CallError) -> Self {
         match error {
-            CallError::Driver(error) => failure(&error),
+            CallError::Driver(error) => classify(&error),
             error => Self::Unavailable(error.to_string()),
         }
     }
@@ -89,34 +95,34 @@ impl From<DatabaseError> for StoreError {
 
 impl From<tokio_postgres::Error> for StoreError {
     fn from(error: tokio_postgres::Error) -> Self {
-        failure(&error).into()
+        classify(&error).into()
     }
 }
 
 /// Classifies an error of the driver or the server.
 ///
-/// Every code that does not stand for a busy server may be the fault of one order, because a shop's trigger can raise
+/// Any code that does not indicate a busy server may be caused by a single order, because a shop's trigger can raise
 /// any code. A code for a busy server may come from a trigger, too. The crate `worker` therefore compares the order
-/// with others: if they succeed at the same time, the order is at fault.
-fn failure(error: &tokio_postgres::Error) -> Failure {
+/// with others: if they succeed at the same time, the order is the cause.
+fn classify(error: &tokio_postgres::Error) -> Failure {
     let Some(db) = error.as_db_error() else {
         let text = causes(error);
         return if is_conversion_error(error) {
-            Failure::Refused(text)
+            Failure::Rejected(text)
         } else {
             Failure::Unavailable(text)
         };
     };
+
     let text = format!("{} (SQLSTATE {})", db.message(), db.code().code());
     match db.code() {
-        // Row security affects all orders, so none is at fault. The check of the next new connection reports the tables
-        // that have it (`database/src/row_security.rs`).
+        // Row security affects all orders, so none is the cause. The check of the next new connection reports the
+        // tables that have it (`database/src/row_security.rs`).
         _ if is_refused_by_row_security(error) => Failure::Unavailable(text),
-        code if *code == SqlState::INSUFFICIENT_PRIVILEGE => Failure::Refused(format!(
+        code if *code == SqlState::INSUFFICIENT_PRIVILEGE => Failure::Rejected(format!(
             "{text}; docs/database-roles.sql lists the rights that each role needs"
         )),
-        // The guard of the watch refuses every order.
-        code if code.code() == "OV007" => Failure::Watching(db.message().to_owned()),
+        code if code.code() == WATCH_GUARD => Failure::Watching(db.message().to_owned()),
         code if *code == SqlState::LOCK_NOT_AVAILABLE => Failure::Locked(text),
         code if *code == SqlState::QUERY_CANCELED => Failure::Slow(text),
         code if means_busy(code.code()) => Failure::Busy(text),
@@ -124,6 +130,6 @@ fn failure(error: &tokio_postgres::Error) -> Failure {
         code if *code == SqlState::UNIQUE_VIOLATION && db.constraint() == Some("payments_by_transaction") => {
             Failure::Busy(text)
         }
-        _ => Failure::Refused(text),
+        _ => Failure::Rejected(text),
     }
 }

@@ -5,7 +5,7 @@ mod database_clock;
 mod error;
 mod values;
 
-pub(crate) use self::database_clock::{DatabaseClock, agreeing_array};
+pub(crate) use self::database_clock::{DatabaseClock, accepted_clock_range};
 pub(crate) use self::error::Failure;
 pub use self::error::StoreError;
-pub(crate) use self::values::{Columns, arguments, bigint, order_ids, seconds, unsigned};
+pub(crate) use self::values::{Columns, arguments, array_of, bigint, order_ids, seconds, unsigned};

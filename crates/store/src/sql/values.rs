@@ -1,3 +1,5 @@
+//! Conversions between Rust values and the arguments and columns of statements.
+
 use std::time::Duration;
 
 use order::OrderId;
@@ -14,17 +16,22 @@ pub(crate) fn arguments<'a>(columns: &'a Columns<'_>) -> Vec<&'a (dyn ToSql + Sy
     columns.iter().map(|column| &**column as _).collect()
 }
 
-/// Converts a count or limit. One that is too large for PostgreSQL stands for the largest.
+/// Collects one value per item into an array argument. A statement turns such arrays back into rows with `unnest`.
+pub(crate) fn array_of<'a, T, V>(items: &'a [T], value: impl Fn(&'a T) -> V) -> Vec<V> {
+    items.iter().map(value).collect()
+}
+
+/// Converts a count or limit, saturating at the largest `bigint`.
 pub(crate) fn bigint(number: impl TryInto<i64>) -> i64 {
     number.try_into().unwrap_or(i64::MAX)
 }
 
-/// Converts a count that the database has returned. A negative number stands for zero.
+/// Converts a count that the database has returned. A negative number becomes zero.
 pub(crate) fn unsigned(number: i64) -> u64 {
     u64::try_from(number).unwrap_or_default()
 }
 
-/// Converts seconds that the database has computed. A negative number stands for zero.
+/// Converts seconds that the database has computed. A negative number becomes zero.
 pub(crate) fn seconds(seconds: f64) -> Duration {
     Duration::try_from_secs_f64(seconds).unwrap_or_default()
 }
@@ -32,9 +39,9 @@ pub(crate) fn seconds(seconds: f64) -> Duration {
 /// Returns the order IDs in a column. Nulls and invalid IDs are left out, because no such order can be settled.
 pub(crate) fn order_ids<C: FromIterator<OrderId>>(rows: &[Row], column: &str) -> Result<C, StoreError> {
     let id = |row: &Row| {
-        Ok(row
-            .try_get::<_, Option<&str>>(column)?
-            .and_then(|id| OrderId::new(id).ok()))
+        let id: Option<&str> = row.try_get(column)?;
+        Ok(id.and_then(|id| OrderId::new(id).ok()))
     };
+
     rows.iter().map(id).filter_map(Result::transpose).collect()
 }

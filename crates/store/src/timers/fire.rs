@@ -1,3 +1,5 @@
+//! Fires due timers, with short retries for those that another transaction has locked.
+
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
@@ -5,8 +7,8 @@ use order::{Deadline, TimerId};
 use time::OffsetDateTime;
 use trace::TraceParent;
 
-use super::{TimerReply, Timers, id, names};
-use crate::sql::{agreeing_array, seconds};
+use super::{TimerReply, Timers, kinds_and_subjects, locked_reply, timer_id};
+use crate::sql::{accepted_clock_range, seconds};
 use crate::{ItemReply, Reply};
 
 /// Request to fire a timer.
@@ -30,25 +32,27 @@ pub struct FiredTimer {
 
 /// Time for which locked timers are attempted again. A transaction that arms or cancels a timer locks it for some
 /// milliseconds.
-const ATTEMPTED_FOR: Duration = Duration::from_millis(300);
-const ATTEMPT_INTERVAL: Duration = Duration::from_millis(20);
+const RETRY_FOR: Duration = Duration::from_millis(300);
+const RETRY_INTERVAL: Duration = Duration::from_millis(20);
 
 impl Timers {
     /// Fires timers that are still armed and as they were loaded: one statement marks them as fired and writes their
-    /// events. A timer that another transaction holds is retried for `ATTEMPTED_FOR`, and then its reply is `Locked`.
+    /// events. A timer that another transaction has locked is retried for `RETRY_FOR`, and then its reply is `Locked`.
     /// `trace` is the trace of the events.
     pub async fn fire(&self, requests: &[FireRequest], trace: Option<&TraceParent>) -> TimerReply<FiredTimer> {
-        let until = Instant::now() + ATTEMPTED_FOR;
+        let until = Instant::now() + RETRY_FOR;
         let mut reply = self.fire_free(requests, trace).await?;
+
         loop {
-            let is_held = |request: &&FireRequest| matches!(reply.items.get(&request.id), Some(ItemReply::Locked(_)));
-            let held: Vec<FireRequest> = requests.iter().filter(is_held).cloned().collect();
-            if held.is_empty() || Instant::now() >= until {
+            let is_locked = |request: &&FireRequest| matches!(reply.items.get(&request.id), Some(ItemReply::Locked(_)));
+            let locked: Vec<FireRequest> = requests.iter().filter(is_locked).cloned().collect();
+            if locked.is_empty() || Instant::now() >= until {
                 return Ok(reply);
             }
-            tokio::time::sleep(ATTEMPT_INTERVAL).await;
-            let Reply { time, items } = self.fire_free(&held, trace).await?;
-            for request in held {
+
+            tokio::time::sleep(RETRY_INTERVAL).await;
+            let Reply { time, items } = self.fire_free(&locked, trace).await?;
+            for request in locked {
                 reply.items.remove(&request.id);
             }
             reply.items.extend(items);
@@ -56,36 +60,43 @@ impl Timers {
         }
     }
 
-    /// Fires the timers that no other transaction holds at this moment.
+    /// Fires the timers that no other transaction has locked at this moment.
     pub(super) async fn fire_free(
         &self,
         requests: &[FireRequest],
         trace: Option<&TraceParent>,
     ) -> TimerReply<FiredTimer> {
-        let (kinds, subjects) = names(requests.iter().map(|request| &request.id));
+        let (kinds, subjects) = kinds_and_subjects(requests.iter().map(|request| &request.id));
         let dues: Vec<OffsetDateTime> = requests.iter().map(|request| request.due.instant()).collect();
         let revisions: Vec<i64> = requests.iter().map(|request| request.revision).collect();
         let trace = trace.map(TraceParent::as_str);
+
+        let statement = include_str!("fire.sql");
         let rows = self
             .client
             .query(
-                include_str!("fire.sql"),
-                &[&kinds, &subjects, &dues, &revisions, &trace, &agreeing_array()],
+                statement,
+                &[&kinds, &subjects, &dues, &revisions, &trace, &accepted_clock_range()],
             )
             .await?;
-        let time = self.clock.time_of_change(&rows)?;
+        let time = self.clock.time_of_change(&rows, "kind")?;
+
         let mut items = HashMap::with_capacity(rows.len());
         for row in &rows {
-            let Some(id) = id(row)? else { continue };
+            let Some(id) = timer_id(row)? else { continue };
             let lateness = row.try_get::<_, Option<f64>>("late_s")?.map(seconds);
-            let item = lateness.map_or(ItemReply::Changed, |lateness| ItemReply::Done(FiredTimer { lateness }));
+            let item = match lateness {
+                Some(lateness) => ItemReply::Done(FiredTimer { lateness }),
+                None => ItemReply::Changed,
+            };
             items.insert(id, item);
         }
+
         // `fire.sql` returns no row for a timer that it could not lock.
         for FireRequest { id, .. } in requests {
-            let held = || ItemReply::Locked("another transaction holds the timer".to_owned());
-            items.entry(id.clone()).or_insert_with(held);
+            items.entry(id.clone()).or_insert_with(locked_reply);
         }
+
         Ok(Reply { time, items })
     }
 }

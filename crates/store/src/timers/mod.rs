@@ -2,7 +2,7 @@
 //! and the sweep deletes them some time after they have ended.
 //!
 //! A timer that fires only writes an event, and the service that receives it does the work. Timers have no callback
-//! URL, because everybody who may arm one could then send requests from inside the network. They do not repeat: the
+//! URL, because any client that may arm one could then send requests from inside the network. They do not repeat: the
 //! receiver arms the next one.
 
 mod command;
@@ -51,21 +51,17 @@ impl Timers {
 
     /// Loads timers.
     pub async fn load(&self, ids: &[TimerId]) -> TimerReply<TimerFacts> {
-        let (kinds, subjects) = names(ids.iter());
-        let rows = self
-            .client
-            .query(include_str!("load.sql"), &[&kinds, &subjects])
-            .await?;
+        let (kinds, subjects) = kinds_and_subjects(ids.iter());
+        let statement = include_str!("load.sql");
+        let rows = self.client.query(statement, &[&kinds, &subjects]).await?;
         let time = self.clock.time_of_load(&rows)?;
+
         let mut items = HashMap::with_capacity(rows.len());
         for row in &rows {
-            let Some(id) = id(row)? else { continue };
-            let item = match row.try_get::<_, Option<&str>>("state")? {
-                None => ItemReply::Unknown,
-                Some(state) => facts(row, state)?.map_or_else(ItemReply::Refused, ItemReply::Done),
-            };
-            items.insert(id, item);
+            let Some(id) = timer_id(row)? else { continue };
+            items.insert(id, timer_item(row)?);
         }
+
         Ok(Reply { time, items })
     }
 
@@ -74,19 +70,23 @@ impl Timers {
         let (due, id_after) = PageCursor::start(page.after.as_ref());
         // Only the first page's ID has no colon, because it is empty.
         let (kind, subject) = id_after.split_once(':').unwrap_or_default();
-        let (grace, count_max) = (page.grace.as_secs_f64(), bigint(page.orders_max));
+        let grace = page.grace.as_secs_f64();
+        let count_max = bigint(page.orders_max);
+
         let statement = "select due_at::text as exact_deadline, kind || ':' || subject as id, kind, subject from timers
                  where state = 'armed' and due_at < statement_timestamp() - $1 * interval '1 second'
                    and changed_at < statement_timestamp() - $1 * interval '1 second'
                    and (due_at, kind, subject) > ($2::text::timestamptz, $3, $4)
                  order by timers.due_at, kind, subject limit $5";
+
         let rows = self
             .client
             .query(statement, &[&grace, &due, &kind, &subject, &count_max])
             .await?;
+
         let ids = rows
             .iter()
-            .filter_map(|row| id(row).transpose())
+            .filter_map(|row| timer_id(row).transpose())
             .collect::<Result<_, _>>()?;
         Ok(TimerPage {
             ids,
@@ -96,11 +96,13 @@ impl Timers {
 
     /// Deletes up to `count_max` timers that fired or were cancelled longer ago than `kept_for`. Returns their number.
     pub async fn delete_ended(&self, kept_for: Duration, count_max: usize) -> Result<usize, StoreError> {
-        let (kept_s, count_max) = (kept_for.as_secs_f64(), bigint(count_max));
+        let kept_s = kept_for.as_secs_f64();
+        let count_max = bigint(count_max);
         let statement = "delete from timers where ctid = any(array(
                      select ctid from timers
                      where state <> 'armed' and changed_at < statement_timestamp() - $1 * interval '1 second'
                      order by changed_at limit $2 for update skip locked))";
+
         let deleted = self.client.execute(statement, &[&kept_s, &count_max]).await?;
         Ok(usize::try_from(deleted).unwrap_or(usize::MAX))
     }
@@ -108,20 +110,21 @@ impl Timers {
     /// Checks that timers can be loaded and fired. Changes nothing. Returns the database's time.
     ///
     /// # Errors
-    /// [`StoreError::Misconfigured`] names a fault that concerns every timer, and [`StoreError::Unavailable`] means that
-    /// the database does not answer.
+    /// [`StoreError::Misconfigured`] names a problem that concerns every timer, and [`StoreError::Unavailable`] means
+    /// that the database does not respond.
     pub async fn ready(&self) -> Result<ServerTime, StoreError> {
-        let tried = async {
+        let checks = async {
             self.load(&[]).await?;
             self.fire_free(&[], None).await?;
             self.clock.query(&self.client).await
         };
-        tried.await.map_err(StoreError::of_all_orders)
+
+        checks.await.map_err(StoreError::into_misconfigured)
     }
 }
 
 /// Returns the kinds and the subjects of timers.
-fn names<'a>(ids: impl Iterator<Item = &'a TimerId> + Clone) -> (Vec<&'a str>, Vec<&'a str>) {
+fn kinds_and_subjects<'a>(ids: impl Iterator<Item = &'a TimerId> + Clone) -> (Vec<&'a str>, Vec<&'a str>) {
     (
         ids.clone().map(TimerId::kind).collect(),
         ids.map(TimerId::subject).collect(),
@@ -129,19 +132,27 @@ fn names<'a>(ids: impl Iterator<Item = &'a TimerId> + Clone) -> (Vec<&'a str>, V
 }
 
 /// Returns the name of a row's timer, or `None` if it is not valid.
-fn id(row: &Row) -> Result<Option<TimerId>, tokio_postgres::Error> {
+fn timer_id(row: &Row) -> Result<Option<TimerId>, tokio_postgres::Error> {
     Ok(TimerId::new(row.try_get("kind")?, row.try_get("subject")?).ok())
 }
 
-/// Returns the facts of a row's timer, or the reason why the row cannot be used.
-fn facts(row: &Row, state: &str) -> Result<Result<TimerFacts, String>, tokio_postgres::Error> {
-    let state: TimerState = match state.parse() {
-        Ok(state) => state,
-        Err(error) => return Ok(Err(error.to_string())),
+/// Converts a row of `load.sql`.
+fn timer_item(row: &Row) -> Result<ItemReply<TimerFacts>, tokio_postgres::Error> {
+    let Some(state) = row.try_get::<_, Option<&str>>("state")? else {
+        return Ok(ItemReply::Unknown);
     };
-    Ok(Ok(TimerFacts {
+    let state = match state.parse::<TimerState>() {
+        Ok(state) => state,
+        Err(error) => return Ok(ItemReply::Refused(error.to_string())),
+    };
+
+    Ok(ItemReply::Done(TimerFacts {
         state,
         due: Deadline::at(row.try_get("due_at")?),
         revision: row.try_get("revision")?,
     }))
+}
+
+fn locked_reply<T>() -> ItemReply<T> {
+    ItemReply::Locked("another transaction holds the timer".to_owned())
 }

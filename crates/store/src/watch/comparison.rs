@@ -1,5 +1,5 @@
 //! Figures for the report of a watch, which compares what Overdue would have done with what the shop did. The shop's
-//! job is whatever closes unpaid orders in the shop meanwhile. `groups.sql` defines the groups.
+//! job is its existing mechanism for closing unpaid orders. `groups.sql` defines the groups.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use tokio_postgres::{IsolationLevel, Row, Transaction};
 
 use crate::{StoreError, WatchRecords};
 
-/// Decisions of the watch beside what the shop did.
+/// Decisions of the watch compared with what the shop did.
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]
 pub struct Comparison {
     /// Number of all orders that the watch has seen.
@@ -48,11 +48,11 @@ pub struct Comparison {
     pub without_timeout: OrderGroup,
     /// Orders that would need an operator.
     pub would_park: OrderGroup,
-    /// Orders about which a gateway has given no usable answer yet.
+    /// Orders about which a gateway has given no usable response yet.
     pub unanswered: OrderGroup,
     /// Orders without a decision ten minutes after their deadline.
     pub undecided: OrderGroup,
-    /// Answers of each gateway about orders that are paid in the shop.
+    /// Responses of each gateway about orders that are paid in the shop.
     pub gateways: Vec<KnownTrades>,
 }
 
@@ -61,14 +61,14 @@ pub struct Comparison {
 pub struct KnownTrades {
     /// Name of the gateway.
     pub gateway: String,
-    /// Number of orders that are paid in the shop and about which the gateway has answered. Orders that were paid at
+    /// Number of orders that are paid in the shop and about which the gateway has responded. Orders that were paid at
     /// another gateway are left out.
     pub paid_orders: i64,
     /// Number of these orders for which the gateway has reported a trade.
     pub known: i64,
 }
 
-/// Orders with the same fate.
+/// Orders with the same outcome.
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]
 pub struct OrderGroup {
     /// Number of orders.
@@ -142,8 +142,8 @@ impl WatchedOrder {
 
 const GROUPS: &str = include_str!("groups.sql");
 
-/// Columns of `groups.sql` that stand for a group.
-const NAMES: [&str; 14] = [
+/// Columns of `groups.sql` that represent a group.
+const GROUP_NAMES: [&str; 14] = [
     "would_close",
     "also_closed",
     "never_closed",
@@ -162,11 +162,14 @@ const NAMES: [&str; 14] = [
 
 /// Figures besides the sizes of the groups.
 const FIGURES: &str = "count(*) as seen,
-    percentile_disc('{0.5, 0.99, 1}'::float8[]) within group (order by extract(epoch from decided_at - payment_deadline)::float8)
+    percentile_disc('{0.5, 0.99, 1}'::float8[])
+        within group (order by extract(epoch from decided_at - payment_deadline)::float8)
         filter (where would_close and is_due_in_watch) as close_delays,
-    percentile_disc('{0.5, 0.99, 1}'::float8[]) within group (order by extract(epoch from decided_at - payment_deadline)::float8)
+    percentile_disc('{0.5, 0.99, 1}'::float8[])
+        within group (order by extract(epoch from decided_at - payment_deadline)::float8)
         filter (where would_close and has_timeout and not has_trades and seen_at <= payment_deadline) as direct_delays,
-    percentile_disc('{0.5, 0.99, 1}'::float8[]) within group (order by extract(epoch from ended_at - payment_deadline)::float8)
+    percentile_disc('{0.5, 0.99, 1}'::float8[])
+        within group (order by extract(epoch from ended_at - payment_deadline)::float8)
         filter (where also_closed and is_due_in_watch) as job_delays";
 
 /// Statement for [`KnownTrades`].
@@ -190,17 +193,20 @@ pub async fn compare(
     let snapshot = connection
         .build_transaction()
         .isolation_level(IsolationLevel::RepeatableRead)
-        .read_only(true);
-    let snapshot = snapshot.start().await?;
-    let counts = NAMES
+        .read_only(true)
+        .start()
+        .await?;
+    snapshot.batch_execute("set local statement_timeout = '10min'").await?;
+
+    let counts = GROUP_NAMES
         .map(|name| format!("count(*) filter (where {name}) as {name}"))
         .join(", ");
     let count = records.query(&format!("{GROUPS} select {FIGURES}, {counts} from grouped"));
-    snapshot.batch_execute("set local statement_timeout = '10min'").await?;
     let trades = snapshot
         .query(&records.query(&format!("{GROUPS} {KNOWN_TRADES}")), &[&since])
         .await?;
     let row = snapshot.query_one(&count, &[&since]).await?;
+
     let group = async |name: &str| -> Result<OrderGroup, StoreError> {
         let count = row.try_get(name)?;
         let orders = if count > 0 {
@@ -210,6 +216,7 @@ pub async fn compare(
         };
         Ok(OrderGroup { count, orders })
     };
+
     Ok(Comparison {
         seen: row.try_get("seen")?,
         would_close: group("would_close").await?,
@@ -233,7 +240,7 @@ pub async fn compare(
     })
 }
 
-/// Returns the orders of a group that have the latest deadlines. `group` is one of `NAMES`.
+/// Returns the orders of a group that have the latest deadlines. `group` is one of `GROUP_NAMES`.
 async fn orders_of(
     snapshot: &Transaction<'_>,
     records: WatchRecords,
@@ -245,6 +252,7 @@ async fn orders_of(
         "{GROUPS} select *, coalesce(paid_at, case status when 'paid' then ended_at end) as paid from grouped
          where {group} order by payment_deadline desc nulls last, order_id limit $2"
     );
+
     snapshot
         .query(&records.query(&list), &[&since, &i64::from(orders_max)])
         .await?
@@ -271,11 +279,12 @@ pub struct SeenOrder {
     pub stays_open: bool,
 }
 
-/// Returns those of these orders that the watch has seen.
+/// Returns the given orders that the watch has seen.
 pub async fn watched_among(client: &Client, ids: &[&OrderId]) -> Result<Vec<SeenOrder>, StoreError> {
     let ids: Vec<&str> = ids.iter().map(|id| id.as_str()).collect();
     let find =
         "select order_id, has_timeout, (transaction_id is not null or problem_kind = 'order') is true as stays_open
-                from watched_orders where order_id = any($1)";
+         from watched_orders where order_id = any($1)";
+
     Ok(client.query_as(find, &[&ids]).await?)
 }

@@ -3,14 +3,15 @@
 /// Selection of a watch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum WatchRecords {
-    /// The present or last watch.
+    /// The current or last watch.
     Latest,
     /// The earlier watch with this number.
     Earlier(i32),
 }
 
 impl WatchRecords {
-    /// Makes a query of the watch's tables read these records, by hiding each table behind a `with` query.
+    /// Rewrites a query of the watch's tables to read these records, by shadowing each table with a CTE of the same
+    /// name.
     pub(crate) fn query(self, query: &str) -> String {
         let Self::Earlier(number) = self else {
             return query.to_owned();

@@ -1,5 +1,5 @@
 //! Records of a watch (`watched_orders`, `watched_trades`), which the crate `watch` writes instead of changing orders:
-//! each order as it was read, what Overdue would have done with it, and the answers of its gateways.
+//! each order as it was read, what Overdue would have done with it, and the responses of its gateways.
 
 use std::collections::HashMap;
 
@@ -7,7 +7,7 @@ use database::{Arguments, Client};
 use order::{Deadline, OrderId, OrderStatus};
 use time::OffsetDateTime;
 
-use crate::sql::order_ids;
+use crate::sql::{array_of, order_ids};
 use crate::{Obstacle, ObstacleKind, Payment, StoreError, TradeFinding, TradeNote};
 
 /// Tables of the watch. The parameter `now` of its methods is the time of the order store, that is, of PostgreSQL or
@@ -39,11 +39,11 @@ pub struct WatchedState {
     pub is_under_way: bool,
     /// Time at which the watch first saw the order.
     pub seen_at: OffsetDateTime,
-    /// Trades about which a gateway has answered.
+    /// Trades about which a gateway has responded.
     pub trades: Vec<WatchedTrade>,
 }
 
-/// Answers of a gateway about a trade.
+/// Responses of a gateway about a trade.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WatchedTrade {
     /// Name of the gateway.
@@ -56,7 +56,7 @@ pub struct WatchedTrade {
     pub not_found_at: Option<OffsetDateTime>,
 }
 
-/// Beginning of a statement that locks the rows of the orders `$1` by ascending ID, which prevents deadlocks.
+/// Start of a statement that locks the rows of the orders `$1` by ascending ID, which prevents deadlocks.
 const LOCKED: &str = "with locked as materialized (
     select order_id from watched_orders where order_id = any($1) order by order_id for no key update)";
 
@@ -75,13 +75,13 @@ impl WatchLog {
         now: OffsetDateTime,
         is_by_message: bool,
     ) -> Result<HashMap<OrderId, WatchedState>, StoreError> {
-        let ids: Vec<&str> = orders.iter().map(|order| order.id.as_str()).collect();
-        let statuses: Vec<&str> = orders
-            .iter()
-            .map(|order| order.state.map_or("unknown", |(status, _)| status.as_str()))
-            .collect();
-        let deadlines: Vec<_> = orders.iter().map(|order| Some(order.state?.1.instant())).collect();
-        let has_trades: Vec<bool> = orders.iter().map(|order| order.has_trades).collect();
+        let ids = array_of(orders, |order| order.id.as_str());
+        let statuses = array_of(orders, |order| {
+            order.state.map_or("unknown", |(status, _)| status.as_str())
+        });
+        let deadlines = array_of(orders, |order| order.state.map(|(_, deadline)| deadline.instant()));
+        let has_trades = array_of(orders, |order| order.has_trades);
+
         let record = include_str!("record_readings.sql");
         let rows = self
             .client
@@ -90,36 +90,36 @@ impl WatchLog {
                 &[&ids, &statuses, &deadlines, &has_trades, &now, &is_by_message],
             )
             .await?;
+
         let mut states: HashMap<OrderId, WatchedState> = HashMap::with_capacity(orders.len());
         for row in rows {
             let Ok(id) = OrderId::new(row.try_get("order_id")?) else {
                 continue;
             };
-            let status = |decision| {
-                if decision == "pay" {
-                    OrderStatus::Paid
-                } else {
-                    OrderStatus::Closed
-                }
+
+            let decision = match row.try_get("decision")? {
+                Some("pay") => Some(OrderStatus::Paid),
+                Some(_) => Some(OrderStatus::Closed),
+                None => None,
             };
             let state = states.entry(id).or_insert(WatchedState {
-                decision: row.try_get::<_, Option<&str>>("decision")?.map(status),
+                decision,
                 needs_query: row.try_get("needs_query")?,
                 is_under_way: row.try_get("is_under_way")?,
                 seen_at: row.try_get("seen_at")?,
                 trades: Vec::new(),
             });
+
             if let Some(gateway) = row.try_get("gateway")? {
-                let (trade_no, is_seen) = (row.try_get("trade_no")?, row.try_get("is_seen")?);
-                let not_found_at = row.try_get("not_found_at")?;
                 state.trades.push(WatchedTrade {
                     gateway,
-                    trade_no,
-                    is_seen,
-                    not_found_at,
+                    trade_no: row.try_get("trade_no")?,
+                    is_seen: row.try_get("is_seen")?,
+                    not_found_at: row.try_get("not_found_at")?,
                 });
             }
         }
+
         Ok(states)
     }
 
@@ -131,6 +131,7 @@ impl WatchLog {
              from locked where w.order_id = locked.order_id and w.decision is null
              returning w.order_id"
         );
+
         let ids: Vec<&str> = ids.iter().map(OrderId::as_str).collect();
         order_ids(&self.client.query(&record, &[&ids, &now]).await?, "order_id")
     }
@@ -144,43 +145,38 @@ impl WatchLog {
         is_recordable: bool,
     ) -> Result<bool, StoreError> {
         let record = include_str!("record_payment.sql");
-        let Payment {
-            id,
-            gateway,
-            trade_no,
-            receipt,
-            ..
-        } = payment;
-        let (id, amount) = (id.as_str(), &receipt.amount);
-        let (transaction, paid_at) = (&receipt.transaction_id, &receipt.paid_at);
+        let receipt = &payment.receipt;
         let arguments: Arguments<'_> = &[
-            &id,
-            gateway,
-            trade_no,
-            transaction,
-            paid_at,
-            &amount.minor,
-            &amount.currency,
+            &payment.id.as_str(),
+            &payment.gateway,
+            &payment.trade_no,
+            &receipt.transaction_id,
+            &receipt.paid_at,
+            &receipt.amount.minor,
+            &receipt.amount.currency,
             &now,
             &is_recordable,
         ];
+
         let rows = self.client.query(record, arguments).await?;
-        Ok(rows.first().map(|row| row.try_get(0)).transpose()?.unwrap_or(false))
+        match rows.first() {
+            Some(row) => Ok(row.try_get("pays_order")?),
+            None => Ok(false),
+        }
     }
 
-    /// Records answers about trades that are not paid. `notes` has each trade once.
+    /// Records responses about trades that are not paid. `notes` has each trade once.
     pub async fn record_notes(&self, notes: &[TradeNote], now: OffsetDateTime) -> Result<(), StoreError> {
         if notes.is_empty() {
             return Ok(());
         }
-        let texts = |of: fn(&TradeNote) -> &str| notes.iter().map(of).collect::<Vec<&str>>();
-        let (ids, gateways) = (texts(|note| note.id.as_str()), texts(|note| &note.gateway));
-        let (trade_nos, findings) = (texts(|note| &note.trade_no), texts(|note| note.finding.as_str()));
-        let seen: Vec<bool> = notes.iter().map(|note| note.exists).collect();
-        let under_way: Vec<bool> = notes
-            .iter()
-            .map(|note| note.finding == TradeFinding::UnderWay)
-            .collect();
+
+        let ids = array_of(notes, |note| note.id.as_str());
+        let gateways = array_of(notes, |note| &note.gateway);
+        let trade_nos = array_of(notes, |note| &note.trade_no);
+        let findings = array_of(notes, |note| note.finding.as_str());
+        let seen = array_of(notes, |note| note.exists);
+        let under_way = array_of(notes, |note| note.finding == TradeFinding::UnderWay);
 
         let record = include_str!("record_notes.sql");
         self.client
@@ -201,53 +197,53 @@ impl WatchLog {
 
     /// Records that a gateway had a payment for this order, and has refunded it.
     pub async fn record_refunded(&self, id: &OrderId) -> Result<(), StoreError> {
-        self.client
-            .execute(
-                "update watched_orders set is_refunded = true where order_id = $1",
-                &[&id.as_str()],
-            )
-            .await?;
+        let statement = "update watched_orders set is_refunded = true where order_id = $1";
+        self.client.execute(statement, &[&id.as_str()]).await?;
         Ok(())
     }
 
-    /// Records why orders cannot be settled. The next decision about an order removes its obstacle. A fault of the
+    /// Records why orders cannot be settled. The next decision about an order removes its blocker. A problem of the
     /// gateway does not replace one of the order, because the order would still be parked when the gateway is back.
-    pub async fn record_obstacles(&self, obstacles: &[Obstacle]) -> Result<(), StoreError> {
-        if obstacles.is_empty() {
+    // RENAME: record_blockers
+    pub async fn record_obstacles(&self, blockers: &[Obstacle]) -> Result<(), StoreError> {
+        if blockers.is_empty() {
             return Ok(());
         }
+
         let record = "insert into watched_orders as w (order_id, problem_kind, problem, problem_at, next_read_at)
             select distinct on (id collate \"C\") id, kind, left(problem, 1000), clock_timestamp(), clock_timestamp()
-            from unnest($1::text[], $2::text[], $3::text[]) as obstacle (id, kind, problem)
+            from unnest($1::text[], $2::text[], $3::text[]) as blocker (id, kind, problem)
             order by id collate \"C\", kind = 'gateway'
             on conflict (order_id) do update
             set problem_kind = excluded.problem_kind, problem = excluded.problem, problem_at = excluded.problem_at
             where excluded.problem_kind = 'order' or w.problem_kind is distinct from 'order'";
-        let kind = |obstacle: &Obstacle| match obstacle.kind {
+
+        let ids = array_of(blockers, |blocker| blocker.id.as_str());
+        let kinds = array_of(blockers, |blocker| match blocker.kind {
             ObstacleKind::Order => "order",
             ObstacleKind::Gateway => "gateway",
-        };
-        let ids: Vec<&str> = obstacles.iter().map(|obstacle| obstacle.id.as_str()).collect();
-        let kinds: Vec<&str> = obstacles.iter().map(kind).collect();
-        // The text may come from a gateway, and PostgreSQL accepts no zero character.
-        let problems: Vec<String> = obstacles
-            .iter()
-            .map(|obstacle| obstacle.detail.replace('\0', ""))
-            .collect();
+        });
+        // The detail may come from a gateway, and PostgreSQL rejects NUL characters.
+        let problems = array_of(blockers, |blocker| blocker.detail.replace('\0', ""));
+
         self.client.execute(record, &[&ids, &kinds, &problems]).await?;
         Ok(())
     }
 
-    /// Returns the name of the default gateway by order ID, for those of these orders whose ID is a valid trade number
+    /// Returns the name of the default gateway by order ID, for the given orders whose ID is a valid trade number
     /// at that gateway.
     pub async fn default_gateways(&self, ids: &[&OrderId]) -> Result<HashMap<String, String>, StoreError> {
         if ids.is_empty() {
             return Ok(HashMap::new());
         }
+
         let ids: Vec<&str> = ids.iter().map(|id| id.as_str()).collect();
         let find = "select id, g.name from unnest($1::text[]) as id
                     join gateways g on g.is_default and id ~ coalesce(g.trade_nos, '')";
+
         let rows = self.client.query(find, &[&ids]).await?;
-        rows.iter().map(|row| Ok((row.try_get(0)?, row.try_get(1)?))).collect()
+        rows.iter()
+            .map(|row| Ok((row.try_get("id")?, row.try_get("name")?)))
+            .collect()
     }
 }

@@ -1,9 +1,9 @@
 //! Records of the watch, during which Overdue notes what it would do with orders and changes none. The crate `watch`
-//! writes them. Triggers in `migrations/functions/watch.sql` refuse all other changes.
+//! writes them. Triggers in `migrations/functions/watch.sql` reject all other changes.
 //!
 //! | file | topic |
 //! | --- | --- |
-//! | `log` | orders as they were read, decisions, and answers of gateways |
+//! | `log` | orders as they were read, decisions, and responses of gateways |
 //! | `schedule` | orders that are read or queried next |
 //! | `comparison`, `stock_sample` | figures for the report |
 //! | `history` | records of earlier watches |

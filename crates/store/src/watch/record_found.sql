@@ -1,5 +1,5 @@
--- Adds orders that the watch has found in the shop to `watched_orders`, plans their next reading, and arms those that are due at $3 or
--- later. Orders whose row is up to date are skipped.
+-- Adds orders that the watch has found in the shop to `watched_orders`, plans their next reading, and arms those that
+-- are due at $3 or later. Orders whose row is up to date are skipped.
 --
 -- $1: order IDs, each once.
 -- $2: deadlines; null for orders that have ended already.
@@ -11,22 +11,26 @@ with found as (
         where w.order_id = found.id
           and (found.deadline is null
                or w.status = 'pending'
-                  and (coalesce(w.listed_deadline, w.payment_deadline) = found.deadline or w.decision is not null or w.problem_kind = 'order')
+                  and (coalesce(w.listed_deadline, w.payment_deadline) = found.deadline or w.decision is not null
+                       or w.problem_kind = 'order')
                   and (w.has_timeout or (found.deadline >= $3) is not true))
         offset 0)
 ),
+
 recorded as (
     insert into watched_orders as w (order_id, status, payment_deadline, listed_deadline, has_timeout, next_read_at)
     select id, case when deadline is not null then 'pending' end, deadline, deadline, coalesce(deadline >= $3, false),
            greatest(deadline + interval '1 second', clock_timestamp())
     from found
     order by id collate "C"
-    -- The list in which an order was found may be older than its row. So an order that has a status keeps its status and deadline, and is
-    -- read again at once (record_readings.sql).
+    -- The list in which an order was found may be older than its row. So an order that has a status keeps its status
+    -- and deadline, and is read again immediately (record_readings.sql).
     on conflict (order_id) do update
-    set has_timeout = w.has_timeout or excluded.has_timeout, status = coalesce(w.status, excluded.status), listed_deadline = excluded.listed_deadline,
+    set has_timeout = w.has_timeout or excluded.has_timeout, status = coalesce(w.status, excluded.status),
+        listed_deadline = excluded.listed_deadline,
         payment_deadline = case when w.status is null then excluded.payment_deadline else w.payment_deadline end,
         next_read_at = case when w.status is null then excluded.next_read_at else clock_timestamp() end
 )
+
 insert into outbox (order_id, due_at)
 select id, deadline from found where deadline >= $3::timestamptz and deadline < '9000-01-01Z'

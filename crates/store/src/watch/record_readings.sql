@@ -7,42 +7,62 @@
 -- $5: time of the reading, by the clock of the order store (PostgreSQL or the shop).
 -- $6: true if a message caused the reading, which shows that the orders have a timeout.
 --
--- Rows are locked by ascending ID, as in all statements of the watch. An order that the shop opens again with another
--- deadline starts anew (`is_new`). Otherwise an order with a decision keeps the decision and its deadline, because Overdue would have acted
--- on them. `ends` is true if the stored row does not show the order as ended yet. `was_due` is true if the order was seen pending after its
--- deadline.
+-- Rows are locked by ascending ID, as in all statements of the watch.
+--
+-- An order with a decision keeps the decision and its deadline, because Overdue would have acted on them. Only an order
+-- that the shop reopens with another deadline starts over (`is_new`).
 with reading as (
     select r.*, r.status = 'pending' as is_pending,
            -- Only Overdue's own tables and views have the time at which an order ended.
            least($5::timestamptz, (select case r.status when 'paid' then o.paid_at else o.closed_at end from orders o
-                                   where o.id = r.id and not (select is_elsewhere from order_book where is_only) limit 1)) as ended_at
+                                   where o.id = r.id and not (select is_elsewhere from order_book where is_only)
+                                   limit 1)) as ended_at
     from unnest($1::text[], $2::text[], $3::timestamptz[], $4::boolean[]) as r (id, status, deadline, has_trades)
 ),
+
 recorded as (
-    insert into watched_orders as w (order_id, status, payment_deadline, has_timeout, has_trades, was_due, ended_at, pending_at, next_read_at,
-                                     next_query_at)
-    select id, status, deadline, $6, has_trades, is_pending and deadline <= $5, case when not is_pending then ended_at end,
+    insert into watched_orders as w (order_id, status, payment_deadline, has_timeout, has_trades, was_due, ended_at,
+                                     pending_at, next_read_at, next_query_at)
+    select id, status, deadline, $6, has_trades, is_pending and deadline <= $5,
+           case when not is_pending then ended_at end,
            case when is_pending then $5 else nullif(ended_at, $5) end,
-           -- An overdue order is read again after a tenth of its delay, but a second at least and an hour at most. This interval is the
-           -- precision with which the watch learns when the shop has ended the order.
+           -- An overdue order is read again after a tenth of its delay, but a second at least and an hour at most. This
+           -- interval is the precision with which the watch learns when the shop has ended the order.
            case when is_pending then
-               clock_timestamp() + greatest(deadline - $5, interval '0') + least(greatest(($5 - deadline) / 10, interval '1 second'), interval '1 hour')
+               clock_timestamp() + greatest(deadline - $5, interval '0')
+                   + least(greatest(($5 - deadline) / 10, interval '1 second'), interval '1 hour')
            end,
            case when has_trades and not is_pending then clock_timestamp() end
     from reading
     order by id collate "C"
+
     on conflict (order_id) do update
     set (status, payment_deadline, decision, decided_at, was_due, ended_at, next_query_at) = (
-            select case when excluded.status = 'unknown' and w.status <> 'unknown' then 'deleted' else excluded.status end,
-                   case when is_new or w.decision is null then coalesce(excluded.payment_deadline, w.payment_deadline) else w.payment_deadline end,
-                   case when not is_new then w.decision end,
-                   case when not is_new then w.decided_at end,
-                   excluded.was_due or w.was_due and not is_new and (w.decision is not null or excluded.status <> 'pending'),
-                   case when excluded.status <> 'pending' then case when ends then excluded.ended_at else w.ended_at end end,
-                   case when excluded.status <> 'pending' and ends then excluded.next_query_at when not is_new then w.next_query_at end
-            from (select coalesce(excluded.status = 'pending' and w.status <> 'pending' and excluded.payment_deadline <> w.payment_deadline, false) as is_new,
+            select
+                -- status
+                case when excluded.status = 'unknown' and w.status <> 'unknown' then 'deleted' else excluded.status end,
+                -- payment_deadline
+                case when is_new or w.decision is null then coalesce(excluded.payment_deadline, w.payment_deadline)
+                     else w.payment_deadline end,
+                -- decision, decided_at
+                case when not is_new then w.decision end,
+                case when not is_new then w.decided_at end,
+                -- was_due: the order was seen pending after its deadline.
+                excluded.was_due
+                    or w.was_due and not is_new and (w.decision is not null or excluded.status <> 'pending'),
+                -- ended_at
+                case when excluded.status <> 'pending'
+                     then case when ends then excluded.ended_at else w.ended_at end end,
+                -- next_query_at
+                case when excluded.status <> 'pending' and ends then excluded.next_query_at
+                     when not is_new then w.next_query_at end
+            from (select coalesce(excluded.status = 'pending' and w.status <> 'pending'
+                                  and excluded.payment_deadline <> w.payment_deadline, false) as is_new,
+                         -- True if the stored row does not show the order as ended yet.
                          coalesce(w.status, 'pending') in ('pending', 'unknown') as ends) change),
-        -- A message about an order that was overdue and has ended does not count as its timeout, because the end causes a message, too.
+
+        -- A message about an order that was overdue and has ended does not count as its timeout, because the end causes
+        -- a message, too.
         has_timeout = w.has_timeout or excluded.has_timeout and (excluded.status = 'pending' or not w.was_due),
         pending_at = coalesce(excluded.pending_at, w.pending_at),
         was_paid = w.was_paid or w.status is not distinct from 'paid',
@@ -50,7 +70,8 @@ recorded as (
         next_read_at = excluded.next_read_at
     returning w.order_id, w.decision, w.next_query_at, w.seen_at, w.under_way_at
 )
-select r.order_id, r.decision, r.next_query_at is not null as needs_query, r.under_way_at is not null as is_under_way, r.seen_at,
-       t.gateway, t.trade_no, t.is_seen, t.not_found_at
+
+select r.order_id, r.decision, r.next_query_at is not null as needs_query, r.under_way_at is not null as is_under_way,
+       r.seen_at, t.gateway, t.trade_no, t.is_seen, t.not_found_at
 from recorded r
 left join watched_trades t on t.order_id = r.order_id

@@ -1,4 +1,4 @@
-//! Orders that the watch reads or queries next, and the timeouts that pending orders get when a watch begins or ends (a
+//! Orders that the watch reads or queries next, and the timeouts that pending orders get when a watch starts or ends (a
 //! switch).
 
 use order::OrderId;
@@ -24,15 +24,19 @@ impl WatchLog {
         let pending = pending
             .iter()
             .map(|order| (order.id.as_str(), Some(order.deadline.instant())));
-        let mut found: Vec<_> = pending.chain(ended.iter().map(|id| (id.as_str(), None))).collect();
+        let ended = ended.iter().map(|id| (id.as_str(), None));
+
+        // The sort is stable, so an order that is in both lists counts as pending.
+        let mut found: Vec<_> = pending.chain(ended).collect();
         found.sort_by_key(|(id, _)| *id);
         found.dedup_by_key(|(id, _)| *id);
+
         for part in found.chunks(ORDERS_MAX) {
             let (ids, deadlines): (Vec<&str>, Vec<Option<OffsetDateTime>>) = part.iter().copied().unzip();
-            self.client
-                .query(include_str!("record_found.sql"), &[&ids, &deadlines, &arm_from])
-                .await?;
+            let statement = include_str!("record_found.sql");
+            self.client.query(statement, &[&ids, &deadlines, &arm_from]).await?;
         }
+
         Ok(())
     }
 
@@ -42,11 +46,12 @@ impl WatchLog {
         pending_orders(&self.client.query(find, &[]).await?)
     }
 
-    /// Creates timeouts for those of these orders that are due at `arm_from` or later.
+    /// Creates timeouts for the given orders that are due at `arm_from` or later.
     pub async fn arm(&self, pending: &[PendingOrder], arm_from: OffsetDateTime) -> Result<(), StoreError> {
         let arm = "insert into outbox (order_id, due_at)
                    select * from unnest($1::text[], $2::timestamptz[]) as pending (id, deadline)
                    where deadline >= $3 and deadline < '9000-01-01Z'";
+
         for part in pending.chunks(ORDERS_MAX) {
             let (ids, deadlines): (Vec<&str>, Vec<OffsetDateTime>) = part
                 .iter()
@@ -54,6 +59,7 @@ impl WatchLog {
                 .unzip();
             self.client.query(arm, &[&ids, &deadlines, &arm_from]).await?;
         }
+
         Ok(())
     }
 
@@ -62,15 +68,15 @@ impl WatchLog {
     pub async fn record_armed(&self, period: &WatchPeriod) -> Result<(), StoreError> {
         let record = "update watch_mode set armed_at = clock_timestamp()
                       where armed_at is null and (number, ended_at) is not distinct from ($1, $2)";
+
         self.client.execute(record, &[&period.number, &period.ended_at]).await?;
         Ok(())
     }
 
     /// Records that all pending orders were listed.
     pub async fn record_listed(&self) -> Result<(), StoreError> {
-        self.client
-            .execute("update watch_mode set listed_at = clock_timestamp()", &[])
-            .await?;
+        let statement = "update watch_mode set listed_at = clock_timestamp()";
+        self.client.execute(statement, &[]).await?;
         Ok(())
     }
 
@@ -88,7 +94,7 @@ impl WatchLog {
     }
 
     /// Returns orders whose gateways are to be queried, and that have ended in the shop or that Overdue would have
-    /// ended. If no answer is recorded, a later call returns them again.
+    /// ended. If no response is recorded, a later call returns them again.
     pub async fn claim_queries(&self, orders_max: usize) -> Result<Vec<OrderId>, StoreError> {
         self.claim("next_query_at", orders_max).await
     }
@@ -107,11 +113,12 @@ impl WatchLog {
              from due where w.order_id = due.order_id
              returning w.order_id"
         );
+
         order_ids(&self.client.query(&claim, &[&bigint(orders_max)]).await?, "order_id")
     }
 
     /// Returns a page of overdue orders without a decision. Orders that were due more than `CATCH_UP` before the watch
-    /// began are left out, because Overdue would have held them for an operator instead of closing them.
+    /// started are left out, because Overdue would have put them on hold instead of closing them.
     pub async fn undecided(&self, page: &PageRequest) -> Result<OverduePage, StoreError> {
         let (deadline, id) = PageCursor::start(page.after.as_ref());
         let find = "select order_id as id, payment_deadline::text as exact_deadline from watched_orders
@@ -120,25 +127,29 @@ impl WatchLog {
                       and payment_deadline >= (select begun_at from watch_mode where is_only) - $2 * interval '1 second'
                       and (payment_deadline, order_id) > ($3::text::timestamptz, $4)
                     order by payment_deadline, order_id limit $5";
-        let (grace, catch_up) = (page.grace.as_secs_f64(), CATCH_UP.as_secs_f64());
+
+        let grace = page.grace.as_secs_f64();
+        let catch_up = CATCH_UP.as_secs_f64();
         let count_max = bigint(page.orders_max);
         let rows = self
             .client
             .query(find, &[&grace, &catch_up, &deadline, &id, &count_max])
             .await?;
+
         Ok(OverduePage {
             ids: order_ids(&rows, "id")?,
             next: PageCursor::end(&rows, page.orders_max)?,
         })
     }
 
-    /// Returns those of these orders that were overdue when the watch began, or have waited for a payment under way.
+    /// Returns the given orders that were overdue when the watch started, or have waited for a payment under way.
     pub async fn without_expected_message(&self, ids: &[OrderId]) -> Result<Vec<OrderId>, StoreError> {
         let ids: Vec<&str> = ids.iter().map(OrderId::as_str).collect();
         let find = "select order_id from watched_orders
                     where order_id = any($1)
                       and (under_way_at is not null
                            or payment_deadline < (select begun_at from watch_mode where is_only))";
+
         order_ids(&self.client.query(find, &[&ids]).await?, "order_id")
     }
 }

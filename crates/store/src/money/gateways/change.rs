@@ -22,10 +22,12 @@ pub struct OpenTrades {
 impl fmt::Display for OpenTrades {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.orders.join(", "))?;
-        match self.count - bigint(self.orders.len()) {
-            more @ 1.. => write!(f, " and {more} more"),
-            _ => Ok(()),
+
+        let unlisted = self.count - bigint(self.orders.len());
+        if unlisted > 0 {
+            write!(f, " and {unlisted} more")?;
         }
+        Ok(())
     }
 }
 
@@ -41,12 +43,15 @@ pub async fn unrecorded_trades(client: &Client) -> Result<OpenTrades, StoreError
 }
 
 async fn find_trades(client: &Client, trades: &str, arguments: Arguments<'_>) -> Result<OpenTrades, StoreError> {
-    let find =
-        format!("select count(*), coalesce((array_agg(order_id order by order_id))[:5], '{{}}') from {trades} t");
+    let find = format!(
+        "select count(*) as count, coalesce((array_agg(order_id order by order_id))[:5], '{{}}') as orders
+         from {trades} t"
+    );
+
     let row = client.query_one(&find, arguments).await?;
     Ok(OpenTrades {
-        count: row.try_get(0)?,
-        orders: row.try_get(1)?,
+        count: row.try_get("count")?,
+        orders: row.try_get("orders")?,
     })
 }
 
@@ -55,9 +60,11 @@ async fn find_trades(client: &Client, trades: &str, arguments: Arguments<'_>) ->
 pub async fn set_default_gateway(client: &Client, name: &str) -> Result<bool, StoreError> {
     let set = client.within(async |client| {
         let transaction = client.transaction().await?;
+
         let reset_others = "update gateways set is_default = false, default_since = null
                             where is_default and name <> $1";
         transaction.execute(reset_others, &[&name]).await?;
+
         let set_default =
             "update gateways set is_default = true, default_since = coalesce(default_since, clock_timestamp())
              where name = $1";
@@ -66,9 +73,11 @@ pub async fn set_default_gateway(client: &Client, name: &str) -> Result<bool, St
             transaction.rollback().await?;
             return Ok(false);
         }
+
         transaction.commit().await?;
         Ok(true)
     });
+
     Ok(set.await?)
 }
 
@@ -76,18 +85,16 @@ pub async fn set_default_gateway(client: &Client, name: &str) -> Result<bool, St
 /// order and gateway in `gateways`. These gateways are then queried for the orders even if the default changes. Returns
 /// the number of rows.
 pub async fn record_default_trades(client: &Client, gateways: &[&str]) -> Result<i64, StoreError> {
-    Ok(client
-        .query_value("select overdue_record_trades($1)", &[&gateways])
-        .await?)
+    let query = "select overdue_record_trades($1)";
+    Ok(client.query_value(query, &[&gateways]).await?)
 }
 
 /// Deletes the registered account of a gateway, so that the next process that starts registers its own. If the gateway
 /// is the default, it stays the default. Returns false if there is no gateway with this name, or if trades are open
-/// there. Open trades do not count during a watch that began before Overdue had settled any order.
+/// there. Open trades do not count during a watch that started before Overdue had settled any order.
 pub async fn forget_gateway(client: &Client, name: &str) -> Result<bool, StoreError> {
-    Ok(client
-        .query_value("select overdue_forget_account($1)", &[&name])
-        .await?)
+    let query = "select overdue_forget_account($1)";
+    Ok(client.query_value(query, &[&name]).await?)
 }
 
 /// Resets an account that has reported none of its open trades, and leaves them to the next account. Returns true if it
@@ -103,6 +110,7 @@ pub async fn forget_mistaken_account(client: &Client, name: &str) -> Result<bool
                           where p.gateway = $1 and p.state = 'open' and o.status = 'pending'
                             and o.payment_deadline < statement_timestamp() - interval '1 minute'))
           and not exists (select from refunds where gateway = $1 and state in ('requested', 'processing'))";
+
     Ok(client.execute(reset, &[&name]).await? == 1)
 }
 
@@ -118,9 +126,8 @@ pub async fn allow_other_account(client: &Client, name: &str) -> Result<(), Stor
 /// pending order is parked at its deadline, and refunds wait for a decision. Returns the name under which the account
 /// keeps its trades.
 pub async fn give_up_gateway(client: &Client, name: &str) -> Result<String, StoreError> {
-    Ok(client
-        .query_value("select overdue_give_up_account($1)", &[&name])
-        .await?)
+    let query = "select overdue_give_up_account($1)";
+    Ok(client.query_value(query, &[&name]).await?)
 }
 
 /// Marks the open trades of a gateway as closed. Call it in a copy of a database, because the original settles these
@@ -135,5 +142,6 @@ pub async fn disown_gateway(client: &Client, name: &str) -> Result<(), StoreErro
             .await
             .map(drop)
     });
+
     Ok(disown.await?)
 }

@@ -2,7 +2,7 @@
 //! The database therefore stores the default gateway and the account behind each gateway's name, and processes compare
 //! their settings with it (`register`). `change` replaces and removes accounts.
 //!
-//! A trade belongs to the account where it began. An account that was replaced therefore becomes a gateway of its own,
+//! A trade belongs to the account where it started. A replaced account therefore becomes a separate gateway,
 //! with a name such as `wechat@merchant 1900009191`, and keeps its open trades.
 
 mod change;
@@ -22,7 +22,7 @@ pub use self::register::{
 };
 use crate::{CircuitTarget, ProcessRow, StoreError, TablePlace, foreign_owner};
 
-/// Name that stands for no gateway.
+/// Placeholder name for "no gateway".
 const NONE: &str = "none";
 
 /// Separates the name of a gateway from a replaced account.
@@ -44,7 +44,7 @@ pub struct RegisteredGateway {
     /// Time at which another account replaced this one. It keeps the trades that were open then.
     #[serde(with = "time::serde::rfc3339::option")]
     pub replaced_at: Option<OffsetDateTime>,
-    /// True if nobody can query the account, so that an operator decides about its trades.
+    /// True if the account cannot be queried, so that an operator decides about its trades.
     pub is_gone: bool,
     /// Database that registered the account, as [`TablePlace::mark`] returns it. `None` if it is unknown.
     pub owner: Option<String>,
@@ -81,10 +81,11 @@ pub async fn registered_gateways(client: &Client) -> Result<Vec<RegisteredGatewa
 /// Returns gateways that orders name but that are not registered, with the number of overdue orders that wait for each.
 /// Only the ten gateways with the most such orders are considered, here and in [`unserved_gateways`].
 pub async fn unknown_gateways(client: &Client) -> Result<Vec<(String, i64)>, StoreError> {
-    let waiting = orders_at_gateways(client).await?.into_iter();
-    Ok(waiting
-        .filter(|(.., is_registered)| !is_registered)
-        .map(|(name, orders, _)| (name, orders))
+    Ok(gateway_backlogs(client)
+        .await?
+        .into_iter()
+        .filter(|backlog| !backlog.is_registered)
+        .map(|backlog| (backlog.gateway, backlog.order_count))
         .collect())
 }
 
@@ -92,35 +93,47 @@ pub async fn unknown_gateways(client: &Client) -> Result<Vec<(String, i64)>, Sto
 /// that wait for each. A process has the settings of a gateway if its heartbeat lists a circuit breaker for it.
 /// Returns none if no worker or sweep runs at all.
 pub async fn unserved_gateways(client: &Client, processes: &[ProcessRow]) -> Result<Vec<(String, i64)>, StoreError> {
-    let workers = || {
-        processes
-            .iter()
-            .filter(|process| process.serves("worker") || process.serves("sweep"))
-    };
-    let is_served = |name: &str| {
-        let mut circuits = workers().flat_map(|worker| &worker.heartbeat.circuits);
-        circuits.any(|circuit| circuit.target == CircuitTarget::Gateway && circuit.name == name)
-    };
-    if workers().next().is_none() {
+    let workers: Vec<&ProcessRow> = processes
+        .iter()
+        .filter(|process| process.serves("worker") || process.serves("sweep"))
+        .collect();
+    if workers.is_empty() {
         return Ok(Vec::new());
     }
-    let waiting = orders_at_gateways(client).await?.into_iter();
-    let unserved = waiting.filter(|(name, _, is_registered)| *is_registered && !is_served(name));
-    Ok(unserved.map(|(name, orders, _)| (name, orders)).collect())
+
+    let served: Vec<&String> = workers
+        .iter()
+        .flat_map(|worker| &worker.heartbeat.circuits)
+        .filter(|circuit| circuit.target == CircuitTarget::Gateway)
+        .map(|circuit| &circuit.name)
+        .collect();
+
+    Ok(gateway_backlogs(client)
+        .await?
+        .into_iter()
+        .filter(|backlog| backlog.is_registered && !served.contains(&&backlog.gateway))
+        .map(|backlog| (backlog.gateway, backlog.order_count))
+        .collect())
 }
 
-/// Returns the ten gateways with the most overdue orders, the number of these orders, and true if the gateway is
-/// registered. Accounts that were given up (`is_gone`) are left out.
-async fn orders_at_gateways(client: &Client) -> Result<Vec<(String, i64, bool)>, StoreError> {
-    let waiting = "select p.gateway::text, count(distinct p.order_id), g.name is not null
+/// Overdue orders with an open trade at one gateway.
+#[derive(FromRow)]
+struct GatewayBacklog {
+    gateway: String,
+    order_count: i64,
+    is_registered: bool,
+}
+
+/// Returns the ten gateways with the most overdue orders. Accounts that were given up (`is_gone`) are left out.
+async fn gateway_backlogs(client: &Client) -> Result<Vec<GatewayBacklog>, StoreError> {
+    let waiting = "select p.gateway::text as gateway, count(distinct p.order_id) as order_count,
+                          g.name is not null as is_registered
                    from payments p join orders o on o.id collate \"C\" = p.order_id
                    left join gateways g on g.name = p.gateway
                    where p.state = 'open' and p.gateway <> 'none' and o.status = 'pending'
                      and o.payment_deadline < statement_timestamp()
                      and g.is_gone is not true
                    group by 1, 3 order by 2 desc, 1 limit 10";
-    let rows = client.query(waiting, &[]).await?;
-    rows.iter()
-        .map(|row| Ok((row.try_get(0)?, row.try_get(1)?, row.try_get(2)?)))
-        .collect()
+
+    Ok(client.query_as(waiting, &[]).await?)
 }

@@ -10,7 +10,7 @@ use crate::{StoreError, TablePlace, table_places};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GatewayEntry {
     /// Name of the gateway in the table `payments`. A process may also have the settings of a previous account
-    /// (`OVERDUE_PREVIOUS_…`). That account has an entry of its own, with the name that
+    /// (`OVERDUE_PREVIOUS_…`). That account has a separate entry, with the name that
     /// [`replaced_gateway`](super::replaced_gateway) returns.
     pub name: String,
     /// Accounts whose trades the gateway reports. The first is registered, and the others count as the same account.
@@ -33,7 +33,9 @@ impl GatewayEntry {
 pub enum GatewayConflict {
     /// The gateway is registered for another account.
     #[error(
-        "the gateway {name} is registered for {registered}, but this process is configured for {here}, which has different trades. Correct the settings. Or, if the account has changed, add the settings of the previous one as OVERDUE_PREVIOUS_…, or run `overdue gateway forget {name}`"
+        "the gateway {name} is registered for {registered}, but this process is configured for {here}, which has \
+         different trades. Correct the settings. Or, if the account has changed, add the settings of the previous \
+         one as OVERDUE_PREVIOUS_…, or run `overdue gateway forget {name}`"
     )]
     Account {
         /// Name of the gateway.
@@ -45,7 +47,9 @@ pub enum GatewayConflict {
     },
     /// Another gateway is registered as the default.
     #[error(
-        "orders without a row in `payments` are paid at {registered} for all processes, but the settings here have {here}. Set OVERDUE_GATEWAY={registered} or leave it out, or, for all processes, run `overdue gateway default {here}`"
+        "orders without a row in `payments` are paid at {registered} for all processes, but the settings here have \
+         {here}. Set OVERDUE_GATEWAY={registered} or leave it out, or, for all processes, run \
+         `overdue gateway default {here}`"
     )]
     Default {
         /// Registered default.
@@ -55,7 +59,10 @@ pub enum GatewayConflict {
     },
     /// The database is a copy of the one that registered the accounts.
     #[error(
-        "this database is a copy of {owner} and contains its customers' payments, so it must not use the same accounts at payment gateways ({names}). If it has replaced the other database, as after a restore, run `overdue topology claim`. If it is a copy for tests, run `overdue gateway forget NAME --copy` for each gateway"
+        "this database is a copy of {owner} and contains its customers' payments, so it must not use the same \
+         accounts at payment gateways ({names}). If it has replaced the other database, as after a restore, run \
+         `overdue topology claim`. If it is a copy for tests, run `overdue gateway forget NAME --copy` for each \
+         gateway"
     )]
     Copy {
         /// Names of the gateways.
@@ -77,28 +84,27 @@ pub async fn register_gateways(
 ) -> Result<Vec<GatewayConflict>, StoreError> {
     let places = table_places(client).await?;
     let registered = registered_gateways(client).await?;
-    let is_foreign = |entry: &&GatewayEntry| {
-        registered
+
+    for entry in entries {
+        let is_owned_elsewhere = registered
             .iter()
-            .any(|gateway| gateway.name == entry.name && gateway.foreign_owner(&places).is_some())
-    };
-    for entry in entries
-        .iter()
-        .filter(|entry| !entry.is_previous() && !is_foreign(entry))
-    {
+            .any(|gateway| gateway.name == entry.name && gateway.foreign_owner(&places).is_some());
+        if entry.is_previous() || is_owned_elsewhere {
+            continue;
+        }
+
         register(client, entry, &previous_accounts(entries, &entry.name), places.first()).await?;
     }
+
     if let Some(name) = default.filter(|name| *name != NONE) {
         let set = "update gateways set is_default = true, default_since = clock_timestamp()
                    where name = $1 and not exists (select from gateways where is_default)";
+
         client.execute(set, &[&name]).await?;
     }
-    Ok(conflicts(
-        &registered_gateways(client).await?,
-        &places,
-        entries,
-        default,
-    ))
+
+    let registered = registered_gateways(client).await?;
+    Ok(conflicts(&registered, &places, entries, default))
 }
 
 async fn register(
@@ -115,6 +121,7 @@ async fn register(
     } = entry;
     let (pattern, rule) = trade_numbers.clone().unzip();
     let owner = place.map(TablePlace::mark);
+
     let register = "select overdue_register_account($1, $2, $3, $4, $5, $6, $7)";
     let arguments: Arguments<'_> = &[name, accounts, &previous, &owner, &pattern, &rule, currencies];
     client
@@ -129,12 +136,10 @@ pub async fn gateway_conflicts(
     entries: &[GatewayEntry],
     default: Option<&str>,
 ) -> Result<Vec<GatewayConflict>, StoreError> {
-    Ok(conflicts(
-        &registered_gateways(client).await?,
-        &table_places(client).await?,
-        entries,
-        default,
-    ))
+    let registered = registered_gateways(client).await?;
+    let places = table_places(client).await?;
+
+    Ok(conflicts(&registered, &places, entries, default))
 }
 
 /// Returns the conflicts that [`register_gateways`] would leave, so that a process could not start. Changes nothing.
@@ -143,13 +148,9 @@ pub async fn lasting_gateway_conflicts(
     entries: &[GatewayEntry],
     default: Option<&str>,
 ) -> Result<Vec<GatewayConflict>, StoreError> {
-    let rows = client
-        .query(
-            "select name from gateways where may_change_until > clock_timestamp()",
-            &[],
-        )
-        .await?;
-    let replaceable: Vec<String> = rows.iter().map(|row| row.try_get(0)).collect::<Result<_, _>>()?;
+    let query = "select name from gateways where may_change_until > clock_timestamp()";
+    let rows = client.query(query, &[]).await?;
+    let replaceable: Vec<String> = rows.iter().map(|row| row.try_get("name")).collect::<Result<_, _>>()?;
 
     let mut conflicts = gateway_conflicts(client, entries, default).await?;
     conflicts.retain(|conflict| match conflict {
@@ -159,14 +160,16 @@ pub async fn lasting_gateway_conflicts(
         GatewayConflict::Default { registered, .. } => registered != NONE,
         GatewayConflict::Copy { .. } => true,
     });
+
     Ok(conflicts)
 }
 
 fn previous_accounts<'a>(entries: &'a [GatewayEntry], gateway: &str) -> Vec<&'a String> {
-    let previous = entries
+    entries
         .iter()
-        .filter(|entry| entry.is_previous() && gateway_of(&entry.name) == gateway);
-    previous.flat_map(|entry| &entry.accounts).collect()
+        .filter(|entry| entry.is_previous() && gateway_of(&entry.name) == gateway)
+        .flat_map(|entry| &entry.accounts)
+        .collect()
 }
 
 fn conflicts(
@@ -175,43 +178,48 @@ fn conflicts(
     entries: &[GatewayEntry],
     default: Option<&str>,
 ) -> Vec<GatewayConflict> {
+    let mut conflicts = Vec::new();
     // Gateways that another database has registered are collected, so that they become a single conflict.
-    let (mut conflicts, mut copied_names, mut copied_from) = (Vec::new(), Vec::new(), None);
+    let mut copied_names = Vec::new();
+    let mut copied_from = None;
+
     for gateway in registered {
         let Some(account) = &gateway.account else { continue };
         let Some(here) = entries.iter().find(|entry| entry.name == gateway.name) else {
             continue;
         };
+
         if let Some(owner) = gateway.foreign_owner(places) {
             copied_names.push(gateway.name.as_str());
             copied_from = Some(owner);
         } else if !here.accounts.contains(account) {
-            let (registered, here) = (account.clone(), here.accounts.join(" or "));
             conflicts.push(GatewayConflict::Account {
                 name: gateway.name.clone(),
-                registered,
-                here,
+                registered: account.clone(),
+                here: here.accounts.join(" or "),
             });
         }
     }
+
     if let Some(owner) = copied_from {
         conflicts.push(GatewayConflict::Copy {
             names: copied_names.join(", "),
             owner,
         });
     }
-    let registered = registered
+
+    let registered_default = registered
         .iter()
         .find(|gateway| gateway.is_default)
-        .map(|gateway| gateway.name.as_str());
+        .map_or(NONE, |gateway| &gateway.name);
     if let Some(here) = default
-        && here != registered.unwrap_or(NONE)
+        && here != registered_default
     {
-        let registered = registered.unwrap_or(NONE).to_owned();
         conflicts.push(GatewayConflict::Default {
-            registered,
+            registered: registered_default.to_owned(),
             here: here.to_owned(),
         });
     }
+
     conflicts
 }

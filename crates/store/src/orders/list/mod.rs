@@ -1,7 +1,7 @@
-//! Lists of orders for the console, by deadline. A page begins after the deadline and ID of the previous page's last
+//! Lists of orders for the console, by deadline. A page starts after the deadline and ID of the previous page's last
 //! order, so its cost depends neither on the number of orders nor on its place in the list.
 //!
-//! `by_deadline.sql` reads `orders` in the order of its indexes, one `DeadlineRange` at a time. `parked.sql` begins
+//! `by_deadline.sql` reads `orders` in the order of its indexes, one `DeadlineRange` at a time. `parked.sql` starts
 //! with the parked messages instead.
 
 mod deadline_range;
@@ -21,6 +21,17 @@ use crate::{PageCursor, StoreError};
 /// one, a table of about 100,000 orders reaches it.
 const COST_MAX: f64 = 500_000.0;
 
+/// Page size for which the cost is estimated.
+const TYPICAL_PAGE_ROWS: usize = 50;
+
+/// Parameters of `by_deadline.sql`, whose header describes them.
+struct PageQuery<'a> {
+    status: Option<&'a str>,
+    with_ended: bool,
+    after: Option<&'a PageCursor>,
+    rows_max: usize,
+}
+
 /// Returns a page of orders.
 ///
 /// # Errors
@@ -29,15 +40,18 @@ pub async fn list_orders(client: &Client, request: &ListRequest) -> Result<Order
     let read = client.transaction(async |transaction| {
         // The planner overestimates recursive statements, and would compile this one for longer than it runs.
         transaction.batch_execute("set local jit = off").await?;
+
         if request.filter == OrderFilter::Parked {
             return Ok((parked(transaction, request).await?, false));
         }
+
         let lacks_index = !request.filter.is_pending() && cost_of_all(transaction).await? > COST_MAX;
         let with_ended = !request.filter.is_pending() && !lacks_index;
         Ok((by_deadline(transaction, request, with_ended).await?, lacks_index))
     });
     let (rows, lacks_index) = read.await?;
-    let orders = rows.iter().map(listed).collect::<Result<_, _>>()?;
+
+    let orders = rows.iter().map(order_with_cursor).collect::<Result<_, _>>()?;
     Ok(OrderList {
         lacks_index,
         ..OrderList::of(orders, request.orders_max)
@@ -47,6 +61,7 @@ pub async fn list_orders(client: &Client, request: &ListRequest) -> Result<Order
 async fn parked(transaction: &Transaction<'_>, request: &ListRequest) -> Result<Vec<Row>, tokio_postgres::Error> {
     let (deadline, id) = request.after.as_ref().map(|after| (&after.deadline, &after.id)).unzip();
     let rows_max = bigint(request.orders_max + 1);
+
     let statement = include_str!("parked.sql");
     transaction
         .query(
@@ -59,11 +74,17 @@ async fn parked(transaction: &Transaction<'_>, request: &ListRequest) -> Result<
 /// Returns the planner's cost for the first page of all orders. The table may be a shop's own behind a view, so names
 /// of indexes prove nothing.
 async fn cost_of_all(transaction: &Transaction<'_>) -> Result<f64, tokio_postgres::Error> {
-    let explain = format!(
-        "explain {}",
-        statement(&DeadlineRange::Dated.condition(true, false), true)
-    );
-    let plan = run(transaction, &explain, None, true, None, 50).await?;
+    let is_latest_first = true;
+    let condition = DeadlineRange::Dated.condition(is_latest_first, false);
+    let explain = format!("explain {}", statement(&condition, is_latest_first));
+    let first_page = PageQuery {
+        status: None,
+        with_ended: true,
+        after: None,
+        rows_max: TYPICAL_PAGE_ROWS,
+    };
+    let plan = run(transaction, &explain, first_page).await?;
+
     // The first line of a plan ends like `(cost=0.00..12.34 rows=1 width=8)`.
     let line: &str = plan.first().map_or(Ok(""), |row| row.try_get(0))?;
     Ok(line
@@ -82,18 +103,26 @@ async fn by_deadline(
         OrderFilter::Status(status) => Some(status.as_str()),
         _ => None,
     };
-    let (mut rows, mut after) = (Vec::new(), request.after.as_ref());
+
+    let mut rows = Vec::new();
+    let mut after = request.after.as_ref();
     for range in DeadlineRange::remaining(request.filter, after) {
-        let statement = statement(
-            &range.condition(request.is_latest_first, after.is_some()),
-            request.is_latest_first,
-        );
-        let rows_max = request.orders_max + 1 - rows.len();
-        rows.extend(run(transaction, &statement, status, with_ended, after.take(), rows_max).await?);
+        let condition = range.condition(request.is_latest_first, after.is_some());
+        let statement = statement(&condition, request.is_latest_first);
+        let page = PageQuery {
+            status,
+            with_ended,
+            // The cursor applies only to the first range.
+            after: after.take(),
+            rows_max: request.orders_max + 1 - rows.len(),
+        };
+
+        rows.extend(run(transaction, &statement, page).await?);
         if rows.len() > request.orders_max {
             break;
         }
     }
+
     Ok(rows)
 }
 
@@ -109,18 +138,15 @@ fn statement(range: &str, is_latest_first: bool) -> String {
 async fn run(
     transaction: &Transaction<'_>,
     statement: &str,
-    status: Option<&str>,
-    with_ended: bool,
-    after: Option<&PageCursor>,
-    rows_max: usize,
+    page: PageQuery<'_>,
 ) -> Result<Vec<Row>, tokio_postgres::Error> {
-    let ((deadline, id), rows_max) = (
-        after.map(|after| (&after.deadline, &after.id)).unzip(),
-        bigint(rows_max),
-    );
+    let deadline = page.after.map(|after| &after.deadline);
+    let id = page.after.map(|after| &after.id);
+    let rows_max = bigint(page.rows_max);
+
     let arguments: [(&(dyn ToSql + Sync), Type); 5] = [
-        (&status, Type::TEXT),
-        (&with_ended, Type::BOOL),
+        (&page.status, Type::TEXT),
+        (&page.with_ended, Type::BOOL),
         (&deadline, Type::TEXT),
         (&id, Type::TEXT),
         (&rows_max, Type::INT8),
@@ -128,20 +154,20 @@ async fn run(
     transaction.query_typed(statement, &arguments).await
 }
 
-fn listed(row: &Row) -> Result<(ListedOrder, PageCursor), StoreError> {
+fn order_with_cursor(row: &Row) -> Result<(ListedOrder, PageCursor), StoreError> {
     let id: String = row.try_get("id")?;
     let amount: Option<(i64, String)> = Option::zip(row.try_get("amount_minor")?, row.try_get("currency")?);
+
     let order = ListedOrder {
         id: id.clone(),
         status: row.try_get("status")?,
         deadline: row.try_get("deadline")?,
         amount: amount.map(|(minor, currency)| Money { minor, currency }),
     };
-    Ok((
-        order,
-        PageCursor {
-            deadline: row.try_get("exact_deadline")?,
-            id,
-        },
-    ))
+    let cursor = PageCursor {
+        deadline: row.try_get("exact_deadline")?,
+        id,
+    };
+
+    Ok((order, cursor))
 }

@@ -80,7 +80,12 @@ impl OrderList {
     pub fn of(mut orders: Vec<(ListedOrder, PageCursor)>, orders_max: usize) -> Self {
         let has_more = orders.len() > orders_max;
         orders.truncate(orders_max);
-        let next = orders.last().filter(|_| has_more).map(|(_, position)| position.clone());
+
+        let next = match orders.last() {
+            Some((_, position)) if has_more => Some(position.clone()),
+            _ => None,
+        };
+
         Self {
             orders: orders.into_iter().map(|(order, _)| order).collect(),
             next,

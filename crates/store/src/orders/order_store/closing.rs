@@ -16,7 +16,7 @@ pub struct LoadedOrder {
     pub creation: Option<Creation>,
     /// Version of the order, which a [`CloseRequest`] must repeat.
     pub revision: Option<Revision>,
-    /// Reason why the order stays open until an operator decides how to close old orders, if there is one.
+    /// Reason why the order is on hold, if it is. It then stays open until an operator runs `overdue order close-old`.
     pub hold: Option<Hold>,
     /// Trades of the order that are on record.
     pub trades: Vec<RecordedTrade>,
@@ -90,7 +90,7 @@ impl CloseRequest {
 /// Author of changes, as the order log stores it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Actor {
-    /// Part of the program, such as `worker`.
+    /// Component, such as `worker`.
     pub name: String,
     /// Reason for closing orders, such as `payment timeout`.
     pub reason: String,
@@ -99,7 +99,7 @@ pub struct Actor {
 }
 
 impl Actor {
-    /// Returns the author for a part of the program that closes orders because their deadline has passed.
+    /// Returns the author for a component that closes orders because their deadline has passed.
     #[must_use]
     pub fn on_timeout(name: &str) -> Self {
         Self {

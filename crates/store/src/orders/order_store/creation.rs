@@ -29,13 +29,17 @@ impl Creation {
     /// number. A time of creation that is after `now` proves nothing.
     #[must_use]
     pub fn is_after_payment(self, trade: &PaymentFacts, receipt: &Receipt, now: OffsetDateTime) -> bool {
-        // A row of `payments` outlives its order. If it is paid and older than this order, no drift is allowed for.
+        if self.at > now {
+            return false;
+        }
+
+        // A row of `payments` outlives its order. If it is paid and older than this order, no drift is tolerated.
         let is_left_over = trade.state == PaymentState::Paid && trade.created_at < self.at;
         let drift = if is_left_over { Duration::ZERO } else { DRIFT_MAX };
 
-        self.at <= now
-            && receipt
-                .paid_at
-                .map_or(is_left_over, |paid_at| self.at - paid_at > drift)
+        match receipt.paid_at {
+            Some(paid_at) => self.at - paid_at > drift,
+            None => is_left_over,
+        }
     }
 }

@@ -5,7 +5,7 @@ use time::OffsetDateTime;
 use trace::TraceParent;
 
 /// Timeout whose message left its lane early, for example because a policy of RabbitMQ limits the lane. The worker
-/// returns the timeout to the outbox, because a message that it published to the same lane would come back at once.
+/// returns the timeout to the outbox, because a message that it published to the same lane would come back immediately.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EarlyTimeout {
     /// ID of the order or timer.

@@ -44,9 +44,11 @@ impl PageCursor {
 
     /// Returns the end of a page from the columns `exact_deadline` and `id`, or `None` unless the page is full.
     pub(crate) fn end(rows: &[Row], rows_max: usize) -> Result<Option<Self>, StoreError> {
-        let Some(last) = rows.last().filter(|_| rows.len() == rows_max) else {
+        if rows.len() != rows_max {
             return Ok(None);
-        };
+        }
+        let Some(last) = rows.last() else { return Ok(None) };
+
         Ok(Some(Self {
             deadline: last.try_get("exact_deadline")?,
             id: last.try_get("id")?,

@@ -58,6 +58,7 @@ pub enum PaymentOutcome {
 impl PaymentOutcome {
     /// Returns the outcome as a phrase.
     #[must_use]
+    // RENAME: description
     pub fn words(self) -> &'static str {
         match self {
             Self::Paid => "the order is paid",
@@ -100,7 +101,7 @@ pub enum TradeFinding {
     /// The trade was paid, but its money cannot be credited to the order, and is stored for an operator.
     Misplaced,
     /// The gateway has no such trade, and none can appear later. The trade counts as closed, unless another query has
-    /// found it meanwhile.
+    /// found it in the meantime.
     Absent,
     /// The gateway has no such trade yet.
     NotFound,

@@ -29,10 +29,11 @@ pub enum ItemReply<T> {
     Changed,
     /// The store has no such order.
     Unknown,
-    /// Another transaction holds the order or its stock, or the order takes too long; the text has the cause. Nothing
-    /// was done: retry later.
+    /// Another transaction has locked the order or its stock, or the order takes too long. The string is the cause.
+    /// Nothing was done: retry later.
     Locked(String),
-    /// The store rejects the request for this order, and a retry would not help; the text has the cause.
+    /// The store rejects the request for this order, and a retry would not help. The string is the cause.
+    // RENAME: Rejected
     Refused(String),
     /// Nothing was done: retry after this time.
     Later(Duration),

@@ -1,11 +1,10 @@
 //! Timeouts whose messages left their lane too early, for example because a RabbitMQ policy limits the lane. They wait
-//! in the outbox, because the same lane would return them at once.
+//! in the outbox, because the same lane would return them immediately.
 
 use database::{Client, ServerTime};
-use time::OffsetDateTime;
 use trace::TraceParent;
 
-use crate::sql::{DatabaseClock, agreeing_array};
+use crate::sql::{DatabaseClock, accepted_clock_range, array_of};
 use crate::{EarlyTimeout, StoreError};
 
 /// Puts timeouts back into the outbox, and returns the database's time. Each row is written as if a relay had claimed
@@ -16,19 +15,19 @@ pub(super) async fn return_to_outbox(
     clock: &DatabaseClock,
     timeouts: &[EarlyTimeout],
 ) -> Result<ServerTime, StoreError> {
-    let ids: Vec<&str> = timeouts.iter().map(|timeout| timeout.id.as_str()).collect();
-    let kinds: Vec<&str> = timeouts.iter().map(|timeout| timeout.kind.as_str()).collect();
-    let dues: Vec<OffsetDateTime> = timeouts.iter().map(|timeout| timeout.due).collect();
-    let waits: Vec<f64> = timeouts.iter().map(|timeout| timeout.wait.as_secs_f64()).collect();
-    let traces: Vec<Option<&str>> = timeouts
-        .iter()
-        .map(|timeout| timeout.trace.as_ref().map(TraceParent::as_str))
-        .collect();
-    let returned = client
+    let ids = array_of(timeouts, |timeout| timeout.id.as_str());
+    let kinds = array_of(timeouts, |timeout| timeout.kind.as_str());
+    let due_times = array_of(timeouts, |timeout| timeout.due);
+    let waits_s = array_of(timeouts, |timeout| timeout.wait.as_secs_f64());
+    let traces = array_of(timeouts, |timeout| timeout.trace.as_ref().map(TraceParent::as_str));
+
+    let insert = include_str!("early_timeouts.sql");
+    let rows = client
         .query(
-            include_str!("early_timeouts.sql"),
-            &[&ids, &kinds, &dues, &waits, &traces, &agreeing_array()],
+            insert,
+            &[&ids, &kinds, &due_times, &waits_s, &traces, &accepted_clock_range()],
         )
         .await?;
-    clock.time_of_change(&returned)
+
+    clock.time_of_change(&rows, "outcome")
 }

@@ -12,7 +12,7 @@ use crate::{Creation, Hold, ItemReply, LoadedOrder, RecordedTrade, Reply, StoreR
 
 pub(super) const LOAD: &str = include_str!("load.sql");
 
-/// Name in the table `payments` that stands for no gateway.
+/// Name in the table `payments` that means no gateway.
 const NO_GATEWAY: &str = "none";
 
 /// Loads all orders by one query.
@@ -25,37 +25,46 @@ pub(super) async fn load(
     let ids: Vec<&str> = ids.iter().map(OrderId::as_str).collect();
     let rows = client.query(LOAD, &[&ids, &gateway]).await?;
     let time = clock.time_of_load(&rows)?;
-    let mut items: HashMap<OrderId, ItemReply<LoadedOrder>> = HashMap::with_capacity(rows.len());
+
     // The query returns a row per payment, and at least one per ID. Only more rows than IDs can mean a duplicate.
     let duplicates = if rows.len() > ids.len() {
         duplicate_orders(&rows)?
     } else {
         HashSet::new()
     };
+
+    let mut items: HashMap<OrderId, ItemReply<LoadedOrder>> = HashMap::with_capacity(rows.len());
     for row in rows {
         let Ok(id) = OrderId::new(row.try_get("id")?) else {
             continue;
         };
+
         match items.get_mut(&id) {
             // An ID without an order counts as a deleted order if one of its payments is old enough, which `load.sql`
             // decides per row. So a later row can show a deleted order where an earlier one gave `Unknown`.
             Some(item @ ItemReply::Unknown) => *item = order_item(&row)?,
             Some(item) => add_payment(item, &row),
-            None => drop(items.insert(id, order_item(&row)?)),
+            None => {
+                items.insert(id, order_item(&row)?);
+            }
         }
     }
+
     for id in duplicates {
         let problem =
             format!("orders has more than one row for {id}; docs/own-tables.md explains how to write the view");
         items.insert(id, ItemReply::Refused(problem));
     }
+
     Ok(Reply { time, items })
 }
 
 /// Returns the orders that a view shows more than once. The join in `load.sql` repeats the payments for each copy of an
 /// order, so a duplicate shows as two rows with the same order, gateway and trade number.
 fn duplicate_orders(rows: &[Row]) -> Result<HashSet<OrderId>, tokio_postgres::Error> {
-    let (mut seen, mut duplicates) = (HashSet::with_capacity(rows.len()), HashSet::new());
+    let mut seen = HashSet::with_capacity(rows.len());
+    let mut duplicates = HashSet::new();
+
     for row in rows {
         let id: &str = row.try_get("id")?;
         let payment = (
@@ -67,14 +76,19 @@ fn duplicate_orders(rows: &[Row]) -> Result<HashSet<OrderId>, tokio_postgres::Er
             duplicates.extend(OrderId::new(id).ok());
         }
     }
+
     Ok(duplicates)
 }
 
 /// Returns the order of a row with the row's payment.
 fn order_item(row: &Row) -> Result<ItemReply<LoadedOrder>, tokio_postgres::Error> {
-    let hold_of = |is_by_switch| if is_by_switch { Hold::Switch } else { Hold::FirstStart };
-    let hold = row.try_get::<_, Option<bool>>("is_held_by_switch")?.map(hold_of);
+    let hold = match row.try_get("is_held_by_switch")? {
+        Some(true) => Some(Hold::Switch),
+        Some(false) => Some(Hold::FirstStart),
+        None => None,
+    };
     let trades = recorded_trade(row)?.into_iter().collect();
+
     let facts = match row.try_get("status")? {
         Some(status) => order_facts(row, status),
         None if row.try_get::<_, Option<bool>>("is_deleted")?.unwrap_or(false) => {
@@ -82,6 +96,7 @@ fn order_item(row: &Row) -> Result<ItemReply<LoadedOrder>, tokio_postgres::Error
         }
         None => return Ok(ItemReply::Unknown),
     };
+
     Ok(match facts {
         Ok(facts) => ItemReply::Done(LoadedOrder {
             creation: creation(row, facts.deadline)?,
@@ -100,24 +115,26 @@ fn creation(row: &Row, deadline: Deadline) -> Result<Option<Creation>, tokio_pos
         return Ok(None);
     };
 
-    Ok(Some(match row.try_get("is_view")? {
-        true => Creation::with_converted_deadline(at, deadline),
-        false => Creation {
-            at,
-            contradicts_deadline: false,
-        },
+    if row.try_get("is_view")? {
+        return Ok(Some(Creation::with_converted_deadline(at, deadline)));
+    }
+
+    Ok(Some(Creation {
+        at,
+        contradicts_deadline: false,
     }))
 }
 
 /// Adds the payment of a further row to its order.
 fn add_payment(item: &mut ItemReply<LoadedOrder>, row: &Row) {
     let ItemReply::Done(loaded) = item else { return };
-    match payment_facts(row).and_then(|payment| Ok((payment, recorded_trade(row)?))) {
-        Ok((payment, trade)) => {
+
+    match (payment_facts(row), recorded_trade(row)) {
+        (Ok(payment), Ok(trade)) => {
             loaded.facts.payments.extend(payment);
             loaded.trades.extend(trade);
         }
-        Err(error) => *item = ItemReply::Refused(causes(&error)),
+        (Err(error), _) | (_, Err(error)) => *item = ItemReply::Refused(causes(&error)),
     }
 }
 
@@ -128,10 +145,11 @@ fn order_facts(row: &Row, status: &str) -> Result<OrderFacts, String> {
         Ok(status) => status,
         // A misspelled status, such as `PENDING`, is an error, so that the order does not count as paid.
         Err(error) if OrderStatus::like(status).is_some() => return Err(format!("{error}")),
-        // A shop may use further statuses. None of them stands for an order that can still be paid.
+        // A shop may use further statuses. None of them means an order that can still be paid.
         Err(_) => OrderStatus::Paid,
     };
     let payment = payment_facts(row).map_err(|error| causes(&error))?;
+
     Ok(OrderFacts {
         status,
         deadline: Deadline::at(deadline),
@@ -155,6 +173,7 @@ fn recorded_trade(row: &Row) -> Result<Option<RecordedTrade>, tokio_postgres::Er
     let Some(is_seen) = row.try_get("is_trade_seen")? else {
         return Ok(None);
     };
+
     Ok(Some(RecordedTrade {
         gateway: row.try_get("gateway")?,
         trade_no: row.try_get("trade_no")?,
@@ -171,11 +190,13 @@ fn payment_facts(row: &Row) -> Result<Option<PaymentFacts>, tokio_postgres::Erro
     let Some(gateway) = gateway.filter(|gateway| gateway != NO_GATEWAY) else {
         return Ok(None);
     };
+
     let prepay = match row.try_get("prepay")? {
         "none" => Prepay::None,
         "created" => Prepay::Created,
         _ => Prepay::Attempted,
     };
+
     Ok(Some(PaymentFacts {
         gateway,
         trade_no: row.try_get("trade_no")?,

@@ -34,6 +34,7 @@ pub use self::remote::{
     Attempt, BegunClose, BegunCloses, CopiedOrder, PendingOrder, RemoteOrder, RemoteOrderTable, RemotePayment,
     ReusedIds, SearchState, ShopClock, ShopOutage, ShopSearch, Sighting, SightingContext, Sightings,
 };
+use self::settle::close::ClosedBy;
 use self::settle::{REFUNDED_OR_SHARED, close, pay};
 use self::uuid_spellings::UuidSpellings;
 use crate::sql::DatabaseClock;
@@ -64,6 +65,7 @@ impl PostgresStore {
     pub fn with_time_limit(client: Client, limit: Duration) -> Self {
         let clock = DatabaseClock::default();
         let locks = Arc::new(OrderLocks::new(client.clone(), clock.clone(), limit));
+
         Self {
             client,
             clock,
@@ -87,7 +89,7 @@ impl PostgresStore {
         ready::ready_to_load(&self.client, &self.clock).await
     }
 
-    /// Returns the reason why this user could not close or pay orders, such as a missing right. Changes nothing.
+    /// Returns the reason why this user could not close or pay orders, such as a missing privilege. Changes nothing.
     pub async fn closing_problem(&self) -> Result<Option<String>, StoreError> {
         ready::closing_problem(&self.client).await
     }
@@ -118,6 +120,7 @@ pub fn order_statements() -> [(&'static str, &'static str); 7] {
 impl OrderStore for PostgresStore {
     async fn load(&self, ids: &[OrderId], gateway: Option<&str>) -> StoreResult<LoadedOrder> {
         let mut reply = load::load(&self.client, &self.clock, ids, gateway).await?;
+
         // The table may spell a UUID differently than the message does, so unknown IDs are loaded again in their other
         // spellings. A spelling that is found is remembered for the calls that change the order.
         let is_unknown = |id: &&OrderId| matches!(reply.items.get(*id), Some(ItemReply::Unknown));
@@ -128,15 +131,18 @@ impl OrderStore for PostgresStore {
         if candidates.is_empty() {
             return Ok(reply);
         }
+
         let spellings: HashSet<OrderId> = candidates.iter().map(|(_, spelling)| spelling.clone()).collect();
         let spellings: Vec<OrderId> = spellings.into_iter().collect();
         let found = load::load(&self.client, &self.clock, &spellings, gateway).await?;
+
         for (id, spelling) in candidates {
             if let Some(item) = found.items.get(&spelling).filter(|item| **item != ItemReply::Unknown) {
                 reply.items.insert(id.clone(), item.clone());
                 self.spellings.insert(id.clone(), spelling);
             }
         }
+
         Ok(reply)
     }
 
@@ -147,13 +153,14 @@ impl OrderStore for PostgresStore {
         trace: Option<&TraceParent>,
     ) -> StoreResult<ClosedOrder> {
         let run = async |requests: &[CloseRequest]| {
-            let columns = close::columns(by, trace, false);
-            close::reply(
-                self.locks
-                    .run(requests, |request| &request.id, close::CLOSE, columns)
-                    .await?,
-            )
+            let columns = close::columns(by, trace, ClosedBy::Overdue);
+            let result = self
+                .locks
+                .run(requests, |request| &request.id, close::CLOSE, columns)
+                .await?;
+            close::reply(result)
         };
+
         match self.spellings.translate(requests, |request| &mut request.id) {
             Some(translation) => Ok(translation.reply(run(&translation.items).await?)),
             None => run(requests).await,
@@ -166,9 +173,10 @@ impl OrderStore for PostgresStore {
 
     async fn close_due(&self, ids: &[OrderId], by: &Actor, trace: Option<&TraceParent>) -> StoreResult<ClosedOrder> {
         let run = async |ids: &[OrderId]| {
-            let columns = close::columns_of(by, trace, false, |id| (id, None));
+            let columns = close::columns_of(by, trace, ClosedBy::Overdue, |id| (id, None));
             close::reply(self.locks.run(ids, |id| id, close::CLOSE, columns).await?)
         };
+
         match self.spellings.translate(ids, |id| id) {
             Some(translation) => Ok(translation.reply(run(&translation.items).await?)),
             None => run(ids).await,
@@ -178,12 +186,13 @@ impl OrderStore for PostgresStore {
     async fn pay(&self, payments: &[Payment], by: &Actor, trace: Option<&TraceParent>) -> StoreResult<PaymentOutcome> {
         let run = async |payments: &[Payment]| {
             let columns = pay::columns(by, trace);
-            pay::reply(
-                self.locks
-                    .run(payments, |payment| &payment.id, pay::PAY, columns)
-                    .await?,
-            )
+            let result = self
+                .locks
+                .run(payments, |payment| &payment.id, pay::PAY, columns)
+                .await?;
+            pay::reply(result)
         };
+
         match self.spellings.translate(payments, |payment| &mut payment.id) {
             Some(translation) => Ok(translation.reply(run(&translation.items).await?)),
             None => run(payments).await,
@@ -194,6 +203,7 @@ impl OrderStore for PostgresStore {
         if notes.is_empty() {
             return Ok(());
         }
+
         let notes = notes.iter().cloned().map(|note| TradeNote {
             id: self.spellings.stored_id(&note.id),
             ..note

@@ -1,4 +1,4 @@
-//! Queries of the sweep for overdue orders. Its pages leave out held orders, which were due before
+//! Queries of the sweep for overdue orders. Its pages leave out orders on hold, which were due before
 //! `order_book.held_before` and wait for `overdue order close-old`, and orders whose payment is under way.
 
 use std::collections::HashSet;
@@ -12,13 +12,15 @@ use crate::{OverduePage, PageCursor, PageRequest, StoreError};
 /// Reads a page of overdue orders from the index of pending orders by deadline.
 pub(super) async fn page(client: &Client, page: &PageRequest) -> Result<OverduePage, StoreError> {
     let (deadline, id) = PageCursor::start(page.after.as_ref());
-    let (grace, count_max) = (page.grace.as_secs_f64(), bigint(page.orders_max));
+    let grace = page.grace.as_secs_f64();
+    let count_max = bigint(page.orders_max);
     let find = "select payment_deadline::text as exact_deadline, id from orders
              where status = 'pending' and payment_deadline < statement_timestamp() - $1 * interval '1 second'
                and (payment_deadline, id) > ($2::text::timestamptz, $3)
                and payment_deadline >= coalesce((select held_before from order_book where is_only), '-infinity')
                and not exists (select from overdue_trades_under_way(id))
              order by orders.payment_deadline, id limit $4";
+
     let rows = client.query(find, &[&grace, &deadline, &id, &count_max]).await?;
     Ok(OverduePage {
         ids: order_ids(&rows, "id")?,
@@ -26,10 +28,11 @@ pub(super) async fn page(client: &Client, page: &PageRequest) -> Result<OverdueP
     })
 }
 
-/// Returns the orders whose deadline was in the past when it was set. Such an order has a row in the log that made it
-/// pending after its deadline, or less than 0.2 seconds before. Orders that were due before Overdue first ran on this
-/// database count, too, and so do those that have waited for a payment under way, which have no message.
-/// The sweep does not take any of them as a sign of a lost message.
+/// Returns the orders that are overdue for another reason than a lost message:
+///
+/// - orders that were due before Overdue first ran on this database,
+/// - orders that have waited for a payment under way, and so have no message,
+/// - orders whose deadline was in the past, or less than 0.2 seconds ahead, when it was set.
 pub(super) async fn backdated(client: &Client, ids: &[OrderId]) -> Result<HashSet<OrderId>, StoreError> {
     let ids: Vec<&str> = ids.iter().map(OrderId::as_str).collect();
     let backdated = "select o.id from orders o
@@ -40,10 +43,11 @@ pub(super) async fn backdated(client: &Client, ids: &[OrderId]) -> Result<HashSe
                     or exists (select from order_log l
                                where l.order_id = o.id collate \"C\" and l.to_status = 'pending'
                                  and l.at > o.payment_deadline - interval '0.2 seconds'))";
+
     order_ids(&client.query(backdated, &[&ids]).await?, "id")
 }
 
-/// Creates timeouts for those of these orders that no parked message names.
+/// Creates timeouts for the given orders that no parked message names.
 pub(super) async fn request_parking(client: &Client, ids: &[OrderId]) -> Result<(), StoreError> {
     if ids.is_empty() {
         return Ok(());
@@ -53,6 +57,7 @@ pub(super) async fn request_parking(client: &Client, ids: &[OrderId]) -> Result<
     let arm = "insert into outbox (order_id, due_at)
                select wanted.id, clock_timestamp() from unnest($1::text[]) as wanted (id)
                where not exists (select from parked where state = 'held' and orders @> array[wanted.id])";
+
     client.execute(arm, &[&ids]).await?;
     Ok(())
 }

@@ -8,80 +8,83 @@ use database::{Client, ServerTime};
 use super::load;
 use super::locks::OrderLocks;
 use super::payments::{received_payments, trade_notes, unmatched_payments};
+use super::settle::close::ClosedBy;
 use super::settle::{close, pay};
 use crate::orders::unfit_columns;
 use crate::sql::{DatabaseClock, arguments};
 use crate::{Actor, StoreError};
 
-/// Runs each statement without orders. This finds faults that concern every order, such as a missing right, table or
-/// column, a view that cannot be updated, or an unsuitable type, but no fault of a single order. Returns the database's
-/// time.
+/// Runs each statement without orders. This finds problems that concern every order, such as a missing privilege, table
+/// or column, a view that cannot be updated, or an unsuitable type, but no problem of a single order. Returns the
+/// database's time.
 pub(super) async fn ready(
     client: &Client,
     clock: &DatabaseClock,
     locks: &OrderLocks,
 ) -> Result<ServerTime, StoreError> {
     let by = Actor::on_timeout("worker");
-    let tried = async {
+    let checks = async {
         load::load(client, clock, &[], None).await?;
-        locks
-            .dry_run(close::CLOSE, &close::columns(&by, None, false)(&[]))
-            .await
-            .map_err(StoreError::from)?;
-        locks
-            .dry_run(pay::PAY, &pay::columns(&by, None)(&[]))
-            .await
-            .map_err(StoreError::from)?;
+
+        let no_closes = close::columns(&by, None, ClosedBy::Overdue)(&[]);
+        locks.dry_run(close::CLOSE, &no_closes).await?;
+
+        let no_payments = pay::columns(&by, None)(&[]);
+        locks.dry_run(pay::PAY, &no_payments).await?;
+
         trade_notes::record(client, &[]).await?;
         received_payments::record(client, &[], Duration::ZERO).await?;
         unmatched_payments::record(client, &[]).await?;
+
         clock.query(client).await
     };
-    as_fault_of_all(client, tried.await).await
+
+    diagnose(client, checks.await).await
 }
 
 /// As [`ready`], but only for the statement that loads orders.
 pub(super) async fn ready_to_load(client: &Client, clock: &DatabaseClock) -> Result<ServerTime, StoreError> {
-    let tried = async {
+    let checks = async {
         load::load(client, clock, &[], None).await?;
         clock.query(client).await
     };
-    as_fault_of_all(client, tried.await).await
+
+    diagnose(client, checks.await).await
 }
 
-/// Runs `explain` on the statements that settle orders, because PostgreSQL checks rights and views when it plans a
-/// statement. Returns PostgreSQL's error if it refuses one of them.
+/// Runs `explain` on the statements that settle orders, because PostgreSQL checks privileges and views when it plans a
+/// statement. Returns PostgreSQL's error if it rejects one of them.
 pub(super) async fn closing_problem(client: &Client) -> Result<Option<String>, StoreError> {
     let by = Actor::on_timeout("worker");
     let statements = [
-        (close::CLOSE, close::columns(&by, None, false)(&[])),
+        (close::CLOSE, close::columns(&by, None, ClosedBy::Overdue)(&[])),
         (pay::PAY, pay::columns(&by, None)(&[])),
     ];
+
     for (statement, columns) in statements {
-        match client
+        let result = client
             .query(&format!("explain {statement}"), &arguments(&columns))
-            .await
-            .map_err(StoreError::from)
-        {
+            .await;
+        match result.map_err(StoreError::from) {
+            Ok(_) => {}
             Err(StoreError::Refused(problem)) => return Ok(Some(problem)),
-            planned => drop(planned?),
+            Err(error) => return Err(error),
         }
     }
+
     Ok(None)
 }
 
 /// Converts `Refused` to `Misconfigured`: a statement that fails without any order would fail for every order.
-async fn as_fault_of_all(client: &Client, tried: Result<ServerTime, StoreError>) -> Result<ServerTime, StoreError> {
-    let problem = match tried {
+async fn diagnose(client: &Client, result: Result<ServerTime, StoreError>) -> Result<ServerTime, StoreError> {
+    let problem = match result {
         Err(StoreError::Refused(text)) => text,
         other => return other,
     };
+
     // PostgreSQL reports a column of a wrong type as a missing operator. The name of the column helps more. If the
     // columns cannot be checked, PostgreSQL's text is kept.
     let unfit = unfit_columns(client).await.unwrap_or_default();
-    Err(StoreError::Misconfigured(if unfit.is_empty() {
-        problem
-    } else {
-        unfit.join("; ")
-    }))
+    let problem = if unfit.is_empty() { problem } else { unfit.join("; ") };
+    Err(StoreError::Misconfigured(problem))
 }

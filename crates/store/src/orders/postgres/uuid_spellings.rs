@@ -1,11 +1,11 @@
-//! Orders whose IDs are UUIDs. A column of the type `uuid` shows one of several spellings, and messages may use
-//! another.
+//! Maps between spellings of order IDs that are UUIDs. A `uuid` column returns lower case with hyphens, whereas a
+//! message may use upper case or omit the hyphens.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use order::OrderId;
+use parking_lot::Mutex;
 
 use crate::Reply;
 
@@ -28,45 +28,48 @@ pub(super) struct Translation<T> {
 impl UuidSpellings {
     /// Stores the ID that `orders` uses for an ID from a message.
     pub(super) fn insert(&self, caller_id: OrderId, stored_id: OrderId) {
-        let mut spellings = self.spellings();
+        let mut spellings = self.0.lock();
         if spellings.len() >= SPELLINGS_MAX {
             spellings.clear();
         }
+
         spellings.insert(caller_id, stored_id);
     }
 
     /// Returns the ID that `orders` uses.
     pub(super) fn stored_id(&self, id: &OrderId) -> OrderId {
-        self.spellings().get(id).unwrap_or(id).clone()
+        self.0.lock().get(id).unwrap_or(id).clone()
     }
 
     /// Returns the items with the IDs that `orders` uses, each ID once, or `None` if they have these IDs already.
     pub(super) fn translate<T: Clone>(&self, items: &[T], id: fn(&mut T) -> &mut OrderId) -> Option<Translation<T>> {
-        let spellings = self.spellings();
+        let spellings = self.0.lock();
         if spellings.is_empty() {
             return None;
         }
-        let (mut caller_ids, mut is_translated) = (HashMap::new(), false);
+
+        let mut caller_ids = HashMap::new();
+        let mut is_translated = false;
         let mut translated = Vec::with_capacity(items.len());
+
         for mut item in items.iter().cloned() {
             let id = id(&mut item);
             let stored_id = spellings.get(id).unwrap_or(id).clone();
             is_translated |= stored_id != *id;
+
             // Of several spellings of one order, only the first item is kept and gets a reply. The caller loads the
             // others again.
             if let Entry::Vacant(entry) = caller_ids.entry(stored_id.clone()) {
-                entry.insert(std::mem::replace(id, stored_id));
+                let caller_id = std::mem::replace(id, stored_id);
+                entry.insert(caller_id);
                 translated.push(item);
             }
         }
+
         is_translated.then_some(Translation {
             items: translated,
             caller_ids,
         })
-    }
-
-    fn spellings(&self) -> MutexGuard<'_, HashMap<OrderId, OrderId>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -95,10 +98,12 @@ mod tests {
         let spellings = UuidSpellings::default();
         spellings.insert(upper.clone(), stored.clone());
         spellings.insert(plain.clone(), stored.clone());
+
         for (first, second) in [(&upper, &plain), (&stored, &plain), (&upper, &stored)] {
             let payments = [(first.clone(), "transaction 1"), (second.clone(), "transaction 2")];
             let translation = spellings.translate(&payments, |(id, _)| id).unwrap();
             assert_eq!(translation.items, [(stored.clone(), "transaction 1")]);
+
             let items = HashMap::from([(stored.clone(), ItemReply::Done(()))]);
             let reply = translation.reply(Reply {
                 time: ServerTime::from(OffsetDateTime::now_utc()),

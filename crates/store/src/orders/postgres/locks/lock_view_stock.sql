@@ -1,11 +1,14 @@
--- If `inventory` is a view, locks the stock that settling these orders can change, and waits for it. $1: IDs of locked orders.
+-- If `inventory` is a view, locks the stock that settling these orders can change, and waits for it.
 --
--- An `instead of` trigger gets `old` and `new` from the snapshot of its statement, even after a wait for the row. If the statement that
--- settles took the lock itself, a trigger that assigns `new.reserved` would overwrite the checkout that it had waited for. A table needs no
--- early lock, because PostgreSQL repeats the update on the current row.
+-- $1: IDs of locked orders.
+--
+-- An `instead of` trigger gets `old` and `new` from the snapshot of its statement, even after a wait for the row. If
+-- the statement that settles took the lock itself, a trigger that assigns `new.reserved` would overwrite the checkout
+-- that it had waited for. A table needs no early lock, because PostgreSQL repeats the update on the current row.
 with batch as materialized (
     select o.id, o.status::text as status from unnest($1::text[]) as wanted (id) join orders o on o.id = wanted.id
 ),
+
 skus as materialized (
     select distinct i.sku_id
     from batch
@@ -13,6 +16,7 @@ skus as materialized (
     -- A payment may revive a closed order, for which `overdue_lock_revivals` locks the stock of the whole batch.
     where batch.status = 'pending' or exists (select from batch where status = 'closed')
 )
+
 select
 from skus
 join inventory s on s.sku_id = skus.sku_id

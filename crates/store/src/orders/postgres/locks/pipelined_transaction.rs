@@ -1,11 +1,11 @@
-//! Transactions for `OrderLocks`, which sends `begin`, its statements and `commit` without waiting for each answer.
+//! Transactions for `OrderLocks`, which sends `begin`, its statements and `commit` without waiting for each response.
 
 use std::time::Duration;
 
 use database::ClientWrapper;
 use futures_util::FutureExt;
 
-use crate::sql::agreeing_array;
+use crate::sql::accepted_clock_range;
 
 /// Ends a transaction. The commit has no time limit: after a timeout, it would be unknown whether a standby has the
 /// changes.
@@ -26,7 +26,7 @@ impl<'c> PipelinedTransaction<'c> {
         }
     }
 
-    pub(super) fn committed(mut self) {
+    pub(super) fn mark_committed(mut self) {
         self.is_committed = true;
     }
 }
@@ -34,22 +34,23 @@ impl<'c> PipelinedTransaction<'c> {
 impl Drop for PipelinedTransaction<'_> {
     fn drop(&mut self) {
         if !self.is_committed {
-            // The first poll sends the statement. Its answer need not be awaited, because the connection processes
+            // The first poll sends the statement. Its response need not be awaited, because the connection processes
             // later statements after it.
             drop(self.client.batch_execute("rollback").now_or_never());
         }
     }
 }
 
-/// Returns the statements that begin a transaction with these limits. They also set `overdue.agreeing_times`, the
+/// Returns the statements that start a transaction with these limits. They also set `overdue.agreeing_times`, the
 /// earliest and latest time that agree with the clock of this process. `close_orders.sql` and `record_payments.sql`
 /// change nothing if the database's clock is outside that range.
 pub(super) fn begin(statement_timeout: Duration, lock_timeout: Option<Duration>) -> String {
     let begin = format!(
         "begin; set local statement_timeout = {}; set local overdue.agreeing_times = '{}'",
         statement_timeout.as_millis(),
-        agreeing_array()
+        accepted_clock_range()
     );
+
     match lock_timeout {
         Some(limit) => format!("{begin}; set local lock_timeout = {}", limit.as_millis()),
         None => begin,

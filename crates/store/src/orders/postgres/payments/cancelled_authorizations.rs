@@ -1,3 +1,5 @@
+//! Card authorizations that were cancelled by the close of their trade. An operator must inform the customer.
+
 use database::Client;
 
 use super::report_columns::report_columns;

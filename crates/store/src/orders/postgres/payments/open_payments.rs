@@ -1,3 +1,5 @@
+//! Trades that customers can still pay although their order has ended. The sweep keeps querying them.
+
 use database::Client;
 use order::OrderId;
 
@@ -12,6 +14,7 @@ pub(crate) async fn ended_orders(client: &Client, orders_max: usize) -> Result<V
     loop {
         let rows = client.query(OPEN_PAYMENTS, &[&bigint(orders_max)]).await?;
         let orders: Vec<OrderId> = order_ids(&rows, "id")?;
+
         // A page may have only payments that need no query. The statement has postponed them, so the next page has
         // others.
         if rows.is_empty() || !orders.is_empty() {

@@ -1,17 +1,19 @@
--- Returns orders that have ended, were deleted or were extended, and have an open payment that is due for a query at its
--- gateway. A row with a null ID stands for due payments that need no query, so that the caller can distinguish such a page from the end.
+-- Claims open payments that are due for a query at their gateway, schedules their next query, and returns the IDs of
+-- their orders. A null ID means that some due payments need no query, so that the caller can distinguish such a page
+-- from the end.
+--
 -- $1: maximum number of payments.
 --
--- The next query of each payment is put off by a quarter of the payment's age, from five seconds to six hours. A
--- payment of a pending order is due again at the order's deadline. After any extension, the payment is also queried a few times
--- within ten minutes, because the gateway may have closed the trade if the old deadline had passed. The search uses the time of the
--- statement, because PostgreSQL cannot search an index by clock_timestamp(), which may differ per row.
+-- A payment needs a query if:
 --
--- A payment that is under way past the deadline is queried like that of an ended order, because no message waits for it. So is one that
--- was received and is still undecided.
+-- - its order has ended or was deleted,
+-- - its order was extended in the last ten minutes, because the gateway may have closed the trade at the old deadline,
+-- - it is under way past the deadline, or received and still undecided, because no message waits for it.
 --
--- Payments that began while their order was being closed are found, too. The trigger that refuses payments of ended
+-- This includes payments that started while their order was being closed. The trigger that rejects payments of ended
 -- orders does not lock the order, because a shop that writes the payment first would then deadlock with the close.
+
+-- The search uses the time of the statement, because PostgreSQL cannot search an index by clock_timestamp().
 with due as materialized (
     -- The default collation lets PostgreSQL use whatever index the shop's own table of orders has.
     select order_id collate "default" as order_id, gateway, trade_no, prepay, under_way_at
@@ -21,21 +23,30 @@ with due as materialized (
     limit $1
     for update skip locked
 ),
+
+-- Adds the state of each payment's order.
 found as materialized (
     select due.*, o.id is null as has_no_order, o.status::text as status, o.payment_deadline,
            (due.under_way_at is not null and o.payment_deadline <= clock_timestamp()) is true as is_under_way,
            exists (select from received_payments m
-                   where m.trade_no = due.trade_no and (m.decide_by < statement_timestamp() + interval '2 minutes') is true
+                   where m.trade_no = due.trade_no
+                     and (m.decide_by < statement_timestamp() + interval '2 minutes') is true
                    offset 0) as is_undecided,
-           case when o.status::text = 'pending' and due.prepay <> 'none' and o.payment_deadline > clock_timestamp() then (
-               -- An extension is a row of the log with the status pending. Rows of the order's first second stem from its creation.
+           case when o.status::text = 'pending' and due.prepay <> 'none'
+                 and o.payment_deadline > clock_timestamp() then (
+               -- An extension is a row of the log with the status pending. Rows of the order's first second stem from
+               -- its creation.
                select max(l.at) from order_log l
-               where l.order_id = o.id collate "C" and l.to_status = 'pending' and l.at > clock_timestamp() - interval '10 minutes'
+               where l.order_id = o.id collate "C" and l.to_status = 'pending'
+                 and l.at > clock_timestamp() - interval '10 minutes'
                  and l.at > o.created_at + interval '1 second')
            end as extended_at
     from due
     left join orders o on o.id = due.order_id
 ),
+
+-- A payment of a pending order is due again at the order's deadline. For others, `overdue_next_query` adds a quarter of
+-- the payment's age, from five seconds to six hours.
 postponed as (
     update payments p
     set ask_at = case
@@ -51,4 +62,5 @@ postponed as (
               found.extended_at is not null or found.is_under_way or found.is_undecided or found.status <> 'pending'
                   or found.has_no_order and p.created_at < clock_timestamp() - interval '10 seconds' as needs_query
 )
+
 select distinct case when needs_query and gateway <> 'none' then order_id end as id from postponed

@@ -3,22 +3,18 @@ use std::time::Duration;
 use database::Client;
 
 use super::report_columns::{report_columns, storable};
-use crate::sql::arguments;
+use crate::sql::{arguments, array_of};
 use crate::{ReceivedPayment, StoreError};
 
-/// Stores payments that are not decided yet.
+/// Stores reported payments before they are decided, so that none is lost. The decision is expected within `wait`.
 pub(crate) async fn record(client: &Client, payments: &[ReceivedPayment], wait: Duration) -> Result<(), StoreError> {
+    let other_ids = array_of(payments, |payment| storable(&payment.other_ids.join(" ")));
+
     let mut columns = report_columns(&payments.iter().collect::<Vec<_>>());
     columns.push(Box::new(wait.as_secs_f64()));
-    columns.push(Box::new(
-        payments
-            .iter()
-            .map(|payment| storable(&payment.other_ids.join(" ")))
-            .collect::<Vec<_>>(),
-    ));
+    columns.push(Box::new(other_ids));
 
-    client
-        .execute(include_str!("received_payments.sql"), &arguments(&columns))
-        .await?;
+    let statement = include_str!("received_payments.sql");
+    client.execute(statement, &arguments(&columns)).await?;
     Ok(())
 }

@@ -3,39 +3,39 @@
 use order::{Money, is_currency};
 
 use crate::ReceivedPayment;
-use crate::sql::Columns;
+use crate::sql::{Columns, array_of};
 
 /// Returns order IDs, gateways, trade numbers, transactions, amounts, currencies and times of the payments.
 pub(super) fn report_columns<'a>(payments: &[&'a ReceivedPayment]) -> Columns<'a> {
     // `order_id` cannot be null, so a payment without a known order has its trade number there.
-    let ids = column(payments, |payment| {
+    let ids = array_of(payments, |&payment| {
         payment.id.as_ref().map_or(payment.trade_no.as_str(), |id| id.as_str())
     });
+    let gateways = array_of(payments, |&payment| &payment.gateway);
+    let trade_nos = array_of(payments, |&payment| &payment.trade_no);
+    let transactions = array_of(payments, |payment| {
+        payment.money.transaction_id.as_deref().map(storable)
+    });
+    let amounts = array_of(payments, |payment| valid_amount(payment).map(|amount| amount.minor));
+    let currencies = array_of(payments, |&payment| {
+        valid_amount(payment).map(|amount| &amount.currency)
+    });
+    let paid_at = array_of(payments, |payment| payment.money.paid_at);
 
     vec![
         Box::new(ids),
-        Box::new(column(payments, |payment| &payment.gateway)),
-        Box::new(column(payments, |payment| &payment.trade_no)),
-        Box::new(column(payments, |payment| {
-            payment.money.transaction_id.as_deref().map(storable)
-        })),
-        Box::new(column(payments, |payment| {
-            valid_amount(payment).map(|amount| amount.minor)
-        })),
-        Box::new(column(payments, |payment| {
-            valid_amount(payment).map(|amount| &amount.currency)
-        })),
-        Box::new(column(payments, |payment| payment.money.paid_at)),
+        Box::new(gateways),
+        Box::new(trade_nos),
+        Box::new(transactions),
+        Box::new(amounts),
+        Box::new(currencies),
+        Box::new(paid_at),
     ]
 }
 
 /// Replaces zero bytes, which PostgreSQL rejects in a string.
 pub(super) fn storable(text: &str) -> String {
     text.replace('\0', "\u{fffd}")
-}
-
-fn column<'a, T>(payments: &[&'a ReceivedPayment], value: impl Fn(&'a ReceivedPayment) -> T) -> Vec<T> {
-    payments.iter().copied().map(value).collect()
 }
 
 /// A negative amount or an invalid currency counts as not reported.

@@ -16,7 +16,6 @@ pub(crate) async fn record(client: &Client, payments: &[UnmatchedPayment]) -> Re
     columns.push(Box::new(signed_reports));
     columns.push(Box::new(mismatches));
 
-    Ok(client
-        .query_value(include_str!("unmatched_payments.sql"), &arguments(&columns))
-        .await?)
+    let statement = include_str!("unmatched_payments.sql");
+    Ok(client.query_value(statement, &arguments(&columns)).await?)
 }

@@ -2,9 +2,12 @@
 //! separate transactions, so the crate `remote` notes each attempt first. After a crash, that shows whether Overdue may
 //! have closed an order.
 //!
-//! `begin` inserts a row before the shop is called, and `abandon` deletes it if the order stays open. Once the close is
-//! in Overdue's `orders`, `forget` deletes the row. If the shop can begin payments late, `finish` keeps it instead:
-//! `due_for_recheck` returns the order a minute later for one more load, and then `forget` deletes the row.
+//! The life of a row:
+//!
+//! 1. `begin` inserts it before the shop is called.
+//! 2. If the order stays open, `abandon` deletes it.
+//! 3. Once the close is in Overdue's `orders`, `forget` deletes it. If the shop can start payments late, `finish` keeps
+//!    it first, and `due_for_recheck` returns the order a minute later for one more load.
 //!
 //! After a crash, rows remain. `begun` returns them, so that the caller can record a close that it finds in the shop as
 //! Overdue's own. `forget_failed` and `forget_ended` delete them once their attempt cannot be running.
@@ -15,10 +18,10 @@ use database::{Arguments, Client};
 use order::{Deadline, OrderId};
 use time::OffsetDateTime;
 
-use crate::sql::{bigint, order_ids};
+use crate::sql::{array_of, bigint, order_ids};
 use crate::{CloseRequest, StoreError};
 
-/// Table of the closes that Overdue has begun in a shop that does not remember them itself.
+/// Table of the closes that Overdue has started in a shop that does not remember them itself.
 #[derive(Clone)]
 pub struct BegunCloses {
     client: Client,
@@ -47,10 +50,11 @@ impl BegunCloses {
         Self { client }
     }
 
-    /// Records that an attempt to close these orders begins.
+    /// Records that an attempt to close these orders starts.
     pub async fn begin(&self, requests: &[CloseRequest]) -> Result<Attempt, StoreError> {
         let ids: Vec<&str> = requests.iter().map(|request| request.id.as_str()).collect();
         let deadlines: Vec<OffsetDateTime> = requests.iter().map(|request| request.deadline.instant()).collect();
+
         let begin = "with attempt as materialized (select gen_random_uuid() as id),
                      begun as (
                          insert into shop_closes (order_id, attempt, payment_deadline)
@@ -58,67 +62,72 @@ impl BegunCloses {
                          from attempt, unnest($1::text[], $2::timestamptz[]) as begun (id, deadline)
                      )
                      select id::text from attempt";
-        let rows = self.client.query_one(begin, &[&ids, &deadlines]).await?;
-        Ok(Attempt(rows.try_get(0)?))
+
+        Ok(Attempt(self.client.query_value(begin, &[&ids, &deadlines]).await?))
     }
 
     /// Records that an attempt has not closed these orders.
     pub async fn abandon(&self, attempt: &Attempt, ids: &[&OrderId]) -> Result<(), StoreError> {
-        self.change(
-            "delete from shop_closes where order_id = any($1) and attempt::text = $2",
-            ids,
-            &[&attempt.0],
-        )
-        .await
+        let delete = "delete from shop_closes where order_id = any($1) and attempt::text = $2";
+        self.execute_for(delete, ids, &[&attempt.0]).await
     }
 
     /// Marks the closes of these orders as stored in Overdue's `orders`, and keeps their rows.
     /// [`BegunCloses::due_for_recheck`] returns them later.
     pub async fn finish(&self, ids: &[&OrderId]) -> Result<(), StoreError> {
         let finish = "update shop_closes set recorded_at = clock_timestamp() where order_id = any($1)";
-        self.change(finish, ids, &[]).await
+        self.execute_for(finish, ids, &[]).await
     }
 
     /// Returns orders whose close was recorded a minute ago or earlier. The caller loads them again, to find payments
-    /// that began during the close.
+    /// that started during the close.
     pub async fn due_for_recheck(&self, orders_max: usize) -> Result<Vec<OrderId>, StoreError> {
         let find = "select distinct order_id from shop_closes
                     where recorded_at < clock_timestamp() - interval '1 minute' limit $1";
+
         let rows = self.client.query(find, &[&bigint(orders_max)]).await?;
         order_ids(&rows, "order_id")
     }
 
     /// Deletes all attempts to close these orders, because their closes are recorded.
     pub async fn forget(&self, ids: &[&OrderId]) -> Result<(), StoreError> {
-        self.change("delete from shop_closes where order_id = any($1)", ids, &[])
+        self.execute_for("delete from shop_closes where order_id = any($1)", ids, &[])
             .await
     }
 
     /// Runs a statement whose first argument is these IDs, unless there are none.
-    async fn change(&self, statement: &str, ids: &[&OrderId], more: Arguments<'_>) -> Result<(), StoreError> {
-        if !ids.is_empty() {
-            let ids: Vec<&str> = ids.iter().map(|id| id.as_str()).collect();
-            self.client.execute(statement, &[&[&ids as _], more].concat()).await?;
+    async fn execute_for(&self, statement: &str, ids: &[&OrderId], more: Arguments<'_>) -> Result<(), StoreError> {
+        if ids.is_empty() {
+            return Ok(());
         }
+
+        let ids = array_of(ids, |id| id.as_str());
+        let first: Arguments<'_> = &[&ids];
+        self.client.execute(statement, &[first, more].concat()).await?;
         Ok(())
     }
 
-    /// Returns those of these orders that an attempt may have closed.
+    /// Returns the given orders that an attempt may have closed.
     pub async fn begun(&self, ids: &[OrderId]) -> Result<HashMap<OrderId, BegunClose>, StoreError> {
         let ids: Vec<&str> = ids.iter().map(OrderId::as_str).collect();
-        let find = "select order_id, max(payment_deadline),
-                           bool_or(begun_at > clock_timestamp() - $2 * interval '1 second')
+        let find = "select order_id, max(payment_deadline) as deadline,
+                           bool_or(begun_at > clock_timestamp() - $2 * interval '1 second') as may_run
                     from shop_closes where order_id = any($1) and recorded_at is null group by order_id";
+
         let rows = self.client.query(find, &[&ids, &ATTEMPT_S]).await?;
-        let mut begun = HashMap::new();
+
+        let mut closes = HashMap::new();
         for row in rows {
             let close = BegunClose {
-                deadline: Deadline::at(row.try_get(1)?),
-                may_run: row.try_get(2)?,
+                deadline: Deadline::at(row.try_get("deadline")?),
+                may_run: row.try_get("may_run")?,
             };
-            begun.extend(OrderId::new(row.try_get(0)?).ok().map(|id| (id, close)));
+            if let Ok(id) = OrderId::new(row.try_get("order_id")?) {
+                closes.insert(id, close);
+            }
         }
-        Ok(begun)
+
+        Ok(closes)
     }
 
     /// Deletes the attempts to close these orders that are older than `ATTEMPT_S`. The caller passes orders that the
@@ -126,7 +135,8 @@ impl BegunCloses {
     pub async fn forget_failed(&self, ids: &[&OrderId]) -> Result<(), StoreError> {
         let delete = "delete from shop_closes
                       where order_id = any($1) and begun_at < clock_timestamp() - $2 * interval '1 second'";
-        self.change(delete, ids, &[&ATTEMPT_S]).await
+
+        self.execute_for(delete, ids, &[&ATTEMPT_S]).await
     }
 
     /// Deletes the attempts that are older than `ATTEMPT_S` and whose order has ended in Overdue's `orders`. Rows that
@@ -135,6 +145,7 @@ impl BegunCloses {
         let delete = "delete from shop_closes s using orders o
                       where o.id = s.order_id and o.status <> 'pending' and s.recorded_at is null
                         and s.begun_at < clock_timestamp() - $1 * interval '1 second'";
+
         self.client.execute(delete, &[&ATTEMPT_S]).await?;
         Ok(())
     }
@@ -142,8 +153,8 @@ impl BegunCloses {
     /// Checks that this user may write to the table.
     ///
     /// # Errors
-    /// [`StoreError::Misconfigured`] names a missing right.
+    /// [`StoreError::Misconfigured`] names a missing privilege.
     pub async fn ready(&self) -> Result<(), StoreError> {
-        self.begin(&[]).await.map(drop).map_err(StoreError::of_all_orders)
+        self.begin(&[]).await.map(drop).map_err(StoreError::into_misconfigured)
     }
 }

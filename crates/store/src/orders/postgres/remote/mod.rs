@@ -26,8 +26,9 @@ pub use self::shop_search::{PendingOrder, SearchState, ShopOutage, ShopSearch};
 pub use self::sightings::{Sighting, SightingContext, Sightings};
 use self::upsert_columns::{ORDERS_MAX, UPSERT, UpsertColumns};
 use super::PostgresStore;
+use super::settle::close::ClosedBy;
 use super::settle::{REFUNDED_OR_SHARED, close, pay};
-use crate::sql::order_ids;
+use crate::sql::{array_of, order_ids};
 use crate::{
     Actor, CloseRequest, ClosedOrder, OrderStore as _, Payment, PaymentOutcome, ShopView, StoreError, StoreResult,
 };
@@ -55,19 +56,21 @@ impl RemoteOrderTable {
         &self.store
     }
 
-    /// Returns these orders without the held ones, which wait for `overdue order close-old`, and without those
+    /// Returns these orders without those on hold, which wait for `overdue order close-old`, and without those
     /// whose payment is under way.
     pub async fn without_waiting(&self, mut ids: Vec<OrderId>) -> Result<Vec<OrderId>, StoreError> {
         let find =
             "select o.id from order_book b join orders o on o.id = any($1) and o.payment_deadline < b.held_before
-                    where b.is_only and o.status = 'pending' and not exists (
-                        select from order_log l
-                        where l.order_id = o.id and l.at >= coalesce(b.switched_at, '-infinity'))
+             where b.is_only and o.status = 'pending' and not exists (
+                 select from order_log l
+                 where l.order_id = o.id and l.at >= coalesce(b.switched_at, '-infinity'))
              union all
              select id from unnest($1::text[]) as wanted (id), overdue_trades_under_way(id)";
-        let texts: Vec<&str> = ids.iter().map(OrderId::as_str).collect();
-        let rows = self.store.client.query(find, &[&texts]).await?;
-        let waiting: HashSet<&str> = rows.iter().map(|row| row.try_get(0)).collect::<Result<_, _>>()?;
+
+        let wanted: Vec<&str> = ids.iter().map(OrderId::as_str).collect();
+        let rows = self.store.client.query(find, &[&wanted]).await?;
+        let waiting: HashSet<&str> = rows.iter().map(|row| row.try_get("id")).collect::<Result<_, _>>()?;
+
         ids.retain(|id| !waiting.contains(id.as_str()));
         Ok(ids)
     }
@@ -77,6 +80,7 @@ impl RemoteOrderTable {
     pub async fn accepting_late(&self, payments: &[Payment]) -> Result<HashSet<OrderId>, StoreError> {
         let ids: Vec<&str> = payments.iter().map(|payment| payment.id.as_str()).collect();
         let paid_at: Vec<Option<OffsetDateTime>> = payments.iter().map(|payment| payment.receipt.paid_at).collect();
+
         let find = "select overdue_accepts_late($1, $2)";
         let accepting: Vec<String> = self.store.client.query_value(find, &[&ids, &paid_at]).await?;
         Ok(accepting.iter().filter_map(|id| OrderId::new(id).ok()).collect())
@@ -88,6 +92,7 @@ impl RemoteOrderTable {
         if orders.is_empty() {
             return self.execute(UPSERT, &UpsertColumns::of(orders).parameters()).await;
         }
+
         for part in orders.chunks(ORDERS_MAX) {
             self.execute(UPSERT, &UpsertColumns::of(part).parameters()).await?;
         }
@@ -104,6 +109,7 @@ impl RemoteOrderTable {
         if orders.is_empty() {
             return Ok(());
         }
+
         self.change_statuses(orders, reason).await
     }
 
@@ -117,12 +123,12 @@ impl RemoteOrderTable {
         let columns = pay::columns_of(by, trace, |(payment, view): &(&Payment, ShopView)| {
             (payment, Some(view))
         });
-        pay::reply(
-            self.store
-                .locks
-                .run(payments, |(payment, _)| &payment.id, pay::PAY, columns)
-                .await?,
-        )
+        let result = self
+            .store
+            .locks
+            .run(payments, |(payment, _)| &payment.id, pay::PAY, columns)
+            .await?;
+        pay::reply(result)
     }
 
     /// Stores trades of pending orders, each as order, gateway and number, unless they are stored already.
@@ -144,27 +150,21 @@ impl RemoteOrderTable {
         let ids: Vec<&str> = orders.iter().map(|(id, ..)| id.as_str()).collect();
         let expected: Vec<&str> = orders.iter().map(|(_, from, _)| from.as_str()).collect();
         let statuses: Vec<&str> = orders.iter().map(|(.., to)| to.as_str()).collect();
+
         self.execute(SET_STATUSES, &[&ids, &statuses, &reason, &expected]).await
     }
 
     /// Returns the orders of those payments whose transaction is refunded or pays another trade. Such a payment does
     /// not pay its order, whatever the shop reports.
     pub async fn refunded_or_shared(&self, payments: &[Payment]) -> Result<HashSet<OrderId>, StoreError> {
-        let texts = |of: fn(&Payment) -> &str| payments.iter().map(of).collect::<Vec<&str>>();
-        let (ids, gateways) = (texts(|payment| payment.id.as_str()), texts(|payment| &payment.gateway));
-        let (trade_nos, transactions) = (
-            texts(|payment| &payment.trade_no),
-            texts(|payment| &payment.receipt.transaction_id),
-        );
-        let combined: Vec<bool> = payments.iter().map(|payment| payment.receipt.combined).collect();
-        let rows = self
-            .store
-            .client
-            .query(
-                REFUNDED_OR_SHARED,
-                &[&ids, &gateways, &trade_nos, &transactions, &combined],
-            )
-            .await?;
+        let ids = array_of(payments, |payment| payment.id.as_str());
+        let gateways = array_of(payments, |payment| &payment.gateway);
+        let trade_nos = array_of(payments, |payment| &payment.trade_no);
+        let transactions = array_of(payments, |payment| &payment.receipt.transaction_id);
+        let combined = array_of(payments, |payment| payment.receipt.combined);
+
+        let arguments: Arguments<'_> = &[&ids, &gateways, &trade_nos, &transactions, &combined];
+        let rows = self.store.client.query(REFUNDED_OR_SHARED, arguments).await?;
         order_ids(&rows, "id")
     }
 
@@ -173,15 +173,18 @@ impl RemoteOrderTable {
         if requests.is_empty() {
             return Ok(HashSet::new());
         }
+
         let keys: Vec<String> = requests.iter().map(CloseRequest::idempotency_key).collect();
-        let rows = self
-            .store
-            .client
-            .query("select key from idempotency_keys where key = any($1)", &[&keys])
-            .await?;
+        let query = "select key from idempotency_keys where key = any($1)";
+        let rows = self.store.client.query(query, &[&keys]).await?;
         let recorded: HashSet<String> = rows.iter().map(|row| row.try_get("key")).collect::<Result<_, _>>()?;
-        let requests = requests.iter().zip(&keys).filter(|(_, key)| recorded.contains(*key));
-        Ok(requests.map(|(request, _)| request.id.clone()).collect())
+
+        Ok(requests
+            .iter()
+            .zip(&keys)
+            .filter(|(_, key)| recorded.contains(*key))
+            .map(|(request, _)| request.id.clone())
+            .collect())
     }
 
     /// Writes the event `payment.unrecorded` for payments that a gateway has received and the shop has not recorded.
@@ -190,14 +193,14 @@ impl RemoteOrderTable {
         if payments.is_empty() {
             return Ok(());
         }
-        let texts = |of: fn(&Payment) -> &str| payments.iter().map(|payment| of(payment)).collect::<Vec<&str>>();
-        let (ids, gateways) = (texts(|payment| payment.id.as_str()), texts(|payment| &payment.gateway));
-        let (transactions, currencies) = (
-            texts(|payment| &payment.receipt.transaction_id),
-            texts(|payment| &payment.receipt.amount.currency),
-        );
-        let paid_at: Vec<Option<OffsetDateTime>> = payments.iter().map(|payment| payment.receipt.paid_at).collect();
-        let amounts: Vec<i64> = payments.iter().map(|payment| payment.receipt.amount.minor).collect();
+
+        let ids = array_of(payments, |payment| payment.id.as_str());
+        let gateways = array_of(payments, |payment| &payment.gateway);
+        let transactions = array_of(payments, |payment| &payment.receipt.transaction_id);
+        let paid_at = array_of(payments, |payment| payment.receipt.paid_at);
+        let amounts = array_of(payments, |payment| payment.receipt.amount.minor);
+        let currencies = array_of(payments, |payment| &payment.receipt.amount.currency);
+
         let columns: Arguments<'_> = &[&ids, &gateways, &transactions, &paid_at, &amounts, &currencies];
         self.execute(include_str!("announce_unrecorded.sql"), columns).await
     }
@@ -211,13 +214,19 @@ impl RemoteOrderTable {
         if ids.is_empty() {
             return Ok(HashMap::new());
         }
-        let find = "select id, transaction_id from orders where id = any($1) and status = 'paid' and transaction_id is not null";
+
+        let find = "select id, transaction_id from orders
+                    where id = any($1) and status = 'paid' and transaction_id is not null";
         let rows = self.store.client.query(find, &[&ids]).await?;
+
         let mut paid = HashMap::new();
         for row in rows {
             let transaction = row.try_get("transaction_id")?;
-            paid.extend(OrderId::new(row.try_get("id")?).ok().map(|id| (id, transaction)));
+            if let Ok(id) = OrderId::new(row.try_get("id")?) {
+                paid.insert(id, transaction);
+            }
         }
+
         Ok(paid)
     }
 
@@ -230,15 +239,18 @@ impl RemoteOrderTable {
     /// Checks that rows can be written, as far as that does not depend on single orders.
     ///
     /// # Errors
-    /// [`StoreError::Misconfigured`] names a fault that concerns every order.
+    /// [`StoreError::Misconfigured`] names a problem that concerns every order.
     pub async fn ready(&self) -> Result<ServerTime, StoreError> {
         let time = self.store.ready().await?;
-        let tried = async {
+
+        let checks = async {
             self.upsert(&[]).await?;
             self.change_statuses(&[], "").await?;
-            self.refunded_or_shared(&[]).await.map(drop)
+            self.refunded_or_shared(&[]).await
         };
-        tried.await.map(|()| time).map_err(StoreError::of_all_orders)
+
+        checks.await.map_err(StoreError::into_misconfigured)?;
+        Ok(time)
     }
 
     /// Records that the shop's service has closed these orders, with log, event and the next query of their trades.
@@ -249,16 +261,16 @@ impl RemoteOrderTable {
         by: &Actor,
         trace: Option<&TraceParent>,
     ) -> StoreResult<ClosedOrder> {
-        let columns = close::columns(by, trace, true);
-        close::reply(
-            self.store
-                .locks
-                .run(requests, |request| &request.id, close::CLOSE, columns)
-                .await?,
-        )
+        let columns = close::columns(by, trace, ClosedBy::Shop);
+        let result = self
+            .store
+            .locks
+            .run(requests, |request| &request.id, close::CLOSE, columns)
+            .await?;
+        close::reply(result)
     }
 
-    /// Returns the record of closes that have begun.
+    /// Returns the record of closes that have started.
     #[must_use]
     pub fn begun_closes(&self) -> BegunCloses {
         BegunCloses::new(self.store.client.clone())

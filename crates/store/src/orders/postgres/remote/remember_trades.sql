@@ -1,10 +1,15 @@
--- Stores trades that the search has read in a shop's tables, so that they are queried at the deadline even if the shop overwrites their
--- numbers. $1: order IDs. $2: gateways. $3: trade numbers.
+-- Stores trades that the search has read in a shop's tables, so that they are queried at the deadline even if the shop
+-- overwrites their numbers.
+--
+-- $1: order IDs.
+-- $2: gateways.
+-- $3: trade numbers.
 --
 -- The setting `overdue.keeps_attempt` makes the triggers on `payments` store the rows unchecked.
 with setting as materialized (
     select set_config('overdue.keeps_attempt', 'on', true)
 )
+
 insert into payments (order_id, gateway, trade_no, created_at, ask_at)
 select o.id, trade.gateway, trade.trade_no, o.created_at, o.payment_deadline
 from setting, unnest($1::text[], $2::text[], $3::text[]) as trade (id, gateway, trade_no)

@@ -23,7 +23,7 @@ pub struct RemoteOrder {
 pub struct RemotePayment {
     /// Name of the gateway.
     pub gateway: String,
-    /// Number of the trade at the gateway. `None` stands for the order's ID.
+    /// Number of the trade at the gateway. `None` means the order's ID.
     pub trade_no: Option<String>,
     /// Progress of the shop's call that creates the trade.
     pub prepay: Prepay,

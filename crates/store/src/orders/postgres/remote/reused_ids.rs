@@ -51,10 +51,13 @@ impl ReusedIds {
                     where o.created_at <> reported.created_at";
 
         for row in self.store.client.query(find, &[&ids, &times]).await? {
-            let status = row.try_get::<_, &str>("status")?.parse();
-            let (Ok(id), Ok(status)) = (OrderId::new(row.try_get("id")?), status) else {
+            let Ok(id) = OrderId::new(row.try_get("id")?) else {
                 continue;
             };
+            let Ok(status) = row.try_get::<_, &str>("status")?.parse() else {
+                continue;
+            };
+
             let copy = CopiedOrder {
                 status,
                 created_at: row.try_get("created_at")?,
@@ -63,6 +66,7 @@ impl ReusedIds {
             };
             copies.insert(id, copy);
         }
+
         Ok(copies)
     }
 
@@ -96,7 +100,7 @@ impl ReusedIds {
             .await?)
     }
 
-    /// Returns those of these IDs under which a replaced order is kept.
+    /// Returns the given IDs under which a replaced order is kept.
     pub async fn replaced_among(&self, ids: impl Iterator<Item = &OrderId>) -> Result<Vec<OrderId>, StoreError> {
         let ids: Vec<&str> = ids.map(OrderId::as_str).collect();
         if ids.is_empty() {
@@ -121,18 +125,15 @@ impl ReusedIds {
         let mut items = self.store.load(&replaced, None).await?.items;
         for item in items.values_mut() {
             let ItemReply::Done(order) = item else { continue };
-            for payment in order
-                .facts
-                .payments
-                .iter_mut()
-                .filter(|payment| payment.state != PaymentState::Paid)
-            {
+            let payments = order.facts.payments.iter_mut();
+            for payment in payments.filter(|payment| payment.state != PaymentState::Paid) {
                 payment.amount = Money {
                     minor: 0,
                     currency: String::new(),
                 };
             }
         }
+
         Ok(items)
     }
 }

@@ -1,10 +1,13 @@
-//! Evidence on whether the shop file's `time_zone` fits the times that the shop writes.
+//! Evidence on whether the shop file's `time_zone` matches the times that the shop writes.
+//!
+//! An order that has just appeared should have a creation time close to now. If the last few new orders are all off by
+//! the same amount, such as eight hours, the zone is wrong.
 
 use postgres_from_row::FromRow;
 use support::finding::Finding;
 use time::Duration;
 
-/// Number of new orders that must agree before an offset is reported, and that must fit before a doubt ends.
+/// Number of new orders that must agree on an offset, or that must match the zone after one has not.
 const SAMPLES: usize = 3;
 
 /// Seconds by which clocks may differ, as everywhere in Overdue.
@@ -66,11 +69,16 @@ impl ShopClock {
     /// Returns the lag on which the last orders agree, unless they fit the zone.
     #[must_use]
     pub fn offset(&self) -> Option<Duration> {
-        let lags = self.lags_s.iter().flatten();
-        let (least, greatest) = (*lags.clone().min()?, *lags.clone().max()?);
-        let agree = lags.count() == SAMPLES && greatest - least <= DRIFT_MAX_S;
+        let lags: Vec<i64> = self.lags_s.iter().flatten().copied().collect();
+        let least = *lags.iter().min()?;
+        let greatest = *lags.iter().max()?;
 
-        (agree && least.abs() > DRIFT_MAX_S).then(|| Duration::seconds(least))
+        let all_agree = lags.len() == SAMPLES && greatest - least <= DRIFT_MAX_S;
+        if !all_agree || least.abs() <= DRIFT_MAX_S {
+            return None;
+        }
+
+        Some(Duration::seconds(least))
     }
 
     /// Describes the offset and its fix, if there is an offset.
@@ -104,36 +112,38 @@ impl ShopClock {
 mod tests {
     use super::*;
 
-    fn after(lags_minutes: &[i64]) -> ShopClock {
+    fn clock_with_lags(lags_minutes: &[i64]) -> ShopClock {
         let mut clock = ShopClock::default();
-        lags_minutes
-            .iter()
-            .for_each(|lag| clock.add(Some(Duration::minutes(*lag))));
+        for lag in lags_minutes {
+            clock.add(Some(Duration::minutes(*lag)));
+        }
         clock
     }
 
     #[test]
     fn only_three_orders_that_agree_establish_an_offset() {
-        assert_eq!(after(&[0, 481, 480, 482]).offset(), Some(Duration::hours(8)));
-        assert_eq!(after(&[-60, -60, -60]).offset(), Some(-Duration::HOUR));
+        assert_eq!(clock_with_lags(&[0, 481, 480, 482]).offset(), Some(Duration::hours(8)));
+        assert_eq!(clock_with_lags(&[-60, -60, -60]).offset(), Some(-Duration::HOUR));
 
         for lags in [&[480, 480][..], &[480, 60, 480], &[2, 2, 2], &[480, 480, 480, 0]] {
-            assert_eq!(after(lags).finding(), None, "{lags:?}");
+            assert_eq!(clock_with_lags(lags).finding(), None, "{lags:?}");
         }
     }
 
     #[test]
-    fn a_doubt_lasts_until_three_orders_fit() {
-        let histories = [&[][..], &[0], &[0, -60], &[480, 0, 0], &[480, 0, 0, 0]];
-        assert_eq!(
-            histories.map(|lags| after(lags).is_confirmed()),
-            [false, true, false, false, true]
-        );
+    fn the_zone_is_confirmed_if_the_last_three_orders_match() {
+        assert!(clock_with_lags(&[0]).is_confirmed());
+        assert!(clock_with_lags(&[480, 0, 0, 0]).is_confirmed());
+
+        assert!(!clock_with_lags(&[]).is_confirmed());
+        assert!(!clock_with_lags(&[0, -60]).is_confirmed());
+        assert!(!clock_with_lags(&[480, 0, 0]).is_confirmed());
     }
 
     #[test]
     fn an_unknown_lag_ends_a_confirmation_but_keeps_an_offset() {
-        let (mut right, mut wrong) = (after(&[0; 3]), after(&[60; 3]));
+        let mut right = clock_with_lags(&[0; 3]);
+        let mut wrong = clock_with_lags(&[60; 3]);
         right.add(None);
         wrong.add(None);
 

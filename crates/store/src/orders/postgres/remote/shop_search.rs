@@ -65,48 +65,57 @@ impl ShopSearch {
     pub async fn record_outage(&self, problem: Option<&str>) -> Result<(), StoreError> {
         let record = "update order_book
                       set shop_problem = $1,
-                          shop_away_since = case when $1 is not null then coalesce(shop_away_since, clock_timestamp()) end
+                          shop_away_since = case when $1 is not null
+                                                 then coalesce(shop_away_since, clock_timestamp()) end
                       where shop_problem is distinct from $1";
-        Ok(self.client.execute(record, &[&problem]).await.map(drop)?)
+
+        self.client.execute(record, &[&problem]).await?;
+        Ok(())
     }
 
     /// Returns the failure of the database with the shop's orders, or `None` if that database works or none is used.
     pub async fn outage(&self) -> Result<Option<ShopOutage>, StoreError> {
         let find = "select shop_away_since as since, coalesce(shop_problem, '') as problem
                     from order_book where shop_away_since is not null";
+
         Ok(self.client.query_as(find, &[]).await?.pop())
     }
 
-    /// Begins the first search at this position. Orders that are overdue already stay open until the operator decides.
+    /// Starts the first search at this position. Orders that are overdue already stay open until the operator decides.
     pub async fn begin(&self, position: &str) -> Result<(), StoreError> {
         let begin = "update order_book set searched_to = $1, old_before = coalesce(old_before, clock_timestamp())
                      where searched_to is null";
-        Ok(self.client.execute(begin, &[&position]).await.map(drop)?)
+
+        self.client.execute(begin, &[&position]).await?;
+        Ok(())
     }
 
-    /// Records orders that Overdue did not know, their timeouts, and the position of the search, all in one transaction.
+    /// Records orders that Overdue did not know, their timeouts, and the position of the search, all in one
+    /// transaction.
     pub async fn record(&self, orders: &[RemoteOrder], position: Option<&str>) -> Result<(), StoreError> {
         let recorded = self.client.transaction(async |transaction| {
             for part in orders.chunks(ORDERS_MAX) {
                 let columns = UpsertColumns::of(part);
-                transaction
-                    .execute(&transaction.prepare_cached(UPSERT).await?, &columns.parameters())
-                    .await?;
+
+                let upsert = transaction.prepare_cached(UPSERT).await?;
+                transaction.execute(&upsert, &columns.parameters()).await?;
+
                 // Without `is true`, a plan that was made for few orders reads the whole index of pending orders.
                 let arm = "insert into outbox (order_id, due_at)
                            select id, payment_deadline from orders where id = any($1) and (status = 'pending') is true";
-                transaction
-                    .execute(&transaction.prepare_cached(arm).await?, &[&columns.ids()])
-                    .await?;
+                let arm = transaction.prepare_cached(arm).await?;
+                transaction.execute(&arm, &[&columns.ids()]).await?;
             }
+
             if let Some(position) = position {
                 let advance = "update order_book set searched_to = $1 where searched_to is distinct from $1";
-                transaction
-                    .execute(&transaction.prepare_cached(advance).await?, &[&position])
-                    .await?;
+                let advance = transaction.prepare_cached(advance).await?;
+                transaction.execute(&advance, &[&position]).await?;
             }
+
             Ok(())
         });
+
         Ok(recorded.await?)
     }
 
@@ -114,13 +123,16 @@ impl ShopSearch {
     pub async fn record_old(&self, count: i64, has_recent: bool) -> Result<(), StoreError> {
         let set = "update order_book set old_orders = $1, has_recent_old_orders = $2
                    where (old_orders, has_recent_old_orders) is distinct from ($1, $2)";
-        Ok(self.client.execute(set, &[&count, &has_recent]).await.map(drop)?)
+
+        self.client.execute(set, &[&count, &has_recent]).await?;
+        Ok(())
     }
 
-    /// Returns status and deadline of those of these orders that Overdue knows.
+    /// Returns status and deadline of the given orders that Overdue knows.
     pub async fn known(&self, ids: &[&OrderId]) -> Result<HashMap<OrderId, (OrderStatus, Deadline)>, StoreError> {
         let ids: Vec<&str> = ids.iter().map(|id| id.as_str()).collect();
         let find = "select id, status::text as status, payment_deadline from orders where id = any($1)";
+
         let mut known = HashMap::new();
         for row in self.client.query(find, &[&ids]).await? {
             let deadline = Deadline::at(row.try_get("payment_deadline")?);
@@ -129,6 +141,7 @@ impl ShopSearch {
                 known.insert(id, (status, deadline));
             }
         }
+
         Ok(known)
     }
 
@@ -145,6 +158,7 @@ impl ShopSearch {
                     from orders
                     where status = 'pending' and (orders.payment_deadline, id) > ($1::text::timestamptz, $2)
                     order by orders.payment_deadline, id limit $3";
+
         let rows = self.client.query(find, &[&deadline, &id, &bigint(orders_max)]).await?;
         Ok((pending_orders(&rows)?, PageCursor::end(&rows, orders_max)?))
     }
@@ -155,11 +169,10 @@ pub(crate) fn pending_orders(rows: &[tokio_postgres::Row]) -> Result<Vec<Pending
     let mut orders = Vec::with_capacity(rows.len());
     for row in rows {
         let deadline = Deadline::at(row.try_get("payment_deadline")?);
-        orders.extend(
-            OrderId::new(row.try_get("id")?)
-                .ok()
-                .map(|id| PendingOrder { id, deadline }),
-        );
+        if let Ok(id) = OrderId::new(row.try_get("id")?) {
+            orders.push(PendingOrder { id, deadline });
+        }
     }
+
     Ok(orders)
 }

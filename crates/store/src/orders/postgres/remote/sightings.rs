@@ -58,12 +58,12 @@ impl Sightings {
                            coalesce((select begun_at - $2 * interval '1 second' from watch_mode where ended_at is null),
                                     nullif(held_before, 'infinity')) as held_before
                     from order_book where is_only";
-        Ok(self
+
+        let mut contexts = self
             .client
             .query_as(find, &[&settings, &CATCH_UP.as_secs_f64()])
-            .await?
-            .pop()
-            .unwrap_or_default())
+            .await?;
+        Ok(contexts.pop().unwrap_or_default())
     }
 
     /// Returns the sightings of these orders. An order that was copied as waiting without one gets an inherited
@@ -82,12 +82,15 @@ impl Sightings {
         let mut sightings = HashMap::new();
         for row in self.client.query(find, &[&ids, &now]).await? {
             let sighting = Sighting::try_from_row(&row)?;
-            sightings.extend(OrderId::new(row.try_get("id")?).ok().map(|id| (id, sighting)));
+            if let Ok(id) = OrderId::new(row.try_get("id")?) {
+                sightings.insert(id, sighting);
+            }
         }
+
         Ok(sightings)
     }
 
-    /// Stores sightings. Of two for the same row, the one that knows of the later absence is kept.
+    /// Stores sightings. Of two for the same row, the one with the later `absent_at` is kept.
     pub async fn record(&self, sightings: &[(&OrderId, Sighting)]) -> Result<(), StoreError> {
         let ids: Vec<&str> = sightings.iter().map(|(id, _)| id.as_str()).collect();
         let created: Vec<_> = sightings.iter().map(|(_, sighting)| sighting.created_at).collect();
@@ -104,6 +107,7 @@ impl Sightings {
                           is_inherited = excluded.is_inherited
                       where s.created_at <> excluded.created_at
                          or excluded.absent_at > coalesce(s.absent_at, '-infinity')";
+
         self.client
             .execute(record, &[&ids, &created, &absent, &seen, &inherited])
             .await?;
@@ -112,9 +116,8 @@ impl Sightings {
 
     /// Records that the search has seen all orders that were waiting at this time.
     pub async fn record_seen_until(&self, time: OffsetDateTime) -> Result<(), StoreError> {
-        self.client
-            .execute("update order_book set seen_until = $1", &[&time])
-            .await?;
+        let statement = "update order_book set seen_until = $1";
+        self.client.execute(statement, &[&time]).await?;
         Ok(())
     }
 
@@ -128,6 +131,7 @@ impl Sightings {
     pub async fn use_settings(&self, settings: &str) -> Result<(), StoreError> {
         let reset = "update order_book set clock_settings = $1, clock_lags_s = '{}', fitting_time_zone = null
                      where clock_settings is distinct from $1";
+
         self.client.execute(reset, &[&settings]).await?;
         Ok(())
     }

@@ -1,3 +1,5 @@
+//! Converts remote orders to the arrays that `upsert_orders.sql` takes.
+
 use time::OffsetDateTime;
 use tokio_postgres::types::ToSql;
 
@@ -37,6 +39,7 @@ impl<'a> UpsertColumns<'a> {
             columns.amounts.push(order.amount.minor);
             columns.currencies.push(order.amount.currency.as_str());
             columns.created_at.push(order.created_at);
+
             for payment in &order.payments {
                 columns.payment_ids.push(order.id.as_str());
                 columns.gateways.push(payment.gateway.as_str());
@@ -45,6 +48,7 @@ impl<'a> UpsertColumns<'a> {
                 columns.begun_at.push(payment.begun_at);
             }
         }
+
         columns
     }
 

@@ -1,4 +1,5 @@
 -- Stores what a shop's service has reported about its orders and their payments.
+--
 -- $1: order IDs.
 -- $2: statuses.
 -- $3: deadlines.
@@ -7,23 +8,27 @@
 -- $6: times of creation, or null.
 -- $7: order ID of each payment.
 -- $8: gateway of each payment.
--- $9: trade number of each payment; null stands for the order ID.
+-- $9: trade number of each payment; null means the order ID.
 -- $10: prepay of each payment, which is the shop's progress in creating the trade: none, attempted or created.
 -- $11: start of each payment, or null.
---
--- An order that has a row keeps its status, which set_statuses.sql changes. An order that the shop closed before it had
--- a row is stored as cancelled, because Overdue did not close it.
--- Rows that are up to date are neither changed nor locked. The others are locked as everywhere: orders first, by
--- ascending ID. The setting `overdue.keeps_attempt` makes the triggers on `payments` store the rows unchecked. Otherwise they would refuse
--- payments of orders that have ended, as they do for a checkout.
+
+-- This setting makes the triggers on `payments` store the rows unchecked. Otherwise they would reject payments of ended
+-- orders, as they do for a checkout.
 with setting as materialized (
     select set_config('overdue.keeps_attempt', 'on', true)
 ),
+
 report as materialized (
     select report.*, greatest(least(deadline, '9000-01-01Z'), '2000-01-01Z') as due_at
     from setting, unnest($1::text[], $2::text[], $3::timestamptz[], $4::bigint[], $5::text[], $6::timestamptz[])
         as report (id, status, deadline, amount_minor, currency, created_at)
 ),
+
+-- An order that has a row keeps its status, which set_statuses.sql changes. An order that the shop closed before it had
+-- a row is stored as cancelled, because Overdue did not close it.
+--
+-- Rows that are up to date are neither changed nor locked. The others are locked by ascending ID, before their
+-- payments.
 stored as (
     insert into orders as o (id, status, amount_minor, currency, payment_deadline, created_at, paid_at)
     select id, case status when 'closed' then 'cancelled' else status end, amount_minor, currency, due_at,
@@ -37,10 +42,12 @@ stored as (
     set amount_minor = excluded.amount_minor, currency = excluded.currency, payment_deadline = excluded.payment_deadline
     returning o.id
 ),
--- An order without a reported payment may be paid at the default gateway, with its ID as the trade number. If the order has no row in
--- `payments`, all statements assume that payment, so no row is needed. If a pending order has other rows, the payment needs a row of its
--- own. If the ID does not match the gateway's pattern for trade numbers, nobody can have paid that way, and the order gets a row with the
--- gateway `none`.
+
+-- An order without a reported payment may be paid at the default gateway, with its ID as the trade number. All
+-- statements assume that payment for an order without rows in `payments`, so a row is needed only if:
+--
+-- - the order is pending and has other rows, or
+-- - the ID is not a valid trade number, and so cannot have been paid. That row gets the gateway `none`.
 default_payment as (
     select report.id, case when report.id ~ coalesce(g.trade_nos, '') then g.name else 'none' end as gateway
     from report join gateways g on g.is_default
@@ -48,9 +55,10 @@ default_payment as (
       and (report.id !~ coalesce(g.trade_nos, '')
            or (report.status = 'pending' and exists (select from payments p where p.order_id = report.id offset 0)))
 ),
--- Payments at a gateway that was never set up and that the shop does not report again: the gateway's name was a
--- mistake. Nobody could query them, so their orders would stay open. Without `is true`, a plan that was made for few
--- payments reads the whole index of open ones.
+
+-- Closes payments at a gateway that was never set up and that the shop has stopped reporting: its name was a mistake.
+-- They cannot be queried, so their orders would stay open. Without `is true`, a plan that was made for few payments
+-- reads the whole index of open ones.
 mistaken as (
     update payments p
     set state = 'closed'
@@ -60,26 +68,35 @@ mistaken as (
       and not exists (select from unnest($7::text[], $8::text[]) as paid (id, gateway)
                       where paid.id = p.order_id and paid.gateway = p.gateway)
 ),
+
 reported as (
     select id, gateway, coalesce(trade_no, id) as number, prepay, begun_at
-    from unnest($7::text[], $8::text[], $9::text[], $10::text[], $11::timestamptz[]) as paid (id, gateway, trade_no, prepay, begun_at)
+    from unnest($7::text[], $8::text[], $9::text[], $10::text[], $11::timestamptz[])
+        as paid (id, gateway, trade_no, prepay, begun_at)
     union all
     select id, gateway, id, 'attempted', null from default_payment
 ),
--- A payment that may have begun before the merchant account of its gateway was replaced gets a second row, so that the old account (named
--- `gateway@account`) is queried, too.
+
+-- A payment that may have started before the merchant account of its gateway was replaced gets a second row, so that
+-- the old account (named `gateway@account`) is queried, too.
 at_replaced_account as (
     select r.id, g.name, r.number, 'attempted', r.begun_at
     from reported r
     join report on report.id = r.id
-    join gateways g on starts_with(g.name, r.gateway || '@') and g.replaced_at > coalesce(r.begun_at, report.created_at, '-infinity')
+    join gateways g on starts_with(g.name, r.gateway || '@')
+        and g.replaced_at > coalesce(r.begun_at, report.created_at, '-infinity')
     where r.prepay <> 'none'
 ),
--- The payments to write are new ones, those whose `prepay` has advanced beyond the stored one, and closed payments that may have been
--- started again: their start is later than the stored one, or the order has another deadline. They become open, so that their gateways are
--- queried. A payment with the gateway `none` is stored as closed, because it can bring no money.
+
+-- The payments to write:
+--
+-- - new ones,
+-- - those whose `prepay` has advanced beyond the stored one,
+-- - closed ones that may have been restarted, because they have a later start or the order has another deadline. They
+--   are reopened, so that their gateways are queried.
 attempts as (
-    select distinct on (report.id, paid.gateway, paid.number) report.*, paid.gateway, paid.number, paid.prepay, paid.begun_at
+    select distinct on (report.id, paid.gateway, paid.number)
+           report.*, paid.gateway, paid.number, paid.prepay, paid.begun_at
     from (select *, array_position(array['none', 'attempted', 'created'], prepay) as step
           from (select * from reported union all select * from at_replaced_account) p) paid
     join report on report.id = paid.id
@@ -87,12 +104,16 @@ attempts as (
     left join payments p on p.order_id = report.id and p.gateway = paid.gateway and p.trade_no = paid.number
     where p.order_id is null
        or paid.step > array_position(array['none', 'attempted', 'created'], p.prepay)
-       or (p.state = 'closed' and p.gateway <> 'none' and (paid.begun_at > p.created_at or o.payment_deadline <> report.due_at))
+       or (p.state = 'closed' and p.gateway <> 'none'
+           and (paid.begun_at > p.created_at or o.payment_deadline <> report.due_at))
     order by report.id, paid.gateway, paid.number, paid.step desc
 )
+
+-- A payment with the gateway `none` is stored as closed, because it cannot be paid.
 insert into payments as p (order_id, gateway, trade_no, prepay, state, created_at, ask_at)
 select id, gateway, number, prepay, case gateway when 'none' then 'closed' else 'open' end,
-       coalesce(begun_at, created_at, clock_timestamp()), case status when 'pending' then due_at else clock_timestamp() end
+       coalesce(begun_at, created_at, clock_timestamp()),
+       case status when 'pending' then due_at else clock_timestamp() end
 -- `stored` is read, so that the orders are written before their payments.
 from attempts, (select count(*) from stored) first
 order by id collate "C", gateway, number

@@ -5,20 +5,31 @@ use std::collections::HashMap;
 use order::{OrderId, PaymentFacts, Prepay};
 use trace::TraceParent;
 
-use crate::orders::postgres::locks::{Locked, locked};
-use crate::sql::{Columns, seconds};
+use crate::orders::postgres::locks::{BatchResult, locked};
+use crate::sql::{Columns, array_of, seconds};
 use crate::{Actor, CloseRequest, ClosedOrder, ItemReply, Reply, StoreResult};
 
 pub(crate) const CLOSE: &str = include_str!("close_orders.sql");
 
-/// Returns a function that makes the arguments of [`CLOSE`] for some orders. `is_closed_by_shop` is true if the shop
-/// has closed them already.
+/// Separators in the list of an order's payments: ASCII control characters, which occur in no value.
+const FIELD_SEPARATOR: &str = "\u{1f}";
+const PAYMENT_SEPARATOR: &str = "\u{1e}";
+
+/// Party that makes a close.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ClosedBy {
+    Overdue,
+    /// The shop has closed the order already, and the statement records that.
+    Shop,
+}
+
+/// Returns a function that builds the arguments of [`CLOSE`]. `OrderLocks` calls it with the orders that it could lock.
 pub(crate) fn columns(
     by: &Actor,
     trace: Option<&TraceParent>,
-    is_closed_by_shop: bool,
+    closed_by: ClosedBy,
 ) -> impl Fn(&[CloseRequest]) -> Columns<'_> {
-    columns_of(by, trace, is_closed_by_shop, |request: &CloseRequest| {
+    columns_of(by, trace, closed_by, |request: &CloseRequest| {
         (&request.id, Some(request))
     })
 }
@@ -28,71 +39,66 @@ pub(crate) fn columns(
 pub(crate) fn columns_of<T>(
     by: &Actor,
     trace: Option<&TraceParent>,
-    is_closed_by_shop: bool,
+    closed_by: ClosedBy,
     order: fn(&T) -> (&OrderId, Option<&CloseRequest>),
 ) -> impl Fn(&[T]) -> Columns<'_> {
-    let (by, trace) = (by.clone(), trace.map(|trace| trace.as_str().to_owned()));
+    let by = by.clone();
+    let trace = trace.map(|trace| trace.as_str().to_owned());
+
     move |items| {
-        let requests = || items.iter().map(|item| order(item).1);
+        let (ids, requests): (Vec<&OrderId>, Vec<Option<&CloseRequest>>) = items.iter().map(order).unzip();
+        let ids = array_of(&ids, |&id| id.as_str());
+        let deadlines = array_of(&requests, |request| request.map(|request| request.deadline.instant()));
+        let idempotency_keys = array_of(&requests, |request| request.map(CloseRequest::idempotency_key));
+        let payments = array_of(&requests, |&request| payment_keys(&request?.payments));
+        let rechecks_s = array_of(&requests, |&request| request?.recheck.map(|delay| delay.as_secs_f64()));
+
         vec![
-            Box::new(items.iter().map(|item| order(item).0.as_str()).collect::<Vec<_>>()),
-            Box::new(
-                requests()
-                    .map(|request| Some(request?.deadline.instant()))
-                    .collect::<Vec<_>>(),
-            ),
-            Box::new(
-                requests()
-                    .map(|request| Some(request?.idempotency_key()))
-                    .collect::<Vec<_>>(),
-            ),
+            Box::new(ids),
+            Box::new(deadlines),
+            Box::new(idempotency_keys),
             Box::new(by.name.clone()),
-            Box::new(
-                requests()
-                    .map(|request| payment_keys(&request?.payments))
-                    .collect::<Vec<_>>(),
-            ),
+            Box::new(payments),
             Box::new(by.reason.clone()),
             Box::new(by.operator.as_ref().map(|operator| operator.kind.clone())),
             Box::new(by.operator.as_ref().map(|operator| operator.name.clone())),
-            Box::new(
-                requests()
-                    .map(|request| Some(request?.recheck?.as_secs_f64()))
-                    .collect::<Vec<_>>(),
-            ),
+            Box::new(rechecks_s),
             Box::new(trace.clone()),
-            Box::new(is_closed_by_shop),
+            Box::new(closed_by == ClosedBy::Shop),
         ]
     }
 }
 
-/// Returns the reply for the rows of [`CLOSE`] and the orders that another transaction holds.
-pub(crate) fn reply(Locked { rows, held, time }: Locked) -> StoreResult<ClosedOrder> {
+/// Returns the reply for the rows of [`CLOSE`] and the orders that another transaction has locked.
+pub(crate) fn reply(BatchResult { rows, skipped, time }: BatchResult) -> StoreResult<ClosedOrder> {
     let mut items = HashMap::with_capacity(rows.len());
     for row in &rows {
         let Ok(id) = OrderId::new(row.try_get("id")?) else {
             continue;
         };
-        let lateness = seconds(row.try_get("late_s")?);
-        let without_stock = row.try_get("without_stock")?;
-        items.insert(
-            id,
-            ItemReply::Done(ClosedOrder {
-                lateness,
-                without_stock,
-            }),
-        );
+
+        let closed = ClosedOrder {
+            lateness: seconds(row.try_get("late_s")?),
+            without_stock: row.try_get("without_stock")?,
+        };
+        items.insert(id, ItemReply::Done(closed));
     }
-    items.extend(held.into_iter().map(|id| (id, locked())));
+
+    items.extend(skipped.into_iter().map(|id| (id, locked())));
     Ok(Reply { time, items })
 }
 
-/// Returns gateway, trade number and prepay of each payment as `close_orders.sql` compares them, with separators that
-/// occur in none of them.
+/// Returns gateway, trade number and prepay of each payment as `close_orders.sql` compares them.
 fn payment_keys(payments: &[PaymentFacts]) -> Option<String> {
-    let key =
-        |payment: &PaymentFacts| [&payment.gateway, &payment.trade_no, prepay_name(payment.prepay)].join("\u{1f}");
-    (!payments.is_empty()).then(|| payments.iter().map(key).collect::<Vec<_>>().join("\u{1e}"))
+    if payments.is_empty() {
+        return None;
+    }
+
+    let keys: Vec<String> = payments
+        .iter()
+        .map(|payment| [&payment.gateway, &payment.trade_no, prepay_name(payment.prepay)].join(FIELD_SEPARATOR))
+        .collect();
+    Some(keys.join(PAYMENT_SEPARATOR))
 }
 
 /// Returns the value of the column `payments.prepay`, which is the shop's progress in creating the trade.

@@ -3,67 +3,53 @@
 use std::collections::HashMap;
 
 use order::OrderId;
-use time::OffsetDateTime;
 use trace::TraceParent;
 
-use crate::orders::postgres::locks::{Locked, locked};
-use crate::sql::Columns;
+use crate::orders::postgres::locks::{BatchResult, locked};
+use crate::sql::{Columns, array_of};
 use crate::{Actor, ItemReply, Payment, PaymentOutcome, Reply, ShopView, StoreError, StoreResult};
 
 pub(crate) const PAY: &str = include_str!("record_payments.sql");
 
-/// Returns a function that makes the arguments of [`PAY`] for some payments.
+/// Returns a function that builds the arguments of [`PAY`]. `OrderLocks` calls it with the orders that it could lock.
 pub(crate) fn columns(by: &Actor, trace: Option<&TraceParent>) -> impl Fn(&[Payment]) -> Columns<'_> {
     columns_of(by, trace, |payment| (payment, None))
 }
 
-/// As [`columns`], for items that have a payment each, and for remote orders the shop's view of it.
+/// As [`columns`], for items of any type. `parts` returns an item's payment and, for a remote order, the shop's view.
 pub(crate) fn columns_of<T>(
     by: &Actor,
     trace: Option<&TraceParent>,
     parts: fn(&T) -> (&Payment, Option<&ShopView>),
 ) -> impl Fn(&[T]) -> Columns<'_> {
-    let (by, trace) = (by.name.clone(), trace.map(|trace| trace.as_str().to_owned()));
+    let by = by.name.clone();
+    let trace = trace.map(|trace| trace.as_str().to_owned());
+
     move |items: &[T]| {
-        let payments = || items.iter().map(|item| parts(item).0);
-        let of_shop = |of: fn(&ShopView) -> Option<&str>| {
-            Box::new(items.iter().map(|item| parts(item).1.and_then(of)).collect::<Vec<_>>())
-        };
-        let texts = |of: fn(&Payment) -> &str| Box::new(payments().map(of).collect::<Vec<&str>>());
+        let (payments, views): (Vec<&Payment>, Vec<Option<&ShopView>>) = items.iter().map(parts).unzip();
+
         vec![
-            texts(|payment| payment.id.as_str()),
-            texts(|payment| &payment.receipt.transaction_id),
-            Box::new(
-                payments()
-                    .map(|payment| payment.receipt.paid_at)
-                    .collect::<Vec<Option<OffsetDateTime>>>(),
-            ),
-            Box::new(payments().map(Payment::idempotency_key).collect::<Vec<String>>()),
-            texts(|payment| &payment.gateway),
-            texts(|payment| &payment.trade_no),
-            Box::new(
-                payments()
-                    .map(|payment| payment.receipt.amount.minor)
-                    .collect::<Vec<i64>>(),
-            ),
-            texts(|payment| &payment.receipt.amount.currency),
-            texts(|payment| &payment.refund_no),
+            Box::new(array_of(&payments, |&payment| payment.id.as_str())),
+            Box::new(array_of(&payments, |&payment| &payment.receipt.transaction_id)),
+            Box::new(array_of(&payments, |&payment| payment.receipt.paid_at)),
+            Box::new(array_of(&payments, |&payment| payment.idempotency_key())),
+            Box::new(array_of(&payments, |&payment| &payment.gateway)),
+            Box::new(array_of(&payments, |&payment| &payment.trade_no)),
+            Box::new(array_of(&payments, |&payment| payment.receipt.amount.minor)),
+            Box::new(array_of(&payments, |&payment| &payment.receipt.amount.currency)),
+            Box::new(array_of(&payments, |&payment| &payment.refund_no)),
             Box::new(by.clone()),
             Box::new(trace.clone()),
-            Box::new(
-                payments()
-                    .map(|payment| payment.receipt.combined)
-                    .collect::<Vec<bool>>(),
-            ),
-            of_shop(|view| Some(view.status.as_str())),
-            of_shop(|view| Some(view.record.code())),
-            of_shop(|view| view.record.detail()),
+            Box::new(array_of(&payments, |&payment| payment.receipt.combined)),
+            Box::new(array_of(&views, |&view| view.map(|view| view.status.as_str()))),
+            Box::new(array_of(&views, |&view| view.map(|view| view.record.code()))),
+            Box::new(array_of(&views, |&view| view.and_then(|view| view.record.detail()))),
         ]
     }
 }
 
-/// Returns the reply for the rows of [`PAY`] and the orders that another transaction holds.
-pub(crate) fn reply(Locked { rows, held, time }: Locked) -> StoreResult<PaymentOutcome> {
+/// Returns the reply for the rows of [`PAY`] and the orders that another transaction has locked.
+pub(crate) fn reply(BatchResult { rows, skipped, time }: BatchResult) -> StoreResult<PaymentOutcome> {
     let mut items = HashMap::with_capacity(rows.len());
     for row in &rows {
         let outcome = match row.try_get("outcome")? {
@@ -80,11 +66,13 @@ pub(crate) fn reply(Locked { rows, held, time }: Locked) -> StoreResult<PaymentO
             "unchanged" => PaymentOutcome::Unchanged,
             other => return Err(StoreError::Refused(format!("{other:?} is not an outcome of a payment"))),
         };
+
         let Ok(id) = OrderId::new(row.try_get("id")?) else {
             continue;
         };
         items.insert(id, ItemReply::Done(outcome));
     }
-    items.extend(held.into_iter().map(|id| (id, locked())));
+
+    items.extend(skipped.into_iter().map(|id| (id, locked())));
     Ok(Reply { time, items })
 }

@@ -3,20 +3,22 @@ use order::OrderId;
 /// Reason why an order could not be settled. The resolver reports it to the order store, and a watch records it for its
 /// report.
 #[derive(Debug, Clone, PartialEq, Eq)]
+// RENAME: Blocker
 pub struct Obstacle {
     /// ID of the order.
     pub id: OrderId,
-    /// Party at fault.
+    /// Source of the problem.
     pub kind: ObstacleKind,
     /// Description of the problem.
     pub detail: String,
 }
 
-/// Party at fault if an order could not be settled.
+/// Source of the problem that keeps an order from being settled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+// RENAME: BlockerKind
 pub enum ObstacleKind {
     /// The order needs an operator.
     Order,
-    /// The order's gateway gave no usable answer.
+    /// The order's gateway gave no usable response.
     Gateway,
 }
