@@ -49,7 +49,7 @@ pub enum Agreement {
     NotVerified,
 }
 
-/// Changes by their author. The columns of one row may be spread over several lists.
+/// Changes grouped by the side that made them. The columns of one row may be spread over several lists.
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct CloseDiff {
     /// Changes that both make, with the shop's values.

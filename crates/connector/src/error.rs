@@ -17,12 +17,13 @@ pub struct ConnectorError {
 pub enum ErrorKind {
     /// The database cannot be reached, or does not accept changes now.
     Unreachable,
-    /// The file, the tables and the user's rights do not fit each other. This concerns every order.
+    /// The shop file does not match the tables or the user's privileges. This affects every order.
     Misconfigured,
     /// The server has ended the transaction, for example because of a deadlock. A retry soon succeeds.
     Busy,
-    /// Another transaction holds a row, or the statement takes too long. Fewer orders may succeed.
+    /// Another transaction has locked a row, or the statement takes too long. Fewer orders may succeed.
     Slow,
-    /// The server refuses a statement, probably because of the values of one order.
+    /// The server rejects a statement, probably because of the values of one order.
+    // RENAME: Rejected
     Refused,
 }

@@ -1,3 +1,5 @@
+//! Names of the supported payment gateways.
+
 use clap::ValueEnum;
 
 /// Names of all gateways. The compiler points to each place that a new one needs.
@@ -17,7 +19,7 @@ pub enum GatewayName {
 }
 
 impl GatewayName {
-    /// Returns the name as trades and settings have it.
+    /// Returns the name that trades and settings use.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         self.into()
@@ -31,7 +33,7 @@ impl GatewayName {
             .filter(|name| *name != Self::None)
     }
 
-    /// Returns true if the gateway creates the trade numbers. Code that has a client asks its capabilities instead.
+    /// Returns true if the gateway creates the trade numbers. Code that has a client checks its capabilities instead.
     #[must_use]
     pub fn issues_trade_numbers(self) -> bool {
         match self {
@@ -49,6 +51,7 @@ impl GatewayName {
                 self.as_str()
             ));
         }
+
         Ok(())
     }
 }

@@ -3,10 +3,10 @@
 use order::{Deadline, Money, OrderId, OrderStatus};
 use time::OffsetDateTime;
 
-/// Order as the shop's tables have it.
+/// Order as read from the shop's tables.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TableOrder {
-    /// Status of the order. An order that has ended without a payment is closed, whoever ended it.
+    /// Status of the order. Any order that has ended without a payment counts as closed.
     pub status: OrderStatus,
     /// Payment deadline. Waiting orders with a common trade have the latest one among them.
     pub deadline: Deadline,
@@ -16,11 +16,11 @@ pub struct TableOrder {
     pub amount: Money,
     /// Trades at payment gateways.
     pub trades: Vec<Trade>,
-    /// Text that changes with everything that matters for a close. Orders with the same trades share it.
+    /// Opaque string that changes with everything that matters for a close. Orders with the same trades share it.
     pub revision: String,
 }
 
-/// Times that the row of an order claims.
+/// Times of an order according to its row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OrderTimes {
     /// Time of creation.
@@ -45,9 +45,9 @@ pub struct Trade {
 pub enum OrderLookup {
     /// The order exists.
     Order(TableOrder),
-    /// The row of the order has a mistake, which the text describes.
+    /// The row of the order is invalid, for the given reason.
     Unusable(String),
-    /// The order cannot be closed now, for the reason in the text.
+    /// The order cannot be closed now, for the given reason.
     Blocked(String),
 }
 
@@ -60,7 +60,7 @@ pub struct MissedPayment {
     pub trade: Trade,
     /// Gateway's own number of the payment.
     pub transaction_id: String,
-    /// Time of the payment. `None` stands for the present.
+    /// Time of the payment. `None` means now.
     pub paid_at: Option<OffsetDateTime>,
     /// Amount in the smallest unit of the currency.
     pub amount_minor: i64,

@@ -21,16 +21,19 @@ pub enum Outcome {
     /// A payment came too late: the order has already been closed or cancelled.
     Late,
     /// A payment came too late: another one has already paid the order.
+    // RENAME: AlreadyPaid
     Twice,
-    /// The shop's tables show this about the order of a payment.
+    /// State of the order in the shop's tables after a payment was reported.
     Observed(ShopView),
-    /// Something locks the order, as the text describes. Nothing was done.
+    /// Nothing was done, because a row is locked. The string has the details.
     Locked(String),
-    /// The shop rejects the close or payment for good, for the reason in the text.
+    /// The shop rejects the close or payment permanently, for the given reason.
+    // RENAME: Rejected
     Refused(String),
     /// The order does not exist.
     Unknown,
-    /// Nothing was done, for the reason in the text. A later request may succeed.
+    /// Nothing was done, for the given reason. A later request may succeed.
+    // RENAME: RetryLater
     Later(String),
 }
 
@@ -38,7 +41,9 @@ pub enum Outcome {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum NoVerdict {
     /// The shop has described the order in an invalid way.
+    // RENAME: Malformed
     Garbled(String),
     /// The call with this order failed while others succeeded. It may or may not have taken effect.
+    // RENAME: NoResponse
     Unanswered,
 }

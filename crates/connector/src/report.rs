@@ -16,10 +16,9 @@ pub struct Report {
     pub server: String,
     /// Time of the database.
     pub now: Option<OffsetDateTime>,
-    /// Mistakes that keep orders from being closed, and facts that are worth knowing. A problem begins with
-    /// file and line, if a line is concerned.
+    /// Errors that prevent closes, and informational notes. A problem starts with its file and line, if it has one.
     pub findings: Vec<(Severity, Finding)>,
-    /// Statements that the check has confirmed.
+    /// Facts that the check has confirmed.
     pub verified: Vec<String>,
     /// Points that it could not test.
     pub not_verified: Vec<Finding>,
@@ -39,8 +38,9 @@ pub struct Report {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Severity {
     /// Orders cannot be closed correctly until the file or the database is corrected.
+    // RENAME: Error
     Fault,
-    /// The finding is only worth knowing.
+    /// The finding is only informational.
     Note,
 }
 
@@ -57,7 +57,7 @@ pub struct Trial {
     pub changes: Vec<RowChange>,
 }
 
-/// Way in which a statement of the file runs when several orders close together.
+/// Execution of one statement of the file when several orders close together.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PlannedStatement {
     /// Line in the file.
@@ -79,7 +79,8 @@ impl Report {
         }
     }
 
-    /// Returns the findings because of which the file cannot be used as it is.
+    /// Returns the findings that make the file unusable.
+    // RENAME: errors
     pub fn faults(&self) -> impl Iterator<Item = &Finding> {
         self.findings
             .iter()
@@ -89,6 +90,7 @@ impl Report {
 
     /// Returns true if the file cannot be used as it is.
     #[must_use]
+    // RENAME: has_errors
     pub fn has_faults(&self) -> bool {
         self.faults().next().is_some()
     }
@@ -97,6 +99,7 @@ impl Report {
     #[must_use]
     pub fn evidence(&self) -> Evidence {
         let failed = self.faults().cloned().collect();
+
         Evidence {
             verified: self.verified.clone(),
             failed,
@@ -104,8 +107,8 @@ impl Report {
         }
     }
 
-    /// Adds a mistake on this line. The same mistake is added once.
-    pub fn fault(&mut self, line: Option<usize>, problem: impl Display, advice: impl Into<String>) {
+    /// Adds an error on this line. Duplicates are ignored.
+    pub fn error(&mut self, line: Option<usize>, problem: impl Display, advice: impl Into<String>) {
         self.add(Severity::Fault, line, problem, advice.into());
     }
 

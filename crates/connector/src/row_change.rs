@@ -27,7 +27,7 @@ pub enum RowChangeKind {
     Deleted,
 }
 
-/// Change of one value. `None` stands for null, and for a row that does not exist.
+/// Change of one value. `None` means null, or that the row does not exist.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct ColumnChange {
     /// Name of the column.

@@ -45,7 +45,7 @@ impl TablePart {
 pub struct FoundOrder {
     /// ID of the order.
     pub id: OrderId,
-    /// `None` if the row of the order has a mistake, which [`Connector::load`](crate::Connector::load) describes.
+    /// `None` if the order's row is invalid. [`Connector::load`](crate::Connector::load) reports the reason.
     pub terms: Option<OrderTerms>,
 }
 

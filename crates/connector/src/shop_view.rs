@@ -1,4 +1,5 @@
-//! Facts that only the shop has about the payment of a remote order. They are inputs of the decision table.
+//! The shop's own record of the payment of a remote order. Overdue uses it to decide whether a payment that a gateway
+//! reports has paid the order, or is late or a duplicate.
 
 use order::OrderStatus;
 

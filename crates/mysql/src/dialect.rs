@@ -62,10 +62,12 @@ impl Dialect for MySqlDialect {
 
     fn add_local_time(&self, time: OffsetDateTime, query: &mut Query) {
         let utc = time.to_utc().truncate_to_second();
+        let utc = Value::DateTime(PrimitiveDateTime::new(utc.date(), utc.time()));
+
         query
             .text("cast(convert_tz(")
-            .values(&[Value::DateTime(PrimitiveDateTime::new(utc.date(), utc.time()))]);
-        query.text(", '+00:00', @@session.time_zone) as datetime)");
+            .value(&utc)
+            .text(", '+00:00', @@session.time_zone) as datetime)");
     }
 
     fn readable(&self, alias: &str, column: &Column) -> String {
@@ -80,28 +82,18 @@ impl Dialect for MySqlDialect {
     /// Concatenates bytes, because collations may not be compatible. Long values are hashed first, so that the result
     /// stays below `max_allowed_packet`.
     fn hash(&self, columns: &[&Column]) -> String {
-        let part = |column: &&Column| {
-            let name = quoted(&column.name);
-            let is_long = ["text", "blob", "json"]
-                .iter()
-                .any(|kind| column.type_name.contains(kind));
-            let value = if is_long { format!("crc32({name})") } else { name };
-            format!("ifnull(cast({value} as binary), x'00')")
-        };
-
-        format!(
-            "crc32(concat_ws(x'1f', {}))",
-            columns.iter().map(part).collect::<Vec<_>>().join(", ")
-        )
+        let parts: Vec<String> = columns.iter().copied().map(hash_input).collect();
+        format!("crc32(concat_ws(x'1f', {}))", parts.join(", "))
     }
 
     /// Names the tables, because MySQL 8 requires a write privilege on each table that a query locks.
     fn for_update(&self, tables: &[&TableUse]) -> String {
-        let aliases: Vec<String> = tables.iter().map(|table| quoted(&table.alias)).collect();
-        match aliases.is_empty() {
-            true => " for update".to_owned(),
-            false => format!(" for update /*!80000 of {} */", aliases.join(", ")),
+        if tables.is_empty() {
+            return " for update".to_owned();
         }
+
+        let aliases: Vec<String> = tables.iter().map(|table| quoted(&table.alias)).collect();
+        format!(" for update /*!80000 of {} */", aliases.join(", "))
     }
 
     fn nowait(&self) -> &'static str {
@@ -127,6 +119,17 @@ impl Dialect for MySqlDialect {
             quoted(&column.name)
         )
     }
+}
+
+/// Returns an expression with the bytes that a column contributes to the hash of its row.
+fn hash_input(column: &Column) -> String {
+    let name = quoted(&column.name);
+    let is_long = ["text", "blob", "json"]
+        .iter()
+        .any(|kind| column.type_name.contains(kind));
+    let value = if is_long { format!("crc32({name})") } else { name };
+
+    format!("ifnull(cast({value} as binary), x'00')")
 }
 
 pub(crate) fn quoted(name: &str) -> String {

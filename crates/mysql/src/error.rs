@@ -4,27 +4,33 @@ use connector::ErrorKind;
 use sql_connector::{Cause, SqlError};
 use sqlx::mysql::MySqlDatabaseError;
 
+use crate::codes;
+
 pub(crate) fn sql_error(error: sqlx::Error) -> SqlError {
     let Some(server) = server_error(&error) else {
         let kind = match error {
             sqlx::Error::ColumnDecode { .. } | sqlx::Error::Decode(_) | sqlx::Error::Encode(_) => ErrorKind::Refused,
             _ => ErrorKind::Unreachable,
         };
+
         return SqlError::new(kind, trace::causes(&error));
     };
 
     let code = server.number();
     let advice = match code {
         // The server prefers an anonymous user of this host to a named user of any host (`%`).
-        1045 => ": correct the password; if it is right, create the user for exactly this host",
-        1044 => ": a user needs rights on its tables; for a start, `grant select on DATABASE.* to USER`",
-        1298 => ": set `time_zone` to an offset such as `+08:00`, or load the server's time zone tables",
+        codes::ACCESS_DENIED => ": correct the password; if it is right, create the user for exactly this host",
+        codes::DATABASE_ACCESS_DENIED => {
+            ": a user needs privileges on its tables; for a start, `grant select on DATABASE.* to USER`"
+        }
+        codes::UNKNOWN_TIME_ZONE => {
+            ": set `time_zone` to an offset such as `+08:00`, or load the server's time zone tables"
+        }
         _ => "",
     };
 
-    let mut error = SqlError::new(kind(code), format!("{} (error {code}){advice}", server.message()));
-    error.cause = cause(code);
-    error
+    let text = format!("{} (error {code}){advice}", server.message());
+    SqlError::new(kind(code), text).with_cause(cause(code))
 }
 
 /// Returns the failure of a commit. Its result is uncertain unless the code means a rollback, because a proxy that
@@ -46,35 +52,74 @@ fn server_error(error: &sqlx::Error) -> Option<&MySqlDatabaseError> {
 
 fn cause(code: u16) -> Cause {
     match code {
-        1045 | 1698 => Cause::Login,
-        1044 => Cause::DatabaseAccess,
-        1142 | 1143 => Cause::TablePrivilege,
-        1227 | 1370 => Cause::OtherPrivilege,
-        1969 | 3024 => Cause::Timeout,
+        codes::ACCESS_DENIED | codes::ACCESS_DENIED_NO_PASSWORD => Cause::Login,
+        codes::DATABASE_ACCESS_DENIED => Cause::DatabaseAccess,
+        codes::TABLE_ACCESS_DENIED | codes::COLUMN_ACCESS_DENIED => Cause::TablePrivilege,
+        codes::SPECIFIC_ACCESS_DENIED | codes::ROUTINE_ACCESS_DENIED => Cause::OtherPrivilege,
+        codes::MARIADB_STATEMENT_TIMEOUT | codes::MYSQL_STATEMENT_TIMEOUT => Cause::Timeout,
         _ => Cause::Server,
     }
 }
 
-/// Errors with which a server rolls a commit back: a deadlock or Galera conflict, a server that has become read-only,
-/// the three XA rollbacks, and a conflict in Group Replication.
-const ROLLED_BACK: [u16; 6] = [1213, 1290, 1402, 1613, 1614, 3101];
-
-/// Errors about rights; databases, tables and columns that do not exist; syntax; time zones.
-const MISCONFIGURED: [u16; 22] = [
-    1044, 1045, 1046, 1049, 1051, 1052, 1054, 1064, 1093, 1109, 1142, 1143, 1146, 1193, 1227, 1231, 1267, 1298, 1305,
-    1370, 1665, 1698,
+/// Errors with which a server rolls a commit back.
+const ROLLED_BACK: [u16; 6] = [
+    codes::DEADLOCK,
+    codes::READ_ONLY_OPTION,
+    codes::XA_ROLLBACK,
+    codes::XA_TIMEOUT,
+    codes::XA_DEADLOCK,
+    codes::GROUP_REPLICATION_CONFLICT,
 ];
 
-/// Returns the kind of an error (<https://mariadb.com/docs/server/reference/error-codes>).
+/// Errors that affect every order until the shop file, the privileges or the server's settings are fixed.
+const MISCONFIGURED: [u16; 22] = [
+    codes::DATABASE_ACCESS_DENIED,
+    codes::ACCESS_DENIED,
+    codes::NO_DATABASE_SELECTED,
+    codes::UNKNOWN_DATABASE,
+    codes::BAD_TABLE,
+    codes::AMBIGUOUS_COLUMN,
+    codes::UNKNOWN_COLUMN,
+    codes::SYNTAX_ERROR,
+    codes::UPDATED_TABLE_IN_SUBQUERY,
+    codes::UNKNOWN_TABLE,
+    codes::TABLE_ACCESS_DENIED,
+    codes::COLUMN_ACCESS_DENIED,
+    codes::NO_SUCH_TABLE,
+    codes::UNKNOWN_VARIABLE,
+    codes::SPECIFIC_ACCESS_DENIED,
+    codes::WRONG_VALUE_FOR_VARIABLE,
+    codes::ILLEGAL_MIX_OF_COLLATIONS,
+    codes::UNKNOWN_TIME_ZONE,
+    codes::UNKNOWN_ROUTINE,
+    codes::ROUTINE_ACCESS_DENIED,
+    codes::NEEDS_ROW_BASED_BINLOG,
+    codes::ACCESS_DENIED_NO_PASSWORD,
+];
+
 fn kind(code: u16) -> ErrorKind {
     match code {
-        // Too many connections; the node is not ready; the server stops or has ended the connection; the server or the
-        // transaction is read-only.
-        1040 | 1047 | 1053 | 1203 | 1226 | 1290 | 1792 | 1836 | 1927 | 3100 => ErrorKind::Unreachable,
-        // Deadlock; the row or the table has changed since the snapshot; too many prepared statements.
-        1020 | 1213 | 1412 | 1461 | 1615 | 3101 => ErrorKind::Busy,
-        // Lock wait timeout; the statement took too long.
-        1205 | 1317 | 1969 | 3024 | 3572 => ErrorKind::Slow,
+        codes::TOO_MANY_CONNECTIONS
+        | codes::NODE_NOT_READY
+        | codes::SERVER_SHUTDOWN
+        | codes::TOO_MANY_USER_CONNECTIONS
+        | codes::USER_LIMIT_REACHED
+        | codes::READ_ONLY_OPTION
+        | codes::READ_ONLY_TRANSACTION
+        | codes::READ_ONLY_MODE
+        | codes::CONNECTION_KILLED
+        | codes::REPLICATION_HOOK_FAILED => ErrorKind::Unreachable,
+        codes::ROW_CHANGED_SINCE_READ
+        | codes::DEADLOCK
+        | codes::TABLE_DEFINITION_CHANGED
+        | codes::TOO_MANY_PREPARED_STATEMENTS
+        | codes::NEEDS_REPREPARE
+        | codes::GROUP_REPLICATION_CONFLICT => ErrorKind::Busy,
+        codes::LOCK_WAIT_TIMEOUT
+        | codes::QUERY_INTERRUPTED
+        | codes::MARIADB_STATEMENT_TIMEOUT
+        | codes::MYSQL_STATEMENT_TIMEOUT
+        | codes::LOCK_NOWAIT => ErrorKind::Slow,
         code if MISCONFIGURED.contains(&code) => ErrorKind::Misconfigured,
         _ => ErrorKind::Refused,
     }

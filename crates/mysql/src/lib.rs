@@ -2,6 +2,7 @@
 //! logs in, and `session` and `dialect` implement the traits of `sql-connector`.
 
 mod catalog;
+mod codes;
 mod connection;
 mod dialect;
 mod error;

@@ -32,6 +32,7 @@ pub(crate) struct MySqlSession {
 }
 
 impl MySqlSession {
+    /// Returns the SQL before a change that makes it fail at a locked row. Only MariaDB has such a prefix.
     fn prefix(&self, wait: LockWait) -> &'static str {
         match (wait, self.no_wait()) {
             (LockWait::Fail, NoWait::AllStatements) => "/*M!100300 set statement innodb_lock_wait_timeout = 0 for */ ",
@@ -63,12 +64,13 @@ impl Session for MySqlSession {
     }
 
     async fn warnings(&mut self) -> Result<Vec<String>, SqlError> {
-        Ok(self
-            .run("show warnings")
-            .await?
+        let warnings = self.run("show warnings").await?;
+        let messages = warnings
             .iter()
-            .map(|warning| warning.at(2).to_string())
-            .collect())
+            .map(Row::columns)
+            .map(|[_level, _code, message]| message.to_string());
+
+        Ok(messages.collect())
     }
 
     async fn begin(&mut self) -> Result<(), SqlError> {
@@ -106,7 +108,9 @@ impl Session for MySqlSession {
         let warnings = self.run("show warnings").await?;
         let is_incomplete = warnings
             .iter()
-            .any(|warning| warning.at(1).integer() == Some(INCOMPLETE_ROLLBACK));
+            .map(Row::columns)
+            .any(|[_level, code, _message]| code.integer() == Some(INCOMPLETE_ROLLBACK));
+
         Ok(if is_incomplete {
             Rollback::Incomplete
         } else {
@@ -132,6 +136,7 @@ impl Session for MySqlSession {
             kind: column_kind(column.type_info()),
             null: Value::Null,
         });
+
         Ok(columns.collect())
     }
 
@@ -151,6 +156,7 @@ impl Session for MySqlSession {
         for database in qualifiers {
             tables.extend(catalog::list_tables(Some(database), &mut self.connection).await?);
         }
+
         Ok(tables)
     }
 
@@ -177,6 +183,7 @@ impl Session for MySqlSession {
         let Server {
             version, is_read_only, ..
         } = Server::read(&mut self.connection).await?;
+
         Ok(ServerInfo {
             version,
             is_read_only,

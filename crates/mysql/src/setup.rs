@@ -6,12 +6,9 @@ use shop_file::TimeZone;
 use sql_connector::{NoWait, SqlError};
 use sqlx::mysql::MySqlConnection;
 
+use crate::codes::{UNKNOWN_TIME_ZONE, UNKNOWN_VARIABLE};
 use crate::error::{error_code, sql_error};
 use crate::wire::{raw_text, run_text};
-
-/// Error codes of the server.
-const UNKNOWN_VARIABLE: u16 = 1193;
-const UNKNOWN_TIME_ZONE: u16 = 1298;
 
 /// Seconds for which a statement waits for a locked row or table. Customers wait meanwhile for the rows that the close
 /// has locked.
@@ -25,7 +22,7 @@ pub(crate) struct Server {
     pub(crate) is_read_only: bool,
     /// True if a global privilege may have been revoked for single databases.
     pub(crate) has_partial_revokes: bool,
-    /// True if the binary log contains statements. The server then refuses changes in READ COMMITTED.
+    /// True if the binary log contains statements. The server then rejects changes in READ COMMITTED.
     logs_statements: bool,
 }
 
@@ -35,20 +32,25 @@ impl Server {
         let variables = "show variables where variable_name in
             ('version', 'read_only', 'super_read_only', 'innodb_read_only', 'log_bin', 'binlog_format',
              'partial_revokes')";
+
         let mut server = Self::default();
-        let mut has_log = false;
+        let mut has_binary_log = false;
         for row in run_text(variables, connection).await? {
-            let value = row.at(1).to_string();
+            let [name, value] = row.columns();
+            let value = value.to_string();
             let is_on = matches!(value.to_uppercase().as_str(), "ON" | "1");
-            match row.at(0).to_string().as_str() {
+
+            match name.to_string().as_str() {
                 "version" => server.version = value,
                 "partial_revokes" => server.has_partial_revokes = is_on,
-                "log_bin" => has_log = is_on,
+                "log_bin" => has_binary_log = is_on,
                 "binlog_format" => server.logs_statements = value.eq_ignore_ascii_case("statement"),
+                // The remaining variables are the three kinds of `read_only`.
                 _ => server.is_read_only |= is_on,
             }
         }
-        server.logs_statements &= has_log;
+
+        server.logs_statements &= has_binary_log;
         Ok(server)
     }
 
@@ -56,10 +58,12 @@ impl Server {
         let is_old = ["5.", "10.1.", "10.2."]
             .iter()
             .any(|version| self.version.starts_with(version));
-        match self.is_mariadb() {
-            _ if is_old => NoWait::Unsupported,
-            true => NoWait::AllStatements,
-            false => NoWait::Queries,
+        if is_old {
+            NoWait::Unsupported
+        } else if self.is_mariadb() {
+            NoWait::AllStatements
+        } else {
+            NoWait::Queries
         }
     }
 
@@ -75,11 +79,8 @@ impl Server {
 /// `sql_select_limit` gets its largest value, so that no result loses rows. `wait_timeout` is short, because the
 /// locks of a process that vanishes during a close remain until the server ends its idle connection.
 pub(crate) async fn set_up(time_zone: Option<&TimeZone>, connection: &mut MySqlConnection) -> Result<Server, SqlError> {
-    run_text(
-        "set sql_mode = 'STRICT_TRANS_TABLES', sql_select_limit = 18446744073709551615",
-        connection,
-    )
-    .await?;
+    let modes = "set sql_mode = 'STRICT_TRANS_TABLES', sql_select_limit = 18446744073709551615";
+    run_text(modes, connection).await?;
     if let Some(zone) = time_zone {
         set_time_zone(zone, connection).await?;
     }
@@ -90,11 +91,8 @@ pub(crate) async fn set_up(time_zone: Option<&TimeZone>, connection: &mut MySqlC
     } else {
         "read committed"
     };
-    run_text(
-        &format!("set session transaction isolation level {isolation}"),
-        connection,
-    )
-    .await?;
+    let set_isolation = format!("set session transaction isolation level {isolation}");
+    run_text(&set_isolation, connection).await?;
 
     let statement_limit = if server.is_mariadb() {
         "max_statement_time = 30"
@@ -105,26 +103,31 @@ pub(crate) async fn set_up(time_zone: Option<&TimeZone>, connection: &mut MySqlC
         "set autocommit = 1, innodb_lock_wait_timeout = {LOCK_WAIT_S}, lock_wait_timeout = {LOCK_WAIT_S}, \
          wait_timeout = 30, {statement_limit}"
     );
+
     match raw_text(&limits, connection).await {
-        // The missing variable decides instead of the version, because proxies report a version of their own.
+        // The missing variable decides instead of the version, because proxies report their own version.
         Err(error) if error_code(&error) == Some(UNKNOWN_VARIABLE) => Err(sql_error(error).within(&format!(
             "Overdue needs at least MySQL 5.7.8 or MariaDB 10.2, and the server is {}",
             server.version
         ))),
-        result => result.map(|_| server).map_err(sql_error),
+        Err(error) => Err(sql_error(error)),
+        Ok(_) => Ok(server),
     }
 }
 
 /// Sets the session's zone. If the server lacks time zone tables, a zone with a constant offset is set by that offset.
 async fn set_time_zone(zone: &TimeZone, connection: &mut MySqlConnection) -> Result<(), SqlError> {
     let statement = |zone: &str| format!("set time_zone = '{zone}'");
-    let result = raw_text(&statement(zone.as_str()), connection).await;
+    let Err(error) = raw_text(&statement(zone.as_str()), connection).await else {
+        return Ok(());
+    };
 
-    match (result, zone.constant_offset()) {
-        (Err(error), Some(offset)) if error_code(&error) == Some(UNKNOWN_TIME_ZONE) => {
-            run_text(&statement(offset), connection).await?;
-            Ok(())
-        }
-        (result, _) => result.map(drop).map_err(sql_error),
+    if error_code(&error) == Some(UNKNOWN_TIME_ZONE)
+        && let Some(offset) = zone.constant_offset()
+    {
+        run_text(&statement(offset), connection).await?;
+        return Ok(());
     }
+
+    Err(sql_error(error))
 }

@@ -5,28 +5,34 @@ use shop_file::{Row, Value};
 use sql_connector::ColumnKind;
 use sqlx::error::BoxDynError;
 use sqlx::mysql::types::MySqlTime;
-use sqlx::mysql::{MySqlArguments, MySqlColumn, MySqlRow, MySqlTypeInfo, MySqlValueRef};
+use sqlx::mysql::{MySqlArguments, MySqlRow, MySqlTypeInfo, MySqlValueRef};
 use sqlx::{Arguments as _, Column as _, Decode, MySql, Row as _, Type, TypeInfo as _, ValueRef as _};
 
 pub(crate) fn read_row(row: &MySqlRow) -> Result<Row, sqlx::Error> {
-    let column = |column: &MySqlColumn| {
-        let value = read_value(row.try_get_raw(column.ordinal())?).map_err(sqlx::Error::Decode)?;
-        Ok((column.name().to_lowercase(), value))
-    };
-    row.columns().iter().map(column).collect::<Result<_, _>>().map(Row)
+    let mut values = Row::default();
+    for column in row.columns() {
+        let raw = row.try_get_raw(column.ordinal())?;
+        let value = read_value(raw).map_err(sqlx::Error::Decode)?;
+        values.push(column.name().to_lowercase(), value);
+    }
+
+    Ok(values)
 }
 
 fn read_value(value: MySqlValueRef<'_>) -> Result<Value, BoxDynError> {
+    if value.is_null() {
+        return Ok(Value::Null);
+    }
+
     let info = value.type_info().into_owned();
 
     Ok(match info.name() {
-        _ if value.is_null() => Value::Null,
         // The name does not show the sign: every `tinyint(1)` is called BOOLEAN.
-        name if holds::<u64>(&info) || matches!(name, "BIT" | "YEAR") => {
+        name if decodes_as::<u64>(&info) || matches!(name, "BIT" | "YEAR") => {
             let number = decode(value)?;
             i64::try_from(number).map_or(Value::Unsigned(number), Value::Int)
         }
-        _ if holds::<i64>(&info) => Value::Int(decode(value)?),
+        _ if decodes_as::<i64>(&info) => Value::Int(decode(value)?),
         "FLOAT" => Value::Single(decode(value)?),
         "DOUBLE" => Value::Float(decode(value)?),
         // The `sum()` of integers is a decimal without a fraction.
@@ -37,9 +43,10 @@ fn read_value(value: MySqlValueRef<'_>) -> Result<Value, BoxDynError> {
         "DATE" => Value::Date(decode(value)?),
         "DATETIME" | "TIMESTAMP" => Value::DateTime(decode(value)?),
         "TIME" => Value::Time(decode::<MySqlTime>(value)?.to_string()),
-        name if holds::<str>(&info) || matches!(name, "JSON" | "SET") => {
-            String::from_utf8(decode(value)?).map_or_else(|error| Value::Bytes(error.into_bytes()), Value::Text)
-        }
+        name if decodes_as::<str>(&info) || matches!(name, "JSON" | "SET") => match String::from_utf8(decode(value)?) {
+            Ok(text) => Value::Text(text),
+            Err(error) => Value::Bytes(error.into_bytes()),
+        },
         _ => Value::Bytes(decode(value)?),
     })
 }
@@ -49,12 +56,12 @@ pub(crate) fn column_kind(info: &MySqlTypeInfo) -> ColumnKind {
         "DATETIME" | "DATE" => ColumnKind::LocalTime,
         "TIMESTAMP" => ColumnKind::Instant,
         name if name.contains("INT") || name == "BOOLEAN" => ColumnKind::Integer,
-        _ if holds::<str>(info) => ColumnKind::Text,
+        _ if decodes_as::<str>(info) => ColumnKind::Text,
         _ => ColumnKind::Other,
     }
 }
 
-fn holds<T: Type<MySql> + ?Sized>(info: &MySqlTypeInfo) -> bool {
+fn decodes_as<T: Type<MySql> + ?Sized>(info: &MySqlTypeInfo) -> bool {
     T::compatible(info)
 }
 
@@ -71,7 +78,11 @@ pub(crate) fn bind(value: &Value, arguments: &mut MySqlArguments) -> String {
         Value::DateTime(time) => arguments.add(time),
         _ => return literal(value),
     };
-    bound.map_or_else(|_| literal(value), |()| "?".to_owned())
+
+    match bound {
+        Ok(()) => "?".to_owned(),
+        Err(_) => literal(value),
+    }
 }
 
 /// Returns a value as SQL, between spaces. Strings are written in hexadecimal, so that nothing can end the literal.
@@ -84,13 +95,9 @@ pub(crate) fn literal(value: &Value) -> String {
         Value::Float(number) => format!("({number:e})"),
         // Older servers have no such cast, and get the same number as a double.
         Value::Single(number) => {
-            let since_cast = |sql| format!("/*!80017 {sql} */ /*M!100405 {sql} */");
-            format!(
-                "{} ({:e}) {}",
-                since_cast("cast("),
-                f64::from(*number),
-                since_cast("as float)")
-            )
+            let open = "/*!80017 cast( */ /*M!100405 cast( */";
+            let close = "/*!80017 as float) */ /*M!100405 as float) */";
+            format!("{open} ({:e}) {close}", f64::from(*number))
         }
         Value::Text(text) => format!("_utf8mb4 x'{}'", HEXLOWER.encode(text.as_bytes())),
         Value::Bytes(bytes) => format!("_binary x'{}'", HEXLOWER.encode(bytes)),
@@ -107,5 +114,6 @@ pub(crate) fn literal(value: &Value) -> String {
             )
         }
     };
+
     format!(" {sql} ")
 }

@@ -1,6 +1,5 @@
 //! Sends statements: queries as prepared statements, and changes as text, several per packet.
 
-use connector::ErrorKind;
 use futures_util::StreamExt as _;
 use shop_file::{Query, Row};
 use sql_connector::{Executed, SqlError};
@@ -11,7 +10,7 @@ use crate::error::sql_error;
 use crate::values::{bind, literal, read_row};
 
 /// Size from which a packet takes no further statement. Servers reject packets of some megabytes.
-const PACKET_BYTES: usize = 256 << 10;
+const PACKET_BYTES: usize = 256 * 1024;
 
 /// Maximum number of statements in a packet. A server with few cores runs a packet to its end before it returns to
 /// customers.
@@ -24,9 +23,10 @@ pub(crate) async fn fetch(query: &Query, connection: &mut MySqlConnection) -> Re
 
     let rows = sqlx::query_with(AssertSqlSafe(sql), arguments)
         .fetch_all(connection)
-        .await;
-    rows.and_then(|rows| rows.iter().map(read_row).collect())
-        .map_err(sql_error)
+        .await
+        .map_err(sql_error)?;
+
+    rows.iter().map(|row| read_row(row).map_err(sql_error)).collect()
 }
 
 /// Runs a statement without preparing it. Proxies prepare only queries and changes of rows.
@@ -34,7 +34,7 @@ pub(crate) async fn run_text(sql: &str, connection: &mut MySqlConnection) -> Res
     raw_text(sql, connection).await.map_err(sql_error)
 }
 
-/// Does the same, and returns the driver's error.
+/// Like [`run_text`], but returns the driver's error.
 pub(crate) async fn raw_text(sql: &str, connection: &mut MySqlConnection) -> Result<Vec<Row>, sqlx::Error> {
     sqlx::raw_sql(AssertSqlSafe(sql))
         .fetch_all(connection)
@@ -57,13 +57,17 @@ pub(crate) async fn execute(
         packet.push(format!("{prefix}{}", query.render(literal)));
 
         let is_full = packet.len() == PACKET_STATEMENTS || packet.iter().map(String::len).sum::<usize>() > PACKET_BYTES;
-        if is_full || position + 1 == queries.len() {
-            results.extend(send_packet(&std::mem::take(&mut packet), connection).await);
+        let is_last = position + 1 == queries.len();
+        if is_full || is_last {
+            results.extend(send_packet(&packet, connection).await);
+            packet.clear();
         }
+
         if matches!(results.last(), Some(Err(_))) {
             break;
         }
     }
+
     results
 }
 
@@ -98,7 +102,9 @@ async fn send_packet(statements: &[String], connection: &mut MySqlConnection) ->
             results.len(),
             statements.len()
         );
-        return vec![Err(SqlError::new(ErrorKind::Misconfigured, text))];
+
+        return vec![Err(SqlError::misconfigured(text))];
     }
+
     results
 }

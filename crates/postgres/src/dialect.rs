@@ -77,6 +77,8 @@ impl Dialect for PostgresDialect {
 
     fn hash(&self, columns: &[&Column]) -> String {
         let names: Vec<_> = columns.iter().map(|column| quoted(&column.name)).collect();
+
+        // The mask of 32 bits makes the hash non-negative.
         format!("(hashtext(row({})::text)::bigint & 4294967295)", names.join(", "))
     }
 

@@ -17,7 +17,7 @@ use crate::url::PostgresUrl;
 use crate::wire::Wire;
 use crate::{catalog, settings};
 
-/// Function that reads the URL again after a refused login, because the password in its file may have changed.
+/// Function that reads the URL again after a rejected login, because the password in its file may have changed.
 pub type ReadUrl = Arc<dyn Fn() -> Option<PostgresUrl> + Send + Sync>;
 
 /// Time limit for opening a session, including the attempts at all hosts.
@@ -45,13 +45,19 @@ struct PostgresDriver {
 
 impl PostgresDriver {
     fn new(url: PostgresUrl, read_again: Option<ReadUrl>, file: Option<&ShopFile>) -> Self {
+        let time_zone = file.and_then(|file| file.time_zone.as_ref());
+
         Self {
             address: url.0.address(),
             url: Reloadable::new(url),
             read_again,
             orders_table: file.and_then(ShopFile::orders_table).cloned(),
-            time_zone: OnceCell::new_with(file.and_then(|file| file.time_zone.as_ref()).map(zone_setting)),
+            time_zone: OnceCell::new_with(time_zone.map(zone_setting)),
         }
+    }
+
+    fn reload_url(&self) -> Option<PostgresUrl> {
+        self.read_again.as_ref().and_then(|read_url| read_url())
     }
 
     async fn open(&self, url: Arc<PostgresUrl>) -> Result<Connection, SqlError> {
@@ -67,11 +73,12 @@ impl PostgresDriver {
         let search_path = catalog::search_path(self.orders_table.as_ref(), &mut wire)
             .await
             .map_err(|mut error| {
-                // The settings are first applied here, so a rejected value is not the fault of an order.
+                // The settings are first applied here, so a rejected value is a configuration error.
                 if error.kind == ErrorKind::Refused {
                     error.kind = ErrorKind::Misconfigured;
                     error.text.push_str("; check `time_zone` and the URL's options");
                 }
+
                 error
             })?;
 
@@ -88,11 +95,13 @@ impl Driver for PostgresDriver {
 
     fn qualified_table(&self, file: &ShopFile) -> String {
         let url = self.url.current();
-        let table = file
-            .orders_table()
-            .map(|table| table.within(url.first_schema().unwrap_or("public")).to_string());
+        let schema = url.first_schema().unwrap_or("public");
+        let table = match file.orders_table() {
+            Some(table) => table.within(schema).to_string(),
+            None => file.orders.table.text.clone(),
+        };
 
-        format!("{}.{}", url.0.name(), table.as_ref().unwrap_or(&file.orders.table.text))
+        format!("{}.{table}", url.0.name())
     }
 
     fn warning(&self) -> Option<&Finding> {
@@ -105,16 +114,15 @@ impl Driver for PostgresDriver {
             Err(error) if error.cause == Cause::Login => Verdict::Refused,
             Err(_) => Verdict::Untested,
         };
-        let connecting = self
-            .url
-            .call(|url| self.open(url), verdict, |_| self.read_again.as_ref()?());
+        let connecting = self.url.call(|url| self.open(url), verdict, |_| self.reload_url());
 
         let connected = tokio::time::timeout(CONNECT_MAX, connecting).await.unwrap_or_else(|_| {
-            Err(SqlError::new(
-                ErrorKind::Unreachable,
-                format!("no answer within {} s", CONNECT_MAX.as_secs()),
-            ))
+            Err(SqlError::unreachable(format!(
+                "no response within {} s",
+                CONNECT_MAX.as_secs()
+            )))
         });
+
         connected.map_err(|error| error.within(&format!("cannot connect to {}", self.address)))
     }
 }

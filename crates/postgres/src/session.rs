@@ -23,20 +23,26 @@ const PACKET_STATEMENTS: usize = 32;
 pub(crate) struct PostgresSession {
     wire: Wire,
     /// True if transactions take the advisory lock for closes.
-    takes_turns: bool,
+    uses_advisory_lock: bool,
 }
 
 impl PostgresSession {
     pub(crate) fn new(wire: Wire) -> Self {
         Self {
             wire,
-            takes_turns: false,
+            uses_advisory_lock: false,
         }
     }
 
+    /// Runs changes in one round trip, between statements that set and restore the lock timeout.
     async fn execute_packet(&mut self, queries: &[&Query], wait: LockWait) -> Vec<Result<Executed, SqlError>> {
         let lock_timeout = |limit: &str| format!("set local lock_timeout = '{limit}'");
-        let mut statements = vec![lock_timeout(if wait == LockWait::Fail { "1ms" } else { LOCK_WAIT })];
+        let limit = match wait {
+            LockWait::Fail => "1ms",
+            LockWait::Wait => LOCK_WAIT,
+        };
+
+        let mut statements = vec![lock_timeout(limit)];
         statements.extend(queries.iter().map(|query| query.render(literal)));
         statements.push(lock_timeout(LOCK_WAIT));
 
@@ -52,6 +58,7 @@ impl PostgresSession {
             } else {
                 Ok(Vec::new())
             };
+
             results.push(returned.map(|returned| Executed {
                 matched: response.matched,
                 first_id: None,
@@ -64,14 +71,17 @@ impl PostgresSession {
             if error.cause == Cause::Timeout && started.elapsed() < STATEMENT_MAX {
                 error.cause = Cause::Server;
             }
+
+            // An error in restoring the timeout counts for the last change.
             results.truncate(queries.len() - 1);
             results.push(Err(error));
         }
+
         results
     }
 
     async fn row(&mut self, sql: &str) -> Result<Row, SqlError> {
-        Ok(self.wire.fetch(sql).await?.pop().unwrap_or(Row(Vec::new())))
+        Ok(self.wire.fetch(sql).await?.pop().unwrap_or_default())
     }
 }
 
@@ -98,6 +108,7 @@ impl Session for PostgresSession {
                 break;
             }
         }
+
         results
     }
 
@@ -109,11 +120,12 @@ impl Session for PostgresSession {
     async fn begin(&mut self) -> Result<(), SqlError> {
         self.wire.begin().await?;
 
-        if self.takes_turns {
+        if self.uses_advisory_lock {
             // A close is correct without the lock, so a timeout is ignored.
             let lock = "select pg_advisory_xact_lock(hashtext('overdue closes'), hashtext(current_schema()))";
             self.wire.run(&[lock], Scope::Guarded).await;
         }
+
         Ok(())
     }
 
@@ -130,8 +142,10 @@ impl Session for PostgresSession {
     }
 
     async fn run_deferred(&mut self) -> Result<(), SqlError> {
-        let result = self.wire.command("set constraints all immediate").await;
-        result.map_err(|error| error.within("a deferred constraint or trigger would fail the commit"))
+        self.wire
+            .command("set constraints all immediate")
+            .await
+            .map_err(|error| error.within("a deferred constraint or trigger would fail the commit"))
     }
 
     async fn commit(&mut self) -> Result<(), SqlError> {
@@ -147,12 +161,12 @@ impl Session for PostgresSession {
     }
 
     async fn lock_closes(&mut self) -> Result<(), SqlError> {
-        self.takes_turns = true;
+        self.uses_advisory_lock = true;
         Ok(())
     }
 
     async fn unlock_closes(&mut self) -> Result<(), SqlError> {
-        self.takes_turns = false;
+        self.uses_advisory_lock = false;
         Ok(())
     }
 
@@ -189,19 +203,22 @@ impl Session for PostgresSession {
         let select = "select current_setting('server_version'), current_setting('transaction_read_only')::boolean,
             array_to_string(current_schemas(false), ',')";
         let row = self.row(select).await?;
+        let [version, is_read_only, search_path] = row.columns();
 
         Ok(ServerInfo {
-            version: format!("PostgreSQL {}", row.at(0)),
-            is_read_only: row.at(1).integer() == Some(1),
-            search_path: Some(row.at(2).to_string()),
+            version: format!("PostgreSQL {version}"),
+            is_read_only: is_read_only.is_true(),
+            search_path: Some(search_path.to_string()),
         })
     }
 
     async fn account(&mut self) -> Result<Account, SqlError> {
         let row = self.row("select current_user, current_schema()").await?;
+        let [user, schema] = row.columns();
+
         Ok(Account {
-            user: row.at(0).to_string(),
-            database: row.at(1).to_string(),
+            user: user.to_string(),
+            database: schema.to_string(),
         })
     }
 

@@ -11,7 +11,7 @@ pub(crate) const LOCK_WAIT: &str = "500ms";
 /// Time limit of a statement, and of a pause within a transaction, after which a vanished process loses its locks.
 pub(crate) const STATEMENT_MAX: Duration = Duration::from_secs(30);
 
-/// Returns a `select` that applies the settings until the transaction ends. Later ones override those of the URL.
+/// Returns a `select` that applies the settings until the transaction ends. Overdue's own override those of the URL.
 pub(crate) fn select(from_url: &[(String, String)], time_zone: &str) -> String {
     let limit = STATEMENT_MAX.as_millis().to_string();
     let own = [
@@ -28,16 +28,10 @@ pub(crate) fn select(from_url: &[(String, String)], time_zone: &str) -> String {
         ("jit", "off"),
     ];
 
-    let all = from_url
-        .iter()
-        .map(|(name, value)| (name.as_str(), value.as_str()))
-        .chain(own);
-    format!(
-        "select {}",
-        all.map(|(name, value)| set_local(name, value))
-            .collect::<Vec<_>>()
-            .join(", ")
-    )
+    let mut calls: Vec<_> = from_url.iter().map(|(name, value)| set_local(name, value)).collect();
+    calls.extend(own.map(|(name, value)| set_local(name, value)));
+
+    format!("select {}", calls.join(", "))
 }
 
 /// Returns an expression that changes a setting until the transaction ends.

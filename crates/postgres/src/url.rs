@@ -18,8 +18,8 @@ pub struct PostgresUrl(pub(crate) Arc<ExternalDatabase>);
 impl PostgresUrl {
     /// Reads a URL and its certificates. The error does not contain the password.
     pub fn parse(url: &SecretString) -> Result<Self, String> {
-        let url = DatabaseUrl::parse(&for_libpq(url.expose_secret().trim()).into());
-        url.and_then(ExternalDatabase::new)
+        DatabaseUrl::parse(&for_libpq(url.expose_secret().trim()).into())
+            .and_then(ExternalDatabase::new)
             .map(|database| Self(Arc::new(database)))
             .map_err(|error| error.to_string())
     }
@@ -31,6 +31,7 @@ impl PostgresUrl {
             .settings()
             .iter()
             .rfind(|(name, _)| name.eq_ignore_ascii_case("search_path"))?;
+
         path.split(',')
             .map(|schema| schema.trim_matches([' ', '"']))
             .find(|schema| *schema != "$user")
@@ -46,13 +47,13 @@ fn for_libpq(url: &str) -> String {
     let (login, rest) = rest.split_at(rest.find(['@', '/']).unwrap_or_default());
     let (address, query) = rest.split_once('?').unwrap_or((rest, ""));
 
-    let parameters = query
+    let has_ssl_mode = query.contains("sslmode=");
+    let parameters: Vec<_> = query
         .split('&')
-        .filter_map(|parameter| translate(parameter, query.contains("sslmode=")));
-    format!(
-        "postgres://{login}{address}?{}",
-        parameters.collect::<Vec<_>>().join("&")
-    )
+        .filter_map(|parameter| translate(parameter, has_ssl_mode))
+        .collect();
+
+    format!("postgres://{login}{address}?{}", parameters.join("&"))
 }
 
 /// Returns libpq's form of a parameter, or `None` if it has no effect. Unknown ones remain, and are rejected later.

@@ -29,15 +29,16 @@ impl Type {
     pub(crate) fn read(&self, text: &str) -> Value {
         let value = match &*self.name {
             "boolean" => Some(Value::Int((text == "t").into())),
-            "smallint" | "integer" | "bigint" | "numeric" => Some(
-                text.parse()
-                    .map_or_else(|_| Value::Decimal(text.to_owned()), Value::Int),
-            ),
+            "smallint" | "integer" | "bigint" | "numeric" => match text.parse() {
+                Ok(number) => Some(Value::Int(number)),
+                Err(_) => Some(Value::Decimal(text.to_owned())),
+            },
             "real" => text.parse().ok().map(Value::Single),
             "double precision" => text.parse().ok().map(Value::Float),
             "bpchar" => Some(Value::Text(text.trim_end_matches(' ').to_owned())),
             _ => None,
         };
+
         self.attach_to(value.unwrap_or_else(|| Value::Text(text.to_owned())))
     }
 
@@ -60,14 +61,13 @@ pub(crate) fn literal(value: &Value) -> String {
         Value::Typed(value, type_name) => format!("{}::{type_name}", string(&value.to_string())),
         _ => string(&value.to_string()),
     };
+
     format!(" ({sql}) ")
 }
 
 /// Returns a string literal whose meaning depends on no setting. The server rejects an escaped null character, whereas
 /// a raw one would end the statement.
 pub(crate) fn string(text: &str) -> String {
-    format!(
-        "E'{}'",
-        text.replace('\\', "\\\\").replace('\'', "''").replace('\0', "\\000")
-    )
+    let escaped = text.replace('\\', "\\\\").replace('\'', "''").replace('\0', "\\000");
+    format!("E'{escaped}'")
 }

@@ -14,7 +14,12 @@ use crate::settings::set_local;
 use crate::values::Type;
 
 const BEGIN: &str = "begin isolation level read committed";
+const SAVEPOINT: &str = "savepoint overdue_statement";
+const RELEASE: &str = "release overdue_statement";
 const UNDO: &str = "rollback to overdue_statement; release overdue_statement";
+
+/// Value of `pg_type.typcategory` for string types.
+const STRING_CATEGORY: &str = "S";
 
 /// Connection with the state of its transaction.
 pub(crate) struct Wire {
@@ -38,6 +43,15 @@ pub(crate) enum Scope {
     Undone,
 }
 
+/// SQL that surrounds statements to give them their [`Scope`].
+#[derive(Default)]
+struct Envelope<'a> {
+    opening: Vec<&'a str>,
+    closing: &'static str,
+    /// Sent separately after an error, because the server then skips `closing`.
+    recovery: Option<&'static str>,
+}
+
 /// Result of one statement.
 pub(crate) struct Response {
     pub(crate) rows: Vec<PgRow>,
@@ -53,10 +67,11 @@ pub(crate) struct Responses {
 impl Responses {
     /// Returns the rows of the last statement.
     pub(crate) fn last(mut self) -> Result<Vec<PgRow>, SqlError> {
-        self.error.map_or_else(
-            || Ok(self.completed.pop().map(|last| last.rows).unwrap_or_default()),
-            Err,
-        )
+        if let Some(error) = self.error {
+            return Err(error);
+        }
+
+        Ok(self.completed.pop().map(|last| last.rows).unwrap_or_default())
     }
 }
 
@@ -105,32 +120,57 @@ impl Wire {
 
     /// Runs statements in one round trip. Outside of a transaction, they get their own.
     pub(crate) async fn run(&mut self, statements: &[&str], scope: Scope) -> Responses {
-        let (opening, closing, recovery): (&[&str], _, _) = match (self.transaction, scope) {
-            (None, Scope::Undone) => (&[BEGIN, &self.settings], "rollback", Some("rollback")),
-            (None, _) => (&[BEGIN, &self.settings], "commit", Some("rollback")),
-            (Some(Scope::Shared), Scope::Shared) => (&[], "", None),
-            (Some(_), Scope::Undone) => (&["savepoint overdue_statement"], UNDO, Some(UNDO)),
-            (Some(_), _) => (
-                &["savepoint overdue_statement"],
-                "release overdue_statement",
-                Some(UNDO),
-            ),
-        };
-        let (sql, skipped) = ([opening, statements, &[closing]].concat().join("\n;\n"), opening.len());
+        let Envelope {
+            opening,
+            closing,
+            recovery,
+        } = self.envelope(scope);
+        let opening_count = opening.len();
+        let sql = [&opening, statements, &[closing]].concat().join("\n;\n");
 
         let Responses { completed, mut error } = self.send(sql).await;
-        if let Some(recovery) = recovery.filter(|_| error.is_some() && !completed.is_empty()) {
-            error = self.command(recovery).await.err().or(error);
+
+        // If not even the opening has run, there is nothing to undo.
+        let needs_recovery = error.is_some() && !completed.is_empty();
+        if needs_recovery
+            && let Some(recovery) = recovery
+            && let Err(recovery_error) = self.command(recovery).await
+        {
+            error = Some(recovery_error);
         }
+
         Responses {
-            completed: completed.into_iter().skip(skipped).take(statements.len()).collect(),
+            completed: completed
+                .into_iter()
+                .skip(opening_count)
+                .take(statements.len())
+                .collect(),
             error,
+        }
+    }
+
+    fn envelope(&self, scope: Scope) -> Envelope<'_> {
+        let is_undone = scope == Scope::Undone;
+
+        match self.transaction {
+            None => Envelope {
+                opening: vec![BEGIN, &self.settings],
+                closing: if is_undone { "rollback" } else { "commit" },
+                recovery: Some("rollback"),
+            },
+            Some(Scope::Shared) if scope == Scope::Shared => Envelope::default(),
+            Some(_) => Envelope {
+                opening: vec![SAVEPOINT],
+                closing: if is_undone { UNDO } else { RELEASE },
+                recovery: Some(UNDO),
+            },
         }
     }
 
     async fn send(&mut self, sql: String) -> Responses {
         let mut messages = sqlx::raw_sql(AssertSqlSafe(sql)).fetch_many(&mut self.connection);
-        let (mut completed, mut rows) = (Vec::new(), Vec::new());
+        let mut completed = Vec::new();
+        let mut rows = Vec::new();
 
         while let Some(message) = messages.next().await {
             match message {
@@ -149,6 +189,7 @@ impl Wire {
                 }
             }
         }
+
         Responses { completed, error: None }
     }
 
@@ -158,14 +199,15 @@ impl Wire {
         let mut decoded = Vec::with_capacity(rows.len());
 
         for row in rows {
-            let values = columns.iter().enumerate().map(|(position, (name, column_type))| {
-                Ok((
-                    name.clone(),
-                    text(row, position)?.map_or(Value::Null, |text| column_type.read(text)),
-                ))
-            });
-            decoded.push(Row(values.collect::<Result<_, SqlError>>()?));
+            let mut values = Row::default();
+            for (position, (name, column_type)) in columns.iter().enumerate() {
+                let value = text(row, position)?.map_or(Value::Null, |text| column_type.read(text));
+                values.push(name.clone(), value);
+            }
+
+            decoded.push(values);
         }
+
         Ok(decoded)
     }
 
@@ -181,6 +223,7 @@ impl Wire {
                 kind: column_type.kind(),
                 null: column_type.attach_to(Value::Null),
             });
+
         Ok(columns.collect())
     }
 
@@ -195,6 +238,7 @@ impl Wire {
                 self.types.insert(id, column_type);
             }
         }
+
         Ok(columns
             .iter()
             .map(|column| (column.name().to_lowercase(), &self.types[&type_id(column)]))
@@ -210,9 +254,12 @@ impl Wire {
             ));
         };
 
+        let name = text(&row, 0)?.unwrap_or_default();
+        let category = text(&row, 1)?;
+
         Ok(Type {
-            name: text(&row, 0)?.unwrap_or_default().into(),
-            is_string: text(&row, 1)? == Some("S"),
+            name: name.into(),
+            is_string: category == Some(STRING_CATEGORY),
         })
     }
 

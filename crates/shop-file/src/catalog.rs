@@ -86,14 +86,22 @@ pub struct Index {
 }
 
 impl TableName {
+    /// Returns a name without a database or schema.
+    pub fn unqualified(table: &str) -> Self {
+        Self {
+            database: None,
+            table: table.to_owned(),
+        }
+    }
+
     /// Returns the name as SQL.
     pub fn quoted(&self, syntax: Syntax) -> String {
-        self.database
-            .iter()
-            .chain([&self.table])
-            .map(|name| syntax.quoted(name))
-            .collect::<Vec<_>>()
-            .join(".")
+        let table = syntax.quoted(&self.table);
+
+        match &self.database {
+            Some(database) => format!("{}.{table}", syntax.quoted(database)),
+            None => table,
+        }
     }
 
     /// Returns the name with this database, unless it has one.

@@ -32,10 +32,14 @@ impl TimeZone {
             return Err("must be an offset such as `+08:00`, or a name such as `Asia/Shanghai`");
         }
 
-        Ok(offset_minutes(&text.to_uppercase()).map_or_else(|| Self(text.to_owned()), Self::of_offset))
+        match offset_minutes(&text.to_uppercase()) {
+            Some(minutes) => Ok(Self::of_offset(minutes)),
+            None => Ok(Self(text.to_owned())),
+        }
     }
 
-    /// Returns the zone for an offset that was read from an order, and is too small by the order's age.
+    /// Returns the zone that fits an offset measured on an order. The measurement is too small by the order's age,
+    /// which is at most `age_max`.
     pub fn estimate(offset: Duration, age_max: Duration) -> Option<Self> {
         let minutes = offset.whole_minutes();
         let possible = minutes - DRIFT_MINUTES..=minutes + age_max.whole_minutes();
@@ -108,7 +112,9 @@ mod tests {
         ] {
             assert_eq!(estimate(offset, 60).unwrap().as_str(), zone);
         }
-        assert_eq!((estimate(945, 60), estimate(445, 5)), (None, None));
+
+        assert_eq!(estimate(945, 60), None, "no zone is that far east");
+        assert_eq!(estimate(445, 5), None, "the order is too new to explain 35 minutes");
     }
 
     #[test]

@@ -21,7 +21,7 @@ pub enum Value {
     Float(f64),
     /// Floating-point number with single precision.
     Single(f32),
-    /// Decimal number with digits after the point. It stays a text, because floating-point numbers cannot hold it.
+    /// Decimal number with digits after the point. It stays a string, because a float would lose precision.
     Decimal(String),
     /// Character string.
     Text(String),
@@ -38,7 +38,7 @@ pub enum Value {
 }
 
 /// Row of a result, with the names of its columns in lower case.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, Default, PartialEq)]
 pub struct Row(pub Vec<(String, Value)>);
 
 impl Row {
@@ -47,7 +47,42 @@ impl Row {
         self.0.iter().find(|(column, _)| column == name).map(|(_, value)| value)
     }
 
-    /// Returns the value at this position.
+    /// Returns a column as a string, or `None` if it is null or missing.
+    pub fn text(&self, name: &str) -> Option<String> {
+        self.get(name)?.to_text()
+    }
+
+    /// Returns a column as an integer, or 0 if it is not one.
+    pub fn integer_or_zero(&self, name: &str) -> i64 {
+        self.get(name).and_then(Value::integer).unwrap_or_default()
+    }
+
+    /// Returns true if a boolean column is true.
+    pub fn is_true(&self, name: &str) -> bool {
+        self.get(name).is_some_and(Value::is_true)
+    }
+
+    /// Returns the first `N` values, for destructuring. Missing ones are null.
+    pub fn columns<const N: usize>(&self) -> [&Value; N] {
+        std::array::from_fn(|position| self.at(position))
+    }
+
+    /// Returns all values, in the order of the columns.
+    pub fn values(&self) -> impl Iterator<Item = &Value> {
+        self.0.iter().map(|(_, value)| value)
+    }
+
+    /// Appends a column.
+    pub fn push(&mut self, name: String, value: Value) {
+        self.0.push((name, value));
+    }
+
+    /// Appends the columns of another row. If a name occurs twice, [`Self::get`] returns the first.
+    pub fn extend(&mut self, other: &Self) {
+        self.0.extend_from_slice(&other.0);
+    }
+
+    /// Returns the value at this position, or null if there is none.
     pub fn at(&self, position: usize) -> &Value {
         self.0.get(position).map_or(&Value::Null, |(_, value)| value)
     }
@@ -64,6 +99,19 @@ impl Value {
         match self {
             Self::Typed(value, _) => value,
             value => value,
+        }
+    }
+
+    /// Returns true for SQL's `true`, which drivers read as 1.
+    pub fn is_true(&self) -> bool {
+        self.integer() == Some(1)
+    }
+
+    /// Returns the value as a string, or `None` for null.
+    pub fn to_text(&self) -> Option<String> {
+        match self {
+            Self::Null => None,
+            value => Some(value.to_string()),
         }
     }
 
@@ -85,7 +133,15 @@ impl Value {
         }
     }
 
-    /// Returns a number. Shops also store numbers as texts, as in tables of settings.
+    /// Returns [`Self::to_key`], or `None` if the value is null or empty.
+    pub fn non_empty_key(&self) -> Option<String> {
+        match self {
+            Self::Null => None,
+            value => Some(value.to_key()).filter(|key| !key.is_empty()),
+        }
+    }
+
+    /// Returns a number. Shops also store numbers as strings, as in tables of settings.
     pub fn number(&self) -> Option<f64> {
         match self.untyped() {
             #[expect(clippy::cast_precision_loss, reason = "minutes and amounts are far below 2^53")]
@@ -97,12 +153,13 @@ impl Value {
         }
     }
 
-    /// Returns the time that a column of the shop stands for: seconds or milliseconds since 1970, or a time in UTC.
+    /// Interprets the value as a time: seconds or milliseconds since 1970, or a date and time in UTC.
     pub fn instant(&self) -> Option<OffsetDateTime> {
         // Numbers of up to eleven digits are seconds, and longer ones are milliseconds.
         const MILLISECONDS_FROM: i64 = 100_000_000_000;
         // Larger numbers are something else, such as 20261222100000.
         const MILLISECONDS_TO: i64 = 10_000_000_000_000;
+
         match self.untyped() {
             Self::DateTime(time) => Some(time.assume_utc()),
             Self::Decimal(_) => Self::Int(self.integer()?).instant(),
@@ -145,12 +202,8 @@ impl fmt::Display for Value {
             Self::Typed(value, _) => value.fmt(f),
             Self::Date(date) => date.fmt(f),
             Self::DateTime(time) => {
-                write!(
-                    f,
-                    "{} {}",
-                    time.date(),
-                    time.time().replace_nanosecond(0).unwrap_or(time.time())
-                )
+                let whole_seconds = time.time().replace_nanosecond(0).unwrap_or(time.time());
+                write!(f, "{} {whole_seconds}", time.date())
             }
         }
     }

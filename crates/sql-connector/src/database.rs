@@ -1,9 +1,9 @@
 //! State that loads, closes, searches and checks share.
 
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use connector::ErrorKind;
+use parking_lot::Mutex;
 use shop_file::{Catalog, ShopFile};
 use time::OffsetDateTime;
 
@@ -32,30 +32,31 @@ impl Database {
 
     /// Checks that the server accepts changes and has the table of orders. Returns its time.
     pub(crate) async fn ready(&self) -> Result<OffsetDateTime, SqlError> {
-        let checking = self.pool.call(async |connection| {
-            if connection.server().await?.is_read_only {
-                let text = format!("{} is read-only: name the primary server", self.pool.driver().address());
-                return Err(SqlError::new(ErrorKind::Unreachable, text));
-            }
+        self.pool
+            .call(async |connection| {
+                if connection.server().await?.is_read_only {
+                    let text = format!("{} is read-only: name the primary server", self.pool.driver().address());
+                    return Err(SqlError::unreachable(text));
+                }
 
-            self.schema(connection).await?;
-            now(connection).await
-        });
-        checking.await
+                self.schema(connection).await?;
+                now(connection).await
+            })
+            .await
     }
 
     /// Returns the file with the current types of its columns.
     pub(crate) async fn schema(&self, connection: &mut Connection) -> Result<Schema<'_>, SqlError> {
-        let cache = || self.columns.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((columns, _)) = cache().filter(|(_, read_at)| read_at.elapsed() < COLUMNS_AGE_MAX) {
-            return Ok(Schema {
-                file: &self.file,
-                columns,
-            });
-        }
+        let cached = *self.columns.lock();
+        let columns = match cached {
+            Some((columns, read_at)) if read_at.elapsed() < COLUMNS_AGE_MAX => columns,
+            _ => {
+                let columns = Columns::read(connection, &self.file).await?;
+                *self.columns.lock() = Some((columns, Instant::now()));
+                columns
+            }
+        };
 
-        let columns = Columns::read(connection, &self.file).await?;
-        *cache() = Some((columns, Instant::now()));
         Ok(Schema {
             file: &self.file,
             columns,
@@ -74,6 +75,7 @@ impl Database {
                 Err(_) => continue,
             };
         }
+
         Ok(catalog)
     }
 
@@ -83,14 +85,15 @@ impl Database {
         &self,
         read: impl AsyncFnOnce(&mut Connection, Schema<'_>) -> Result<T, SqlError>,
     ) -> Result<T, SqlError> {
-        let reading = self.pool.call(async |connection| {
-            let schema = self.schema(connection).await?;
+        self.pool
+            .call(async |connection| {
+                let schema = self.schema(connection).await?;
 
-            connection.begin().await?;
-            let result = read(connection, schema).await?;
-            connection.commit().await?;
-            Ok(result)
-        });
-        reading.await
+                connection.begin().await?;
+                let result = read(connection, schema).await?;
+                connection.commit().await?;
+                Ok(result)
+            })
+            .await
     }
 }

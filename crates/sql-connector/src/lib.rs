@@ -1,6 +1,9 @@
 //! Connector that runs the SQL of a shop file. Start with [`SqlConnector`]: `orders` loads orders, `settle` closes them
 //! and records payments, `search` finds waiting ones, `draft` writes a first file, `check` tests it, and `compare`
-//! holds it against the shop's own close. Each database implements the traits in `driver`.
+//! compares it with the shop's own close. Each database implements the traits in `driver`.
+//!
+//! In the SQL that this crate builds, a line break follows each expression of the shop file, because the expression
+//! may end with a `--` comment.
 
 mod check;
 mod compare;

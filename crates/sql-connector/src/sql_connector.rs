@@ -15,7 +15,7 @@ use time::{Duration, OffsetDateTime};
 
 use crate::database::Database;
 use crate::driver::Driver;
-use crate::orders::{Group, newest_ids, paid_with, read, trades};
+use crate::orders::{Revision, newest_ids, paid_with, read, trades};
 use crate::search::NewOrders;
 use crate::settle::{Closer, record_payment};
 
@@ -78,6 +78,7 @@ impl Connector for SqlConnector {
             .database
             .read_at_primary(async |connection, schema| read(connection, schema, ids).await)
             .await?;
+
         Ok((snapshot.now, snapshot.orders()))
     }
 
@@ -92,6 +93,7 @@ impl Connector for SqlConnector {
         if ids.is_empty() || self.database.file.orders.paid_with.is_none() {
             return Ok(HashMap::new());
         }
+
         Ok(self
             .database
             .read_at_primary(async |connection, schema| paid_with(connection, schema, ids).await)
@@ -99,7 +101,7 @@ impl Connector for SqlConnector {
     }
 
     fn group(&self, revision: &str) -> Vec<OrderId> {
-        Group::orders(revision)
+        Revision::order_ids(revision)
     }
 
     async fn close(&self, orders: &[(OrderId, String)]) -> Result<(OffsetDateTime, Verdicts<Outcome>), ConnectorError> {

@@ -8,18 +8,29 @@ use sql_connector::SqlError;
 use sqlx::mysql::MySqlConnection;
 use support::finding::Finding;
 
-use super::information_schema::{about_table, account};
+use super::information_schema::{TableQuery, account};
 use super::triggers::trigger_bodies;
 
-const UNSAFE_ENGINE: &str = "select t.engine from information_schema.tables t
-    join information_schema.engines e on e.engine = t.engine where e.transactions <> 'YES' and";
+const UNSAFE_ENGINE: TableQuery = TableQuery {
+    select: "select t.engine from information_schema.tables t
+        join information_schema.engines e on e.engine = t.engine where e.transactions <> 'YES' and",
+    database_column: "t.table_schema",
+    table_column: "t.table_name",
+};
+
+const VIEW_DEFINITION: TableQuery = TableQuery {
+    select: "select view_definition from information_schema.views where",
+    database_column: "table_schema",
+    table_column: "table_name",
+};
 
 /// Reports the tables without transactions that change together with this one.
 pub(crate) async fn engine_problems(
     name: &TableName,
     connection: &mut MySqlConnection,
 ) -> Result<Vec<Finding>, SqlError> {
-    let mut unchecked = vec![name.within(&account(connection).await?.database)];
+    let account = account(connection).await?;
+    let mut unchecked = vec![name.within(&account.database)];
     let mut seen = BTreeSet::new();
     let mut findings = Vec::new();
 
@@ -27,7 +38,8 @@ pub(crate) async fn engine_problems(
         if !seen.insert(name.clone()) {
             continue;
         }
-        for engine in about_table(UNSAFE_ENGINE, ["t.table_schema", "t.table_name"], &name, connection).await? {
+
+        for engine in UNSAFE_ENGINE.fetch(&name, connection).await? {
             let problem = format!(
                 "the table {} has the engine {engine}, which has no transactions",
                 name.table
@@ -36,10 +48,13 @@ pub(crate) async fn engine_problems(
                 "without them, a close can be left half done: alter table {} engine = InnoDB",
                 name.quoted(Syntax::MySql)
             );
+
             findings.push(Finding::new(name.to_string(), problem, advice));
         }
+
         unchecked.extend(changed_with(&name, connection).await?);
     }
+
     Ok(findings)
 }
 
@@ -48,24 +63,21 @@ async fn changed_with(name: &TableName, connection: &mut MySqlConnection) -> Res
     let database = name.database.as_deref().unwrap_or_default();
     let mut tables = Vec::new();
 
-    let select = "select view_definition from information_schema.views where";
-    for definition in about_table(select, ["table_schema", "table_name"], name, connection).await? {
+    for definition in VIEW_DEFINITION.fetch(name, connection).await? {
         let Ok(view) = Statement::parse(&definition, 0, Syntax::MySql) else {
             continue;
         };
+
         tables.extend(view.tables().iter().map(|table| table.name.within(database)));
     }
 
     for body in trigger_bodies(name, connection).await? {
         for change in body.split(';').filter_map(embedded_change) {
-            tables.extend(
-                change
-                    .changed_tables(&Catalog::new())
-                    .iter()
-                    .map(|table| table.name.within(database)),
-            );
+            let changed = change.changed_tables(&Catalog::new());
+            tables.extend(changed.iter().map(|table| table.name.within(database)));
         }
     }
+
     Ok(tables)
 }
 

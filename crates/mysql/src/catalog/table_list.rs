@@ -5,11 +5,10 @@ use sql_connector::{Cause, SqlError, TableStatus};
 use sqlx::mysql::MySqlConnection;
 
 use super::information_schema::account;
+use crate::codes::NO_SUCH_TABLE;
 use crate::dialect::{grantee, quoted};
 use crate::error::{error_code, sql_error};
 use crate::wire::{fetch, raw_text, run_text};
-
-const NO_SUCH_TABLE: u16 = 1146;
 
 /// `update_time` is reliable only for unpartitioned InnoDB tables, and only while they stay in the server's cache.
 const LIST: &str = "select t.table_name as name, t.table_schema, t.table_rows as size,
@@ -37,27 +36,31 @@ pub(crate) async fn list_tables(
     };
     let rows = fetch(&query, connection).await?;
 
-    let status = |row: &Row| {
-        let number = |column: &str| row.get(column).and_then(shop_file::Value::integer).unwrap_or_default();
-        let is_tracked = number("is_tracked") == 1 && (rows.len() as u64) < number("cache_size").unsigned_abs();
-
-        TableStatus {
-            name: TableName {
-                database: database.map(str::to_owned),
-                table: row.at(0).to_string(),
-            },
-            qualifier: row.at(1).to_string(),
-            rows: number("size").unsigned_abs(),
-            has_snapshots: number("has_snapshots") == 1,
-            changed_at: is_tracked.then(|| number("changed_at")),
-            writes: None,
-        }
-    };
-    Ok(rows.iter().map(status).collect())
+    Ok(rows.iter().map(|row| table_status(row, database, rows.len())).collect())
 }
 
-/// Queries a table that does not exist. The server admits that only to users who may read the whole database, whether
-/// by a direct grant or through a role.
+fn table_status(row: &Row, database: Option<&str>, table_count: usize) -> TableStatus {
+    let [table, schema] = row.columns();
+    let all_tables_fit_cache = (table_count as u64) < row.integer_or_zero("cache_size").unsigned_abs();
+    let is_tracked = row.is_true("is_tracked") && all_tables_fit_cache;
+
+    TableStatus {
+        name: TableName {
+            database: database.map(str::to_owned),
+            table: table.to_string(),
+        },
+        qualifier: schema.to_string(),
+        rows: row.integer_or_zero("size").unsigned_abs(),
+        has_snapshots: row.is_true("has_snapshots"),
+        changed_at: is_tracked.then(|| row.integer_or_zero("changed_at")),
+        writes: None,
+    }
+}
+
+/// Returns the `grant` that the user needs to read the whole database, if any.
+///
+/// It queries a table that does not exist. The server reports "no such table" only to users who may read the whole
+/// database, whether by a direct grant or through a role.
 pub(crate) async fn missing_read_grant(
     database: Option<&str>,
     connection: &mut MySqlConnection,
@@ -69,6 +72,7 @@ pub(crate) async fn missing_read_grant(
         Err(error) if error_code(&error) != Some(NO_SUCH_TABLE) => sql_error(error),
         _ => return Ok(None),
     };
+
     match error.cause {
         Cause::TablePrivilege => Ok(Some(format!("grant select on {database}.* to {};", grantee(&account)))),
         _ => Err(error),

@@ -3,16 +3,22 @@
 use std::collections::BTreeMap;
 
 use connector::ErrorKind;
-use shop_file::{Column, Index, KeyType, Row, Syntax, Table, TableName, Value};
+use shop_file::{Column, Index, KeyType, Row, Syntax, Table, TableName};
 use sql_connector::{Account, SqlError};
 use sqlx::mysql::MySqlConnection;
 
-use super::information_schema::{about_table, account};
+use super::information_schema::{TableQuery, account};
 use super::triggers::triggers;
 use crate::setup::Server;
 use crate::wire::run_text;
 
 const INTEGERS: [&str; 5] = ["tinyint", "smallint", "mediumint", "int", "bigint"];
+
+const IS_BASE_TABLE: TableQuery = TableQuery {
+    select: "select 1 from information_schema.tables where table_type not like '%VIEW' and",
+    database_column: "table_schema",
+    table_column: "table_name",
+};
 
 pub(crate) async fn table(
     name: &TableName,
@@ -49,12 +55,8 @@ async fn create_statement(
     connection: &mut MySqlConnection,
 ) -> Result<String, SqlError> {
     // `show create table` for a view has crashed a build of MySQL 5.7.
-    let select = "select 1 from information_schema.tables where table_type not like '%VIEW' and";
     let qualified = name.within(&account.database);
-    if about_table(select, ["table_schema", "table_name"], &qualified, connection)
-        .await?
-        .is_empty()
-    {
+    if IS_BASE_TABLE.fetch(&qualified, connection).await?.is_empty() {
         return Ok(String::new());
     }
 
@@ -99,27 +101,27 @@ fn indexes(parts: &[Row]) -> Vec<Index> {
         by_name.entry(text(part, "key_name")).or_default().push(part);
     }
 
-    let index = |(name, parts): (String, Vec<&Row>)| {
-        let columns: Vec<String> = parts
-            .iter()
-            .map(|part| text(part, "column_name").to_lowercase())
-            .collect();
-        Index {
-            is_primary: name == "PRIMARY",
-            is_unique: text(parts[0], "non_unique") == "0",
-            columns: if columns.iter().any(String::is_empty) {
-                Vec::new()
-            } else {
-                columns
-            },
-        }
-    };
-    by_name.into_iter().map(index).collect()
+    by_name.iter().map(|(name, parts)| index(name, parts)).collect()
+}
+
+fn index(name: &str, parts: &[&Row]) -> Index {
+    let mut columns: Vec<String> = parts
+        .iter()
+        .map(|part| text(part, "column_name").to_lowercase())
+        .collect();
+
+    let has_expression = columns.iter().any(String::is_empty);
+    if has_expression {
+        columns.clear();
+    }
+
+    Index {
+        is_primary: name == "PRIMARY",
+        is_unique: text(parts[0], "non_unique") == "0",
+        columns,
+    }
 }
 
 fn text(row: &Row, column: &str) -> String {
-    row.get(column)
-        .filter(|value| **value != Value::Null)
-        .map(Value::to_string)
-        .unwrap_or_default()
+    row.text(column).unwrap_or_default()
 }

@@ -5,7 +5,7 @@ use shop_file::{Query, TableName, Triggers};
 use sql_connector::{Account, SqlError};
 use sqlx::mysql::MySqlConnection;
 
-use super::information_schema::about_table;
+use super::information_schema::TableQuery;
 use crate::dialect::grantee;
 use crate::setup::Server;
 use crate::wire::fetch;
@@ -16,25 +16,30 @@ pub(super) async fn triggers(
     server: &Server,
     connection: &mut MySqlConnection,
 ) -> Result<Triggers, SqlError> {
-    if !trigger_bodies(&name.within(&account.database), connection)
-        .await?
-        .is_empty()
-    {
+    let bodies = trigger_bodies(&name.within(&account.database), connection).await?;
+    if !bodies.is_empty() {
         return Ok(Triggers::Present);
     }
 
-    let is_visible = !fetch(&select_privilege(name, account, server), connection)
-        .await?
-        .is_empty();
-    Ok(if is_visible { Triggers::Absent } else { Triggers::Hidden })
+    let grants = fetch(&select_privilege(name, account, server), connection).await?;
+    if grants.is_empty() {
+        Ok(Triggers::Hidden)
+    } else {
+        Ok(Triggers::Absent)
+    }
 }
 
 pub(super) async fn trigger_bodies(
     name: &TableName,
     connection: &mut MySqlConnection,
 ) -> Result<Vec<String>, SqlError> {
-    let select = "select action_statement from information_schema.triggers where";
-    about_table(select, ["event_object_schema", "event_object_table"], name, connection).await
+    let query = TableQuery {
+        select: "select action_statement from information_schema.triggers where",
+        database_column: "event_object_schema",
+        table_column: "event_object_table",
+    };
+
+    query.fetch(name, connection).await
 }
 
 /// Returns a query that has a row if TRIGGER is granted directly to the user.
@@ -42,12 +47,13 @@ fn select_privilege(name: &TableName, account: &Account, server: &Server) -> Que
     let database = name.database.as_ref().unwrap_or(&account.database);
     let grantee = grantee(account);
 
+    // A grant on the table.
     let mut query = Query::new("select 1 from information_schema.table_privileges where privilege_type = 'TRIGGER'");
     query.text(" and cast(grantee as binary) = ").string(&grantee);
     query.text(" and cast(table_schema as binary) = ").string(database);
     query.text(" and cast(table_name as binary) = ").string(&name.table);
 
-    // The server applies only one of the database patterns that match, so all of them must have the privilege.
+    // A grant on the database. The server applies only one of the patterns that match, so all must have the privilege.
     let matches = if server.has_partial_revokes { "=" } else { "like" };
     query.text(" union all select count(*) from information_schema.schema_privileges");
     query.text(" where cast(grantee as binary) = ").string(&grantee);
@@ -57,9 +63,11 @@ fn select_privilege(name: &TableName, account: &Account, server: &Server) -> Que
         .text(&format!(" {matches} cast(table_schema as binary)"));
     query.text(" having sum(privilege_type = 'TRIGGER') = count(distinct table_schema)");
 
+    // A global grant, unless it may have been revoked for this database.
     if !server.has_partial_revokes {
         query.text(" union all select 1 from information_schema.user_privileges where privilege_type = 'TRIGGER'");
         query.text(" and cast(grantee as binary) = ").string(&grantee);
     }
+
     query
 }

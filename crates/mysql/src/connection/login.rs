@@ -2,7 +2,6 @@
 
 use std::io;
 
-use connector::ErrorKind;
 use network::tls::Verify;
 use rustls::CertificateError;
 use sql_connector::{Cause, SqlError};
@@ -65,18 +64,18 @@ async fn connect(url: &MySqlUrl) -> Result<MySqlConnection, sqlx::Error> {
         .certificates()
         .and_then(|files| files.client_config(verify))
         .map_err(sqlx::Error::config)?;
+
     Box::pin(tls_bridge::connect(&url.options, driver_options(&url.login), config)).await
 }
 
 /// Turns off the driver's own session settings, and its log of slow statements, because a wait for a locked row is
 /// reported with its orders.
 fn driver_options(options: &MySqlConnectOptions) -> MySqlConnectOptions {
-    let options = options
+    options
         .clone()
         .timezone(None)
         .pipes_as_concat(false)
-        .no_engine_substitution(false);
-    options
+        .no_engine_substitution(false)
         .statement_cache_capacity(STATEMENTS_MAX)
         .disable_statement_logging()
 }
@@ -95,15 +94,15 @@ fn explain(error: sqlx::Error, url: &MySqlUrl) -> SqlError {
             "the URL requires TLS, but the handshake failed ({}): {advice}",
             trace::causes(&error)
         );
-        return SqlError::new(ErrorKind::Unreachable, text);
+
+        return SqlError::unreachable(text);
     }
 
     let mut error = sql_error(error);
     if error.cause == Cause::Login && url.has_escaped_password {
-        error
-            .text
-            .push_str("; if the password contains a percent sign, write it as %25 in the URL");
+        error.text += "; if the password contains a percent sign, write it as %25 in the URL";
     }
+
     error
 }
 

@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use connector::{Connector, ConnectorError, ErrorKind};
+use connector::{Connector, ConnectorError};
 use shop_file::{ShopFile, TimeZone};
 use sql_connector::{Cause, Connection, Driver, SqlConnector, SqlError};
 use support::finding::Finding;
@@ -19,7 +19,7 @@ pub use self::url::MySqlUrl;
 use crate::session::MySqlSession;
 use crate::setup::set_up;
 
-/// Function that reads the URL again after a refused login, because the password in its file may have changed.
+/// Function that reads the URL again after a rejected login, because the password in its file may have changed.
 pub type ReadUrl = Arc<dyn Fn() -> Option<MySqlUrl> + Send + Sync>;
 
 /// Time limit for opening a connection.
@@ -69,14 +69,7 @@ impl MySqlDriver {
                 tls_failure,
             } = log_in(&url).await?;
             if let Some(cause) = tls_failure {
-                let warning = format!("the TLS handshake failed ({cause}), so the connection is not encrypted");
-                if self
-                    .tls_warning
-                    .set(Finding::new(url.address(), &warning, TLS_ADVICE))
-                    .is_ok()
-                {
-                    tracing::warn!(database = url.address(), advice = TLS_ADVICE, "{warning}");
-                }
+                self.warn_once_about_tls(&url, &cause);
             }
 
             let server = set_up(self.time_zone.as_ref(), &mut connection).await?;
@@ -84,12 +77,27 @@ impl MySqlDriver {
         };
 
         let connected = tokio::time::timeout(CONNECT_MAX, connecting).await.unwrap_or_else(|_| {
-            Err(SqlError::new(
-                ErrorKind::Unreachable,
-                format!("no answer within {} s", CONNECT_MAX.as_secs()),
-            ))
+            Err(SqlError::unreachable(format!(
+                "no response within {} s",
+                CONNECT_MAX.as_secs()
+            )))
         });
+
         connected.map_err(|error| error.within(&format!("cannot connect to {}", url.address())))
+    }
+
+    fn warn_once_about_tls(&self, url: &MySqlUrl, cause: &str) {
+        let warning = format!("the TLS handshake failed ({cause}), so the connection is not encrypted");
+        let finding = Finding::new(url.address(), &warning, TLS_ADVICE);
+
+        let is_first = self.tls_warning.set(finding).is_ok();
+        if is_first {
+            tracing::warn!(database = url.address(), advice = TLS_ADVICE, "{warning}");
+        }
+    }
+
+    fn reload_url(&self) -> Option<MySqlUrl> {
+        self.read_again.as_ref().and_then(|read_url| read_url())
     }
 }
 
@@ -118,8 +126,9 @@ impl Driver for MySqlDriver {
             Err(error) if error.cause == Cause::Login => Verdict::Refused,
             Err(_) => Verdict::Untested,
         };
+
         self.url
-            .call(|url| self.open(url), verdict, |_| self.read_again.as_ref()?())
+            .call(|url| self.open(url), verdict, |_| self.reload_url())
             .await
     }
 }

@@ -1,9 +1,9 @@
 //! TLS that trusts only the CA in `sslrootcert`.
 //!
-//! sqlx always adds the system's authorities, and accepts neither a custom verifier nor an open stream. So this module
-//! makes the TLS connection to the server, and sqlx connects to it through a loopback port that accepts one client.
-//! The loopback connection uses TLS too, with a key of its own: the driver then logs in as it does over TLS, no packet
-//! needs rewriting, and no other process can use the bridge.
+//! sqlx always adds the system's CA certificates, and accepts neither a custom verifier nor an open stream. So this
+//! module makes the TLS connection to the server, and sqlx connects to it through a loopback port that accepts one
+//! client. The loopback connection uses TLS too, with a one-time key: the driver then logs in as it does over TLS, no
+//! packet needs rewriting, and no other process can use the bridge.
 
 use std::io;
 use std::net::Ipv4Addr;
@@ -92,10 +92,10 @@ async fn open(options: &MySqlConnectOptions) -> io::Result<Box<dyn Stream>> {
 /// Copies one packet, whose header has three bytes of length and a sequence number.
 async fn forward_packet(from: &mut impl Stream, to: &mut impl Stream) -> io::Result<()> {
     let header = from.read_u32_le().await?;
+    let payload_length = u64::from(header & 0x00ff_ffff);
+
     let mut packet = header.to_le_bytes().to_vec();
-    from.take(u64::from(header & 0x00ff_ffff))
-        .read_to_end(&mut packet)
-        .await?;
+    from.take(payload_length).read_to_end(&mut packet).await?;
 
     to.write_all(&packet).await
 }

@@ -1,5 +1,9 @@
-select a.attname as name, format_type(a.atttypid, -1) as type_name, a.attcollation as collation_id,
+-- The columns of one table. The caller defines `target`, its row in `pg_class`.
+select a.attname as name,
+       format_type(a.atttypid, -1) as type_name,
+       a.attcollation as collation_id,
        a.attgenerated <> '' as is_derived,
+       -- A generated ID is an identity column, a serial column, or a unique column that defaults to a new UUID.
        a.attidentity <> '' or (
            -- `pg_get_expr` locks its table, so it must not be a filter, which may run for the defaults of other tables.
            select pg_get_expr(d.adbin, t.oid) ~ '^nextval[(]'
@@ -10,5 +14,6 @@ select a.attname as name, format_type(a.atttypid, -1) as type_name, a.attcollati
            -- A foreign key gets its value from the statement, even if it has a default.
            select from pg_constraint c where c.conrelid = t.oid and c.contype = 'f' and a.attnum = any (c.conkey)
        ) as is_generated_id
-from target t join pg_attribute a on a.attrelid = t.oid and a.attnum > 0 and not a.attisdropped
+from target t
+join pg_attribute a on a.attrelid = t.oid and a.attnum > 0 and not a.attisdropped
 order by a.attnum

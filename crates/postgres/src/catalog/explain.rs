@@ -1,11 +1,10 @@
 //! Examines statements without running them. Unlike preparing a statement, `explain` also checks privileges.
 
-use connector::ErrorKind;
 use serde::Deserialize;
 use shop_file::TableName;
 use sql_connector::{FullRead, ResultColumn, SqlError};
 
-use super::queries::{number, with_target};
+use super::queries::with_target;
 use crate::wire::{Scope, Wire};
 
 /// Settings with which the planner uses an index wherever there is one, even in the small tables of a test shop.
@@ -71,7 +70,7 @@ pub(crate) async fn full_reads(sql: &str, wire: &mut Wire) -> Result<Vec<FullRea
             .fetch(&with_target(&name, size))
             .await?
             .first()
-            .map_or(0, |row| number(row, "size"));
+            .map_or(0, |row| row.integer_or_zero("size"));
 
         if lacks_index || rows > SMALL_TABLE_ROWS {
             reads.push(FullRead {
@@ -80,16 +79,16 @@ pub(crate) async fn full_reads(sql: &str, wire: &mut Wire) -> Result<Vec<FullRea
             });
         }
     }
+
     Ok(reads)
 }
 
 /// Returns all nodes of a statement's plan.
 async fn plan(sql: &str, wire: &mut Wire) -> Result<Vec<Node>, SqlError> {
     let explain = format!("explain (format json, verbose) {sql}");
-    let rows = wire
-        .run(&[&PREFER_INDEXES[..], &[&explain]].concat(), Scope::Undone)
-        .await
-        .last()?;
+    let mut statements = PREFER_INDEXES.to_vec();
+    statements.push(&explain);
+    let rows = wire.run(&statements, Scope::Undone).await.last()?;
 
     let json: String = wire
         .decode(&rows)
@@ -98,14 +97,15 @@ async fn plan(sql: &str, wire: &mut Wire) -> Result<Vec<Node>, SqlError> {
         .map(|row| row.at(0).to_string())
         .collect();
     let explanations: Vec<Explanation> = serde_json::from_str(&json)
-        .map_err(|error| SqlError::new(ErrorKind::Refused, format!("cannot read the statement's plan: {error}")))?;
+        .map_err(|error| SqlError::rejected(format!("cannot read the statement's plan: {error}")))?;
 
-    let mut open: Vec<_> = explanations.into_iter().map(|explanation| explanation.root).collect();
+    let mut unvisited: Vec<_> = explanations.into_iter().map(|explanation| explanation.root).collect();
     let mut nodes = Vec::new();
-    while let Some(mut node) = open.pop() {
-        open.append(&mut node.plans);
+    while let Some(mut node) = unvisited.pop() {
+        unvisited.append(&mut node.plans);
         nodes.push(node);
     }
+
     Ok(nodes)
 }
 
@@ -115,6 +115,7 @@ impl Node {
             self.kind.as_str(),
             "Seq Scan" | "Index Scan" | "Index Only Scan" | "Bitmap Heap Scan"
         );
+
         is_scan && self.index_condition.is_none()
     }
 }

@@ -1,3 +1,5 @@
+-- The `grant` statements that the current user needs for one table. The caller defines `target`, its row in
+-- `pg_class`, and fills in the list of privileges and whether it includes `insert`.
 select format('grant usage on schema %I to %I;', nspname, current_user)
 from target where not has_schema_privilege(relnamespace, 'usage')
 union all

@@ -27,14 +27,14 @@ pub(crate) async fn missing_read_grant(schema: Option<&str>, wire: &mut Wire) ->
     );
 
     let grants = statements(&with_shop_tables(&select), wire).await?;
-    Ok((!grants.is_empty()).then(|| grants.join(" ")))
+    if grants.is_empty() {
+        return Ok(None);
+    }
+
+    Ok(Some(grants.join(" ")))
 }
 
 async fn statements(select: &str, wire: &mut Wire) -> Result<Vec<String>, SqlError> {
-    Ok(wire
-        .fetch(select)
-        .await?
-        .iter()
-        .map(|row| row.at(0).to_string())
-        .collect())
+    let rows = wire.fetch(select).await?;
+    Ok(rows.iter().map(|row| row.at(0).to_string()).collect())
 }

@@ -1,6 +1,6 @@
 //! Common parts of the queries of the catalog.
 
-use shop_file::{Row, TableName, Value};
+use shop_file::TableName;
 
 use crate::values::string;
 
@@ -35,18 +35,4 @@ pub(super) fn with_target(name: &TableName, query: &str) -> String {
         {query}",
         string(&name.table)
     )
-}
-
-pub(super) fn text(row: &Row, column: &str) -> Option<String> {
-    row.get(column)
-        .filter(|value| **value != Value::Null)
-        .map(Value::to_string)
-}
-
-pub(super) fn number(row: &Row, column: &str) -> i64 {
-    row.get(column).and_then(Value::integer).unwrap_or_default()
-}
-
-pub(super) fn is_true(row: &Row, column: &str) -> bool {
-    number(row, column) == 1
 }

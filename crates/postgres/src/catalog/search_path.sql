@@ -1,11 +1,12 @@
--- Extends the session's search path so that the shop's triggers find their tables: by the path of the role that owns the
--- orders, and by their schema. A schema with Overdue's tables comes last, because shops use the same names.
+-- Extends the session's search path so that the shop's triggers find their tables: by the path of the role that owns
+-- the orders, and by their schema. A schema with Overdue's tables comes last, because shops use the same names.
 with session_path as (
     select n.nspname, position,
            exists (select from pg_class where relnamespace = n.oid and relname = 'overdue_migrations') as is_overdue
     from unnest(current_schemas(false)) with ordinality path (name, position)
     join pg_namespace n on n.nspname = path.name
 ), orders as (
+    -- The schema and owner of the table of orders. The caller fills in its name, and its schema or an empty string.
     select n.nspname, c.relowner
     from pg_class c
     join pg_namespace n on n.oid = c.relnamespace
@@ -14,6 +15,7 @@ with session_path as (
     order by p.is_overdue, p.position
     limit 1
 ), owner_path as (
+    -- The owner's `search_path` setting. One for this database overrides a general one.
     select replace(substring(setting from '=(.+)'), '"$user"', o.relowner::regrole::text) as path
     from orders o
     join pg_db_role_setting s on s.setrole = o.relowner

@@ -1,4 +1,4 @@
-//! Rules for the statements of a file. Each check returns a description of the mistake.
+//! Rules for the statements of a file. Each check returns a description of the problem.
 
 use crate::statement::{ORDERS, Statement};
 use crate::syntax::Syntax;
@@ -24,6 +24,7 @@ pub(super) fn check_query(query: &Statement) -> Result<(), String> {
             "it would return the rows of all orders: add a condition such as `where order_id in (:{ORDERS})`"
         ));
     }
+
     Ok(())
 }
 
@@ -35,15 +36,18 @@ pub(super) fn check_change(change: &Statement) -> Result<(), String> {
         "merge" | "with" if change.syntax == Syntax::Postgres => {}
         verb => return Err(format!("it must be an `update`, `insert` or `delete`, not `{verb}`")),
     }
+
     if change.parameters().any(|name| name == ORDERS) {
         return Err(format!(
             "it runs for one row at a time: use `:order_id` instead of `:{ORDERS}`"
         ));
     }
+
     if change.parameters().next().is_none() {
         return Err(
             "it has no parameter such as `:order_id`, and would change the same rows for each order".to_owned(),
         );
     }
+
     Ok(())
 }

@@ -1,5 +1,5 @@
-//! TOML of a shop file as it is written, with the place of each statement for error messages. `docs/shop-file.md` describes
-//! the keys; `ShopFile::parse` checks the values.
+//! TOML of a shop file as it is written, with the position of each statement for error messages. `docs/shop-file.md`
+//! describes the keys; `ShopFile::parse` checks the values.
 
 use std::fmt;
 
@@ -99,6 +99,7 @@ pub(super) struct Statements(pub(super) Vec<Spanned<String>>);
 impl<'de> Deserialize<'de> for Statements {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         struct List;
+
         impl<'de> Visitor<'de> for List {
             type Value = Statements;
 
@@ -107,9 +108,12 @@ impl<'de> Deserialize<'de> for Statements {
             }
 
             fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Statements, A::Error> {
-                std::iter::from_fn(|| items.next_element().transpose())
-                    .collect::<Result<_, _>>()
-                    .map(Statements)
+                let mut statements = Vec::new();
+                while let Some(statement) = items.next_element()? {
+                    statements.push(statement);
+                }
+
+                Ok(Statements(statements))
             }
 
             fn visit_str<E: Error>(self, _: &str) -> Result<Statements, E> {

@@ -33,6 +33,7 @@ pub(super) fn reject_blanks(source: &Source<'_>, document: &Document) -> Result<
         ("orders.currency", &orders.currency),
         ("close.set", &close.set),
     ];
+
     entries.extend(orders.trades.iter().map(|sql| ("orders.trades", sql)));
     entries.extend(close.step.iter().flat_map(|step| step_entries(step.get_ref())));
 
@@ -46,6 +47,7 @@ pub(super) fn reject_blanks(source: &Source<'_>, document: &Document) -> Result<
         .iter()
         .map(|(key, sql)| format!("line {}: {key}", source.line(sql.span().start)))
         .collect();
+
     Err(BadShopFile(format!(
         "{} is incomplete; replace each {BLANK} in:\n  {}",
         source.name,
@@ -67,11 +69,10 @@ fn has_blank(sql: &str, syntax: Syntax) -> bool {
 
 /// Returns the keys that are still marked as guesses.
 pub(super) fn guessed_keys(text: &str) -> Vec<String> {
-    let marked = text
-        .lines()
+    text.lines()
         .map(str::trim)
-        .filter(|line| line.contains(GUESS) && !line.starts_with('#'));
-    marked
-        .filter_map(|line| Some(line.split_once('=')?.0.trim().to_owned()))
+        .filter(|line| line.contains(GUESS) && !line.starts_with('#'))
+        .filter_map(|line| line.split_once('='))
+        .map(|(key, _)| key.trim().to_owned())
         .collect()
 }

@@ -16,10 +16,9 @@ use support::text;
 use toml::Spanned;
 
 use self::checks::check_expression;
-use self::document::Document;
+use self::document::{Document, OrdersTable};
 pub use self::draft_marks::{BLANK, GUESS};
-pub use self::parts::BadShopFile;
-pub use self::parts::{Change, Orders, Step};
+pub use self::parts::{BadShopFile, Change, Orders, Step};
 pub use self::settlement::{PAYMENT_PARAMETERS, PaymentRecord, Settlement};
 use self::source::Source;
 use crate::catalog::TableName;
@@ -70,76 +69,42 @@ impl ShopFile {
     }
 
     fn parse_as(name: &str, text: &str, syntax: Option<Syntax>) -> Result<Self, BadShopFile> {
-        let source = Source {
-            name,
-            text,
-            syntax: Syntax::MySql,
-        };
         if text.trim().is_empty() {
             let text = format!("{name} is empty: `overdue shop init` prints a file for your database");
             return Err(BadShopFile(text));
         }
+
+        // MySQL is the default, unless a URL names another database.
+        let mut source = Source {
+            name,
+            text,
+            syntax: Syntax::MySql,
+        };
         let document: Document = toml::from_str(text).map_err(|error| {
             let start = error.span().map_or(0, |span| span.start);
-            source.mistake(start, &error.message().replace('\n', " "))
+            source.error_at(start, &error.message().replace('\n', " "))
         })?;
 
-        let syntax = syntax
-            .or_else(|| Syntax::of_url(document.url.as_ref()?))
-            .unwrap_or(source.syntax);
-        let source = Source { syntax, ..source };
+        let url_syntax = document.url.as_deref().and_then(Syntax::of_url);
+        if let Some(syntax) = syntax.or(url_syntax) {
+            source.syntax = syntax;
+        }
+
         draft_marks::reject_blanks(&source, &document)?;
 
-        let expression = |key: &str, value: &Spanned<String>| source.statement(key, value, check_expression);
-        let orders = document.orders;
-        if orders.currency.get_ref() == "RMB" {
-            return Err(source.mistake(orders.currency.span().start, "the code of the renminbi is CNY"));
-        }
-        // A code such as `CNY` becomes an SQL string. Any other text is SQL already, such as the name of a column.
-        let currency = match is_currency(orders.currency.get_ref()) {
-            true => Spanned::new(orders.currency.span(), format!("'{}'", orders.currency.get_ref())),
-            false => orders.currency,
-        };
-        let minutes = Spanned::new(orders.minutes.span(), orders.minutes.get_ref().to_string());
-        let time_zone = document.time_zone.as_ref().map(|zone| {
-            let mistake = |rule| source.mistake(zone.span().start, &format!("`time_zone` {rule}"));
-            TimeZone::parse(zone.get_ref()).map_err(mistake)
-        });
-        let orders = Orders {
-            table: expression("table", &with_quoted_name(orders.table, syntax))?,
-            id: expression("id", &orders.id)?,
-            waiting: expression("waiting", &orders.waiting)?,
-            paid: expression("paid", &orders.paid)?,
-            created: expression("created", &orders.created)?,
-            is_backdated: orders.backdated,
-            minutes: expression("minutes", &minutes)?,
-            amount_minor: expression("amount_minor", &orders.amount_minor)?,
-            currency: expression("currency", &currency)?,
-            paid_with: orders
-                .paid_with
-                .as_ref()
-                .map(|text| expression("paid_with", text))
-                .transpose()?,
-            trades: source.query("trades", orders.trades.as_ref())?,
-            unqueried_gateways: orders.unqueried_gateways,
-        };
-        let (id, table, close) = (&orders.id, &orders.table.text, document.close);
-        // The locking query leaves out `waiting`, which may read other tables. With REPEATABLE READ, such a read would
-        // take the transaction's snapshot before the lock is granted, and later queries would see outdated rows.
-        let lock = format!(
-            "select {0}\n from {table}\n where {0}\n in (:{ORDERS}) order by {0}\n for update",
-            id.text
-        );
-        let lock = Statement::parse(&lock, id.line, syntax).map_err(|mistake| source.mistake(0, &mistake))?;
+        let orders = read_orders(&source, document.orders)?;
+        let lock = lock_query(&source, &orders)?;
+        let time_zone = document.time_zone.as_ref();
+
         Ok(Self {
             name: name.to_owned(),
             url: document.url.map(SecretString::from),
-            syntax,
-            time_zone_line: document.time_zone.as_ref().map(|zone| source.line(zone.span().start)),
-            time_zone: time_zone.transpose()?,
+            syntax: source.syntax,
+            time_zone_line: time_zone.map(|zone| source.line(zone.span().start)),
+            time_zone: time_zone.map(|zone| read_time_zone(&source, zone)).transpose()?,
             own_timeout: document.own_timeout,
             lock,
-            close: Settlement::of_close(&source, &orders, &close.set, close.step)?,
+            close: Settlement::of_close(&source, &orders, &document.close.set, document.close.step)?,
             payment: PaymentRecord::read(&source, &orders, document.payment)?,
             orders,
             ignored: document.compare.ignore,
@@ -154,8 +119,13 @@ impl ShopFile {
 
     /// Returns a column that shows the state of an order: one that the close sets and `waiting` reads.
     pub fn state_column(&self) -> Option<&str> {
-        let assigned = self.close.set.statement.outline.as_ref()?.assigned.iter();
-        assigned
+        self.close
+            .set
+            .statement
+            .outline
+            .as_ref()?
+            .assigned
+            .iter()
             .map(|column| column.name.as_str())
             .find(|column| self.orders.waiting.mentions(column))
     }
@@ -166,18 +136,13 @@ impl ShopFile {
             PaymentRecord::Statements(payment) => Some(&**payment),
             PaymentRecord::Event | PaymentRecord::Service(_) => None,
         };
+
         std::iter::once(&self.close).chain(payment)
     }
 
     /// Returns the statements that change rows.
     pub fn changes(&self) -> impl Iterator<Item = &Change> {
-        self.settlements().flat_map(|settlement| {
-            settlement
-                .steps
-                .iter()
-                .flat_map(|step| &step.changes)
-                .chain([&settlement.set])
-        })
+        self.settlements().flat_map(Settlement::changes)
     }
 
     /// Returns the tables that closes, payments and the query for trades use.
@@ -201,6 +166,50 @@ impl ShopFile {
     }
 }
 
+fn read_orders(source: &Source<'_>, section: OrdersTable) -> Result<Orders, BadShopFile> {
+    let currency = currency_sql(source, section.currency)?;
+    let minutes = Spanned::new(section.minutes.span(), section.minutes.get_ref().to_string());
+    let expression = |key: &str, value: &Spanned<String>| source.statement(key, value, check_expression);
+
+    Ok(Orders {
+        table: expression("table", &with_quoted_name(section.table, source.syntax))?,
+        id: expression("id", &section.id)?,
+        waiting: expression("waiting", &section.waiting)?,
+        paid: expression("paid", &section.paid)?,
+        created: expression("created", &section.created)?,
+        is_backdated: section.backdated,
+        minutes: expression("minutes", &minutes)?,
+        amount_minor: expression("amount_minor", &section.amount_minor)?,
+        currency: expression("currency", &currency)?,
+        paid_with: section.paid_with.map(|sql| expression("paid_with", &sql)).transpose()?,
+        trades: source.query("trades", section.trades.as_ref())?,
+        unqueried_gateways: section.unqueried_gateways,
+    })
+}
+
+/// Turns a code such as `CNY` into an SQL string. Any other value is SQL already, such as the name of a column.
+fn currency_sql(source: &Source<'_>, currency: Spanned<String>) -> Result<Spanned<String>, BadShopFile> {
+    match currency.get_ref().as_str() {
+        "RMB" => Err(source.error_at(currency.span().start, "the code of the renminbi is CNY")),
+        code if is_currency(code) => Ok(Spanned::new(currency.span(), format!("'{code}'"))),
+        _ => Ok(currency),
+    }
+}
+
+/// Builds the query that locks orders. It leaves out `waiting`, which may read other tables: with REPEATABLE READ, such
+/// a read would take the transaction's snapshot before the lock is granted, and later queries would see outdated rows.
+fn lock_query(source: &Source<'_>, orders: &Orders) -> Result<Statement, BadShopFile> {
+    let id = &orders.id.text;
+    let table = &orders.table.text;
+    let sql = format!("select {id}\n from {table}\n where {id}\n in (:{ORDERS}) order by {id}\n for update");
+
+    Statement::parse(&sql, orders.id.line, source.syntax).map_err(|problem| source.error_at(0, &problem))
+}
+
+fn read_time_zone(source: &Source<'_>, zone: &Spanned<String>) -> Result<TimeZone, BadShopFile> {
+    TimeZone::parse(zone.get_ref()).map_err(|rule| source.error_at(zone.span().start, &format!("`time_zone` {rule}")))
+}
+
 /// Quotes the name of a table, because it may be a keyword such as `order`.
 fn with_quoted_name(table: Spanned<String>, syntax: Syntax) -> Spanned<String> {
     let is_word = |character: char| character.is_alphanumeric() || matches!(character, '_' | '$');
@@ -208,6 +217,7 @@ fn with_quoted_name(table: Spanned<String>, syntax: Syntax) -> Spanned<String> {
     if !table.get_ref().split('.').all(is_name) {
         return table;
     }
+
     let parts: Vec<String> = table.get_ref().split('.').map(|part| syntax.quoted(part)).collect();
     Spanned::new(table.span(), parts.join("."))
 }

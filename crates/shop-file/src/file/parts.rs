@@ -1,4 +1,4 @@
-//! Parts of a shop file, and the error for a mistake in it.
+//! Parsed sections of a shop file, and the error for an invalid file.
 
 use crate::statement::Statement;
 
@@ -60,7 +60,7 @@ impl Change {
     }
 }
 
-/// Mistake in a shop file.
+/// Error in a shop file.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct BadShopFile(pub String);

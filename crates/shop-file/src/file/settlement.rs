@@ -9,12 +9,12 @@ use super::parts::{BadShopFile, Change, Orders, Step};
 use super::source::Source;
 use crate::statement::{ORDERS, Statement};
 
-/// Statements that end the wait of orders: they close them, or record their payment.
+/// Statements that settle orders: they close them, or record their payment.
 #[derive(Debug, Clone)]
 pub struct Settlement {
     /// Statement that changes the orders themselves, if they still wait.
     pub set: Change,
-    /// The same for the further orders of a common trade. It does not repeat `waiting`, which was tested under the
+    /// Like `set`, for the other orders of a shared trade. It does not repeat `waiting`, which was tested under the
     /// lock, because the steps of the first order may have changed a payment record that the condition reads.
     pub set_sibling: Change,
     /// Further changes.
@@ -23,7 +23,7 @@ pub struct Settlement {
     /// after a close, or that do not meet `paid` after a payment.
     pub unsettled: Statement,
     /// Part of the error message for an order that `unsettled` returns, such as "does not meet `paid` …".
-    pub mistake: &'static str,
+    pub unsettled_message: &'static str,
 }
 
 /// Way to record payments that a gateway has received, and the shop has missed.
@@ -47,7 +47,21 @@ pub const PAYMENT_PARAMETERS: [&str; 6] = [
     "amount_minor",
 ];
 
+/// Rules that differ between a close and a payment.
+struct Rules {
+    /// Validates the assignments in `set`.
+    check_set: fn(&Statement) -> Result<(), String>,
+    /// Condition of [`Settlement::unsettled`].
+    unsettled_condition: String,
+    unsettled_message: &'static str,
+}
+
 impl Settlement {
+    /// Returns the statements that change rows: those of the steps, and then `set`.
+    pub fn changes(&self) -> impl Iterator<Item = &Change> {
+        self.steps.iter().flat_map(|step| &step.changes).chain([&self.set])
+    }
+
     /// Reads the statements of a close.
     pub(super) fn of_close(
         source: &Source<'_>,
@@ -55,28 +69,34 @@ impl Settlement {
         set: &Spanned<String>,
         steps: Vec<Spanned<StepTable>>,
     ) -> Result<Self, BadShopFile> {
-        let (waiting, paid) = (&orders.waiting.text, &orders.paid.text);
-        let unsettled = format!("(({waiting}\n) or ({paid}\n))");
-        let assignments = source.statement("set", set, check_expression)?;
-        let mistake = "meets `waiting` or `paid` after its close";
-        Self::compose(source, orders, (set, &assignments), steps, (&unsettled, mistake))
+        let rules = Rules {
+            check_set: check_expression,
+            unsettled_condition: format!("(({}\n) or ({}\n))", orders.waiting.text, orders.paid.text),
+            unsettled_message: "meets `waiting` or `paid` after its close",
+        };
+
+        Self::compose(source, orders, set, steps, rules)
     }
 
-    /// Builds the whole statements. `set` is the key as written in the file, whose position errors name, and
-    /// `assignments` is its parsed SQL. `unsettled` is the condition for the query of that name, and `mistake` the
-    /// error text for orders that meet it.
+    /// Builds complete statements from the fragments in the file.
     fn compose(
         source: &Source<'_>,
         orders: &Orders,
-        (set, assignments): (&Spanned<String>, &Statement),
+        set: &Spanned<String>,
         steps: Vec<Spanned<StepTable>>,
-        (unsettled, mistake): (&str, &'static str),
+        rules: Rules,
     ) -> Result<Self, BadShopFile> {
-        let (id, table, waiting) = (&orders.id.text, &orders.table.text, &orders.waiting.text);
+        let assignments = source.statement("set", set, rules.check_set)?;
         let parse = |text: String| {
             let statement = Statement::parse(&text, assignments.line, source.syntax);
-            statement.map_err(|mistake| source.mistake(set.span().start, &mistake))
+            statement.map_err(|problem| source.error_at(set.span().start, &problem))
         };
+
+        let id = &orders.id.text;
+        let table = &orders.table.text;
+        let waiting = &orders.waiting.text;
+        let unsettled = rules.unsettled_condition;
+
         // Expressions may end with a comment, so a line end follows each.
         let in_orders = format!("{id}\n in (:{ORDERS})");
         let update = format!("update {table}\n set {}\n where {in_orders}", assignments.text);
@@ -94,7 +114,7 @@ impl Settlement {
             unsettled: parse(format!(
                 "select {id}\n as order_id from {table}\n where {in_orders} and {unsettled}"
             ))?,
-            mistake,
+            unsettled_message: rules.unsettled_message,
         })
     }
 }
@@ -107,18 +127,22 @@ impl PaymentRecord {
         table: Option<Spanned<PaymentTable>>,
     ) -> Result<Self, BadShopFile> {
         let Some(table) = table else { return Ok(Self::Event) };
-        let (start, table) = (table.span().start, table.into_inner());
+        let start = table.span().start;
+        let table = table.into_inner();
+
         match (table.set, table.url) {
             (None, Some(url)) if table.step.is_empty() => Ok(Self::Service(url.into_inner())),
             (Some(set), None) => {
-                let assignments = source.statement("set", &set, check_payment)?;
-                let unsettled = format!("not (({}\n) is true)", orders.paid.text);
-                let mistake = "does not meet `paid` after its payment";
-                let parts = (&set, &assignments);
-                let settlement = Settlement::compose(source, orders, parts, table.step, (&unsettled, mistake))?;
+                let rules = Rules {
+                    check_set: check_payment,
+                    unsettled_condition: format!("not (({}\n) is true)", orders.paid.text),
+                    unsettled_message: "does not meet `paid` after its payment",
+                };
+
+                let settlement = Settlement::compose(source, orders, &set, table.step, rules)?;
                 Ok(Self::Statements(Box::new(settlement)))
             }
-            _ => Err(source.mistake(start, "`payment` needs either `url`, or `set` with its steps")),
+            _ => Err(source.error_at(start, "`payment` needs either `url`, or `set` with its steps")),
         }
     }
 }

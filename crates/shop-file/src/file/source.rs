@@ -1,3 +1,5 @@
+//! Parses the SQL in the keys of a shop file, and adds the file and line to each error.
+
 use support::text;
 use toml::Spanned;
 
@@ -7,8 +9,7 @@ use super::parts::{BadShopFile, Change, Step};
 use crate::statement::Statement;
 use crate::syntax::Syntax;
 
-/// Path (`name`) and text of a shop file. Its methods parse the SQL of single keys, and put file and line into each
-/// error. Positions are byte offsets in `text`.
+/// Path (`name`) and text of a shop file. Positions are byte offsets in `text`.
 pub(super) struct Source<'a> {
     pub(super) name: &'a str,
     pub(super) text: &'a str,
@@ -20,8 +21,8 @@ impl Source<'_> {
         text::line_at(self.text, position)
     }
 
-    pub(super) fn mistake(&self, position: usize, mistake: &str) -> BadShopFile {
-        BadShopFile(format!("{}, line {}: {mistake}", self.name, self.line(position)))
+    pub(super) fn error_at(&self, position: usize, problem: &str) -> BadShopFile {
+        BadShopFile(format!("{}, line {}: {problem}", self.name, self.line(position)))
     }
 
     /// Reads the statement of a key.
@@ -32,9 +33,12 @@ impl Source<'_> {
         check: fn(&Statement) -> Result<(), String>,
     ) -> Result<Statement, BadShopFile> {
         let start = value.span().start;
-        let statement = Statement::parse(value.get_ref(), self.line(start), self.syntax);
-        let checked = statement.and_then(|statement| check(&statement).map(|()| statement));
-        checked.map_err(|mistake| self.mistake(start, &format!("`{key}`: {mistake}")))
+        let locate = |problem: String| self.error_at(start, &format!("`{key}`: {problem}"));
+
+        let statement = Statement::parse(value.get_ref(), self.line(start), self.syntax).map_err(locate)?;
+        check(&statement).map_err(locate)?;
+
+        Ok(statement)
     }
 
     /// Reads a query for the rows of many orders, if there is one.
@@ -44,33 +48,41 @@ impl Source<'_> {
 
     /// Reads the steps of a close or of a payment.
     pub(super) fn steps(&self, tables: Vec<Spanned<StepTable>>) -> Result<Vec<Step>, BadShopFile> {
-        let mut steps = Vec::with_capacity(tables.len());
-        for step in tables {
-            let (start, step) = (step.span().start, step.into_inner());
-            let changes = [("must_change", &step.must_change.0), ("may_change", &step.may_change.0)];
-            let changes = changes
-                .into_iter()
-                .flat_map(|(key, texts)| texts.iter().map(move |text| (key, text)));
-            let change = |(key, text)| {
-                let statement = self.statement(key, text, check_change)?;
-                Ok(Change {
-                    statement,
-                    must_match: key == "must_change",
-                })
-            };
-            let changes = changes.map(change).collect::<Result<Vec<_>, _>>()?;
-            if changes.is_empty() {
-                return Err(self.mistake(start, "a step needs `must_change` or `may_change`"));
-            }
+        tables.iter().map(|table| self.step(table)).collect()
+    }
 
-            let firsts = step.may_change.0.first().zip(step.must_change.0.first());
-            let is_reordered = firsts.is_some_and(|(may, must)| may.span().start < must.span().start);
-            steps.push(Step {
-                rows: self.query("rows", step.rows.as_ref())?,
-                changes,
-                is_reordered,
+    fn step(&self, table: &Spanned<StepTable>) -> Result<Step, BadShopFile> {
+        let step = table.get_ref();
+        let required = &step.must_change.0;
+        let optional = &step.may_change.0;
+        if required.is_empty() && optional.is_empty() {
+            return Err(self.error_at(table.span().start, "a step needs `must_change` or `may_change`"));
+        }
+
+        let mut changes = Vec::new();
+        for sql in required {
+            changes.push(Change {
+                statement: self.statement("must_change", sql, check_change)?,
+                must_match: true,
             });
         }
-        Ok(steps)
+
+        for sql in optional {
+            changes.push(Change {
+                statement: self.statement("may_change", sql, check_change)?,
+                must_match: false,
+            });
+        }
+
+        let is_reordered = match (optional.first(), required.first()) {
+            (Some(optional), Some(required)) => optional.span().start < required.span().start,
+            _ => false,
+        };
+
+        Ok(Step {
+            rows: self.query("rows", step.rows.as_ref())?,
+            changes,
+            is_reordered,
+        })
     }
 }

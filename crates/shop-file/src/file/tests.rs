@@ -31,7 +31,7 @@ fn sample() -> ShopFile {
     ShopFile::parse("shop.toml", FILE).unwrap()
 }
 
-fn mistake(from: &str, to: &str) -> String {
+fn error_after_replacing(from: &str, to: &str) -> String {
     assert!(FILE.contains(from), "{from}");
     ShopFile::parse("shop.toml", &FILE.replacen(from, to, 1))
         .unwrap_err()
@@ -39,7 +39,7 @@ fn mistake(from: &str, to: &str) -> String {
 }
 
 #[test]
-fn each_statement_knows_its_line() {
+fn each_statement_has_its_line_number() {
     let file = sample();
     let lines = file
         .close
@@ -47,11 +47,16 @@ fn each_statement_knows_its_line() {
         .iter()
         .flat_map(|step| &step.changes)
         .map(|change| change.statement.line);
+
     assert_eq!(lines.collect::<Vec<_>>(), [20, 21, 25]);
-    assert_eq!(
-        (file.orders.minutes.text.as_str(), file.orders.currency.text.as_str()),
-        ("30", "'CNY'")
-    );
+}
+
+#[test]
+fn plain_minutes_and_currency_codes_become_sql() {
+    let orders = sample().orders;
+
+    assert_eq!(orders.minutes.text, "30");
+    assert_eq!(orders.currency.text, "'CNY'");
 }
 
 #[test]
@@ -67,7 +72,7 @@ fn a_table_may_have_a_keyword_for_its_name() {
 }
 
 #[test]
-fn each_mistake_is_named_with_its_line() {
+fn errors_name_the_problem_and_its_line() {
     for (from, to, line, word) in [
         ("set = \"status = 4\"", "set = \"status = :new\"", 15, "`:new`"),
         ("set = \"status = 4\"", "", 14, "set"),
@@ -92,18 +97,17 @@ fn each_mistake_is_named_with_its_line() {
         ("status = 0 -- new", "(status = 0", 7, "parenthesis"),
         ("[orders]", "time_zone = \"+08:00'; drop\"\n[orders]", 4, "time_zone"),
     ] {
-        let mistake = mistake(from, to);
-        assert!(
-            mistake.starts_with(&format!("shop.toml, line {line}: ")) && mistake.contains(word),
-            "{mistake}"
-        );
+        let error = error_after_replacing(from, to);
+
+        assert!(error.starts_with(&format!("shop.toml, line {line}: ")), "{error}");
+        assert!(error.contains(word), "{error}");
     }
-    assert!(
-        ShopFile::parse("shop.toml", "\n")
-            .unwrap_err()
-            .to_string()
-            .contains("overdue shop init")
-    );
+}
+
+#[test]
+fn an_empty_file_suggests_shop_init() {
+    let error = ShopFile::parse("shop.toml", "\n").unwrap_err();
+    assert!(error.to_string().contains("overdue shop init"));
 }
 
 #[test]

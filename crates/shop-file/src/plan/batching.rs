@@ -20,14 +20,15 @@ pub(super) fn batch(footprint: &Footprint<'_>, catalog: &Catalog) -> Option<Stag
             is_separable(footprint, catalog).then_some(Stage::Batched(operation))
         }
         Operation::Set => {
-            (outline.is_plain_update && footprint.conflict(footprint).is_none()).then_some(Stage::Batched(operation))
+            let are_orders_independent = footprint.conflict(footprint).is_none();
+            (outline.is_plain_update && are_orders_independent).then_some(Stage::Batched(operation))
         }
         // With a unique key, the sequence of the rows decides whether the update succeeds.
         Operation::Change { .. } if footprint.changes_unique_key() => None,
-        Operation::Change { .. } => Some(Stage::Combined(
-            operation,
-            Box::new(KeyedUpdate::of(statement, catalog)?),
-        )),
+        Operation::Change { .. } => {
+            let update = KeyedUpdate::of(statement, catalog)?;
+            Some(Stage::Combined(operation, Box::new(update)))
+        }
     }
 }
 

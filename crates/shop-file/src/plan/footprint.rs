@@ -1,5 +1,9 @@
 //! Data that each operation may read and write. A footprint may be too large, but never too small: for example, every
 //! unqualified word of a statement counts as a column that it reads, in each of its tables.
+//!
+//! The planner uses footprints to decide whether the operations of two different orders can be reordered. They conflict
+//! if one writes data that the other reads or writes. An access that is limited to one order's rows, as by
+//! `where order_id = :order_id`, has that column as its *owner*. Two accesses with the same owner never share a row.
 
 use super::operation::Operation;
 use super::reason::Reason;
@@ -33,6 +37,24 @@ enum Writes {
     Rows,
 }
 
+impl Writes {
+    /// Returns the effect of a statement on a table that it changes.
+    fn of(outline: &Outline, definition: &Table) -> Self {
+        if outline.action != Action::Update {
+            return Self::Rows;
+        }
+
+        let assigned = outline.assigned.iter().map(|column| column.name.clone());
+        let derived = definition
+            .columns
+            .iter()
+            .filter(|column| column.is_derived)
+            .map(|column| column.name.to_lowercase());
+
+        Self::Columns(assigned.chain(derived).collect())
+    }
+}
+
 impl<'a> Footprint<'a> {
     /// Returns the footprint of each operation. Fails if any may have effects that its SQL does not show.
     pub(super) fn all(settlement: &'a Settlement, catalog: &'a Catalog) -> Result<Vec<Self>, Reason> {
@@ -45,6 +67,7 @@ impl<'a> Footprint<'a> {
                 Operation::Change { step, .. } => all.iter().find(|other| other.operation == Operation::Rows { step }),
                 _ => None,
             };
+
             footprint.find_owners(id_type, rows, catalog);
             all.push(footprint);
         }
@@ -58,6 +81,7 @@ impl<'a> Footprint<'a> {
         if statement.uses_variables() {
             return Err(Reason::Variable(statement.line));
         }
+
         let is_opaque = |kind| matches!(kind, FunctionKind::ReadOnly | FunctionKind::Unknown);
         if let Some((name, _)) = outline.calls.iter().find(|(_, kind)| is_opaque(*kind)) {
             return Err(Reason::Function(statement.line, name.clone()));
@@ -68,19 +92,12 @@ impl<'a> Footprint<'a> {
             let definition = catalog
                 .get(&table.name)
                 .ok_or_else(|| Reason::UnknownTable(table.name.clone()))?;
-            let writes = match outline.action {
-                _ if !outline.changes(table, catalog) => Writes::Nothing,
-                Action::Update => {
-                    let assigned = outline.assigned.iter().map(|column| column.name.clone());
-                    let derived = definition.columns.iter().filter(|column| column.is_derived);
-                    Writes::Columns(
-                        assigned
-                            .chain(derived.map(|column| column.name.to_lowercase()))
-                            .collect(),
-                    )
-                }
-                _ => Writes::Rows,
+            let writes = if outline.changes(table, catalog) {
+                Writes::of(outline, definition)
+            } else {
+                Writes::Nothing
             };
+
             accesses.push(Access {
                 table,
                 definition,
@@ -88,6 +105,7 @@ impl<'a> Footprint<'a> {
                 owner: None,
             });
         }
+
         Ok(Self {
             operation,
             statement,
@@ -105,7 +123,8 @@ impl<'a> Footprint<'a> {
             ORDERS
         };
 
-        for filter @ Filter { column, parameter } in &self.outline.filters {
+        for filter in &self.outline.filters {
+            let Filter { column, parameter } = filter;
             let table = self.outline.table_of(column, catalog);
             let Some(access) = self.accesses.iter_mut().find(|access| Some(access.table) == table) else {
                 continue;
@@ -113,11 +132,15 @@ impl<'a> Footprint<'a> {
 
             // In another type or collation, one value could equal the IDs of two orders.
             let compares_like_ids = id_type.is_some() && access.definition.key_type(&column.name) == id_type;
-            let owner = match parameter == id_parameter && compares_like_ids {
-                true => Some(column.name.as_str()),
-                false => rows.and_then(|rows| rows.owner_of_key(filter, access, catalog)),
+            let owner = if parameter == id_parameter && compares_like_ids {
+                Some(column.name.as_str())
+            } else {
+                rows.and_then(|rows| rows.owner_of_key(filter, access, catalog))
             };
-            access.owner = access.owner.or(owner.filter(|owner| access.stays_within(owner)));
+
+            if access.owner.is_none() {
+                access.owner = owner.filter(|owner| access.stays_within(owner));
+            }
         }
     }
 
@@ -128,7 +151,11 @@ impl<'a> Footprint<'a> {
             && source.name == filter.column.name
             && target.definition.is_integer_key(&source.name);
 
-        self.owner_of(source, catalog).filter(|_| is_same_key)
+        if !is_same_key {
+            return None;
+        }
+
+        self.owner_of(source, catalog)
     }
 
     /// Returns the owner column of the table to which `column` belongs.
@@ -143,29 +170,29 @@ impl<'a> Footprint<'a> {
             .any(|access| access.updated_indexes().any(|index| index.is_unique))
     }
 
-    /// Returns a conflict if the sequence matters in which two different orders run this operation and the other.
+    /// Returns a conflict if it matters whether one order runs this operation before or after another order runs
+    /// `other`.
     pub(super) fn conflict(&self, other: &Self) -> Option<Reason> {
-        let mut pairs = self
-            .accesses
-            .iter()
-            .flat_map(|own| other.accesses.iter().map(move |theirs| (own, theirs)));
-        let (access, _) = pairs.find(|(own, theirs)| {
-            // Foreign keys and shared sequences can link the new or deleted rows of different tables.
-            let may_be_linked = own.writes == Writes::Rows && theirs.writes == Writes::Rows;
-            let both_write = own.writes != Writes::Nothing && theirs.writes != Writes::Nothing;
+        for own in &self.accesses {
+            for theirs in &other.accesses {
+                // Foreign keys and shared sequences can link the new or deleted rows of different tables.
+                let may_be_linked = own.writes == Writes::Rows && theirs.writes == Writes::Rows;
+                let both_write = own.writes != Writes::Nothing && theirs.writes != Writes::Nothing;
+                let share_data =
+                    own.overlaps(theirs) && (both_write || self.may_read(own, theirs) || other.may_read(theirs, own));
 
-            may_be_linked || own.overlaps(theirs) && (both_write || self.sees(own, theirs) || other.sees(theirs, own))
-        })?;
+                if may_be_linked || share_data {
+                    let table = own.table.name.clone();
+                    return Some(Reason::Conflict(self.statement.line, other.statement.line, table));
+                }
+            }
+        }
 
-        Some(Reason::Conflict(
-            self.statement.line,
-            other.statement.line,
-            access.table.name.clone(),
-        ))
+        None
     }
 
     /// Returns true if `own` may read data that another access to the same rows writes.
-    fn sees(&self, own: &Access<'_>, access: &Access<'_>) -> bool {
+    fn may_read(&self, own: &Access<'_>, access: &Access<'_>) -> bool {
         match &access.writes {
             Writes::Nothing => false,
             Writes::Columns(columns) => {
@@ -210,27 +237,33 @@ fn id_type<'a>(settlement: &Settlement, catalog: &'a Catalog) -> Option<&'a KeyT
 
 /// Fails if views, triggers or foreign keys may reach beyond the footprints.
 fn reject_indirect_effects(footprints: &[Footprint<'_>]) -> Result<(), Reason> {
-    let accesses = || footprints.iter().flat_map(|footprint| &footprint.accesses);
-    let has = |action| footprints.iter().any(|footprint| footprint.outline.action == action);
-    let deletes = has(Action::Delete) || has(Action::Replace);
-    let updates_keys = deletes || has(Action::Upsert) || accesses().any(|it| it.updated_indexes().next().is_some());
+    let accesses: Vec<_> = footprints.iter().flat_map(|footprint| &footprint.accesses).collect();
+    let has_action = |action| footprints.iter().any(|footprint| footprint.outline.action == action);
 
-    for Access {
-        table,
-        definition,
-        writes,
-        ..
-    } in accesses()
-    {
-        let may_cascade = (deletes && definition.cascades_deletes) || (updates_keys && definition.cascades_updates);
-        let reason = match definition.triggers {
-            _ if definition.may_be_view => Reason::View,
-            _ if may_cascade => Reason::Cascade,
-            Triggers::Present | Triggers::Deferred if *writes != Writes::Nothing => Reason::Trigger,
-            Triggers::Hidden if *writes != Writes::Nothing => Reason::HiddenTriggers,
-            _ => continue,
-        };
-        return Err(reason(table.name.clone()));
+    let deletes = has_action(Action::Delete) || has_action(Action::Replace);
+    let updates_index = accesses.iter().any(|access| access.updated_indexes().next().is_some());
+    let updates_keys = deletes || updates_index || has_action(Action::Upsert);
+
+    for access in accesses {
+        let name = &access.table.name;
+        let definition = access.definition;
+
+        if definition.may_be_view {
+            return Err(Reason::View(name.clone()));
+        }
+        if (deletes && definition.cascades_deletes) || (updates_keys && definition.cascades_updates) {
+            return Err(Reason::Cascade(name.clone()));
+        }
+        if access.writes == Writes::Nothing {
+            continue;
+        }
+
+        match definition.triggers {
+            Triggers::Present | Triggers::Deferred => return Err(Reason::Trigger(name.clone())),
+            Triggers::Hidden => return Err(Reason::HiddenTriggers(name.clone())),
+            Triggers::Absent => {}
+        }
     }
+
     Ok(())
 }

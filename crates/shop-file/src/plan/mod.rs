@@ -37,11 +37,11 @@ impl Plan {
         };
 
         // Queries commute with each other, so those without a conflict can run first.
-        let mut sequence: Vec<&Footprint<'_>> = footprints.iter().collect();
-        sequence.sort_by_cached_key(|one| {
-            let has_conflict = footprints.iter().any(|other| one.conflict(other).is_some());
-            has_conflict || !matches!(one.operation, Operation::Rows { .. })
+        let (independent_queries, others): (Vec<_>, Vec<_>) = footprints.iter().partition(|one| {
+            let is_query = matches!(one.operation, Operation::Rows { .. });
+            is_query && footprints.iter().all(|other| one.conflict(other).is_none())
         });
+        let sequence = [independent_queries, others].concat();
 
         let mut stages = Vec::new();
         let mut rest = &sequence[..];
@@ -50,7 +50,16 @@ impl Plan {
             rest = &rest[stage.operations().len()..];
             stages.push(stage);
         }
+
         Self { stages }
+    }
+
+    /// Returns the reason why nothing is batched, if the whole plan is one stage that runs order by order.
+    pub fn batching_blocker(&self) -> Option<&Reason> {
+        match &self.stages[..] {
+            [Stage::PerOrder { reason, .. }] => Some(reason),
+            _ => None,
+        }
     }
 
     fn unbatched(settlement: &Settlement, reason: Reason) -> Self {
@@ -68,10 +77,12 @@ fn first_stage(sequence: &[&Footprint<'_>], catalog: &Catalog) -> Stage {
     let mut length = 1;
     let mut first_conflict = None;
 
+    // The prefix grows to include every later operation that conflicts with one inside it.
     for (position, one) in sequence.iter().enumerate() {
         if position == length {
             break;
         }
+
         for (later, other) in sequence.iter().enumerate().skip(length) {
             if let Some(conflict) = one.conflict(other) {
                 first_conflict.get_or_insert(conflict);
@@ -85,6 +96,7 @@ fn first_stage(sequence: &[&Footprint<'_>], catalog: &Catalog) -> Stage {
     {
         return stage;
     }
+
     let operations = sequence[..length].iter().map(|footprint| footprint.operation).collect();
     Stage::PerOrder {
         operations,

@@ -36,7 +36,7 @@ pub enum Stage {
     PerOrder {
         /// Operations in the order in which they run.
         operations: Vec<Operation>,
-        /// Obstacle to batching.
+        /// Reason why the operations are not batched.
         reason: Reason,
     },
 }
@@ -44,19 +44,20 @@ pub enum Stage {
 impl Operation {
     /// Returns the operations for one order. All queries precede the first change, so they see the unchanged order.
     pub(super) fn sequence(settlement: &Settlement) -> Vec<Self> {
-        let steps = settlement.steps.iter().enumerate();
-        let queries = steps
-            .clone()
-            .filter(|(_, step)| step.rows.is_some())
-            .map(|(step, _)| Self::Rows { step });
-        let changes =
-            steps.flat_map(|(step, it)| (0..it.changes.len()).map(move |change| Self::Change { step, change }));
+        let mut queries = Vec::new();
+        let mut changes = Vec::new();
 
-        queries
-            .chain([Self::Set])
-            .chain(changes)
-            .chain([Self::Verify])
-            .collect()
+        for (step, definition) in settlement.steps.iter().enumerate() {
+            if definition.rows.is_some() {
+                queries.push(Self::Rows { step });
+            }
+
+            for change in 0..definition.changes.len() {
+                changes.push(Self::Change { step, change });
+            }
+        }
+
+        [queries, vec![Self::Set], changes, vec![Self::Verify]].concat()
     }
 
     /// Returns the statement from the settlement for which the plan was made.

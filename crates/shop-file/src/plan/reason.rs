@@ -1,4 +1,4 @@
-//! Obstacles to batching, as `overdue shop check` prints them.
+//! Reasons that prevent batching, as `overdue shop check` prints them.
 
 use crate::catalog::TableName;
 

@@ -1,3 +1,6 @@
+//! Plans are written as their operations in sequence. Parentheses enclose a stage that runs order by order; all other
+//! operations are batched.
+
 use super::*;
 use crate::catalog::{Column, Index, KeyType, Table, TableName, Triggers};
 use crate::file::ShopFile;
@@ -6,73 +9,88 @@ const ITEMS: &str = "select order_id, sku, n from items where order_id in (:orde
 const RESTOCK: &str = "update skus set stock = stock + :n where id = :sku";
 const SEQUENTIAL: &str = "(rows set change) verify";
 
-fn name(table: &str) -> TableName {
-    TableName {
-        database: None,
-        table: table.to_owned(),
+fn catalog() -> Catalog {
+    Catalog::from([
+        (TableName::unqualified("orders"), table(&["status", "parent"])),
+        (TableName::unqualified("items"), table(&["order_id", "sku", "n"])),
+        (TableName::unqualified("skus"), table(&["stock", "price"])),
+        (TableName::unqualified("log"), table(&["n"])),
+    ])
+}
+
+/// Returns a table with these columns, the primary key `id`, a unique string `code`, and a generated column `worth`.
+fn table(columns: &[&str]) -> Table {
+    let names = [columns, &["id", "code", "worth"]].concat();
+
+    Table {
+        triggers: Triggers::Absent,
+        columns: names.into_iter().map(column).collect(),
+        indexes: vec![unique_index("id"), unique_index("code")],
+        ..Table::default()
     }
 }
 
-/// Returns tables with the primary key `id`, a unique string `code`, and a generated column `worth`.
-fn catalog() -> Catalog {
-    let column = |name: &str| Column {
+fn column(name: &str) -> Column {
+    let key_type = match name {
+        "code" => KeyType::Text("binary".into()),
+        _ => KeyType::Integer,
+    };
+
+    Column {
         name: name.to_owned(),
-        key_type: Some(if name == "code" {
-            KeyType::Text("binary".into())
-        } else {
-            KeyType::Integer
-        }),
+        key_type: Some(key_type),
         is_derived: name == "worth",
         ..Column::default()
-    };
-    let index = |name: &str| Index {
-        is_primary: name == "id",
-        is_unique: true,
-        columns: vec![name.to_owned()],
-    };
-    let table = |columns: &str| Table {
-        triggers: Triggers::Absent,
-        columns: columns.split(' ').chain(["id", "code", "worth"]).map(column).collect(),
-        indexes: vec![index("id"), index("code")],
-        ..Table::default()
-    };
-
-    let tables = [
-        ("orders", "status parent"),
-        ("items", "order_id sku n"),
-        ("skus", "stock price"),
-        ("log", "n"),
-    ];
-    tables
-        .map(|(table_name, columns)| (name(table_name), table(columns)))
-        .into()
+    }
 }
 
-/// Returns the plan for one step. Stages that run order by order are in parentheses.
+fn unique_index(column: &str) -> Index {
+    Index {
+        is_primary: column == "id",
+        is_unique: true,
+        columns: vec![column.to_owned()],
+    }
+}
+
+/// Returns the plan for a close with one step.
 fn plan_with(catalog: &Catalog, rows: &str, changes: &[&str]) -> String {
     let text = format!(
-        "[orders]\ntable = 'orders'\nid = 'id'\nwaiting = 'status = 0'\npaid = 'status = 1'\ncreated = 'at'
-         minutes = 1\namount_minor = '1'\ncurrency = 'CNY'
-         [close]\nset = 'status = 2'
-         [[close.step]]\nrows = {rows:?}\nmust_change = {changes:?}"
+        "[orders]
+         table = 'orders'
+         id = 'id'
+         waiting = 'status = 0'
+         paid = 'status = 1'
+         created = 'at'
+         minutes = 1
+         amount_minor = '1'
+         currency = 'CNY'
+
+         [close]
+         set = 'status = 2'
+
+         [[close.step]]
+         rows = {rows:?}
+         must_change = {changes:?}"
     );
+    let file = ShopFile::parse("shop.toml", &text).unwrap();
+
+    let plan = Plan::batched(&file.close, catalog);
+    plan.stages.iter().map(describe_stage).collect::<Vec<_>>().join(" ")
+}
+
+fn describe_stage(stage: &Stage) -> String {
     let label = |operation: &Operation| match operation {
         Operation::Rows { .. } => "rows",
         Operation::Set => "set",
         Operation::Change { .. } => "change",
         Operation::Verify => "verify",
     };
-    let describe = |stage: &Stage| {
-        let labels = stage.operations().iter().map(label).collect::<Vec<_>>().join(" ");
-        if matches!(stage, Stage::PerOrder { .. }) {
-            format!("({labels})")
-        } else {
-            labels
-        }
-    };
+    let labels = stage.operations().iter().map(label).collect::<Vec<_>>().join(" ");
 
-    let plan = Plan::batched(&ShopFile::parse("shop.toml", &text).unwrap().close, catalog);
-    plan.stages.iter().map(describe).collect::<Vec<_>>().join(" ")
+    match stage {
+        Stage::PerOrder { .. } => format!("({labels})"),
+        Stage::Batched(_) | Stage::Combined(..) => labels,
+    }
 }
 
 fn plan(rows: &str, changes: &[&str]) -> String {
@@ -198,7 +216,7 @@ fn opaque_sql_prevents_all_batching() {
 
 #[test]
 fn views_triggers_and_cascades_prevent_all_batching() {
-    let skus = &catalog()[&name("skus")];
+    let skus = &catalog()[&TableName::unqualified("skus")];
 
     for table in [
         Table {
@@ -219,7 +237,7 @@ fn views_triggers_and_cascades_prevent_all_batching() {
         },
     ] {
         let mut catalog = catalog();
-        catalog.insert(name("skus"), table);
+        catalog.insert(TableName::unqualified("skus"), table);
 
         let plan = plan_with(&catalog, ITEMS, &[RESTOCK, "delete from log where id = :n"]);
         assert_eq!(plan, "(rows set change change verify)");

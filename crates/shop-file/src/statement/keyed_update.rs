@@ -29,12 +29,14 @@ impl KeyedUpdate {
         let outline = statement.outline.as_ref().filter(|outline| outline.is_plain_update)?;
         let [table] = &outline.tables[..] else { return None };
         let table = catalog.get(&table.name)?;
+
         let key = &outline
             .filters
             .iter()
             .find(|filter| table.is_integer_key(&filter.column.name))?
             .parameter;
 
+        // The key must occur exactly once, as `= :key`.
         let is_key = |name: &str| name.to_lowercase() == *key;
         let uses: Vec<_> = statement
             .tokens
@@ -42,9 +44,13 @@ impl KeyedUpdate {
             .filter(|pair| pair[1].parameter().is_some_and(is_key))
             .collect();
         let [[equals, parameter]] = uses[..] else { return None };
+        if equals.kind != Kind::Eq {
+            return None;
+        }
+
         let set = find_keyword(&statement.tokens, &["set"])?;
 
-        (equals.kind == Kind::Eq).then(|| Self {
+        Some(Self {
             statement: statement.clone(),
             key: key.clone(),
             set: statement.tokens[set].bytes.start,
@@ -61,19 +67,16 @@ impl KeyedUpdate {
 
     /// Returns the statement for these keys, with `hint` after the table, or `None` if a parameter has no value.
     pub fn query(&self, keys: &[Value], hint: &str, parameters: Parameters<'_>) -> Option<Query> {
-        let Self {
-            statement,
-            set,
-            comparison,
-            ..
-        } = self;
+        let statement = &self.statement;
+        let verb_and_table = &statement.text[..self.set];
+        let before_comparison = self.set..self.comparison.start;
+        let after_comparison = self.comparison.end..statement.text.len();
 
-        let mut query = Query::new(&format!("{} {hint} ", &statement.text[..*set]));
-        statement.append(*set..comparison.start, parameters, &mut query).ok()?;
+        let mut query = Query::new(&format!("{verb_and_table} {hint} "));
+        statement.append(before_comparison, parameters, &mut query).ok()?;
         query.text("in (").values(keys).text(")");
-        statement
-            .append(comparison.end..statement.text.len(), parameters, &mut query)
-            .ok()?;
+        statement.append(after_comparison, parameters, &mut query).ok()?;
+
         Some(query)
     }
 }

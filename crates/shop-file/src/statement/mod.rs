@@ -31,7 +31,7 @@ pub const ORDER_ID: &str = "order_id";
 pub struct Statement {
     /// SQL as written. It may end with a `--` comment, so a line break must precede anything that is appended.
     pub text: String,
-    /// Line of the file on which it begins.
+    /// Line of the file on which it starts.
     pub line: usize,
     pub(crate) syntax: Syntax,
     tokens: Vec<Token>,
@@ -87,8 +87,14 @@ impl Statement {
             ));
         }
 
+        // The parser cannot see SQL that MySQL executes inside comments, so an outline would be incomplete.
         let has_hidden_sql = EXECUTABLE_COMMENTS.iter().any(|opening| text.contains(opening));
-        let outline = parser::outline(&tokens, syntax).filter(|_| !has_hidden_sql);
+        let outline = if has_hidden_sql {
+            None
+        } else {
+            parser::outline(&tokens, syntax)
+        };
+
         Ok(Self {
             text: text.to_owned(),
             line,
@@ -131,20 +137,27 @@ impl Statement {
 
     /// Returns true if this name occurs other than after the alias of a different table.
     pub(crate) fn may_name_column(&self, table: &TableUse, name: &str) -> bool {
-        let is_other_alias = |alias: &str| {
-            alias.to_lowercase() != table.alias.to_lowercase() && self.tables().iter().any(|other| other.alias == alias)
-        };
-        let belongs_to_other = |position: usize| match &self.tokens[..position] {
-            [.., alias, period] => period.kind == Kind::Period && alias.name().is_some_and(is_other_alias),
-            _ => false,
-        };
-
-        let mut tokens = self.tokens.iter().enumerate();
-        tokens.any(|(position, token)| {
-            token.name().is_some_and(|word| word.to_lowercase() == name) && !belongs_to_other(position)
+        self.tokens.iter().enumerate().any(|(position, token)| {
+            let has_name = token.name().is_some_and(|word| word.to_lowercase() == name);
+            has_name && !self.is_qualified_by_other_table(position, table)
         })
     }
 
+    /// Returns true if `alias.` precedes the token at `position`, and the alias belongs to a table other than `table`.
+    fn is_qualified_by_other_table(&self, position: usize, table: &TableUse) -> bool {
+        let [.., qualifier, period] = &self.tokens[..position] else {
+            return false;
+        };
+        let Some(alias) = qualifier.name() else {
+            return false;
+        };
+
+        period.kind == Kind::Period
+            && alias.to_lowercase() != table.alias.to_lowercase()
+            && self.tables().iter().any(|other| other.alias == alias)
+    }
+
+    /// Returns true if the statement uses a MySQL variable such as `@total`.
     pub(crate) fn uses_variables(&self) -> bool {
         self.syntax == Syntax::MySql
             && self
@@ -159,6 +172,7 @@ impl Statement {
             matches!(pair[0].kind, Kind::LParen | Kind::RParen)
                 && pair[1].is_among(&["insert", "update", "delete", "merge"])
         };
+
         self.syntax == Syntax::Postgres && self.tokens.windows(2).any(starts_change)
     }
 

@@ -26,6 +26,7 @@ pub(crate) struct Outline {
     pub(crate) outputs: Vec<(String, Option<ColumnRef>)>,
     /// Plain columns of the outermost `group by`, if there is one.
     pub(crate) group_by: Option<Vec<ColumnRef>>,
+    /// Called functions, by name.
     pub(crate) calls: Vec<(String, FunctionKind)>,
     /// True if columns are read without being named, by `*`, a whole row or a natural join.
     pub(crate) reads_all_columns: bool,
@@ -81,13 +82,15 @@ pub(crate) struct Filter {
 impl TableUse {
     /// Returns false if the column certainly belongs to another table.
     pub(crate) fn may_have(&self, column: &ColumnRef, catalog: &Catalog) -> bool {
-        column
-            .alias
-            .as_ref()
-            .is_none_or(|alias| *alias == self.alias.to_lowercase())
-            && catalog
-                .get(&self.name)
-                .is_none_or(|table| table.column(&column.name).is_some())
+        if let Some(alias) = &column.alias
+            && *alias != self.alias.to_lowercase()
+        {
+            return false;
+        }
+
+        catalog
+            .get(&self.name)
+            .is_none_or(|table| table.column(&column.name).is_some())
     }
 }
 
@@ -98,12 +101,17 @@ impl Outline {
             .tables
             .iter()
             .filter(|table| table.is_outermost && table.may_have(column, catalog));
-        candidates.next().filter(|_| candidates.next().is_none())
+
+        match (candidates.next(), candidates.next()) {
+            (Some(only), None) => Some(only),
+            _ => None,
+        }
     }
 
     /// Returns the table column that the result has under this name.
     pub(crate) fn output(&self, name: &str) -> Option<&ColumnRef> {
-        self.outputs.iter().find(|(output, _)| output == name)?.1.as_ref()
+        let (_, column) = self.outputs.iter().find(|(output, _)| output == name)?;
+        column.as_ref()
     }
 
     /// Returns true if the statement may change rows of this table.

@@ -16,34 +16,39 @@ use crate::syntax::{COMPOUND_UNITS, MODIFIERS, Syntax};
 const TOKENS_MAX: usize = 2000;
 const NESTING_MAX: usize = 32;
 
+/// Number of tokens in `lock in share mode`.
+const SHARE_LOCK_TOKENS: usize = 4;
+
 /// Returns `None` if the parser does not understand all of the statement.
 pub(super) fn outline(tokens: &[Token], syntax: Syntax) -> Option<Outline> {
-    let has = |keywords: &[&str]| tokens.iter().any(|token| token.is_among(keywords));
+    let has_keyword = |keywords: &[&str]| tokens.iter().any(|token| token.is_among(keywords));
+
     // The visitor does not report the table of a subquery `(table t)`.
-    if tokens.len() > TOKENS_MAX || has(&["table"]) {
+    if tokens.len() > TOKENS_MAX || has_keyword(&["table"]) {
         return None;
     }
 
     let mut parser = Parser::new(syntax.grammar())
         .with_recursion_limit(NESTING_MAX)
-        .with_tokens_with_locations(input(tokens));
-    let mut tree = parser
-        .parse_statement()
-        .ok()
-        .filter(|_| parser.peek_token().token == Kind::EOF)?;
+        .with_tokens_with_locations(parser_input(tokens));
+    let mut tree = parser.parse_statement().ok()?;
+    if parser.peek_token().token != Kind::EOF {
+        return None;
+    }
 
     let mut outline = Outline::default();
     match &mut tree {
-        Tree::Query(query) => query
-            .body
-            .as_select()
-            .into_iter()
-            .for_each(|select| outline.read_select(select)),
+        Tree::Query(query) => {
+            if let Some(select) = query.body.as_select() {
+                outline.read_select(select);
+            }
+        }
         Tree::Update(update) => outline.read_update(update)?,
         Tree::Delete(delete) => outline.read_delete(delete, syntax)?,
         Tree::Insert(insert) => outline.read_insert(insert)?,
         _ => return None,
     }
+
     collect_references(&tree, &mut outline, syntax)?;
 
     // PostgreSQL changes only the first table, and reads those after `from` and `using`.
@@ -52,50 +57,61 @@ pub(super) fn outline(tokens: &[Token], syntax: Syntax) -> Option<Outline> {
 
         // `set a.b` assigns a field of the column `a`.
         for column in &mut outline.assigned {
-            column.name = column.alias.take().unwrap_or_else(|| column.name.clone());
+            if let Some(qualifier) = column.alias.take() {
+                column.name = qualifier;
+            }
         }
     }
 
-    outline.reads_all_columns |= has(&["natural"]);
+    // The remaining facts come from the tokens, because the tree omits them or spreads them over many nodes.
+    outline.reads_all_columns |= has_keyword(&["natural"]);
     outline.reads_all_columns |= tokens
         .windows(2)
         .any(|pair| pair[0].kind == Kind::Period && pair[1].kind == Kind::Mul);
-    outline.depends_on_row_set |= has(&["rollup"]);
-    outline.is_plain_update &= !has(&MODIFIERS);
+    outline.depends_on_row_set |= has_keyword(&["rollup"]);
+    outline.is_plain_update &= !has_keyword(&MODIFIERS);
+
     if has_disjunction(tokens) {
         outline.filters.clear();
     }
-    if has(&COMPOUND_UNITS) {
+    if has_keyword(&COMPOUND_UNITS) {
         // The inserted values were printed from the tree, which has another unit.
         outline.inserted.clear();
     }
+
     Some(outline)
 }
 
 /// Returns the tokens for the parser. Common syntax that it lacks is dropped, or replaced by syntax that uses the same
 /// tables: modifiers, `lock in share mode`, `update a, b`, and compound time units.
-fn input(tokens: &[Token]) -> Vec<TokenWithSpan> {
+fn parser_input(tokens: &[Token]) -> Vec<TokenWithSpan> {
     let modifiers = modifiers(tokens);
-    let set = find_keyword(tokens, &["set"])
-        .filter(|_| tokens[0].is_among(&["update"]))
-        .unwrap_or_default();
-    let end = find_keyword(tokens, &["lock"])
-        .filter(|lock| lock + 4 == tokens.len())
-        .unwrap_or(tokens.len());
+    let update_tables_end = if tokens[0].is_among(&["update"]) {
+        find_keyword(tokens, &["set"]).unwrap_or(0)
+    } else {
+        0
+    };
+    let end = match find_keyword(tokens, &["lock"]) {
+        Some(lock) if lock + SHARE_LOCK_TOKENS == tokens.len() => lock,
+        _ => tokens.len(),
+    };
 
-    let kept = tokens[..end]
-        .iter()
-        .enumerate()
-        .filter(|(position, _)| !modifiers.contains(position));
-    kept.map(|(position, token)| {
+    let mut input = Vec::new();
+    for (position, token) in tokens[..end].iter().enumerate() {
+        if modifiers.contains(&position) {
+            continue;
+        }
+
         let kind = match &token.kind {
-            Kind::Comma if position < set && token.depth == 0 => Kind::make_keyword("JOIN"),
+            Kind::Comma if position < update_tables_end && token.depth == 0 => Kind::make_keyword("JOIN"),
             _ if token.is_among(&COMPOUND_UNITS) => Kind::make_keyword("DAY"),
             kind => kind.clone(),
         };
-        TokenWithSpan::new(kind, token.span)
-    })
-    .collect()
+
+        input.push(TokenWithSpan::new(kind, token.span));
+    }
+
+    input
 }
 
 /// Returns true if the condition has an `or` outside of parentheses. The tree cannot show that, because the parser
@@ -107,6 +123,7 @@ fn has_disjunction(tokens: &[Token]) -> bool {
     condition.iter().any(|token| token.depth == 0 && is_or(token))
 }
 
+/// The methods that return an `Option` return `None` for syntax that an outline cannot describe.
 impl Outline {
     fn read_select(&mut self, select: &Select) {
         self.read_filters(select.selection.as_ref());
@@ -117,6 +134,7 @@ impl Outline {
             SelectItem::ExprWithAlias { expr, alias } => Some((alias.value.to_lowercase(), column_of(expr))),
             _ => None,
         });
+
         self.outputs = outputs.collect();
 
         self.group_by = match &select.group_by {
@@ -140,6 +158,7 @@ impl Outline {
             &update.table.relation,
             TableFactor::Table { index_directives, .. } if index_directives.is_empty()
         );
+
         self.is_plain_update = is_bare_table
             && update.from.is_none()
             && update.table.joins.is_empty()
@@ -159,6 +178,7 @@ impl Outline {
                 let TableFactor::Table { name, .. } = target.relation else {
                     return None;
                 };
+
                 delete.tables.push(name);
             }
         }
@@ -172,11 +192,12 @@ impl Outline {
         let TableObject::TableName(name) = &insert.table else {
             return None;
         };
+
         let mut table = table_use(name)?;
-        table.alias = insert
-            .table_alias
-            .as_ref()
-            .map_or(table.alias, |given| given.alias.value.clone());
+        if let Some(given) = &insert.table_alias {
+            table.alias.clone_from(&given.alias.value);
+        }
+
         self.tables.push(table);
 
         self.action = match insert.on {
@@ -193,18 +214,19 @@ impl Outline {
             Some(SetExpr::Values(values)) => {
                 for row in &values.rows {
                     let columns = insert.columns.iter().map_while(named_column).map(|column| column.name);
-                    self.inserted
-                        .push(columns.zip(row.content.iter().map(Expr::to_string)).collect());
+                    let values = row.content.iter().map(Expr::to_string);
+                    self.inserted.push(columns.zip(values).collect());
                 }
             }
+            // The values of `insert … select` are unknown.
             Some(_) => {}
+            // MySQL's `insert … set column = value`.
             None => {
-                let value =
-                    |set: &Assignment| Some((named_column(assigned_names(set).first()?)?.name, set.value.to_string()));
-                self.inserted
-                    .push(insert.assignments.iter().filter_map(value).collect());
+                let row = insert.assignments.iter().filter_map(column_and_value).collect();
+                self.inserted.push(row);
             }
         }
+
         Some(())
     }
 
@@ -221,6 +243,11 @@ impl Outline {
             other => self.filters.extend(other.and_then(filter_of)),
         }
     }
+}
+
+fn column_and_value(assignment: &Assignment) -> Option<(String, String)> {
+    let column = named_column(assigned_names(assignment).first()?)?;
+    Some((column.name, assignment.value.to_string()))
 }
 
 fn assigned_names(assignment: &Assignment) -> &[ObjectName] {

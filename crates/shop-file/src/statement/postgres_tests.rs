@@ -1,3 +1,4 @@
+use super::tests::{normalized_sql, table_names};
 use super::*;
 use crate::catalog::Catalog;
 
@@ -32,18 +33,17 @@ fn casts_slices_operators_and_quotes_are_not_parameters() {
             "{text}"
         );
     }
+}
 
+#[test]
+fn positional_parameters_and_comments_next_to_operators_are_rejected() {
     for (text, expected) in [
         ("select $1", "`$1`"),
         ("j->--:i\n:j", "space"),
         ("j||/* :k */:l", "space"),
     ] {
-        assert!(
-            Statement::parse(text, 1, Syntax::Postgres)
-                .unwrap_err()
-                .contains(expected),
-            "{text}"
-        );
+        let error = Statement::parse(text, 1, Syntax::Postgres).unwrap_err();
+        assert!(error.contains(expected), "{text}");
     }
 }
 
@@ -69,16 +69,10 @@ fn only_the_first_table_changes_and_unquoted_names_are_in_lower_case() {
         ),
     ] {
         let statement = parse(text);
-        let names = |tables: Vec<&TableUse>| {
-            tables
-                .iter()
-                .map(|it| it.name.to_string())
-                .collect::<Vec<_>>()
-                .join(",")
-        };
+        let changed_tables = statement.changed_tables(&Catalog::new());
 
-        assert_eq!(names(statement.tables().iter().collect()), all, "{text}");
-        assert_eq!(names(statement.changed_tables(&Catalog::new())), changed, "{text}");
+        assert_eq!(table_names(statement.tables()), all, "{text}");
+        assert_eq!(table_names(changed_tables), changed, "{text}");
     }
 }
 
@@ -94,19 +88,13 @@ fn matched_rows_are_selected_from_all_joined_tables() {
             "a , b join c using (id)",
         ),
     ] {
-        let sql = parse(text)
-            .select_matched("1", Parameters::default())
-            .unwrap()
-            .render(Value::to_string);
-        assert_eq!(
-            sql.split_whitespace().collect::<Vec<_>>().join(" "),
-            format!("select 1 from {expected}")
-        );
+        let query = parse(text).select_matched("1", Parameters::default()).unwrap();
+        assert_eq!(normalized_sql(&query), format!("select 1 from {expected}"));
     }
 }
 
 #[test]
-fn whole_rows_and_distinct_on_are_noticed() {
+fn whole_row_references_and_distinct_on_are_detected() {
     let outline = |text| parse(text).outline.unwrap();
 
     assert!(outline("select to_jsonb(s) from skus s").reads_all_columns);
@@ -116,7 +104,7 @@ fn whole_rows_and_distinct_on_are_noticed() {
 }
 
 #[test]
-fn a_change_within_a_query_is_noticed() {
+fn a_change_within_a_query_is_detected() {
     assert!(parse("with a as (delete from b returning id) select id from a").has_nested_change());
     assert!(parse("with a as (select 1) update b set n = 1 returning id").has_nested_change());
     assert!(!parse("select id from a where id in (1) for update").has_nested_change());

@@ -19,18 +19,28 @@ impl Query {
         }
     }
 
-    /// Appends SQL from the file or from Overdue. Data belongs into [`Self::values`].
+    /// Appends SQL from the file or from Overdue. Data must go through [`Self::value`].
     pub fn text(&mut self, text: &str) -> &mut Self {
         self.sql.push_str(text);
+        self
+    }
+
+    /// Appends a value.
+    pub fn value(&mut self, value: &Value) -> &mut Self {
+        self.arguments.push((self.sql.len(), value.clone()));
         self
     }
 
     /// Appends values, separated by commas.
     pub fn values(&mut self, values: &[Value]) -> &mut Self {
         for (position, value) in values.iter().enumerate() {
-            self.text(if position == 0 { "" } else { ", " });
-            self.arguments.push((self.sql.len(), value.clone()));
+            if position > 0 {
+                self.text(", ");
+            }
+
+            self.value(value);
         }
+
         self
     }
 
@@ -54,6 +64,7 @@ impl Query {
             text.push_str(&sql_of(value));
             position = *offset;
         }
+
         text + &self.sql[position..]
     }
 }

@@ -20,9 +20,10 @@ pub(super) fn collect_references(tree: &Tree, outline: &mut Outline, syntax: Syn
         scopes: Vec::new(),
         bare_names: Vec::new(),
     };
+
     tree.visit(&mut collector).continue_value()?;
 
-    // In PostgreSQL, the name of a table stands for its whole row, as in `to_jsonb(stock)`.
+    // In PostgreSQL, the name of a table means its whole row, as in `to_jsonb(stock)`.
     let Collector { bare_names, .. } = collector;
     let names_table = outline.tables.iter().any(|table| bare_names.contains(&table.alias));
     outline.reads_all_columns |= syntax == Syntax::Postgres && names_table;
@@ -62,17 +63,20 @@ impl Visitor for Collector<'_> {
         let mut scope = Vec::new();
         if let Some(with) = &query.with {
             for table in &with.cte_tables {
+                // Only a recursive expression is visible within its own definition.
                 let span = if with.recursive {
                     table.alias.name.span
                 } else {
                     table.closing_paren_token.0.span
                 };
+
                 scope.push(CommonTable {
                     name: table.alias.name.value.clone(),
                     visible_from: span.start,
                 });
             }
         }
+
         self.scopes.push(scope);
         ControlFlow::Continue(())
     }
@@ -101,18 +105,25 @@ impl Visitor for Collector<'_> {
                 let Some(mut table) = table_use(name) else {
                     return ControlFlow::Break(());
                 };
-                table.alias = alias.as_ref().map_or(table.alias, |alias| alias.name.value.clone());
-                table.is_outermost = self.scopes.len() == usize::from(self.outline.action == Action::Select);
+                if let Some(alias) = alias {
+                    table.alias.clone_from(&alias.name.value);
+                    self.outline.reads_all_columns |= !alias.columns.is_empty();
+                }
+
+                table.is_outermost = self.is_outermost();
                 self.outline.tables.push(table);
-                self.outline.reads_all_columns |= alias.as_ref().is_some_and(|alias| !alias.columns.is_empty());
             }
-            TableFactor::Table { name, .. } | TableFactor::Function { name, .. } => self.add_call(name, true),
+            TableFactor::Table { name, .. } | TableFactor::Function { name, .. } => {
+                let has_arguments = true;
+                self.add_call(name, has_arguments);
+            }
             TableFactor::Derived { .. }
             | TableFactor::UNNEST { .. }
             | TableFactor::NestedJoin { .. }
             | TableFactor::JsonTable { .. } => {}
             _ => return ControlFlow::Break(()),
         }
+
         ControlFlow::Continue(())
     }
 
@@ -147,11 +158,20 @@ impl Visitor for Collector<'_> {
             }
             _ => {}
         }
+
         ControlFlow::Continue(())
     }
 }
 
 impl Collector<'_> {
+    /// Returns true outside of subqueries. A `select` is itself a query, so it has one scope.
+    fn is_outermost(&self) -> bool {
+        match self.outline.action {
+            Action::Select => self.scopes.len() == 1,
+            _ => self.scopes.is_empty(),
+        }
+    }
+
     fn add_call(&mut self, name: &ObjectName, has_arguments: bool) {
         let name = name.to_string().to_lowercase();
         let kind = self.syntax.function_kind(&name, has_arguments);
@@ -183,7 +203,7 @@ pub(super) fn table_use(name: &ObjectName) -> Option<TableUse> {
     })
 }
 
-/// Returns the expression if it compares a column with a parameter.
+/// Recognizes `column = :parameter` and `column in (:parameter)`.
 pub(super) fn filter_of(expr: &Expr) -> Option<Filter> {
     let (column, value) = match expr {
         Expr::BinaryOp {
@@ -210,7 +230,7 @@ pub(super) fn filter_of(expr: &Expr) -> Option<Filter> {
     })
 }
 
-/// Returns the expression if it is a plain column.
+/// Recognizes `column` and `alias.column`.
 pub(super) fn column_of(expr: &Expr) -> Option<ColumnRef> {
     match expr {
         Expr::Identifier(name) => column(vec![name]),
@@ -225,6 +245,7 @@ pub(super) fn named_column(name: &ObjectName) -> Option<ColumnRef> {
 
 fn column(mut parts: Vec<&Ident>) -> Option<ColumnRef> {
     let name = parts.pop()?.value.to_lowercase();
+
     Some(ColumnRef {
         alias: parts.pop().map(|alias| alias.value.to_lowercase()),
         name,

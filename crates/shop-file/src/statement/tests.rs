@@ -5,6 +5,18 @@ fn parse(text: &str) -> Statement {
     Statement::parse(text, 1, Syntax::MySql).unwrap()
 }
 
+/// Returns the names of the tables, separated by commas.
+pub(super) fn table_names<'a>(tables: impl IntoIterator<Item = &'a TableUse>) -> String {
+    let names: Vec<_> = tables.into_iter().map(|table| table.name.to_string()).collect();
+    names.join(",")
+}
+
+/// Returns the SQL of a query with single spaces.
+pub(super) fn normalized_sql(query: &Query) -> String {
+    let sql = query.render(Value::to_string);
+    sql.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
 #[test]
 fn parameters_are_found_outside_of_strings_and_comments() {
     for (text, expected) in [
@@ -103,16 +115,10 @@ fn read_and_changed_tables_are_found() {
         ("delete quick from l using line l join s using (id)", "line,s", "line"),
     ] {
         let statement = parse(text);
-        let names = |tables: Vec<&TableUse>| {
-            tables
-                .iter()
-                .map(|it| it.name.to_string())
-                .collect::<Vec<_>>()
-                .join(",")
-        };
+        let changed_tables = statement.changed_tables(&Catalog::new());
 
-        assert_eq!(names(statement.tables().iter().collect()), all, "{text}");
-        assert_eq!(names(statement.changed_tables(&Catalog::new())), changed, "{text}");
+        assert_eq!(table_names(statement.tables()), all, "{text}");
+        assert_eq!(table_names(changed_tables), changed, "{text}");
     }
 }
 
@@ -136,13 +142,7 @@ fn matched_rows_are_selected_unless_that_has_side_effects() {
         ("insert into a values (1)", None),
     ] {
         let query = parse(text).select_matched("1", Parameters::default());
-        let sql = query.map(|query| {
-            query
-                .render(Value::to_string)
-                .split_whitespace()
-                .collect::<Vec<_>>()
-                .join(" ")
-        });
+        let sql = query.as_ref().map(normalized_sql);
 
         assert_eq!(sql, expected.map(|rest| format!("select 1 from {rest}")), "{text}");
     }
@@ -150,13 +150,11 @@ fn matched_rows_are_selected_unless_that_has_side_effects() {
 
 #[test]
 fn huge_statements_are_accepted_without_being_parsed() {
-    assert_eq!(
-        parse(&format!("select 1{}", "+1".repeat(990))).action(),
-        Some(Action::Select)
-    );
-    assert_eq!(parse(&format!("select 1{}", "+1".repeat(50_000))).action(), None);
-    assert_eq!(
-        parse(&format!("select {}1{}", "(select ".repeat(200), ")".repeat(200))).action(),
-        None
-    );
+    let below_limit = format!("select 1{}", "+1".repeat(990));
+    let too_long = format!("select 1{}", "+1".repeat(50_000));
+    let too_deep = format!("select {}1{}", "(select ".repeat(200), ")".repeat(200));
+
+    assert_eq!(parse(&below_limit).action(), Some(Action::Select));
+    assert_eq!(parse(&too_long).action(), None);
+    assert_eq!(parse(&too_deep).action(), None);
 }

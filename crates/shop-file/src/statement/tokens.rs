@@ -34,6 +34,7 @@ impl Token {
         let Kind::Placeholder(name) = &self.kind else {
             return None;
         };
+
         name.strip_prefix(':')
     }
 
@@ -42,6 +43,7 @@ impl Token {
         let Kind::Placeholder(text) = &self.kind else {
             return None;
         };
+
         self.parameter().is_none().then_some(text)
     }
 }
@@ -52,8 +54,8 @@ pub(super) fn tokenize(text: &str, syntax: Syntax) -> Result<Vec<Token>, String>
     let masked = text.replace("/*!", "/* ");
     let spans = Tokenizer::new(syntax.grammar(), &masked)
         .with_unescape(false)
-        .tokenize_with_location();
-    let spans = spans.map_err(|error| format!("check its quotes and comments: {}", error.message))?;
+        .tokenize_with_location()
+        .map_err(|error| format!("check its quotes and comments: {}", error.message))?;
 
     let offsets = character_offsets(text);
     let offset = |at: Location| offsets[at.line as usize - 1][at.column as usize - 1];
@@ -75,9 +77,11 @@ pub(super) fn tokenize(text: &str, syntax: Syntax) -> Result<Vec<Token>, String>
                 quote_style: Some(quote),
                 ..
             }) => {
+                // A quoted name escapes its quote by doubling it.
                 *value = value.replace(&format!("{quote}{quote}"), &quote.to_string());
             }
             Kind::Word(_) if starts_parameter(&tokens, bytes.start, syntax) => {
+                // The colon and the name merge into one token.
                 tokens.pop();
                 bytes.start -= 1;
                 kind = Kind::Placeholder(text[bytes.clone()].to_owned());
@@ -85,6 +89,7 @@ pub(super) fn tokenize(text: &str, syntax: Syntax) -> Result<Vec<Token>, String>
             Kind::Word(word) if syntax == Syntax::Postgres => word.value.make_ascii_lowercase(),
             _ => {}
         }
+
         tokens.push(Token {
             kind,
             span,
@@ -96,6 +101,7 @@ pub(super) fn tokenize(text: &str, syntax: Syntax) -> Result<Vec<Token>, String>
     if depth > 0 {
         return Err("a parenthesis is not closed".to_owned());
     }
+
     Ok(tokens)
 }
 
@@ -105,6 +111,7 @@ fn starts_parameter(tokens: &[Token], name_start: usize, syntax: Syntax) -> bool
     let Some((colon, before)) = tokens.split_last() else {
         return false;
     };
+
     let follows_operand = before.last().is_some_and(|last| {
         last.bytes.end == colon.bytes.start && matches!(last.kind, Kind::Word(_) | Kind::Number(..) | Kind::RParen)
     });
@@ -118,14 +125,13 @@ fn character_offsets(text: &str) -> Vec<Vec<usize>> {
     let mut start = 0;
 
     for line in text.split('\n') {
-        lines.push(
-            line.char_indices()
-                .map(|(offset, _)| start + offset)
-                .chain([start + line.len()])
-                .collect(),
-        );
+        let mut offsets: Vec<_> = line.char_indices().map(|(offset, _)| start + offset).collect();
+        offsets.push(start + line.len());
+        lines.push(offsets);
+
         start += line.len() + 1;
     }
+
     lines
 }
 
@@ -139,9 +145,11 @@ pub(super) fn find_keyword(tokens: &[Token], keywords: &[&str]) -> Option<usize>
 
 /// Returns the positions of the modifiers that follow the verb, such as `ignore`.
 pub(super) fn modifiers(tokens: &[Token]) -> Range<usize> {
-    1..1 + tokens
+    let count = tokens
         .iter()
         .skip(1)
         .take_while(|token| token.is_among(&MODIFIERS))
-        .count()
+        .count();
+
+    1..1 + count
 }

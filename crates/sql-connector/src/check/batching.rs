@@ -21,15 +21,10 @@ impl Check<'_> {
             );
         }
 
-        if let [
-            Stage::PerOrder {
-                operations,
-                reason: Reason::HiddenTriggers(_),
-            },
-        ] = &plan.stages[..]
-        {
-            self.note_hidden_triggers(operations).await?;
+        if let Some(Reason::HiddenTriggers(_)) = plan.batching_blocker() {
+            self.note_hidden_triggers(plan.stages[0].operations()).await?;
         }
+
         Ok(())
     }
 
@@ -37,11 +32,8 @@ impl Check<'_> {
         let mut grants = Grants::default();
         for operation in operations {
             for table in operation.statement(&self.file.close).changed_tables(&self.catalog) {
-                if self
-                    .catalog
-                    .get(&table.name)
-                    .is_some_and(|table| table.triggers == Triggers::Hidden)
-                {
+                let definition = self.catalog.get(&table.name);
+                if definition.is_some_and(|table| table.triggers == Triggers::Hidden) {
                     grants.add_privileges(&table.name, &["trigger"]);
                 }
             }
@@ -53,6 +45,7 @@ impl Check<'_> {
             "this only slows closes down; this privilege shows triggers, and also allows changing them:{}",
             grants.statements(self.connection).await?
         );
+
         self.report.note(None, problem, advice);
         Ok(())
     }
@@ -73,6 +66,7 @@ fn planned_statements(plan: &Plan, close: &Settlement) -> Vec<PlannedStatement> 
                 Stage::PerOrder { reason, .. } => Some(reason.to_string()),
                 Stage::Batched(_) | Stage::Combined(..) => None,
             };
+
             statements.push(PlannedStatement {
                 line: operation.statement(close).line,
                 key,

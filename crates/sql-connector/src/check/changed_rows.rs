@@ -1,4 +1,7 @@
-//! Compares the rows that a trial has touched with their state before it.
+//! Builds the before-and-after view of the rows that a trial close changes.
+//!
+//! While the trial runs, [`ChangedRows::add`] records each row when a statement first touches it. Just before the
+//! rollback, [`ChangedRows::compare`] reads these rows again by primary key, and lists the columns that differ.
 
 use connector::{ColumnChange, RowChange, RowChangeKind};
 use shop_file::{Catalog, Query, Row, Table, TableName, Value};
@@ -15,53 +18,70 @@ pub(super) struct ChangedRows {
 
 struct TouchedRow {
     table: TableName,
+    /// Values of the primary key.
     key: Vec<Value>,
     /// Row with the columns of [`select_list`], or `None` if the trial has added it.
     before: Option<Row>,
 }
 
-/// Returns the select list for a comparison: all columns in readable form, then the key.
+/// Returns the select list with which rows are recorded: all columns as strings, for display, and then the primary key
+/// in its original types, for finding the row again.
 pub(super) fn select_list(dialect: &dyn Dialect, table: &Table, alias: &str) -> String {
-    let readable = table.columns.iter().map(|column| dialect.readable(alias, column));
-    let quoted = |name: &str| dialect.syntax().quoted(name);
-    let key = table
-        .primary_key()
-        .iter()
-        .map(|column| format!("{}.{}", quoted(alias), quoted(table.spelling(column))));
+    let syntax = dialect.syntax();
+    let mut expressions = Vec::new();
 
-    readable.chain(key).collect::<Vec<_>>().join(", ")
+    for column in &table.columns {
+        expressions.push(dialect.readable(alias, column));
+    }
+
+    for key_column in table.primary_key() {
+        let alias = syntax.quoted(alias);
+        let column = syntax.quoted(table.spelling(key_column));
+        expressions.push(format!("{alias}.{column}"));
+    }
+
+    expressions.join(", ")
+}
+
+/// Returns the primary key of a row that was read with [`select_list`].
+fn primary_key_of(row: &Row, table: &Table) -> Vec<Value> {
+    row.values().skip(table.columns.len()).cloned().collect()
 }
 
 impl ChangedRows {
-    /// Remembers rows with the columns of [`select_list`], unless an earlier statement has touched them.
+    /// Records rows that were read with [`select_list`], unless an earlier statement has touched them.
     pub(super) fn add(&mut self, name: &TableName, table: &Table, rows: Vec<Row>, kind: RowChangeKind) {
         for row in rows {
-            let key: Vec<Value> = row.0[table.columns.len()..]
-                .iter()
-                .map(|(_, value)| value.clone())
-                .collect();
-            if !self
-                .touched
-                .iter()
-                .any(|known| known.table == *name && known.key == key)
-            {
-                let before = (kind != RowChangeKind::Added).then_some(row);
-                self.touched.push(TouchedRow {
-                    table: name.clone(),
-                    key,
-                    before,
-                });
+            let key = primary_key_of(&row, table);
+            if self.contains(name, &key) {
+                continue;
             }
+
+            let before = match kind {
+                RowChangeKind::Added => None,
+                RowChangeKind::Changed | RowChangeKind::Deleted => Some(row),
+            };
+
+            self.touched.push(TouchedRow {
+                table: name.clone(),
+                key,
+                before,
+            });
         }
     }
 
-    /// Notes a change whose rows cannot be shown.
+    fn contains(&self, table: &TableName, key: &[Value]) -> bool {
+        self.touched.iter().any(|row| row.table == *table && row.key == key)
+    }
+
+    /// Records a summary, such as a row count, for a change whose rows cannot be identified.
     pub(super) fn summarize(&mut self, table: &TableName, kind: RowChangeKind, summary: String) {
         let columns = vec![ColumnChange {
             column: "rows".to_owned(),
             before: None,
             after: Some(summary),
         }];
+
         self.summaries.push(RowChange {
             table: table.to_string(),
             key: String::new(),
@@ -79,7 +99,8 @@ impl ChangedRows {
         let mut changes = Vec::new();
         for row in &self.touched {
             let table = &catalog[&row.table];
-            let after = row.select(connection.dialect(), table).rows(connection).await?;
+            let query = row.select_by_key(connection.dialect(), table);
+            let after = query.rows(connection).await?;
             changes.extend(row.difference(table, after.first()));
         }
 
@@ -89,51 +110,59 @@ impl ChangedRows {
 }
 
 impl TouchedRow {
-    fn select(&self, dialect: &dyn Dialect, table: &Table) -> Query {
-        let (columns, syntax) = (select_list(dialect, table, "t"), dialect.syntax());
-        let mut query = Query::new(&format!(
-            "select {columns} from {} as t where true",
-            self.table.quoted(syntax)
-        ));
+    fn select_by_key(&self, dialect: &dyn Dialect, table: &Table) -> Query {
+        let syntax = dialect.syntax();
+        let columns = select_list(dialect, table, "t");
+        let table_name = self.table.quoted(syntax);
 
-        for (column, value) in table.primary_key().iter().zip(&self.key) {
-            query
-                .text(&format!(" and {} = ", syntax.quoted(table.spelling(column))))
-                .values(std::slice::from_ref(value));
+        let mut query = Query::new(&format!("select {columns} from {table_name} as t where true"));
+        for (key_column, value) in table.primary_key().iter().zip(&self.key) {
+            let column = syntax.quoted(table.spelling(key_column));
+            query.text(&format!(" and {column} = ")).value(value);
         }
+
         query
     }
 
+    /// Compares the row with its state after the trial. Returns `None` if it is unchanged.
     fn difference(&self, table: &Table, after: Option<&Row>) -> Option<RowChange> {
+        let columns = changed_columns(table, self.before.as_ref(), after);
+        if columns.is_empty() {
+            return None;
+        }
+
         let kind = match (&self.before, after) {
             (Some(_), Some(_)) => RowChangeKind::Changed,
             (None, Some(_)) => RowChangeKind::Added,
             (_, None) => RowChangeKind::Deleted,
         };
+        let key: Vec<String> = self.key.iter().map(Value::to_string).collect();
 
-        let mut columns = Vec::new();
-        for (position, column) in table.columns.iter().enumerate() {
-            let text = |row: Option<&Row>| {
-                Some(row?.at(position))
-                    .filter(|value| **value != Value::Null)
-                    .map(Value::to_string)
-            };
-            let (old, new) = (text(self.before.as_ref()), text(after));
-            if old != new {
-                columns.push(ColumnChange {
-                    column: column.name.clone(),
-                    before: old,
-                    after: new,
-                });
-            }
-        }
-
-        let key = self.key.iter().map(Value::to_string).collect::<Vec<_>>().join(", ");
-        (!columns.is_empty()).then(|| RowChange {
+        Some(RowChange {
             table: self.table.to_string(),
-            key,
+            key: key.join(", "),
             kind,
             columns,
         })
     }
+}
+
+/// Returns the columns that differ. All columns of a row that does not exist count as null.
+fn changed_columns(table: &Table, old_row: Option<&Row>, new_row: Option<&Row>) -> Vec<ColumnChange> {
+    let mut changes = Vec::new();
+
+    for (position, column) in table.columns.iter().enumerate() {
+        let before = old_row.and_then(|row| row.at(position).to_text());
+        let after = new_row.and_then(|row| row.at(position).to_text());
+
+        if before != after {
+            changes.push(ColumnChange {
+                column: column.name.clone(),
+                before,
+                after,
+            });
+        }
+    }
+
+    changes
 }

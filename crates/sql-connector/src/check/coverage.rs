@@ -44,6 +44,7 @@ impl Coverage {
                 }
             }
         }
+
         findings
     }
 }

@@ -28,6 +28,7 @@ impl Grants {
             Some(Action::Replace) => &["insert", "delete"],
             Some(Action::Select) | None => &[],
         };
+
         for table in statement.changed_tables(catalog) {
             self.add_privileges(&table.name, privileges);
         }
@@ -49,6 +50,7 @@ impl Grants {
                 }
             }
         }
+
         Ok(text)
     }
 }
@@ -60,17 +62,14 @@ mod tests {
     #[test]
     fn a_locking_query_needs_update_whatever_its_options() {
         for (end, needs_update) in [("", false), ("for update", true), ("for update skip locked", true)] {
-            let mut grants = Grants::default();
-            grants.add(
-                &Statement::parse(&format!("select 1 from skus {end}"), 1, shop_file::Syntax::MySql).unwrap(),
-                &Catalog::new(),
-            );
+            let sql = format!("select 1 from skus {end}");
+            let statement = Statement::parse(&sql, 1, shop_file::Syntax::MySql).unwrap();
 
-            assert_eq!(
-                grants.0.values().any(|privileges| privileges.contains("update")),
-                needs_update,
-                "{end}"
-            );
+            let mut grants = Grants::default();
+            grants.add(&statement, &Catalog::new());
+
+            let has_update = grants.0.values().any(|privileges| privileges.contains("update"));
+            assert_eq!(has_update, needs_update, "{end}");
         }
     }
 }

@@ -6,11 +6,11 @@ use shop_file::{Orders, Query, Statement, TableUse, Value};
 
 use super::examination::Check;
 use crate::driver::{Fetch as _, FullRead, SqlError};
-use crate::orders::{Columns, Schema};
+use crate::orders::Columns;
 use crate::search::is_created_indexed;
 
 impl Check<'_> {
-    /// Reports the queries that read whole tables. For the query that locks orders, that is a fault, because it may
+    /// Reports the queries that read whole tables. For the query that locks orders, that is an error, because it may
     /// lock all of them. The others get a note: they work, but each batch of due orders waits for them.
     pub(super) async fn examine_queries(&mut self, columns: Columns, id: &OrderId) -> Result<(), SqlError> {
         let ids: Vec<Value> = columns.id(id).into_iter().collect();
@@ -25,17 +25,20 @@ impl Check<'_> {
             };
             let problem = format!("each close would {effect} all of {}", describe(read, &self.file.lock));
             let advice = "use an indexed column for `id`, such as the primary key";
-            self.report.fault(Some(self.file.orders.id.line), problem, advice);
+            self.report.error(Some(self.file.orders.id.line), problem, advice);
         }
+
         let steps = self.file.close.steps.iter().filter_map(|step| step.rows.as_ref());
         for statement in self.file.orders.trades.iter().chain(steps) {
             let Ok(query) = statement.for_orders(&ids) else {
                 continue;
             };
+
             for read in self.connection.full_reads(&query).await? {
                 self.note_full_read(&read, statement);
             }
         }
+
         Ok(())
     }
 
@@ -45,6 +48,7 @@ impl Check<'_> {
             Some(index) => format!("it works, but an index makes closes much faster:\n     {index}"),
             None => "it works, but closes are much faster if its condition can use an index".to_owned(),
         };
+
         self.report.note(Some(statement.line), problem, advice);
     }
 
@@ -55,38 +59,31 @@ impl Check<'_> {
             "select ({}\n) from {}\n order by {}\n desc limit 200",
             created.text, table.text, id.text
         );
-        let has_carts = Query::new(&newest)
-            .rows(self.connection)
-            .await?
-            .iter()
-            .any(|row| *row.at(0) == Value::Null);
-        if !has_carts
-            || is_created_indexed(
-                self.connection,
-                Schema {
-                    file: self.file,
-                    columns,
-                },
-            )
-            .await?
-        {
+        let creation_times = Query::new(&newest).rows(self.connection).await?;
+        let has_carts = creation_times.iter().any(|row| *row.at(0) == Value::Null);
+
+        let schema = self.schema(columns);
+        if !has_carts || is_created_indexed(self.connection, schema).await? {
             return Ok(());
         }
 
-        let index = self.file.orders_table().and_then(|name| {
-            let column = self
-                .catalog
-                .get(name)?
-                .column(&created.names().last()?.to_lowercase())?;
-            Some(format!(
-                ":\n     {}",
-                self.connection.dialect().create_index(name, column)
-            ))
-        });
         let problem = "no index serves `created`, so carts that become orders are found late";
-        let advice = format!("use a plain column with an index{}", index.unwrap_or_default());
+        let mut advice = "use a plain column with an index".to_owned();
+        if let Some(index) = self.index_on_created() {
+            advice += &format!(":\n     {index}");
+        }
+
         self.report.note(Some(created.line), problem, advice);
         Ok(())
+    }
+
+    /// Returns the `create index` for the column in `created`.
+    fn index_on_created(&self) -> Option<String> {
+        let table = self.file.orders_table()?;
+        let column_name = self.file.orders.created.names().last()?.to_lowercase();
+        let column = self.catalog.get(table)?.column(&column_name)?;
+
+        Some(self.connection.dialect().create_index(table, column))
     }
 
     /// Returns the `create index` that avoids a full read.

@@ -37,14 +37,15 @@ impl Database {
             .await
     }
 
-    /// Returns the faults of the file's statements, without running them: columns, tables and rights may have changed.
+    /// Validates the file's statements without running them, because columns, tables and privileges may have changed.
     pub(crate) async fn examine(&self) -> Result<Vec<Finding>, SqlError> {
-        let examining = self.pool.call(async |connection| {
-            let mut check = Check::new(self, connection).await?;
-            check.examine_statements().await?;
-            Ok(check.report.faults().cloned().collect())
-        });
-        examining.await
+        self.pool
+            .call(async |connection| {
+                let mut check = Check::new(self, connection).await?;
+                check.examine_statements().await?;
+                Ok(check.report.faults().cloned().collect())
+            })
+            .await
     }
 
     /// Returns the problems that rule out a trial.
@@ -65,34 +66,48 @@ impl Check<'_> {
                 .push(Finding::new("closes and payments", "were not tried", advice));
             return Ok(self.report);
         }
+
         self.report
             .verified
             .push("the tables, columns and privileges of all statements exist".to_owned());
 
         let columns = Columns::read(self.connection, self.file).await?;
         self.examine_newest(columns, gateways).await?;
-        let ChosenOrders { shown, others } = self.choose_orders(columns, ids).await?;
-        if let Some((id, _)) = shown.first() {
+        let orders = self.choose_orders(columns, ids).await?;
+        if let Some((id, _)) = orders.shown.first() {
             self.examine_queries(columns, id).await?;
         }
+
         self.examine_carts(columns).await?;
         self.describe_batching().await?;
+
+        self.run_trials(columns, orders).await?;
+        self.list_limits();
+        Ok(self.report)
+    }
+
+    /// Closes each order on trial, and then all of them together.
+    async fn run_trials(&mut self, columns: Columns, orders: ChosenOrders) -> Result<(), SqlError> {
+        let ChosenOrders { shown, others } = orders;
 
         for (id, order) in &shown {
             self.try_order(columns, id, order).await?;
         }
+
         if !self.report.trials.is_empty() {
             self.report.not_verified.extend(self.coverage.gaps(self.file, "check"));
         }
 
-        // The other orders are closed only to find faults, so their trials are removed from the report again.
+        // The other orders are closed only to find errors, so their trials are removed from the report again.
         let trials_shown = self.report.trials.len();
         for (id, order) in &others {
             if self.report.has_faults() {
                 break;
             }
+
             self.try_order(columns, id, order).await?;
         }
+
         let closed: usize = self
             .report
             .trials
@@ -105,14 +120,14 @@ impl Check<'_> {
                 .verified
                 .push(format!("the close runs without an error (orders tried: {closed})"));
         }
+
         self.report.trials.truncate(trials_shown);
 
         if !self.report.has_faults() {
             self.try_together(columns, &[shown, others].concat()).await?;
         }
 
-        self.list_limits();
-        Ok(self.report)
+        Ok(())
     }
 
     /// Checks that a trial can run, and can be undone.
@@ -120,12 +135,13 @@ impl Check<'_> {
         let server = self.connection.server().await?;
         self.report.server = server.version;
         if server.is_read_only {
-            self.report.fault(
+            self.report.error(
                 None,
                 "the server is read-only, as a replica is",
                 "name the primary server in the URL",
             );
         }
+
         if let Some(path) = server.search_path {
             let advice = "if the shop uses another one, add it to the URL: search_path=SCHEMA,public";
             self.report.note(
@@ -145,10 +161,11 @@ impl Check<'_> {
         for Change { statement, .. } in changes {
             for table in statement.possibly_changed_tables(&self.catalog) {
                 for finding in self.connection.transaction_problems(&table).await? {
-                    self.report.fault(Some(statement.line), finding.problem, finding.advice);
+                    self.report.error(Some(statement.line), finding.problem, finding.advice);
                 }
             }
         }
+
         Ok(())
     }
 

@@ -1,5 +1,5 @@
 //! Part of `overdue shop check` that reads the newest orders. They reveal a wrong `time_zone`, wrong conditions in
-//! `waiting` and `paid`, a `minutes` that is no number, and gateways that are not configured.
+//! `waiting` and `paid`, a non-numeric `minutes`, and gateways that are not configured.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -11,8 +11,8 @@ use time::Duration;
 
 use super::examination::Check;
 use crate::driver::{Fetch as _, SqlError};
-use crate::orders::{Columns, Schema, Snapshot, newest_ids, read};
-use crate::search::zone_for_lag;
+use crate::orders::{Columns, Snapshot, newest_ids, read};
+use crate::search::{ZONE_DIFFERENCE_MAX, zone_for_lag};
 
 /// Number of orders that are examined.
 const NEWEST: usize = 200;
@@ -20,73 +20,85 @@ const NEWEST: usize = 200;
 /// Maximum number of values that are shown per state.
 const VALUES_MAX: usize = 10;
 
-/// Name of a column, and some of its values.
-type StateValues = (String, BTreeSet<String>);
+/// Time by which the shop's clock may be ahead of the database's.
+const CLOCK_SKEW_MAX: Duration = Duration::minutes(2);
+
+/// Age up to which an order confirms the time zone.
+const FRESH_ORDER_AGE_MAX: Duration = Duration::minutes(10);
+
+/// Values that the orders with one status have in the shop's status column.
+struct StateValues {
+    column: String,
+    values: BTreeSet<String>,
+}
 
 impl Check<'_> {
     pub(super) async fn examine_newest(&mut self, columns: Columns, gateways: &[String]) -> Result<(), SqlError> {
-        let schema = Schema {
-            file: self.file,
-            columns,
-        };
+        let schema = self.schema(columns);
         let newest = newest_ids(self.connection, schema, "true", NEWEST).await?;
         let snapshot = read(self.connection, schema, &newest).await?;
         self.report.now = Some(snapshot.now);
+
         self.examine_minutes().await?;
         self.describe_states(columns, &snapshot).await?;
         self.examine_gateways(&snapshot, gateways);
         self.examine_times(columns, &snapshot).await
     }
 
-    /// Evaluates `minutes` for some orders, and reports the server's warnings as faults. The server only warns if it
-    /// has to convert a text that is no number, such as a number in quotes from a JSON column.
+    /// Evaluates `minutes` for some orders, and reports the server's warnings as errors. The server only warns if it
+    /// has to convert a non-numeric string, such as a number in quotes from a JSON column.
     async fn examine_minutes(&mut self) -> Result<(), SqlError> {
         let Orders { minutes, table, .. } = &self.file.orders;
         Query::new(&format!("select ({}\n) from {}\n limit 20", minutes.text, table.text))
             .rows(self.connection)
             .await?;
+
         for warning in self.connection.warnings().await? {
             self.report
-                .fault(Some(minutes.line), format!("`minutes`: {warning}"), "return a number");
+                .error(Some(minutes.line), format!("`minutes`: {warning}"), "return a number");
         }
+
         Ok(())
     }
 
     /// Notes how many orders wait, are paid, or have ended, so that the user notices a wrong `waiting` or `paid`.
     async fn describe_states(&mut self, columns: Columns, snapshot: &Snapshot) -> Result<(), SqlError> {
-        let rows = snapshot
+        let statuses: HashMap<&OrderId, OrderStatus> = snapshot
             .rows
             .iter()
-            .filter_map(|(id, row)| Some((id, row.as_ref().ok()?.status)));
-        let statuses: HashMap<&OrderId, OrderStatus> = rows.collect();
+            .filter_map(|(id, row)| Some((id, row.as_ref().ok()?.status)))
+            .collect();
         let values = self.state_values(columns, &statuses).await?;
-        let described = |status: OrderStatus, name: &str| {
+
+        let describe = |status: OrderStatus, name: &str| {
             let count = statuses.values().filter(|other| **other == status).count();
-            let values = values
-                .get(&status)
-                .map(|values| format!(" ({})", listed(values)))
-                .unwrap_or_default();
-            format!("{count} {name}{values}")
+            match values.get(&status) {
+                Some(state) => format!("{count} {name} ({})", list_values(state)),
+                None => format!("{count} {name}"),
+            }
         };
+
         let problem = format!(
             "states of the newest {} orders: {}, {}, {}",
             statuses.len(),
-            described(OrderStatus::Pending, "waiting"),
-            described(OrderStatus::Paid, "paid"),
-            described(OrderStatus::Closed, "ended without a payment"),
+            describe(OrderStatus::Pending, "waiting"),
+            describe(OrderStatus::Paid, "paid"),
+            describe(OrderStatus::Closed, "ended without a payment"),
         );
         let line = Some(self.file.orders.waiting.line);
         self.report
             .note(line, problem, "if that is wrong, correct `waiting` or `paid`");
-        if let Some(several) = values.get(&OrderStatus::Pending).filter(|(_, values)| values.len() > 1) {
-            let problem = format!(
-                "`waiting` matches orders with {} values: {}",
-                several.1.len(),
-                listed(several)
-            );
-            let advice = "if one of them means an order that has ended, add a condition: such orders would close again, and their stock would return twice";
+
+        if let Some(waiting) = values.get(&OrderStatus::Pending)
+            && waiting.values.len() > 1
+        {
+            let count = waiting.values.len();
+            let problem = format!("`waiting` matches orders with {count} values: {}", list_values(waiting));
+            let advice = "if one of them means an order that has ended, add a condition: such orders would close \
+                          again, and their stock would return twice";
             self.report.note(line, problem, advice);
         }
+
         Ok(())
     }
 
@@ -97,24 +109,42 @@ impl Check<'_> {
         statuses: &HashMap<&OrderId, OrderStatus>,
     ) -> Result<HashMap<OrderStatus, StateValues>, SqlError> {
         let ids = columns.padded_ids(statuses.keys().copied());
-        let (Some(column), false) = (self.file.state_column(), ids.is_empty()) else {
+        if ids.is_empty() {
+            return Ok(HashMap::new());
+        }
+
+        let Some(column) = self.file.state_column() else {
             return Ok(HashMap::new());
         };
-        let Orders { id, table, .. } = &self.file.orders;
+
         let definition = self.file.orders_table().and_then(|name| self.catalog.get(name));
         let column = definition.map_or(column, |table| table.spelling(column));
-        let (id, table, state) = (&id.text, &table.text, self.file.syntax.quoted(column));
-        let mut query = Query::new(&format!("select {id}\n, {state} from {table}\n where {id}\n in ("));
-        let mut found: HashMap<OrderStatus, BTreeSet<String>> = HashMap::new();
-        for row in query.values(&ids).text(")").rows(self.connection).await? {
-            if let Some(status) = row.order_id().and_then(|id| statuses.get(&id)) {
-                found.entry(*status).or_default().insert(row.at(1).to_string());
-            }
+
+        let id = &self.file.orders.id.text;
+        let table = &self.file.orders.table.text;
+        let state = self.file.syntax.quoted(column);
+        let rows = Query::new(&format!("select {id}\n, {state} from {table}\n where {id}\n in ("))
+            .values(&ids)
+            .text(")")
+            .rows(self.connection)
+            .await?;
+
+        let mut by_status = HashMap::new();
+        for row in rows {
+            let Some(status) = row.order_id().and_then(|id| statuses.get(&id)) else {
+                continue;
+            };
+
+            let [_id, value] = row.columns();
+            let state = by_status.entry(*status).or_insert_with(|| StateValues {
+                column: column.to_owned(),
+                values: BTreeSet::new(),
+            });
+
+            state.values.insert(value.to_string());
         }
-        Ok(found
-            .into_iter()
-            .map(|(status, values)| (status, (column.to_owned(), values)))
-            .collect())
+
+        Ok(by_status)
     }
 
     /// Reports gateways of the newest orders that this process cannot query, because orders with a payment at such a
@@ -125,48 +155,46 @@ impl Check<'_> {
         let unqueried = &self.file.orders.unqueried_gateways;
         let supported: Vec<&str> = GatewayName::supported().map(GatewayName::as_str).collect();
 
-        for name in names
-            .into_iter()
-            .filter(|name| !configured.contains(name) && !unqueried.contains(name))
-        {
-            let (problem, cure) = match supported.contains(&name.as_str()) {
-                true => (
-                    "which is not configured here",
-                    "configure it as for `overdue run` (docs/payments.md)".to_owned(),
-                ),
-                false => (
-                    "which Overdue does not support",
-                    format!("correct it to one of {}", supported.join(", ")),
-                ),
+        for name in names {
+            if configured.contains(name) || unqueried.contains(name) {
+                continue;
+            }
+
+            let (problem, fix) = if supported.contains(&name.as_str()) {
+                let fix = "configure it as for `overdue run` (docs/payments.md)".to_owned();
+                ("which is not configured here", fix)
+            } else {
+                let fix = format!("correct it to one of {}", supported.join(", "));
+                ("which Overdue does not support", fix)
             };
             let problem = format!("orders have payments at the gateway {name:?}, {problem}: they stay open");
             let advice =
-                format!("{cure}; or let the shop's tables alone decide about them: unqueried_gateways = [{name:?}]");
-            self.report.fault(Some(trades.line), problem, advice);
+                format!("{fix}; or let the shop's tables alone decide about them: unqueried_gateways = [{name:?}]");
+            self.report.error(Some(trades.line), problem, advice);
         }
     }
 
-    /// Compares the creation of the newest order with the database's time. An order from the future is a fault, because
+    /// Compares the creation of the newest order with the database's time. An order from the future proves that
     /// the time zone is wrong. An old order proves nothing, because the shop may have had no customers.
     async fn examine_times(&mut self, columns: Columns, snapshot: &Snapshot) -> Result<(), SqlError> {
         const VERIFY: &str = "place an order in the shop, and run the check again";
         let line = self.file.time_zone_line;
 
-        // Time zones differ by up to 26 hours, so a wrong zone cannot explain a greater age.
         let ages = snapshot
             .rows
             .values()
             .flatten()
             .map(|row| snapshot.now - row.times.created_at);
-        let Some(age) = ages.filter(|age| age.abs() < Duration::hours(26)).min() else {
+        let Some(age) = ages.filter(|age| age.abs() < ZONE_DIFFERENCE_MAX).min() else {
             self.report
                 .not_verified
                 .push(Finding::new("`time_zone`", "there is no order of the last day", VERIFY));
             return Ok(());
         };
+
         let zone = zone_for_lag(self.connection, columns, age, Duration::HOUR).await?;
 
-        if age < -Duration::minutes(2) {
+        if age < -CLOCK_SKEW_MAX {
             let advice = match zone {
                 Some(zone) if line.is_none() => {
                     format!("write the time zone of the shop above `[orders]`, probably time_zone = \"{zone}\"")
@@ -174,17 +202,20 @@ impl Check<'_> {
                 Some(zone) => format!("`time_zone` is wrong: write that of the shop, probably \"{zone}\""),
                 None => "correct `created`, for example by `create_time - interval '8' hour`".to_owned(),
             };
-            self.report.fault(
+
+            self.report.error(
                 line,
-                format!("the newest order was created {} in the future", hours(-age)),
+                format!("the newest order was created {} in the future", format_duration(-age)),
                 advice,
             );
-        } else if age > Duration::minutes(10) {
-            let advice = match zone.filter(|_| age >= Duration::HOUR) {
-                Some(zone) => format!("if it was placed just now, set time_zone = \"{zone}\"; otherwise {VERIFY}"),
-                None => VERIFY.to_owned(),
+        } else if age > FRESH_ORDER_AGE_MAX {
+            let advice = match zone {
+                Some(zone) if age >= Duration::HOUR => {
+                    format!("if it was placed just now, set time_zone = \"{zone}\"; otherwise {VERIFY}")
+                }
+                _ => VERIFY.to_owned(),
             };
-            let problem = format!("the newest order is {} old", hours(age));
+            let problem = format!("the newest order is {} old", format_duration(age));
             self.report
                 .not_verified
                 .push(Finding::new("`time_zone`", problem, advice));
@@ -199,11 +230,11 @@ impl Check<'_> {
 }
 
 /// Lists the values of a column, such as `status 1, 2, 3`.
-fn listed((column, values): &StateValues) -> String {
+fn list_values(StateValues { column, values }: &StateValues) -> String {
     let shown: Vec<&str> = values.iter().take(VALUES_MAX).map(String::as_str).collect();
     format!("{column} {}", shown.join(", "))
 }
 
-fn hours(duration: Duration) -> String {
+fn format_duration(duration: Duration) -> String {
     format!("{} h {} min", duration.whole_hours(), duration.whole_minutes() % 60)
 }

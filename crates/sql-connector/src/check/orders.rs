@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 
 use connector::{OrderLookup, TableOrder};
 use order::{OrderId, OrderStatus};
+use time::OffsetDateTime;
 
 use super::examination::Check;
 use crate::driver::{Cause, SqlError};
-use crate::orders::{Columns, Group, Schema, newest_ids, read};
+use crate::orders::{Columns, Revision, newest_ids, read};
 
 /// Maximum number of orders that are closed on trial, unless their IDs are given.
 const TRIALS_MAX: usize = 20;
@@ -30,87 +31,92 @@ pub(super) struct ChosenOrders {
     pub(super) others: Vec<(OrderId, TableOrder)>,
 }
 
+impl ChosenOrders {
+    /// Picks the oldest orders, due ones first. Orders that are not due are shown only if none is due.
+    fn sample(mut orders: Vec<(OrderId, TableOrder)>, now: OffsetDateTime) -> Self {
+        let is_due = |order: &TableOrder| order.deadline.is_past(now);
+        orders.sort_by_key(|(_, order)| (!is_due(order), order.times.created_at));
+        orders.truncate(TRIALS_MAX);
+
+        let due_count = orders.partition_point(|(_, order)| is_due(order));
+        let eligible_count = if due_count > 0 { due_count } else { orders.len() };
+        let others = orders.split_off(eligible_count.min(SHOWN_MAX));
+
+        Self { shown: orders, others }
+    }
+}
+
 impl Check<'_> {
     /// Chooses the orders that are closed on trial.
     pub(super) async fn choose_orders(&mut self, columns: Columns, ids: &[OrderId]) -> Result<ChosenOrders, SqlError> {
-        let candidates = if ids.is_empty() {
-            self.waiting_ids(columns).await?
-        } else {
+        let are_named = !ids.is_empty();
+        let candidates = if are_named {
             ids.to_vec()
+        } else {
+            self.waiting_ids(columns).await?
         };
-        let snapshot = read(
-            self.connection,
-            Schema {
-                file: self.file,
-                columns,
-            },
-            &candidates,
-        )
-        .await?;
+
+        let schema = self.schema(columns);
+        let snapshot = read(self.connection, schema, &candidates).await?;
         let mut found = snapshot.orders();
-        let (mut chosen, mut seen) = (Vec::new(), BTreeSet::new());
+
+        let mut chosen = Vec::new();
+        let mut seen_revisions = BTreeSet::new();
         for id in candidates {
             let loaded = found.remove(&id);
-            let Some(mut order) = self.closable(&id, loaded, !ids.is_empty()) else {
+            let Some(mut order) = self.closable(&id, loaded, are_named) else {
                 continue;
             };
+
             // Orders with a common trade have the same revision. They are closed in one trial, with their total amount.
-            if seen.insert(order.revision.clone()) {
-                let group = Group::orders(&order.revision);
-                let amounts = group
+            if seen_revisions.insert(order.revision.clone()) {
+                order.amount.minor = Revision::order_ids(&order.revision)
                     .iter()
-                    .filter_map(|id| Some(snapshot.rows.get(id)?.as_ref().ok()?.amount.minor));
-                order.amount.minor = amounts.sum();
+                    .filter_map(|id| snapshot.valid_row(id))
+                    .map(|row| row.amount.minor)
+                    .sum();
                 chosen.push((id, order));
             }
         }
+
         if chosen.is_empty() && !self.report.has_faults() {
             let problem = "no order is waiting for payment, so no close could be tested";
             let advice = "place an order in the shop without paying it, and run the check again";
-            self.report.fault(Some(self.file.orders.waiting.line), problem, advice);
+            self.report.error(Some(self.file.orders.waiting.line), problem, advice);
         }
-        let mut others = Vec::new();
-        if ids.is_empty() {
-            let is_due = |order: &TableOrder| order.deadline.is_past(snapshot.now);
-            chosen.sort_by_key(|(_, order)| (!is_due(order), order.times.created_at));
-            chosen.truncate(TRIALS_MAX);
-            let due = chosen.partition_point(|(_, order)| is_due(order));
-            // The first due orders are shown. If none is due, the first of the other waiting orders are shown.
-            others = chosen.split_off(SHOWN_MAX.min(if due > 0 { due } else { chosen.len() }));
+
+        if are_named {
+            Ok(ChosenOrders {
+                shown: chosen,
+                others: Vec::new(),
+            })
+        } else {
+            Ok(ChosenOrders::sample(chosen, snapshot.now))
         }
-        Ok(ChosenOrders { shown: chosen, others })
     }
 
     async fn waiting_ids(&mut self, columns: Columns) -> Result<Vec<OrderId>, SqlError> {
         let waiting = &self.file.orders.waiting;
-        match newest_ids(
-            self.connection,
-            Schema {
-                file: self.file,
-                columns,
-            },
-            &waiting.text,
-            WAITING_MAX,
-        )
-        .await
-        {
+        let schema = self.schema(columns);
+
+        match newest_ids(self.connection, schema, &waiting.text, WAITING_MAX).await {
             Err(error) if error.cause == Cause::Timeout => {
                 let problem = format!("the search for waiting orders takes too long: {error}");
                 self.report
-                    .fault(Some(waiting.line), problem, "name orders: overdue shop check FILE ID");
+                    .error(Some(waiting.line), problem, "name orders: overdue shop check FILE ID");
                 Ok(Vec::new())
             }
             found => found,
         }
     }
 
-    /// Returns the order if it can be closed, and otherwise reports the reason as a fault. `is_named` is true if the
+    /// Returns the order if it can be closed, and otherwise reports the reason as an error. `is_named` is true if the
     /// user gave its ID. Other orders are reported only if they are unusable or blocked, and only up to `FINDINGS_MAX`.
     fn closable(&mut self, id: &OrderId, loaded: Option<OrderLookup>, is_named: bool) -> Option<TableOrder> {
         let (problem, advice) = match loaded {
             Some(OrderLookup::Order(order)) if order.status == OrderStatus::Pending => return Some(order),
-            Some(OrderLookup::Unusable(why) | OrderLookup::Blocked(why)) => (
-                format!("order {id} cannot be closed: {why}"),
+            Some(OrderLookup::Unusable(reason) | OrderLookup::Blocked(reason)) => (
+                format!("order {id} cannot be closed: {reason}"),
                 "correct the file or the order",
             ),
             // The check chose this order itself, and the order was paid or has ended since then.
@@ -128,8 +134,9 @@ impl Check<'_> {
             None => (format!("there is no order {id}"), "compare `id` in the file"),
         };
         if is_named || self.report.findings.len() < FINDINGS_MAX {
-            self.report.fault(None, problem, advice);
+            self.report.error(None, problem, advice);
         }
+
         None
     }
 }

@@ -1,9 +1,12 @@
-//! Follows the runner during a trial, to find the rows that each statement changes.
+//! Observes a trial close, to find the rows that each statement changes.
+//!
+//! The rows of an `update` or `delete` are read before it runs, with its own condition. The rows of an `insert` are
+//! read afterwards: through `returning`, by a unique key among its values, or by their generated IDs.
 
 use std::collections::HashSet;
 
 use async_trait::async_trait;
-use connector::{ErrorKind, RowChangeKind};
+use connector::RowChangeKind;
 use shop_file::{Action, Catalog, Parameters, Query, Statement, Table, TableUse, Value};
 
 use super::changed_rows::{ChangedRows, select_list};
@@ -35,7 +38,7 @@ impl<'a> Preview<'a> {
     }
 
     /// Returns the definition of a table whose rows can be identified by a key.
-    fn keyed(&self, target: &TableUse) -> Option<&'a Table> {
+    fn table_with_key(&self, target: &TableUse) -> Option<&'a Table> {
         self.catalog
             .get(&target.name)
             .filter(|table| !table.primary_key().is_empty())
@@ -43,8 +46,12 @@ impl<'a> Preview<'a> {
 
     /// Returns the table of an `insert` that can return its new rows itself.
     fn returning_target<'s>(&self, statement: &'s Statement) -> Option<(&'s TableUse, &'a Table)> {
-        let target = statement.tables().first().filter(|_| statement.can_return_new_rows())?;
-        Some((target, self.keyed(target)?))
+        if !statement.can_return_new_rows() {
+            return None;
+        }
+
+        let target = statement.tables().first()?;
+        Some((target, self.table_with_key(target)?))
     }
 
     /// Returns a query for the rows that a statement matches, or whose keys it inserts.
@@ -55,12 +62,15 @@ impl<'a> Preview<'a> {
         target: &TableUse,
         parameters: Parameters<'_>,
     ) -> Option<Query> {
-        let table = self.keyed(target)?;
+        // The condition would have another value in a separate query.
+        if statement.depends_on_previous() {
+            return None;
+        }
+
+        let table = self.table_with_key(target)?;
         let columns = select_list(dialect, table, &target.alias);
 
         match statement.action()? {
-            // The condition would have another value in a separate query.
-            _ if statement.depends_on_previous() => None,
             Action::Update | Action::Delete => statement.select_matched(&columns, parameters),
             _ if statement.can_return_new_rows() => None,
             _ => statement.select_inserted(&columns, table, parameters),
@@ -69,10 +79,9 @@ impl<'a> Preview<'a> {
 
     /// Returns a query for the rows of a plain `insert` whose keys the server has generated.
     fn select_generated(&self, dialect: &dyn Dialect, target: &TableUse, executed: &Executed) -> Option<Query> {
-        let table = self.keyed(target)?;
-        let key = dialect
-            .syntax()
-            .quoted(&table.columns.iter().find(|column| column.is_generated_id)?.name);
+        let table = self.table_with_key(target)?;
+        let id_column = table.columns.iter().find(|column| column.is_generated_id)?;
+        let key = dialect.syntax().quoted(&id_column.name);
         let columns = select_list(dialect, table, &target.alias);
 
         let name = target.name.quoted(dialect.syntax());
@@ -83,16 +92,17 @@ impl<'a> Preview<'a> {
     }
 
     /// Remembers the rows of a query. Returns false if there are none.
-    async fn read(
+    async fn record_rows(
         &mut self,
         connection: &mut Connection,
         target: &TableUse,
         query: Option<Query>,
         kind: RowChangeKind,
     ) -> Result<bool, SqlError> {
-        let (Some(query), Some(table)) = (query, self.keyed(target)) else {
+        let (Some(query), Some(table)) = (query, self.table_with_key(target)) else {
             return Ok(false);
         };
+
         let rows = query.rows(connection).await?;
 
         let is_found = !rows.is_empty();
@@ -115,11 +125,10 @@ impl Observer for Preview<'_> {
         query: &mut Query,
     ) -> Result<(), SqlError> {
         if let Some((target, table)) = self.returning_target(statement) {
-            query.text(&format!(
-                "returning {}",
-                select_list(connection.dialect(), table, &target.alias)
-            ));
+            let columns = select_list(connection.dialect(), table, &target.alias);
+            query.text(&format!("returning {columns}"));
         }
+
         if !self.approved.insert(statement.text.clone()) {
             return Ok(());
         }
@@ -131,16 +140,15 @@ impl Observer for Preview<'_> {
                 .extend(reads.into_iter().map(|read| (read, statement.clone())));
             return Ok(());
         }
+
         let Some(read) = reads.first() else { return Ok(()) };
 
         let text = format!(
             "the statement would read and lock all of {}, so it was not run",
             describe(read, statement)
         );
-        Err(SqlError {
-            cause: Cause::FullRead,
-            ..SqlError::new(ErrorKind::Refused, text)
-        })
+
+        Err(SqlError::rejected(text).with_cause(Cause::FullRead))
     }
 
     async fn before(
@@ -151,8 +159,10 @@ impl Observer for Preview<'_> {
     ) -> Result<(), SqlError> {
         for target in statement.changed_tables(self.catalog) {
             let query = self.select_affected(connection.dialect(), statement, target, parameters);
-            self.read(connection, target, query, RowChangeKind::Changed).await?;
+            self.record_rows(connection, target, query, RowChangeKind::Changed)
+                .await?;
         }
+
         Ok(())
     }
 
@@ -166,6 +176,7 @@ impl Observer for Preview<'_> {
         if executed.matched == 0 {
             return Ok(());
         }
+
         self.found_rows(statement);
 
         if let Some((target, table)) = self.returning_target(statement) {
@@ -178,7 +189,10 @@ impl Observer for Preview<'_> {
             let affected = self.select_affected(connection.dialect(), statement, target, parameters);
             let is_shown = match statement.action() {
                 Some(Action::Update | Action::Delete) => affected.is_some(),
-                _ => self.read(connection, target, affected, RowChangeKind::Added).await?,
+                _ => {
+                    self.record_rows(connection, target, affected, RowChangeKind::Added)
+                        .await?
+                }
             };
             if is_shown {
                 continue;
@@ -186,7 +200,10 @@ impl Observer for Preview<'_> {
 
             if statement.action() == Some(Action::Insert) {
                 let generated = self.select_generated(connection.dialect(), target, &executed);
-                if !self.read(connection, target, generated, RowChangeKind::Added).await? {
+                if !self
+                    .record_rows(connection, target, generated, RowChangeKind::Added)
+                    .await?
+                {
                     self.rows
                         .summarize(&target.name, RowChangeKind::Added, executed.matched.to_string());
                 }
@@ -198,6 +215,7 @@ impl Observer for Preview<'_> {
                 );
             }
         }
+
         Ok(())
     }
 }

@@ -1,6 +1,8 @@
-//! Examination of the statements of a file before any of them runs: columns, tables and rights.
+//! Validates the statements of a shop file before any of them runs: their columns, tables and privileges.
 
-use shop_file::{ORDER_ID, PAYMENT_PARAMETERS, Parameters, PaymentRecord, Row, Settlement, Statement, Value};
+use shop_file::{
+    Change, ORDER_ID, PAYMENT_PARAMETERS, Parameters, PaymentRecord, Row, Settlement, Statement, Step, Value,
+};
 use time::OffsetDateTime;
 
 use super::examination::Check;
@@ -9,22 +11,43 @@ use crate::orders::Columns;
 use crate::settle::local_time;
 
 impl Check<'_> {
-    /// Prepares each statement, so that the server reports columns and tables that do not exist, and missing rights.
+    /// Prepares each statement, so that the server reports missing columns, tables and privileges.
     pub(super) async fn examine_statements(&mut self) -> Result<(), SqlError> {
-        let (file, orders) = (self.file, &self.file.orders);
-        // If the table of orders is wrong, all other statements would repeat that fault, so the examination ends here.
-        // A missing right does not end it, so that all missing rights are collected.
-        let table_query = Statement::parse(
-            &format!("select 1 from {}", orders.table.text),
-            orders.table.line,
-            file.syntax,
-        );
-        if let Ok(table_query) = table_query
-            && self.prepare("table", &table_query).await?.is_none()
-            && self.denial.is_none()
-        {
+        let file = self.file;
+
+        // If the table of orders is wrong, all other statements would repeat that error.
+        if self.is_orders_table_invalid().await? {
             return Ok(());
         }
+
+        self.examine_orders_section().await?;
+
+        let order = self.sample_order().await;
+        self.examine_settlement(&file.close, &order, &Row::default()).await?;
+        if let PaymentRecord::Statements(payment) = &file.payment {
+            let parameters = self.sample_payment(&order).await?;
+            self.examine_settlement(payment, &order, &parameters).await?;
+        }
+
+        self.report_missing_privileges().await
+    }
+
+    /// Validates `table`. A missing privilege does not count as invalid, so that all missing privileges are collected.
+    async fn is_orders_table_invalid(&mut self) -> Result<bool, SqlError> {
+        let table = &self.file.orders.table;
+        let sql = format!("select 1 from {}", table.text);
+        let Ok(query) = Statement::parse(&sql, table.line, self.file.syntax) else {
+            return Ok(false);
+        };
+
+        let columns = self.prepare("table", &query).await?;
+        Ok(columns.is_none() && self.denial.is_none())
+    }
+
+    async fn examine_orders_section(&mut self) -> Result<(), SqlError> {
+        let file = self.file;
+        let orders = &file.orders;
+
         let expressions = [
             ("id", &orders.id),
             ("waiting", &orders.waiting),
@@ -41,39 +64,35 @@ impl Check<'_> {
                 self.prepare(key, &statement).await?;
             }
         }
+
         self.prepare("id", &file.lock).await?;
         if let Some(trades) = &orders.trades {
             let columns = self.prepare("trades", trades).await?;
-            self.require(trades, &columns, &["order_id", "gateway", "trade_no"]);
+            self.require_columns(trades, &columns, &["order_id", "gateway", "trade_no"]);
         }
 
-        let order = self.sample_order().await;
-        self.examine_settlement(&file.close, &order, &Row(Vec::new())).await?;
-        if let PaymentRecord::Statements(payment) = &file.payment {
-            let parameters = self.sample_payment(&order).await?;
-            self.examine_settlement(payment, &order, &parameters).await?;
-        }
-        if let Some(denial) = &self.denial {
-            let account = self.connection.account().await?;
-            let advice = format!("grant them: {}", self.missing.statements(self.connection).await?);
-            self.report.fault(
-                None,
-                format!("the user {} lacks rights: {denial}", account.user),
-                advice,
-            );
-        }
         Ok(())
     }
 
-    /// Returns the parameter of a step without `rows`. A mistake in the ID is reported elsewhere.
+    async fn report_missing_privileges(&mut self) -> Result<(), SqlError> {
+        let Some(denial) = &self.denial else { return Ok(()) };
+
+        let account = self.connection.account().await?;
+        let problem = format!("the user {} lacks privileges: {denial}", account.user);
+        let advice = format!("grant them: {}", self.missing.statements(self.connection).await?);
+
+        self.report.error(None, problem, advice);
+        Ok(())
+    }
+
+    /// Returns the parameter of a step without `rows`. An invalid ID column is reported elsewhere.
     async fn sample_order(&mut self) -> Row {
         let is_numeric = Columns::read(self.connection, self.file)
             .await
             .is_ok_and(Columns::has_numeric_ids);
-        Row(vec![(
-            ORDER_ID.to_owned(),
-            if is_numeric { Value::Int(1) } else { Value::Null },
-        )])
+        let id = if is_numeric { Value::Int(1) } else { Value::Null };
+
+        Row(vec![(ORDER_ID.to_owned(), id)])
     }
 
     /// Returns parameters that have the types of a payment's.
@@ -86,9 +105,8 @@ impl Check<'_> {
             _ => Value::Null,
         };
 
-        Ok(Row(PAYMENT_PARAMETERS
-            .map(|name| (name.to_owned(), sample(name)))
-            .to_vec()))
+        let parameters = PAYMENT_PARAMETERS.map(|name| (name.to_owned(), sample(name)));
+        Ok(Row(parameters.to_vec()))
     }
 
     /// Examines the statements that close orders, or record payments with these parameters.
@@ -100,77 +118,84 @@ impl Check<'_> {
     ) -> Result<(), SqlError> {
         self.prepare_with("set", &settlement.set.statement, Some(parameters))
             .await?;
-        for step in &settlement.steps {
-            if let Some(late) = step
-                .changes
-                .iter()
-                .find(|change| step.is_reordered && !change.must_match)
-            {
-                let problem = "`may_change` is written before `must_change`, but runs after it";
-                let advice = "move it below `must_change`; or, if it has to run first, into a separate step above";
-                self.report.note(Some(late.statement.line), problem, advice);
-            }
 
-            let columns = match &step.rows {
+        for step in &settlement.steps {
+            self.note_reordered_changes(step);
+
+            let mut samples = match &step.rows {
                 Some(rows) => {
                     let columns = self.prepare("rows", rows).await?;
-                    self.require(rows, &columns, &["order_id"]);
+                    self.require_columns(rows, &columns, &["order_id"]);
                     columns
                 }
                 None => Some(order.clone()),
             };
-            let samples = columns.map(|columns| Row([columns.0, parameters.0.clone()].concat()));
+            if let Some(samples) = &mut samples {
+                samples.extend(parameters);
+            }
 
             for change in &step.changes {
-                let key = change.key();
-                self.prepare_with(key, &change.statement, samples.as_ref()).await?;
-                let is_missing = |name: &&str| {
-                    samples
-                        .as_ref()
-                        .is_some_and(|row| row.get(&name.to_lowercase()).is_none())
-                };
-                if let Some(name) = change.statement.parameters().find(is_missing) {
-                    let problem = format!("`{key}` uses `:{name}`, but `rows` returns no column of that name");
-                    let advice = format!("add it to `rows`: select … as {name}");
-                    self.report.fault(Some(change.statement.line), problem, advice);
-                }
+                self.examine_change(change, samples.as_ref()).await?;
             }
         }
+
         Ok(())
     }
 
-    /// Prepares a statement, and returns its columns with nulls. If the server refuses it, this notes the missing
-    /// rights or reports a fault, and returns `None`. `key` is the statement's key in the shop file, for the message.
-    async fn prepare(&mut self, key: &str, statement: &Statement) -> Result<Option<Row>, SqlError> {
-        self.prepare_with(key, statement, Some(&Row(Vec::new()))).await
+    fn note_reordered_changes(&mut self, step: &Step) {
+        if step.is_reordered
+            && let Some(optional) = step.changes.iter().find(|change| !change.must_match)
+        {
+            let problem = "`may_change` is written before `must_change`, but runs after it";
+            let advice = "move it below `must_change`; or, if it has to run first, into a separate step above";
+            self.report.note(Some(optional.statement.line), problem, advice);
+        }
     }
 
-    /// Does the same with parameters of the types in `samples`, which is `None` if they are unknown.
+    /// Validates a change, and checks that `samples` has a column for each of its parameters.
+    async fn examine_change(&mut self, change: &Change, samples: Option<&Row>) -> Result<(), SqlError> {
+        let key = change.key();
+        self.prepare_with(key, &change.statement, samples).await?;
+
+        let Some(samples) = samples else { return Ok(()) };
+        let is_missing = |name: &&str| samples.get(&name.to_lowercase()).is_none();
+        if let Some(name) = change.statement.parameters().find(is_missing) {
+            let problem = format!("`{key}` uses `:{name}`, but `rows` returns no column of that name");
+            let advice = format!("add it to `rows`: select … as {name}");
+            self.report.error(Some(change.statement.line), problem, advice);
+        }
+
+        Ok(())
+    }
+
+    /// Prepares a statement, and returns its columns with nulls. If the server rejects it, this records the missing
+    /// privileges or the error, and returns `None`. `key` is the statement's key in the shop file, for the message.
+    async fn prepare(&mut self, key: &str, statement: &Statement) -> Result<Option<Row>, SqlError> {
+        self.prepare_with(key, statement, Some(&Row::default())).await
+    }
+
+    /// Like [`Self::prepare`], with parameters of the types in `samples`, which is `None` if they are unknown.
     async fn prepare_with(
         &mut self,
         key: &str,
         statement: &Statement,
         samples: Option<&Row>,
     ) -> Result<Option<Row>, SqlError> {
-        let mut values = samples.cloned().unwrap_or(Row(Vec::new()));
-        values
-            .0
-            .extend(statement.parameters().map(|name| (name.to_lowercase(), Value::Null)));
+        let mut values = samples.cloned().unwrap_or_default();
+        for name in statement.parameters() {
+            values.push(name.to_lowercase(), Value::Null);
+        }
 
-        let query = statement.query(Parameters {
+        let parameters = Parameters {
             orders: &[Value::Null],
             row: Some(&values),
-        });
-        let error = match self
-            .connection
-            .describe(&query.map_err(SqlError::missing_parameter)?)
-            .await
-        {
+        };
+        let query = statement.query(parameters).map_err(SqlError::missing_parameter)?;
+
+        let error = match self.connection.describe(&query).await {
             Ok(columns) => {
-                return Ok(Some(Row(columns
-                    .into_iter()
-                    .map(|column| (column.name, column.null))
-                    .collect())));
+                let nulls = columns.into_iter().map(|column| (column.name, column.null));
+                return Ok(Some(Row(nulls.collect())));
             }
             Err(error) => error,
         };
@@ -188,28 +213,30 @@ impl Check<'_> {
                 if self.denial.is_some() {
                     self.missing.add(statement, &self.catalog);
                 }
+
                 return Ok(None);
             }
             Cause::RowSecurity => {
                 let user = self.file.syntax.quoted(&self.connection.account().await?.user);
-                self.report.fault(None, error, format!("alter role {user} bypassrls;"));
+                self.report.error(None, error, format!("alter role {user} bypassrls;"));
                 return Ok(None);
             }
             _ => "correct the statement",
         };
+
         self.report
-            .fault(Some(statement.line), format!("`{key}`: {error}"), advice);
+            .error(Some(statement.line), format!("`{key}`: {error}"), advice);
         Ok(None)
     }
 
     /// Reports each of `names` that is missing among the `columns` of a query. `columns` is `None` if the server has
-    /// refused the query, which is reported already.
-    fn require(&mut self, query: &Statement, columns: &Option<Row>, names: &[&str]) {
+    /// rejected the query, which is reported already.
+    fn require_columns(&mut self, query: &Statement, columns: &Option<Row>, names: &[&str]) {
         let Some(columns) = columns else { return };
         for name in names.iter().filter(|name| columns.get(name).is_none()) {
             let advice = format!("add such a column: select … as {name}");
             self.report
-                .fault(Some(query.line), format!("the query returns no column {name}"), advice);
+                .error(Some(query.line), format!("the query returns no column {name}"), advice);
         }
     }
 }

@@ -9,12 +9,12 @@ use support::finding::Finding;
 use super::examination::Check;
 use super::preview::Preview;
 use crate::driver::{Cause, Rollback, SqlError};
-use crate::orders::{Columns, Group, Schema, lock_orders};
-use crate::settle::{HeldRows, Job, Locking, Observer, TRANSACTION_ORDERS_MAX, payment_parameters, run};
+use crate::orders::{Columns, Revision, Schema, lock_orders};
+use crate::settle::{Job, LockedRows, Locking, Observer, TRANSACTION_ORDERS_MAX, payment_parameters, run};
 
 /// Orders and statements of a trial. A single group is previewed; several groups run with the batched plan.
 #[derive(Clone, Copy)]
-struct Subject<'a> {
+struct TrialSpec<'a> {
     columns: Columns,
     groups: &'a [Vec<OrderId>],
     settlement: &'a Settlement,
@@ -30,41 +30,30 @@ impl Check<'_> {
         order: &TableOrder,
     ) -> Result<(), SqlError> {
         let file = self.file;
-        let groups = [Group::orders(&order.revision)];
-        let close = Subject {
+        let groups = [Revision::order_ids(&order.revision)];
+        let close = TrialSpec {
             columns,
             groups: &groups,
             settlement: &file.close,
             payment: None,
         };
+
         self.preview(id, order, close).await?;
 
         if let PaymentRecord::Statements(settlement) = &file.payment
             && !self.report.trials.iter().any(|trial| trial.is_payment)
         {
-            let trade = Trade {
-                gateway: "test".to_owned(),
-                trade_no: "TEST".to_owned(),
-            };
-            let payment = MissedPayment {
-                id: id.clone(),
-                trade: order.trades.first().cloned().unwrap_or(trade),
-                transaction_id: "TEST".to_owned(),
-                paid_at: None,
-                amount_minor: order.amount.minor,
-            };
+            let payment = sample_payment(id, order);
             let values = payment_parameters(&payment, self.connection, columns).await?;
-            self.preview(
-                id,
-                order,
-                Subject {
-                    settlement,
-                    payment: Some(&values),
-                    ..close
-                },
-            )
-            .await?;
+            let spec = TrialSpec {
+                settlement,
+                payment: Some(&values),
+                ..close
+            };
+
+            self.preview(id, order, spec).await?;
         }
+
         Ok(())
     }
 
@@ -77,19 +66,20 @@ impl Check<'_> {
         let groups: Vec<_> = orders
             .iter()
             .take(TRANSACTION_ORDERS_MAX)
-            .map(|(_, order)| Group::orders(&order.revision))
+            .map(|(_, order)| Revision::order_ids(&order.revision))
             .collect();
         if groups.len() < 2 {
             return Ok(());
         }
 
-        let subject = Subject {
+        let spec = TrialSpec {
             columns,
             groups: &groups,
             settlement: &self.file.close,
             payment: None,
         };
-        match self.run_and_roll_back(subject).await? {
+
+        match self.run_and_roll_back(spec).await? {
             Ok(_) => self
                 .report
                 .verified
@@ -100,78 +90,86 @@ impl Check<'_> {
             }
             Err(error) => {
                 let problem = format!("each order can be closed, but not all of them: {error}");
-                self.report.fault(None, problem, advice(&error));
+                self.report.error(None, problem, advice(&error));
             }
         }
+
         Ok(())
     }
 
-    async fn preview(&mut self, id: &OrderId, order: &TableOrder, subject: Subject<'_>) -> Result<(), SqlError> {
+    async fn preview(&mut self, id: &OrderId, order: &TableOrder, spec: TrialSpec<'_>) -> Result<(), SqlError> {
         if self.report.has_incomplete_rollback {
             return Ok(());
         }
 
-        let is_payment = subject.payment.is_some();
-        match self.run_and_roll_back(subject).await? {
+        let is_payment = spec.payment.is_some();
+        match self.run_and_roll_back(spec).await? {
             Ok(changes) => {
                 self.report.trials.push(Trial {
-                    ids: subject.groups.concat(),
+                    ids: spec.groups.concat(),
                     order: order.clone(),
                     is_payment,
                     changes,
                 });
             }
-            Err(error) if error.cause == Cause::FullRead => self.report.fault(None, &error, advice(&error)),
+            Err(error) if error.cause == Cause::FullRead => self.report.error(None, &error, advice(&error)),
             Err(error) => {
                 let action = if is_payment { "recorded as paid" } else { "closed" };
                 self.report
-                    .fault(None, format!("order {id} cannot be {action}: {error}"), advice(&error));
+                    .error(None, format!("order {id} cannot be {action}: {error}"), advice(&error));
             }
         }
+
         Ok(())
     }
 
     /// Runs a trial, with restarts after conflicts. The inner error is a finding; the outer one ends the check.
-    async fn run_and_roll_back(&mut self, subject: Subject<'_>) -> Result<Result<Vec<RowChange>, SqlError>, SqlError> {
-        let mut locking = if subject.payment.is_some() {
-            Locking::in_turn()
+    async fn run_and_roll_back(&mut self, spec: TrialSpec<'_>) -> Result<Result<Vec<RowChange>, SqlError>, SqlError> {
+        let mut locking = if spec.payment.is_some() {
+            Locking::always_wait()
         } else {
             Locking::default()
         };
 
         loop {
             self.connection.begin().await?;
-            let result = match self.attempt(subject, &locking).await {
+            let result = match self.attempt(spec, &locking).await {
                 Err(error) if error.kind == ErrorKind::Unreachable => return Err(error),
                 result => result,
             };
 
             if self.connection.rollback().await? == Rollback::Incomplete {
-                self.report_incomplete_rollback(&subject.groups.concat());
+                self.report_incomplete_rollback(&spec.groups.concat());
                 return Ok(result);
             }
-            match &result {
-                Err(error) if error.blame.is_conflict && locking.restart_after(error, subject.groups.len()) => {}
-                _ => return Ok(result),
+
+            let restarts = match &result {
+                Err(error) => error.blame.is_conflict && locking.restart_after(error, spec.groups.len()),
+                Ok(_) => false,
+            };
+            if !restarts {
+                return Ok(result);
             }
         }
     }
 
-    async fn attempt(&mut self, subject: Subject<'_>, locking: &Locking) -> Result<Vec<RowChange>, SqlError> {
-        let Subject {
+    async fn attempt(&mut self, spec: TrialSpec<'_>, locking: &Locking) -> Result<Vec<RowChange>, SqlError> {
+        let TrialSpec {
             columns,
             groups,
             settlement,
             payment,
-        } = subject;
-        let (file, catalog) = (self.file, &self.catalog);
+        } = spec;
+        let file = self.file;
+        let catalog = &self.catalog;
+
         let mut preview = Preview::new(catalog);
         let (plan, observer): (_, Option<&mut dyn Observer>) = match groups {
             [_] => (Plan::sequential(settlement), Some(&mut preview)),
             _ => (Plan::batched(settlement, catalog), None),
         };
 
-        let held_rows = &HeldRows::default();
+        let locked_rows = &LockedRows::default();
         let job = Job {
             schema: Schema { file, columns },
             settlement,
@@ -179,22 +177,19 @@ impl Check<'_> {
             catalog,
             payment,
             locking,
-            held_rows,
+            locked_rows,
         };
+
         lock_orders(self.connection, file, &columns.padded_ids(&groups.concat())).await?;
         run(self.connection, job, groups, observer).await?;
         self.connection.run_deferred().await?;
 
-        let Preview {
-            rows,
-            coverage,
-            full_reads,
-            ..
-        } = preview;
-        self.coverage.merge(coverage);
-        full_reads
-            .iter()
-            .for_each(|(read, statement)| self.note_full_read(read, statement));
+        let rows = preview.rows;
+        self.coverage.merge(preview.coverage);
+        for (read, statement) in preview.full_reads {
+            self.note_full_read(&read, &statement);
+        }
+
         rows.compare(self.connection, &self.catalog).await
     }
 
@@ -207,7 +202,23 @@ impl Check<'_> {
         let advice = "as an administrator, find that table, undo the change, and give it a transactional engine";
 
         self.report.has_incomplete_rollback = true;
-        self.report.fault(None, problem, advice);
+        self.report.error(None, problem, advice);
+    }
+}
+
+/// Returns a made-up payment of an order, with its first trade if it has one.
+fn sample_payment(id: &OrderId, order: &TableOrder) -> MissedPayment {
+    let trade = order.trades.first().cloned().unwrap_or_else(|| Trade {
+        gateway: "test".to_owned(),
+        trade_no: "TEST".to_owned(),
+    });
+
+    MissedPayment {
+        id: id.clone(),
+        trade,
+        transaction_id: "TEST".to_owned(),
+        paid_at: None,
+        amount_minor: order.amount.minor,
     }
 }
 
@@ -215,7 +226,7 @@ impl Check<'_> {
 pub(crate) fn advice(error: &SqlError) -> &'static str {
     match (error.kind, error.cause) {
         (ErrorKind::Slow | ErrorKind::Busy, _) => {
-            "another transaction holds the row, perhaps that of a customer: run the check again"
+            "another transaction has locked the row, perhaps that of a customer: run the check again"
         }
         (_, Cause::NoMatch) => "correct it; or, if that can be right, as for unlimited stock, use `may_change`",
         (_, Cause::FullRead) => "return the primary keys of these rows in `rows`, and change the rows by primary key",

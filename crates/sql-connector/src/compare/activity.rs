@@ -1,4 +1,5 @@
-//! Notices tables that change while the orders still wait, from the server's statistics.
+//! Detects tables that change while the compared orders still wait, from the server's statistics. A difference in such
+//! a table may come from other activity in the shop, so it does not count against the shop file.
 
 use std::collections::BTreeMap;
 use std::time::Instant;
@@ -25,6 +26,7 @@ impl<'a> Activity<'a> {
             .values()
             .map(|table| (table.name.clone(), table.writes))
             .collect();
+
         Self {
             scope,
             touched_at: BTreeMap::new(),
@@ -42,18 +44,20 @@ impl<'a> Activity<'a> {
                 continue;
             }
 
+            let previous_writes = self.writes.insert(table.name.clone(), table.writes);
+            let mut is_touched = self.scope.has_moved(&table);
+
             // A counter also moves for the trial and for changes before the start, so the rows must confirm it.
-            let has_counted = self.writes.insert(table.name.clone(), table.writes) != Some(table.writes);
-            let is_touched = self.scope.has_moved(&table)
-                || has_counted
-                    && !baseline
-                        .changes(connection, std::slice::from_ref(&table))
-                        .await?
-                        .is_empty();
+            if !is_touched && previous_writes != Some(table.writes) {
+                let changes = baseline.changes(connection, std::slice::from_ref(&table)).await?;
+                is_touched = !changes.is_empty();
+            }
+
             if is_touched {
                 self.touched_at.insert(table.name, Instant::now());
             }
         }
+
         Ok(())
     }
 }

@@ -1,5 +1,5 @@
-//! Finds the rows that differ from a snapshot of the database. The server sums up checksums per bucket of rows, and only
-//! the buckets that differ are transferred.
+//! Finds the rows that differ from a snapshot of the database. Rows are hashed into buckets, the server computes a
+//! checksum per bucket, and only the buckets that differ are transferred.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -34,7 +34,13 @@ struct KnownTable {
     scan: Scan,
     checksums: Checksums,
     /// Rows by bucket, for a table that the snapshot does not cover.
-    copy: Option<Vec<(i64, Values)>>,
+    copy: Option<Vec<BucketRow>>,
+}
+
+#[derive(Clone)]
+struct BucketRow {
+    bucket: i64,
+    values: Values,
 }
 
 /// Number of rows and sum of their hashes, by bucket.
@@ -72,10 +78,8 @@ impl Baseline {
 
         let mut copy = None;
         if table.rows <= ROWS_MAX as u64 {
-            copy = Some(
-                scan.rows(&mut self.connection, &checksums.keys().copied().collect())
-                    .await?,
-            );
+            let all_buckets = checksums.keys().copied().collect();
+            copy = Some(scan.rows(&mut self.connection, &all_buckets).await?);
         }
 
         self.tables
@@ -93,14 +97,15 @@ impl Baseline {
 
         for table in tables {
             let delta = self.delta(current, table).await;
-            if let Some(delta) = self
-                .tolerate(&table.name, delta)?
-                .filter(|delta| !delta.rows.is_empty())
+            if let Some(delta) = self.tolerate(&table.name, delta)?
+                && !delta.rows.is_empty()
             {
                 changes.insert(table.name.clone(), delta);
             }
+
             self.connection.release_tables().await?;
         }
+
         Ok(changes)
     }
 
@@ -122,7 +127,7 @@ impl Baseline {
             match copy {
                 Some(rows) => Ok(rows
                     .iter()
-                    .filter(|(bucket, _)| buckets.contains(bucket))
+                    .filter(|row| buckets.contains(&row.bucket))
                     .cloned()
                     .collect()),
                 None if table.has_snapshots || buckets.is_empty() => scan.rows(&mut self.connection, &buckets).await,
@@ -133,7 +138,7 @@ impl Baseline {
         };
         let (before, after) = tokio::join!(reading_old, scan.rows(current, &buckets));
 
-        let values = |rows: Vec<(i64, Values)>| rows.into_iter().map(|(_, values)| values).collect();
+        let values = |rows: Vec<BucketRow>| rows.into_iter().map(|row| row.values).collect();
         let delta = TableDelta::between(scan.definition.clone(), values(before?), values(after?));
         match delta.rows.len() {
             0 if !buckets.is_empty() => Err(unreadable("it has changed in a value that cannot be shown as text")),
@@ -158,14 +163,14 @@ impl Baseline {
         let scan = Scan::new(current, table).await?;
         let (old, new) = tokio::join!(scan.checksums(&mut self.connection), scan.checksums(current));
 
-        self.tables.insert(
-            table.name.clone(),
-            KnownTable {
-                scan,
-                checksums: old?,
-                copy: None,
-            },
-        );
+        let known = KnownTable {
+            scan,
+            checksums: old?,
+            copy: None,
+        };
+
+        self.tables.insert(table.name.clone(), known);
+
         new
     }
 
@@ -202,6 +207,7 @@ impl Scan {
 
         let buckets = (table.rows / BUCKET_ROWS).clamp(BUCKETS_MIN, BUCKETS_MAX);
         let bucket = format!("{} % {buckets}", connection.dialect().hash(&identity));
+
         Ok(Self {
             table: table.name.quoted(connection.dialect().syntax()),
             definition,
@@ -210,42 +216,32 @@ impl Scan {
     }
 
     async fn checksums(&self, connection: &mut Connection) -> Result<Checksums, SqlError> {
-        let Self {
-            table,
-            definition,
-            bucket,
-        } = self;
-        let hash = connection
-            .dialect()
-            .hash(&definition.columns.iter().collect::<Vec<_>>());
+        let Self { table, bucket, .. } = self;
+        let columns: Vec<_> = self.definition.columns.iter().collect();
+        let hash = connection.dialect().hash(&columns);
 
         let sql = format!("select {bucket} as b, count(*) as n, sum({hash}) as h from {table} group by 1");
         let rows = Query::new(&sql).rows(connection).await?;
-        Ok(rows
-            .into_iter()
-            .map(|row| (row.at(0).integer().unwrap_or_default(), row))
-            .collect())
+        Ok(rows.into_iter().map(|row| (bucket_of(&row), row)).collect())
     }
 
     /// Returns the rows of these buckets, each with its bucket.
-    async fn rows(&self, connection: &mut Connection, buckets: &BTreeSet<i64>) -> Result<Vec<(i64, Values)>, SqlError> {
+    async fn rows(&self, connection: &mut Connection, buckets: &BTreeSet<i64>) -> Result<Vec<BucketRow>, SqlError> {
         if buckets.is_empty() {
             return Ok(Vec::new());
         }
 
-        let Self {
-            table,
-            definition,
-            bucket,
-        } = self;
+        let Self { table, bucket, .. } = self;
         let dialect = connection.dialect();
-        let columns: Vec<_> = definition
+        let columns = self
+            .definition
             .columns
             .iter()
             .map(|column| format!("{} as v", dialect.readable("t", column)))
-            .collect();
-        let list: Vec<_> = buckets.iter().map(i64::to_string).collect();
-        let (columns, list, limit) = (columns.join(", "), list.join(", "), ROWS_MAX + 1);
+            .collect::<Vec<_>>()
+            .join(", ");
+        let list = buckets.iter().map(i64::to_string).collect::<Vec<_>>().join(", ");
+        let limit = ROWS_MAX + 1;
 
         let sql = format!("select {bucket} as b, {columns} from {table} as t where {bucket} in ({list}) limit {limit}");
         let rows = Query::new(&sql).rows(connection).await?;
@@ -253,17 +249,18 @@ impl Scan {
             return Err(too_many_changes());
         }
 
-        let text = |(_, value): &(String, Value)| (*value != Value::Null).then(|| value.to_string());
-        Ok(rows
-            .iter()
-            .map(|row| {
-                (
-                    row.at(0).integer().unwrap_or_default(),
-                    row.0[1..].iter().map(text).collect(),
-                )
-            })
-            .collect())
+        let bucket_rows = rows.iter().map(|row| BucketRow {
+            bucket: bucket_of(row),
+            values: row.values().skip(1).map(Value::to_text).collect(),
+        });
+
+        Ok(bucket_rows.collect())
     }
+}
+
+/// Returns the bucket, which is the first column in both queries of a [`Scan`].
+fn bucket_of(row: &Row) -> i64 {
+    row.at(0).integer().unwrap_or_default()
 }
 
 fn too_many_changes() -> SqlError {
@@ -271,5 +268,5 @@ fn too_many_changes() -> SqlError {
 }
 
 fn unreadable(reason: &str) -> SqlError {
-    SqlError::new(ErrorKind::Refused, reason.to_owned())
+    SqlError::rejected(reason)
 }

@@ -6,7 +6,7 @@ use connector::{Agreement, CloseComparison};
 use shop_file::{ShopFile, TableName};
 use support::finding::{Evidence, Finding};
 
-use super::delta::Changes;
+use super::delta::{Changes, changed_rows};
 use super::matching::{Matcher, Pair, pairs};
 use super::prediction::Prediction;
 use super::scope::Scope;
@@ -32,9 +32,15 @@ impl Observation {
         pairs.retain(|pair| !self.unread.contains_key(pair.name));
 
         let mut matcher = Matcher::new(&pairs, self.period, dialect, &file.ignored);
-        pairs.retain(|pair| matcher.add(pair));
+        let mut differences = Vec::new();
+        for pair in pairs {
+            let differs = matcher.add(&pair);
+            if differs {
+                differences.push(pair);
+            }
+        }
 
-        let mut evidence = self.judge(file, &pairs);
+        let mut evidence = self.judge(file, &differences);
         let agreed = matcher.diff.both.len();
         if agreed > 0 {
             evidence.verified.push(format!(
@@ -64,11 +70,12 @@ impl Observation {
     /// Sorts the tables with differences into failed and disturbed ones.
     fn judge(&self, file: &ShopFile, differences: &[Pair<'_>]) -> Evidence {
         let mut evidence = Evidence::default();
-        let repeat = format!("run overdue shop compare {} on a copy that nobody else uses", file.name);
-        let declare = |name: &TableName| format!("add \"{name}\" or \"{name}.COLUMN\" to `ignore` under [compare]");
+        let repeat_advice = format!("run overdue shop compare {} on an otherwise unused copy", file.name);
+        let ignore_advice =
+            |name: &TableName| format!("add \"{name}\" or \"{name}.COLUMN\" to `ignore` under [compare]");
 
         for (name, reason) in &self.unread {
-            let advice = format!("{repeat}, or add the table to `ignore` under [compare]");
+            let advice = format!("{repeat_advice}, or add the table to `ignore` under [compare]");
             evidence
                 .not_verified
                 .push(Finding::new(format!("table {name}"), reason, advice));
@@ -77,7 +84,7 @@ impl Observation {
         if self.have_other_orders_changed(file, differences) {
             let problem = "other orders were placed or changed meanwhile, which may explain every difference";
             let advice = format!(
-                "{repeat}, and name all orders that the shop will close; if its close changes them, add a step"
+                "{repeat_advice}, and name all orders that the shop will close; if its close changes them, add a step"
             );
             evidence.not_verified.push(Finding::new("the close", problem, advice));
             return evidence;
@@ -87,41 +94,48 @@ impl Observation {
             let object = format!("table {name}");
 
             if self.ending.busy_tables.contains(name) {
-                let advice = format!("{repeat}; if it has nothing to do with orders, {}", declare(name));
+                let advice = format!(
+                    "{repeat_advice}; if it has nothing to do with orders, {}",
+                    ignore_advice(name)
+                );
+
                 evidence
                     .not_verified
                     .push(Finding::new(object, "was also changed while the orders waited", advice));
                 continue;
             }
 
-            let mut advice = format!("correct the file; if the difference is intended, {}", declare(name));
+            let mut advice = format!(
+                "correct the file; if the difference is intended, {}",
+                ignore_advice(name)
+            );
             if self.prediction.unsearched.contains(name) {
                 advice += "; if a trigger makes it, grant this user TRIGGER so that the comparison can see that";
             }
+
             evidence
                 .failed
                 .push(Finding::new(object, "file and shop change it differently", advice));
         }
+
         evidence
     }
 
+    /// Returns true if the shop may have added or changed orders that the file's close does not touch.
     fn have_other_orders_changed(&self, file: &ShopFile, differences: &[Pair<'_>]) -> bool {
         let Some(orders) = file.orders_table().and_then(|name| self.scope.find(name)) else {
             return false;
         };
-        let predicted = self
-            .prediction
-            .changes
-            .get(&orders.name)
-            .map_or(&[][..], |delta| &delta.rows);
+        if self.unread.contains_key(&orders.name) {
+            return true;
+        }
 
-        let unpaired = differences
+        let predicted = changed_rows(&self.prediction.changes, &orders.name);
+        differences
             .iter()
-            .filter(|pair| *pair.name == orders.name && pair.by_file.is_none());
-        let mut by_shop = unpaired.filter_map(|pair| pair.by_shop);
-
-        self.unread.contains_key(&orders.name)
-            || by_shop.any(|row| row.before.is_none() || predicted.iter().all(|own| own.before != row.before))
+            .filter(|pair| *pair.name == orders.name && pair.by_file.is_none())
+            .filter_map(|pair| pair.by_shop)
+            .any(|row| row.before.is_none() || predicted.iter().all(|own| own.before != row.before))
     }
 
     /// Lists the points that remain open even if the changes agree.
@@ -137,10 +151,12 @@ impl Observation {
                 advice,
             ));
         }
+
         if !file.ignored.is_empty() {
             let advice = "remove them from `ignore` to compare them";
             limits.push(Finding::new("intended differences", file.ignored.join(", "), advice));
         }
+
         if let Some(delay) = self.ending.delay {
             let side = if delay.is_negative() { "before" } else { "after" };
             let distance = time::Duration::seconds(delay.whole_seconds().abs());

@@ -46,12 +46,18 @@ impl TableDelta {
             }
         }
 
+        // The old rows that are left were deleted.
         rows.extend(old.into_values().flatten().map(|row| RowDelta {
             before: Some(row),
             after: None,
         }));
         Self { definition, rows }
     }
+}
+
+/// Returns the changed rows of one table.
+pub(super) fn changed_rows<'a>(changes: &'a Changes, table: &TableName) -> &'a [RowDelta] {
+    changes.get(table).map_or(&[], |delta| &delta.rows)
 }
 
 /// Returns the positions of the columns that identify a row: the primary key, or else all.
@@ -83,26 +89,42 @@ impl RowDelta {
         self.old_value(column) != self.new_value(column)
     }
 
+    /// Returns those of these columns whose value differs.
+    pub(super) fn changed_among(&self, columns: &[usize]) -> Vec<usize> {
+        columns.iter().copied().filter(|&column| self.changes(column)).collect()
+    }
+
     /// Returns these columns of the row for the report, or `None` if there are none.
     pub(super) fn report(&self, name: &TableName, table: &Table, columns: &[usize]) -> Option<RowChange> {
+        if columns.is_empty() {
+            return None;
+        }
+
         let change = |&column: &usize| ColumnChange {
             column: table.columns[column].name.clone(),
             before: self.old_value(column).map(str::to_owned),
             after: self.new_value(column).map(str::to_owned),
         };
 
-        let key = identity_columns(table)
-            .into_iter()
-            .filter(|_| !table.primary_key().is_empty());
-        let key: Vec<_> = key
-            .filter_map(|column| self.old_value(column).or(self.new_value(column)))
-            .collect();
-
-        (!columns.is_empty()).then(|| RowChange {
+        Some(RowChange {
             table: name.to_string(),
-            key: key.join(", "),
+            key: self.describe_key(table),
             kind: self.kind(),
             columns: columns.iter().map(change).collect(),
         })
+    }
+
+    /// Returns the values of the primary key, or an empty string if the table has none.
+    fn describe_key(&self, table: &Table) -> String {
+        if table.primary_key().is_empty() {
+            return String::new();
+        }
+
+        let values: Vec<_> = identity_columns(table)
+            .into_iter()
+            .filter_map(|column| self.old_value(column).or(self.new_value(column)))
+            .collect();
+
+        values.join(", ")
     }
 }

@@ -11,95 +11,115 @@ use crate::driver::Dialect;
 /// Parts of the names of numeric columns that hold codes instead of quantities.
 const CODE_WORDS: [&str; 9] = ["status", "state", "type", "is", "id", "deleted", "flag", "time", "at"];
 
-/// Returns a statement for these columns of a row, or `None` if there are none.
-pub(super) fn hint(
-    name: &TableName,
-    table: &Table,
-    row: &RowDelta,
-    columns: &[usize],
-    period: Period,
-    dialect: &dyn Dialect,
-) -> Option<String> {
-    if columns.is_empty() {
-        return None;
-    }
+/// Digits of a current Unix time.
+const UNIX_SECONDS_DIGITS: usize = 10;
+const UNIX_MILLISECONDS_DIGITS: usize = 13;
 
-    let name = name.quoted(dialect.syntax());
-    let literal = |value| literal(value, dialect);
-    let column_name = |column: usize| dialect.syntax().quoted(&table.columns[column].name);
-    let value = |column: usize| match row.new_value(column) {
-        Some(time) if period.is_recent_time(time) => current_time_like(time, dialect),
-        value => literal(value),
-    };
-
-    let key = identity_columns(table)
-        .into_iter()
-        .filter(|&column| row.old_value(column).is_some());
-    let key: Vec<_> = key
-        .map(|column| format!("{} = {}", column_name(column), literal(row.old_value(column))))
-        .collect();
-    let key = key.join(" and ");
-
-    Some(match row.kind() {
-        RowChangeKind::Deleted => format!("delete from {name} where {key}"),
-        RowChangeKind::Added => {
-            let given = columns
-                .iter()
-                .copied()
-                .filter(|&column| !table.columns[column].is_generated_id);
-            let (names, values): (Vec<_>, Vec<_>) = given.map(|column| (column_name(column), value(column))).unzip();
-            format!(
-                "insert into {name} ({}) values ({})",
-                names.join(", "),
-                values.join(", ")
-            )
-        }
-        RowChangeKind::Changed => {
-            let assignment = |&column: &usize| match increment(table, row, column, period) {
-                Some(increment) => format!("{0} = {0} {increment}", column_name(column)),
-                None => format!("{} = {}", column_name(column), value(column)),
-            };
-            format!(
-                "update {name} set {} where {key}",
-                columns.iter().map(assignment).collect::<Vec<_>>().join(", ")
-            )
-        }
-    })
+/// Row that the shop has changed and the shop file has not. Columns are identified by their position in `table`.
+pub(super) struct MissingChange<'a> {
+    pub(super) name: &'a TableName,
+    pub(super) table: &'a Table,
+    pub(super) row: &'a RowDelta,
+    pub(super) period: Period,
+    pub(super) dialect: &'a dyn Dialect,
 }
 
-/// Returns the change of a quantity, such as `+ 2`.
-fn increment(table: &Table, row: &RowDelta, column: usize, period: Period) -> Option<String> {
-    let (old, new) = (row.old_value(column)?, row.new_value(column)?);
-    let is_code = table.columns[column]
-        .name
-        .to_lowercase()
-        .split('_')
-        .any(|word| CODE_WORDS.contains(&word));
-    if is_code || period.is_recent_time(new) {
-        return None;
+impl MissingChange<'_> {
+    /// Returns a statement that repeats the change of these columns, or `None` if there are none.
+    pub(super) fn to_sql(&self, columns: &[usize]) -> Option<String> {
+        if columns.is_empty() {
+            return None;
+        }
+
+        let table = self.name.quoted(self.dialect.syntax());
+        let key = self.key_condition();
+
+        Some(match self.row.kind() {
+            RowChangeKind::Deleted => format!("delete from {table} where {key}"),
+            RowChangeKind::Added => format!("insert into {table} {}", self.columns_and_values(columns)),
+            RowChangeKind::Changed => {
+                let assignments: Vec<_> = columns.iter().map(|&column| self.assignment(column)).collect();
+                format!("update {table} set {} where {key}", assignments.join(", "))
+            }
+        })
     }
 
-    let difference = new.parse::<f64>().ok()? - old.parse::<f64>().ok()?;
-    let decimals = new.split_once('.').map_or(0, |(_, fraction)| fraction.len());
-    Some(format!(
-        "{} {:.decimals$}",
-        if difference < 0.0 { '-' } else { '+' },
-        difference.abs()
-    ))
+    fn key_condition(&self) -> String {
+        let mut comparisons = Vec::new();
+        for column in identity_columns(self.table) {
+            if let Some(value) = self.row.old_value(column) {
+                let value = literal(value, self.dialect);
+                comparisons.push(format!("{} = {value}", self.column_name(column)));
+            }
+        }
+
+        comparisons.join(" and ")
+    }
+
+    fn columns_and_values(&self, columns: &[usize]) -> String {
+        let (names, values): (Vec<_>, Vec<_>) = columns
+            .iter()
+            .filter(|&&column| !self.table.columns[column].is_generated_id)
+            .map(|&column| (self.column_name(column), self.new_value(column)))
+            .unzip();
+
+        format!("({}) values ({})", names.join(", "), values.join(", "))
+    }
+
+    fn assignment(&self, column: usize) -> String {
+        let name = self.column_name(column);
+
+        match self.increment(column) {
+            Some(increment) => format!("{name} = {name} {increment}"),
+            None => format!("{name} = {}", self.new_value(column)),
+        }
+    }
+
+    /// Returns the change of a quantity, such as `+ 2`.
+    fn increment(&self, column: usize) -> Option<String> {
+        let old = self.row.old_value(column)?;
+        let new = self.row.new_value(column)?;
+
+        let name = self.table.columns[column].name.to_lowercase();
+        let is_code = name.split('_').any(|word| CODE_WORDS.contains(&word));
+        if is_code || self.period.is_recent_time(new) {
+            return None;
+        }
+
+        let difference = new.parse::<f64>().ok()? - old.parse::<f64>().ok()?;
+        let sign = if difference < 0.0 { '-' } else { '+' };
+        let decimals = new.split_once('.').map_or(0, |(_, fraction)| fraction.len());
+
+        Some(format!("{sign} {:.decimals$}", difference.abs()))
+    }
+
+    fn column_name(&self, column: usize) -> String {
+        self.dialect.syntax().quoted(&self.table.columns[column].name)
+    }
+
+    fn new_value(&self, column: usize) -> String {
+        match self.row.new_value(column) {
+            Some(time) if self.period.is_recent_time(time) => current_time_like(time, self.dialect),
+            Some(value) => literal(value, self.dialect),
+            None => "null".to_owned(),
+        }
+    }
 }
 
+/// Returns the SQL for the current time, in the format of `time`.
 fn current_time_like(time: &str, dialect: &dyn Dialect) -> String {
     match time.len() {
-        10 => dialect.unix_time().to_owned(),
-        13 => format!("{} * 1000", dialect.unix_time()),
+        UNIX_SECONDS_DIGITS => dialect.unix_time().to_owned(),
+        UNIX_MILLISECONDS_DIGITS => format!("{} * 1000", dialect.unix_time()),
         _ => "now()".to_owned(),
     }
 }
 
-fn literal(value: Option<&str>, dialect: &dyn Dialect) -> String {
-    match value {
-        None => "null".to_owned(),
-        Some(text) if text.parse::<i32>().is_ok_and(|number| number.to_string() == text) => text.to_owned(),
-        Some(text) => dialect.string(text),
+fn literal(value: &str, dialect: &dyn Dialect) -> String {
+    let is_integer = value.parse::<i32>().is_ok_and(|number| number.to_string() == value);
+    if is_integer {
+        value.to_owned()
+    } else {
+        dialect.string(value)
     }
 }

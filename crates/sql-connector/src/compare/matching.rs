@@ -1,12 +1,13 @@
-//! Pairs the rows that file and shop have changed, and sorts their columns into the lists of the diff.
+//! Pairs the rows that the shop file's close and the shop's own close have changed, and sorts their columns into the
+//! lists of the diff. Generated IDs, timestamps and random tokens differ between any two closes, so they do not count.
 
 use std::collections::{BTreeSet, HashSet};
 
-use connector::{CloseDiff, RowChangeKind};
+use connector::{CloseDiff, RowChange, RowChangeKind};
 use shop_file::{KeyType, Table, TableName};
 
-use super::delta::{Changes, RowDelta};
-use super::hints::hint;
+use super::delta::{Changes, RowDelta, changed_rows};
+use super::hints::MissingChange;
 use super::scope::is_ignored;
 use super::values::Period;
 use crate::driver::Dialect;
@@ -19,59 +20,107 @@ pub(super) struct Pair<'a> {
     pub(super) by_shop: Option<&'a RowDelta>,
 }
 
+impl Pair<'_> {
+    /// Returns the report entry for those of `columns` that one side has changed.
+    fn report(&self, side: Option<&RowDelta>, columns: &[usize]) -> Option<RowChange> {
+        let row = side?;
+        row.report(self.name, self.table, &row.changed_among(columns))
+    }
+}
+
 /// Pairs existing rows by their old values, and new rows by similarity, because generated keys differ.
 pub(super) fn pairs<'a>(by_file: &'a Changes, by_shop: &'a Changes, period: Period) -> Vec<Pair<'a>> {
     let mut pairs = Vec::new();
+    let only_by_shop = by_shop.iter().filter(|(name, _)| !by_file.contains_key(name));
 
-    for (name, delta) in by_file
-        .iter()
-        .chain(by_shop.iter().filter(|(name, _)| !by_file.contains_key(name)))
-    {
+    for (name, delta) in by_file.iter().chain(only_by_shop) {
         let table = &delta.definition;
-        let rows = |changes: &'a Changes| changes.get(name).map_or(&[][..], |delta| &delta.rows);
-        let (file_rows, shop_rows) = (rows(by_file), rows(by_shop));
+        let file_rows = changed_rows(by_file, name);
+        let shop_rows = changed_rows(by_shop, name);
 
-        let mut candidates = Vec::new();
-        for (file_index, file) in file_rows.iter().enumerate() {
-            for (shop_index, shop) in shop_rows.iter().enumerate() {
-                if file.before == shop.before && file.kind() == shop.kind() {
-                    candidates.push((distance(table, file, shop, period), file_index, shop_index));
-                }
-            }
-        }
-        candidates.sort_unstable();
-
+        // The most similar rows are paired first.
         let mut partners = vec![None; file_rows.len()];
         let mut unpaired: Vec<_> = shop_rows.iter().map(Some).collect();
-        for (_, file_index, shop_index) in candidates {
-            if partners[file_index].is_none() {
-                partners[file_index] = unpaired[shop_index].take();
+        for candidate in ranked_candidates(table, file_rows, shop_rows, period) {
+            if partners[candidate.file_index].is_none() {
+                partners[candidate.file_index] = unpaired[candidate.shop_index].take();
             }
         }
 
-        let pair = |by_file, by_shop| Pair {
-            name,
-            table,
-            by_file,
-            by_shop,
-        };
-        pairs.extend(
-            file_rows
-                .iter()
-                .zip(partners)
-                .map(|(file, shop)| pair(Some(file), shop)),
-        );
-        pairs.extend(unpaired.into_iter().flatten().map(|shop| pair(None, Some(shop))));
+        for (file_row, partner) in file_rows.iter().zip(partners) {
+            pairs.push(Pair {
+                name,
+                table,
+                by_file: Some(file_row),
+                by_shop: partner,
+            });
+        }
+
+        for shop_row in unpaired.into_iter().flatten() {
+            pairs.push(Pair {
+                name,
+                table,
+                by_file: None,
+                by_shop: Some(shop_row),
+            });
+        }
     }
+
     pairs
+}
+
+/// Two changes that may concern the same row.
+struct Candidate {
+    distance: usize,
+    file_index: usize,
+    shop_index: usize,
+}
+
+/// Returns all possible pairings, the most similar first.
+fn ranked_candidates(table: &Table, file_rows: &[RowDelta], shop_rows: &[RowDelta], period: Period) -> Vec<Candidate> {
+    let mut candidates = Vec::new();
+
+    for (file_index, file) in file_rows.iter().enumerate() {
+        for (shop_index, shop) in shop_rows.iter().enumerate() {
+            if file.before == shop.before && file.kind() == shop.kind() {
+                candidates.push(Candidate {
+                    distance: distance(table, file, shop, period),
+                    file_index,
+                    shop_index,
+                });
+            }
+        }
+    }
+
+    candidates.sort_by_key(|candidate| candidate.distance);
+    candidates
 }
 
 /// Returns the number of columns in which two rows differ.
 fn distance(table: &Table, file: &RowDelta, shop: &RowDelta, period: Period) -> usize {
-    let columns = (0..table.columns.len()).filter(|&column| !table.columns[column].is_generated_id);
-    columns
+    (0..table.columns.len())
+        .filter(|&column| !table.columns[column].is_generated_id)
         .filter(|&column| !period.is_equivalent(file.new_value(column), shop.new_value(column)))
         .count()
+}
+
+/// IDs that the server has generated for the same new row in the two closes.
+struct GeneratedId<'a> {
+    table: &'a TableName,
+    by_file: &'a str,
+    by_shop: &'a str,
+}
+
+impl<'a> GeneratedId<'a> {
+    fn of(pair: &Pair<'a>) -> Option<Self> {
+        let column = pair.table.columns.iter().position(|column| column.is_generated_id)?;
+
+        Some(Self {
+            table: pair.name,
+            by_file: pair.by_file?.new_value(column)?,
+            by_shop: pair.by_shop?.new_value(column)?,
+        })
+    }
 }
 
 /// Builder of a diff.
@@ -82,21 +131,13 @@ pub(super) struct Matcher<'a> {
     period: Period,
     dialect: &'a dyn Dialect,
     ignored: &'a [String],
-    /// IDs that the server has given the same new row for file and shop, with its table.
-    generated_ids: Vec<(&'a TableName, (&'a str, &'a str))>,
+    generated_ids: Vec<GeneratedId<'a>>,
     /// Old values of the changed rows. A token among them, such as an order number, is not random.
     known_values: HashSet<&'a str>,
 }
 
 impl<'a> Matcher<'a> {
     pub(super) fn new(pairs: &[Pair<'a>], period: Period, dialect: &'a dyn Dialect, ignored: &'a [String]) -> Self {
-        let generated = |pair: &Pair<'a>| {
-            let column = pair.table.columns.iter().position(|column| column.is_generated_id)?;
-            Some((
-                pair.name,
-                pair.by_file?.new_value(column).zip(pair.by_shop?.new_value(column))?,
-            ))
-        };
         let old_rows = pairs.iter().filter_map(|pair| pair.by_shop?.before.as_ref());
 
         Self {
@@ -105,14 +146,16 @@ impl<'a> Matcher<'a> {
             period,
             dialect,
             ignored,
-            generated_ids: pairs.iter().filter_map(generated).collect(),
+            generated_ids: pairs.iter().filter_map(GeneratedId::of).collect(),
             known_values: old_rows.flatten().flatten().map(String::as_str).collect(),
         }
     }
 
     /// Adds a row to the diff. Returns true if the two sides differ in a way that the file does not declare.
     pub(super) fn add(&mut self, pair: &Pair<'_>) -> bool {
-        let (mut same, mut declared, mut different) = (Vec::new(), Vec::new(), Vec::new());
+        let mut same = Vec::new();
+        let mut declared = Vec::new();
+        let mut different = Vec::new();
 
         for (column, definition) in pair.table.columns.iter().enumerate() {
             let name = format!("{}.{}", pair.name, definition.name);
@@ -127,43 +170,37 @@ impl<'a> Matcher<'a> {
             }
         }
 
-        let changed = |row: &RowDelta, columns: &[usize]| -> Vec<usize> {
-            columns.iter().copied().filter(|&column| row.changes(column)).collect()
-        };
-        let report =
-            |row: Option<&RowDelta>, columns: &[usize]| row?.report(pair.name, pair.table, &changed(row?, columns));
-
-        self.diff.both.extend(report(pair.by_shop, &same));
-        self.diff.only_shop.extend(report(pair.by_shop, &different));
-        self.diff.only_file.extend(report(pair.by_file, &different));
-        self.diff.ignored.extend(
-            [pair.by_shop, pair.by_file]
-                .into_iter()
-                .filter_map(|row| report(row, &declared)),
-        );
+        self.diff.both.extend(pair.report(pair.by_shop, &same));
+        self.diff.only_shop.extend(pair.report(pair.by_shop, &different));
+        self.diff.only_file.extend(pair.report(pair.by_file, &different));
+        self.diff.ignored.extend(pair.report(pair.by_shop, &declared));
+        self.diff.ignored.extend(pair.report(pair.by_file, &declared));
 
         // If both sides insert the row, no statement is missing.
-        if let Some(row) = pair
-            .by_shop
-            .filter(|row| pair.by_file.is_none() || row.kind() == RowChangeKind::Changed)
+        if let Some(row) = pair.by_shop
+            && (pair.by_file.is_none() || row.kind() == RowChangeKind::Changed)
         {
-            self.diff.hints.extend(hint(
-                pair.name,
-                pair.table,
+            let missing = MissingChange {
+                name: pair.name,
+                table: pair.table,
                 row,
-                &changed(row, &different),
-                self.period,
-                self.dialect,
-            ));
+                period: self.period,
+                dialect: self.dialect,
+            };
+
+            self.diff.hints.extend(missing.to_sql(&row.changed_among(&different)));
         }
+
         !different.is_empty()
     }
 
+    /// Returns true if neither side changes the column, or both write equivalent values.
     fn is_same(&self, pair: &Pair<'_>, column: usize) -> bool {
         let changes = |row: &&RowDelta| row.changes(column);
         let (file, shop) = match (pair.by_file.filter(changes), pair.by_shop.filter(changes)) {
             (Some(file), Some(shop)) => (file.new_value(column), shop.new_value(column)),
-            (file, shop) => return file.is_none() && shop.is_none(),
+            (None, None) => return true,
+            _ => return false,
         };
 
         let definition = &pair.table.columns[column];
@@ -174,19 +211,22 @@ impl<'a> Matcher<'a> {
                 .flatten()
                 .any(|value| self.known_values.contains(value));
         let is_new_id = definition.is_generated_id && is_added && !is_known_uuid;
+
         let refers_to_new_row = definition.name.to_lowercase().ends_with("id")
             && self
                 .generated_ids
                 .iter()
-                .any(|(table, ids)| *table != pair.name && Some(*ids) == file.zip(shop));
+                .any(|id| id.table != pair.name && file == Some(id.by_file) && shop == Some(id.by_shop));
 
         is_new_id || refers_to_new_row || self.period.is_equivalent(file, shop)
     }
 
+    /// Returns true if both sides have inserted a generated token, such as a serial number.
     fn is_random(&self, pair: &Pair<'_>, column: usize) -> bool {
         let (Some(file), Some(shop)) = (pair.by_file, pair.by_shop) else {
             return false;
         };
+
         let is_new_token = |value: &str| self.period.is_token(value) && !self.known_values.contains(value);
 
         shop.kind() == RowChangeKind::Added

@@ -64,6 +64,7 @@ async fn observe(
     let schema = database.schema(connection).await?;
     let catalog = database.catalog(connection).await?;
     let scope = Scope::read(connection, schema.file).await?;
+
     let groups = orders::choose(connection, schema, request.ids).await?;
     let ids = groups.concat();
     chosen.extend(ids.iter().map(ToString::to_string));
@@ -74,14 +75,9 @@ async fn observe(
 
     let mut baseline = Baseline::open(database.pool.driver().connect().await?, &scope).await?;
     let prediction = prediction::predict(connection, &mut baseline, &scope, schema, &catalog, &groups).await?;
-    let ending = wait::until_ended(
-        connection,
-        &mut baseline,
-        &scope,
-        schema,
-        CompareRequest { ids: &ids, ..request },
-    )
-    .await?;
+
+    let request = CompareRequest { ids: &ids, ..request };
+    let ending = wait::until_ended(connection, &mut baseline, &scope, schema, request).await?;
 
     connection.begin_snapshot().await?;
     let period = Period {
@@ -92,6 +88,7 @@ async fn observe(
     let by_shop = baseline.changes(connection, &tables).await?;
 
     let unread = baseline.close().await;
+
     Ok(Observation {
         scope,
         period,

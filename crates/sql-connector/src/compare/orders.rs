@@ -7,7 +7,7 @@ use time::Duration;
 
 use super::stop::Stop;
 use crate::driver::Connection;
-use crate::orders::{Group, Schema, newest_ids, read};
+use crate::orders::{Revision, Schema, newest_ids, read};
 
 /// Maximum number of orders that are chosen by default.
 const ORDERS_MAX: usize = 100;
@@ -17,7 +17,7 @@ const SPREAD_MAX: Duration = Duration::HOUR;
 
 const PLACE_ORDER: &str = "place an order in the shop without paying it, and run the comparison before it times out";
 
-/// Returns the named orders, or else the most recent waiting ones, oldest first. Orders that close together are grouped.
+/// Returns the named orders, or else the most recent waiting ones, oldest first, in groups that close together.
 pub(super) async fn choose(
     connection: &mut Connection,
     schema: Schema<'_>,
@@ -33,8 +33,9 @@ pub(super) async fn choose(
     let found = snapshot.orders();
     let mut orders = ids
         .iter()
-        .map(|id| waiting(id, found.get(id)))
+        .map(|id| require_waiting(id, found.get(id)))
         .collect::<Result<Vec<_>, _>>()?;
+
     orders.sort_by_key(|order| order.times.created_at);
 
     if named.is_empty() {
@@ -43,21 +44,23 @@ pub(super) async fn choose(
         let newest = orders.last().map_or(snapshot.now, |order| order.times.created_at);
         orders.retain(|order| newest - order.times.created_at <= SPREAD_MAX);
     }
+
     if orders.is_empty() {
         return Err(Stop::not_verified("no order is waiting for payment", PLACE_ORDER));
     }
 
     let mut groups = Vec::new();
-    for group in orders.iter().map(|order| Group::orders(&order.revision)) {
+    for group in orders.iter().map(|order| Revision::order_ids(&order.revision)) {
         if !groups.contains(&group) {
             groups.push(group);
         }
     }
+
     Ok(groups)
 }
 
 /// Returns the order if the file can close it.
-pub(super) fn waiting<'a>(id: &OrderId, lookup: Option<&'a OrderLookup>) -> Result<&'a TableOrder, Stop> {
+pub(super) fn require_waiting<'a>(id: &OrderId, lookup: Option<&'a OrderLookup>) -> Result<&'a TableOrder, Stop> {
     match lookup {
         Some(OrderLookup::Order(order)) if order.status == OrderStatus::Pending => Ok(order),
         Some(OrderLookup::Order(_)) => Err(Stop::not_verified(

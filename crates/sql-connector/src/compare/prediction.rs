@@ -4,18 +4,18 @@ use std::collections::BTreeSet;
 
 use connector::ErrorKind;
 use order::OrderId;
-use shop_file::{Action, Catalog, Plan, Reason, ShopFile, Stage, TableName};
+use shop_file::{Action, Catalog, Plan, Reason, ShopFile, TableName};
 use support::finding::Finding;
 
 use super::baseline::Baseline;
 use super::delta::Changes;
-use super::orders::waiting;
+use super::orders::require_waiting;
 use super::scope::Scope;
 use super::stop::Stop;
 use crate::check::{Coverage, Preview, advice};
 use crate::driver::{Connection, Rollback, SqlError, TableStatus};
 use crate::orders::{Schema, lock_orders, read};
-use crate::settle::{HeldRows, Job, Locking, run};
+use crate::settle::{Job, LockedRows, Locking, run};
 
 /// Number of rows that are searched for the effects of triggers which may not exist. The orders stay locked meanwhile.
 const SPECULATIVE_ROWS_MAX: u64 = 200_000;
@@ -41,6 +41,7 @@ pub(super) async fn predict(
     connection.begin_snapshot().await?;
     let trial = async {
         let coverage = close(connection, schema, catalog, groups).await?;
+
         Ok(Prediction {
             changes: baseline.changes(connection, &tables).await?,
             coverage,
@@ -54,6 +55,7 @@ pub(super) async fn predict(
         let advice = "find that table, undo the change, and give it a transactional engine";
         return Err(Stop::Failed(vec![Finding::new("the rollback", problem, advice)]));
     }
+
     prediction
 }
 
@@ -66,35 +68,36 @@ async fn close(
     let ids = groups.concat();
     lock_orders(connection, schema.file, &schema.columns.padded_ids(&ids))
         .await
-        .map_err(stop)?;
+        .map_err(stop_for)?;
 
     let orders = read(connection, schema, &ids).await?.orders();
     for id in &ids {
-        waiting(id, orders.get(id))?;
+        require_waiting(id, orders.get(id))?;
     }
 
     let settlement = &schema.file.close;
-    let (plan, locking, held_rows) = (&Plan::sequential(settlement), &Locking::in_turn(), &HeldRows::default());
     let job = Job {
         schema,
         settlement,
-        plan,
+        plan: &Plan::sequential(settlement),
         catalog,
         payment: None,
-        locking,
-        held_rows,
+        locking: &Locking::always_wait(),
+        locked_rows: &LockedRows::default(),
     };
 
     let mut preview = Preview::new(catalog);
     for group in groups.chunks(1) {
-        run(connection, job, group, Some(&mut preview)).await.map_err(stop)?;
+        run(connection, job, group, Some(&mut preview))
+            .await
+            .map_err(stop_for)?;
     }
 
-    connection.run_deferred().await.map_err(stop)?;
+    connection.run_deferred().await.map_err(stop_for)?;
     Ok(preview.coverage)
 }
 
-fn stop(error: SqlError) -> Stop {
+fn stop_for(error: SqlError) -> Stop {
     match error.kind {
         ErrorKind::Unreachable => Stop::Error(error),
         ErrorKind::Slow | ErrorKind::Busy => Stop::not_verified(
@@ -111,43 +114,24 @@ fn stop(error: SqlError) -> Stop {
 
 /// Returns the tables in which the close may show, and the ones that are skipped because of their size.
 fn tables_to_search(scope: &Scope, file: &ShopFile, catalog: &Catalog) -> (Vec<TableStatus>, Vec<TableName>) {
-    let changes = file
+    let targets: BTreeSet<_> = file
         .close
-        .steps
-        .iter()
-        .flat_map(|step| &step.changes)
-        .chain([&file.close.set]);
-    let statements: Vec<_> = changes.map(|change| &change.statement).collect();
-    let targets = statements
-        .iter()
-        .flat_map(|statement| statement.possibly_changed_tables(catalog));
-    let targets: BTreeSet<_> = targets.filter_map(|name| Some(&scope.find(&name)?.name)).collect();
+        .changes()
+        .flat_map(|change| change.statement.possibly_changed_tables(catalog))
+        .filter_map(|name| scope.find(&name))
+        .map(|table| &table.name)
+        .collect();
 
-    // A deletion may cascade to tables that the file does not mention.
-    let deletes = statements
-        .iter()
-        .any(|statement| !matches!(statement.action(), Some(Action::Update | Action::Insert)));
-    let mut budget = match &Plan::batched(&file.close, catalog).stages[..] {
-        _ if deletes => u64::MAX,
-        [
-            Stage::PerOrder {
-                reason: Reason::HiddenTriggers(_),
-                ..
-            },
-        ] => SPECULATIVE_ROWS_MAX,
-        [Stage::PerOrder { reason, .. }] if !matches!(reason, Reason::Form | Reason::Conflict(..)) => u64::MAX,
-        _ => {
-            return (
-                targets.into_iter().map(|name| scope.tables[name].clone()).collect(),
-                Vec::new(),
-            );
-        }
+    let Some(mut budget) = side_effect_budget(file, catalog) else {
+        let searched = targets.into_iter().map(|name| scope.tables[name].clone()).collect();
+        return (searched, Vec::new());
     };
 
     let mut by_size: Vec<_> = scope.tables.values().filter(|table| table.has_snapshots).collect();
     by_size.sort_by_key(|table| table.rows);
 
-    let (mut searched, mut skipped) = (Vec::new(), Vec::new());
+    let mut searched = Vec::new();
+    let mut skipped = Vec::new();
     for table in by_size {
         if targets.contains(&table.name) {
             searched.push(table.clone());
@@ -158,5 +142,25 @@ fn tables_to_search(scope: &Scope, file: &ShopFile, catalog: &Catalog) -> (Vec<T
             skipped.push(table.name.clone());
         }
     }
+
     (searched, skipped)
+}
+
+/// Returns how many rows to search in tables that the close does not name, or `None` if it cannot affect them.
+fn side_effect_budget(file: &ShopFile, catalog: &Catalog) -> Option<u64> {
+    // A deletion may cascade to any table.
+    let may_delete = file
+        .close
+        .changes()
+        .any(|change| !matches!(change.statement.action(), Some(Action::Update | Action::Insert)));
+    if may_delete {
+        return Some(u64::MAX);
+    }
+
+    // The planner has already checked for triggers, views and stored functions.
+    match Plan::batched(&file.close, catalog).batching_blocker()? {
+        Reason::Form | Reason::Conflict(..) => None,
+        Reason::HiddenTriggers(_) => Some(SPECULATIVE_ROWS_MAX),
+        _ => Some(u64::MAX),
+    }
 }

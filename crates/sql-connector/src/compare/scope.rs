@@ -20,14 +20,15 @@ pub(super) struct Scope {
 impl Scope {
     /// Lists the tables. Fails unless the user can read all, because the server hides the others.
     pub(super) async fn read(connection: &mut Connection, file: &ShopFile) -> Result<Self, Stop> {
-        let home = connection.account().await?.database;
-        let targets = file
-            .changes()
-            .flat_map(|change| change.statement.possibly_changed_tables(&Catalog::new()));
-        let databases: BTreeSet<_> = targets
-            .map(|name| name.database.filter(|database| *database != home))
-            .chain([None])
-            .collect();
+        let session_database = connection.account().await?.database;
+
+        // `None` is the session's own database.
+        let mut databases = BTreeSet::from([None]);
+        for change in file.changes() {
+            for table in change.statement.possibly_changed_tables(&Catalog::new()) {
+                databases.insert(table.database.filter(|database| *database != session_database));
+            }
+        }
 
         for database in &databases {
             if let Some(grant) = connection.missing_read_grant(database.as_deref()).await? {
@@ -44,12 +45,11 @@ impl Scope {
             qualifiers,
             ignored: file.ignored.clone(),
         };
-        scope.tables = scope
-            .current(connection)
-            .await?
-            .into_iter()
-            .map(|table| (table.name.clone(), table))
-            .collect();
+
+        for table in scope.current(connection).await? {
+            scope.tables.insert(table.name.clone(), table);
+        }
+
         Ok(scope)
     }
 
@@ -72,13 +72,14 @@ impl Scope {
         let is_changed = |table: &TableStatus| self.has_moved(table) || table.changed_at > Some(start.unix_timestamp());
 
         // The orders have ended, so statistics that show no such change are stale, as behind some proxies.
-        if tables
+        let are_statistics_fresh = tables
             .iter()
-            .any(|table| is_changed(table) && predicted.contains_key(&table.name))
-        {
+            .any(|table| is_changed(table) && predicted.contains_key(&table.name));
+        if are_statistics_fresh {
             tables
                 .retain(|table| is_changed(table) || table.changed_at.is_none() || predicted.contains_key(&table.name));
         }
+
         Ok(tables)
     }
 

@@ -12,6 +12,12 @@ const UNIX_TIME_RANGE: Duration = Duration::days(32);
 /// Minimum length of a generated token, such as a serial number.
 const TOKEN_LENGTH_MIN: usize = 12;
 
+/// Minimum number of digits in a generated token.
+const TOKEN_DIGITS_MIN: usize = 3;
+
+/// Upper bound of the offset between any local time and UTC.
+const UTC_OFFSET_MAX: Duration = Duration::hours(15);
+
 /// Time from before the file's close until after the shop's.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Period {
@@ -32,15 +38,17 @@ impl Period {
 
         if let (Some(earlier), Some(later)) = (self.time(file), self.time(shop)) {
             let has_same_format = file.len() == shop.len();
-            return has_same_format && (-SKEW_MAX..=self.end - self.start + SKEW_MAX).contains(&(later - earlier));
+            let possible_delays = -SKEW_MAX..=self.end - self.start + SKEW_MAX;
+            return has_same_format && possible_delays.contains(&(later - earlier));
         }
+
         json(file).is_some_and(|file| Some(file) == json(shop))
     }
 
     /// Returns true if a value is a time of about the present, in any zone.
     pub(super) fn is_recent_time(self, value: &str) -> bool {
         self.time(value)
-            .is_some_and(|time| (time - self.end).abs() < Duration::hours(15))
+            .is_some_and(|time| (time - self.end).abs() < UTC_OFFSET_MAX)
     }
 
     /// Reads Unix seconds or milliseconds, or a local time as if it were in UTC.
@@ -61,14 +69,16 @@ impl Period {
             .all(|character| character.is_ascii_alphanumeric() || "-_".contains(character));
         let digits = value.chars().filter(char::is_ascii_digit).count();
 
-        is_word && value.len() >= TOKEN_LENGTH_MIN && digits >= 3 && self.time(value).is_none()
+        is_word && value.len() >= TOKEN_LENGTH_MIN && digits >= TOKEN_DIGITS_MIN && self.time(value).is_none()
     }
 }
 
 fn json(text: &str) -> Option<serde_json::Value> {
-    text.starts_with(['{', '['])
-        .then(|| serde_json::from_str(text).ok())
-        .flatten()
+    if !text.starts_with(['{', '[']) {
+        return None;
+    }
+
+    serde_json::from_str(text).ok()
 }
 
 #[cfg(test)]
@@ -77,6 +87,7 @@ mod tests {
 
     fn is_equivalent(by_file: &str, by_shop: &str) -> bool {
         let start = OffsetDateTime::from_unix_timestamp(1_800_000_000).unwrap();
+
         Period {
             start,
             end: start + Duration::MINUTE,

@@ -43,16 +43,22 @@ pub(super) async fn until_ended(
         let read_at = Instant::now();
         let snapshot = read(connection, schema, request.ids).await?;
         let remaining = still_waiting(&snapshot, request.ids)?;
+
         if remaining.len() == request.ids.len() {
-            let early = activity
-                .touched_at
-                .iter()
-                .filter(|(_, at)| read_at - **at >= request.grace);
-            ending.busy_tables.extend(early.map(|(table, _)| table.clone()));
+            // No order has ended yet, so a change that is older than the grace period is not part of a close.
+            for (table, touched_at) in &activity.touched_at {
+                if read_at - *touched_at >= request.grace {
+                    ending.busy_tables.insert(table.clone());
+                }
+            }
         } else if ending.delay.is_none() {
-            let ended = request.ids.iter().filter(|id| !remaining.contains(id));
-            let row = ended.filter_map(|id| snapshot.rows.get(id)).flatten().next();
-            ending.delay = row.map(|row| snapshot.now - row.times.deadline.instant());
+            let first_ended = request
+                .ids
+                .iter()
+                .filter(|id| !remaining.contains(id))
+                .find_map(|id| snapshot.valid_row(id));
+
+            ending.delay = first_ended.map(|row| snapshot.now - row.times.deadline.instant());
         }
 
         if remaining.is_empty() {
@@ -67,10 +73,12 @@ pub(super) async fn until_ended(
         pause(connection, baseline).await?;
     }
 
+    // The shop may make further changes after it has set the status.
     let ended = Instant::now();
     while ended.elapsed() < request.grace {
         pause(connection, baseline).await?;
     }
+
     Ok(ending)
 }
 
@@ -87,19 +95,20 @@ fn still_waiting(snapshot: &Snapshot, ids: &[OrderId]) -> Result<Vec<OrderId>, S
         match snapshot.rows.get(id) {
             Some(Ok(row)) if row.status == OrderStatus::Pending => waiting.push(id.clone()),
             Some(Ok(row)) if row.status == OrderStatus::Paid => {
-                let advice = "leave the next order unpaid; if nobody has paid this one, correct `paid`";
+                let advice = "leave the next order unpaid; if this one is unpaid, correct `paid`";
                 return Err(Stop::not_verified(format!("order {id} now meets `paid`"), advice));
             }
-            Some(Err(mistake)) => {
+            Some(Err(problem)) => {
                 return Err(Stop::Failed(vec![Finding::new(
                     format!("order {id}"),
-                    mistake,
+                    problem,
                     "correct the file",
                 )]));
             }
             Some(Ok(_)) | None => {}
         }
     }
+
     Ok(waiting)
 }
 

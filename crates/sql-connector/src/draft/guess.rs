@@ -1,4 +1,4 @@
-//! Ranks tables and columns by how well their names fit a role in a shop.
+//! Guesses from names which tables of an unknown shop contain its orders, order lines and stock.
 
 use std::cmp::Reverse;
 
@@ -25,42 +25,87 @@ const CANDIDATES_MAX: usize = 8;
 /// Names of columns in real shops, separated by spaces. If a table has several of a list, the earliest wins.
 pub(super) const STATUS: &str = "order_status status state order_state orderstatus";
 pub(super) const DELETED: &str = "deleted is_deleted is_del delete_flag delete_status is_delete is_delete_time";
-pub(super) const CREATED: &str = "order_placed_at date_placed create_time created_at add_time checkout_completed_at createtime created created_time gmt_create date_add placed_at ordered_at order_time order_date date_added inserted_at";
+pub(super) const CREATED: &str = "\
+    order_placed_at date_placed create_time created_at add_time checkout_completed_at createtime created created_time \
+    gmt_create date_add placed_at ordered_at order_time order_date date_added inserted_at";
 pub(super) const PAID_AT: &str = "pay_time payment_time paid_at paid_time pay_date paytime payment_date";
 pub(super) const IS_PAID: &str = "paid is_paid is_payed";
-const AMOUNT: &str = "pay_amount actual_price actual_total flow_price total_price total_amount order_amount pay_price amount total grand_total";
+const AMOUNT: &str = "\
+    pay_amount actual_price actual_total flow_price total_price total_amount order_amount pay_price amount total \
+    grand_total";
 pub(super) const ORDER_ID: &str = "order_id orderid oid id_order order_item_order_id";
 pub(super) const ORDER_NUMBER: &str = "order_no order_sn order_number";
-pub(super) const SKU: &str = "sku_id product_sku_id goods_sku_id variant_id product_variant_id attr_value_id sku product_id goods_id item_id prod_id";
-pub(super) const QUANTITY: &str = "quantity product_quantity qty number num count goods_count goods_num buy_num buy_number cart_num pay_num prod_count";
-pub(super) const STOCK: &str = "lock_stock on_hold reserved reserved_stock stock stocks stock_num total_stock total_stocks inventory goods_number stock_allocated quantity_allocated reserved_quantity count_on_hand quantity qty number";
+pub(super) const SKU: &str = "\
+    sku_id product_sku_id goods_sku_id variant_id product_variant_id attr_value_id sku product_id goods_id item_id \
+    prod_id";
+pub(super) const QUANTITY: &str = "\
+    quantity product_quantity qty number num count goods_count goods_num buy_num buy_number cart_num pay_num \
+    prod_count";
+pub(super) const STOCK: &str = "\
+    lock_stock on_hold reserved reserved_stock stock stocks stock_num total_stock total_stocks inventory goods_number \
+    stock_allocated quantity_allocated reserved_quantity count_on_hand quantity qty number";
 
 impl<'a> Guess<'a> {
     pub(super) fn new(tables: &'a Tables) -> Self {
-        let orders = ranked(tables, |table| {
-            let usual = [STATUS, CREATED, AMOUNT]
-                .into_iter()
-                .filter(|names| table.has(names))
-                .count();
-            let is_order = table.name.table.to_lowercase().trim_end_matches('s').ends_with("order");
-            let score = usual + 4 * usize::from(is_order) + usize::from(table.has(PAID_AT) || table.has(IS_PAID));
-            usize::from(usual > 1 && table.is_named(&["order"])) * score
-        });
-
-        let lines = ranked(tables, |table| {
-            let fits = (table.has(ORDER_ID) || table.has(ORDER_NUMBER)) && table.has(SKU) && table.has(QUANTITY);
-            let is_line = table.is_named(&["item", "goods", "detail", "line", "product", "info"]);
-            usize::from(fits) * (1 + 2 * usize::from(table.is_named(&["order"])) + usize::from(is_line))
-        });
-
-        let stock = ranked(tables, |table| {
-            let fits = table.has(STOCK) && !table.is_named(&["order", "cart", "_log"]);
-            let is_sku = table.is_named(&["sku", "variant", "stock", "attr", "spec", "item"]);
-            usize::from(fits) * (1 + usize::from(is_sku) + 2 * usize::from(table.is_named(&["sku", "goods", "prod"])))
-        });
-
-        Self { orders, lines, stock }
+        Self {
+            orders: ranked(tables, orders_score),
+            lines: ranked(tables, lines_score),
+            stock: ranked(tables, stock_score),
+        }
     }
+}
+
+fn orders_score(table: &Table<'_>) -> usize {
+    let typical_columns = [STATUS, CREATED, AMOUNT]
+        .into_iter()
+        .filter(|names| table.has(names))
+        .count();
+    if typical_columns < 2 || !table.is_named(&["order"]) {
+        return 0;
+    }
+
+    let mut score = typical_columns;
+    if table.name.table.to_lowercase().trim_end_matches('s').ends_with("order") {
+        score += 4;
+    }
+    if table.has(PAID_AT) || table.has(IS_PAID) {
+        score += 1;
+    }
+
+    score
+}
+
+fn lines_score(table: &Table<'_>) -> usize {
+    let refers_to_order = table.has(ORDER_ID) || table.has(ORDER_NUMBER);
+    if !refers_to_order || !table.has(SKU) || !table.has(QUANTITY) {
+        return 0;
+    }
+
+    let mut score = 1;
+    if table.is_named(&["order"]) {
+        score += 2;
+    }
+    if table.is_named(&["item", "goods", "detail", "line", "product", "info"]) {
+        score += 1;
+    }
+
+    score
+}
+
+fn stock_score(table: &Table<'_>) -> usize {
+    if !table.has(STOCK) || table.is_named(&["order", "cart", "_log"]) {
+        return 0;
+    }
+
+    let mut score = 1;
+    if table.is_named(&["sku", "goods", "prod"]) {
+        score += 2;
+    }
+    if table.is_named(&["sku", "variant", "stock", "attr", "spec", "item"]) {
+        score += 1;
+    }
+
+    score
 }
 
 /// Returns the tables with a positive score: the highest first, and among equals the shortest name.
@@ -81,6 +126,7 @@ impl<'a> Table<'a> {
                 .iter()
                 .find(|column| snake_case(&column.name) == snake_case(name))
         };
+
         names.split(' ').filter_map(column).collect()
     }
 
@@ -98,7 +144,11 @@ impl<'a> Table<'a> {
     /// Returns the primary key, if it consists of one column.
     pub(super) fn key(&self) -> Option<&'a Column> {
         let mut keys = self.columns.iter().filter(|column| column.is_key);
-        keys.next().filter(|_| keys.next().is_none())
+
+        match (keys.next(), keys.next()) {
+            (Some(only), None) => Some(only),
+            _ => None,
+        }
     }
 
     fn has(&self, names: &str) -> bool {
@@ -121,8 +171,10 @@ fn snake_case(name: &str) -> String {
         if previous.is_lowercase() && character.is_uppercase() {
             result.push('_');
         }
+
         result.extend(character.to_lowercase());
         previous = character;
     }
+
     result
 }

@@ -40,24 +40,28 @@ pub async fn draft_file(
         None => "# OVERDUE_SHOP_DATABASE_URL has the URL.\n".to_owned(),
     };
 
-    let fill_in = |line: &str| match time_zone {
-        _ if line.starts_with("url = ") => url_line.clone(),
-        Some(zone) if line.trim_start_matches("# ").starts_with("time_zone = ") => {
-            format!("time_zone = \"{}\"\n", zone.as_str())
+    let mut file = String::new();
+    for line in text.lines() {
+        if line.starts_with("url = ") {
+            file += &url_line;
+        } else if let Some(zone) = time_zone
+            && line.trim_start_matches("# ").starts_with("time_zone = ")
+        {
+            file += &format!("time_zone = \"{}\"\n", zone.as_str());
+        } else {
+            file += &format!("{line}\n");
         }
-        _ => format!("{line}\n"),
-    };
-    Ok(text.lines().map(fill_in).collect())
+    }
+
+    Ok(file)
 }
 
 /// Returns the file of the known shop whose tables the database has, or else a draft.
 async fn known_or_draft(connection: &mut Connection) -> Result<String, SqlError> {
     let tables = tables(connection).await?;
+    let syntax = connection.dialect().syntax();
 
-    match KNOWN
-        .into_iter()
-        .find(|known| fits(known, &tables, connection.dialect().syntax()))
-    {
+    match KNOWN.into_iter().find(|known| fits(known, &tables, syntax)) {
         Some(known) => Ok(known.lines().map(mark_default).collect()),
         None => template::draft(connection, &tables).await,
     }
@@ -76,15 +80,14 @@ fn fits(known: &str, tables: &Tables, syntax: Syntax) -> bool {
     let Ok(file) = ShopFile::parse("", known) else {
         return false;
     };
-    let mut needed = file
-        .changes()
-        .flat_map(|change| change.statement.changed_tables(&Catalog::new()));
-    file.syntax == syntax
-        && needed.all(|table| {
-            tables
-                .keys()
-                .any(|name| name.to_string().eq_ignore_ascii_case(&table.name.table))
-        })
+    if file.syntax != syntax {
+        return false;
+    }
+
+    let exists = |needed: &str| tables.keys().any(|name| name.to_string().eq_ignore_ascii_case(needed));
+    file.changes()
+        .flat_map(|change| change.statement.changed_tables(&Catalog::new()))
+        .all(|table| exists(&table.name.table))
 }
 
 #[cfg(test)]
@@ -95,16 +98,14 @@ mod tests {
     fn files_of_known_shops_are_valid_and_differ() {
         for known in KNOWN {
             let file = ShopFile::parse("shop.toml", known).unwrap();
-            let changes = file.changes();
-            let names = changes
+            let tables: Tables = file
+                .changes()
                 .flat_map(|change| change.statement.tables())
-                .map(|table| (table.name.clone(), Vec::new()));
-            let tables: Tables = names.collect();
-            assert_eq!(
-                KNOWN.iter().filter(|other| fits(other, &tables, file.syntax)).count(),
-                1,
-                "{known}"
-            );
+                .map(|table| (table.name.clone(), Vec::new()))
+                .collect();
+
+            let matching_files = KNOWN.iter().filter(|other| fits(other, &tables, file.syntax)).count();
+            assert_eq!(matching_files, 1, "{known}");
         }
     }
 }

@@ -22,20 +22,16 @@ pub(super) async fn values(
 
     let dialect = connection.dialect();
     let list: Vec<_> = columns.iter().map(|column| as_text(column, dialect)).collect();
-    let rows = fetch(
-        connection,
-        &format!(
-            "select {} {} limit 3",
-            list.join(", "),
-            from_newest(table, dialect.syntax())
-        ),
-    )
-    .await?;
+    let source = from_newest(table, dialect.syntax());
+    let rows = fetch(connection, &format!("select {} {source} limit 3", list.join(", "))).await?;
 
-    let describe = |(position, column): (usize, &&Column)| {
-        line(table, column, rows.iter().map(|row| row.at(position).to_string()))
-    };
-    Ok(columns.iter().enumerate().map(describe).collect())
+    let mut lines = String::new();
+    for (position, column) in columns.iter().enumerate() {
+        let samples = rows.iter().map(|row| row.at(position).to_string());
+        lines += &line(table, column, samples);
+    }
+
+    Ok(lines)
 }
 
 /// Returns a comment line per column, with the frequency of its values among the newest rows.
@@ -48,28 +44,25 @@ pub(super) async fn frequencies(
     let mut lines = String::new();
 
     for column in columns {
-        let newest = format!(
-            "select {} as v {} limit 10000",
-            as_text(column, dialect),
-            from_newest(table, dialect.syntax())
-        );
-        let rows = fetch(
-            connection,
-            &format!("select v, count(*) from ({newest}) n group by 1 order by 1 limit 20"),
-        )
-        .await?;
+        let value = as_text(column, dialect);
+        let source = from_newest(table, dialect.syntax());
+        let newest = format!("select {value} as v {source} limit 10000");
+        let sql = format!("select v, count(*) from ({newest}) n group by 1 order by 1 limit 20");
+        let rows = fetch(connection, &sql).await?;
 
-        lines += &line(
-            table,
-            column,
-            rows.iter().map(|row| format!("{} ({}×)", row.at(0), row.at(1))),
-        );
+        let counts = rows
+            .iter()
+            .map(Row::columns)
+            .map(|[value, count]| format!("{value} ({count}×)"));
+
+        lines += &line(table, column, counts);
     }
+
     Ok(lines)
 }
 
 fn as_text(column: &Column, dialect: &dyn Dialect) -> String {
-    let type_name = column.kind.split('(').next().unwrap_or_default().to_owned();
+    let type_name = column.type_name.split('(').next().unwrap_or_default().to_owned();
     let column = shop_file::Column {
         name: column.name.clone(),
         type_name,
@@ -84,6 +77,7 @@ fn from_newest(table: Table<'_>, syntax: Syntax) -> String {
         .key()
         .map(|key| format!("order by t.{} desc", syntax.quoted(&key.name)))
         .unwrap_or_default();
+
     format!("from {} as t {order}", table.name.quoted(syntax))
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use shop_file::{Query, TableName, Value};
+use shop_file::{Query, TableName};
 
 use crate::driver::{Connection, Fetch as _, SqlError};
 
@@ -13,30 +13,33 @@ pub(super) type Tables = BTreeMap<TableName, Vec<Column>>;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Column {
     pub(super) name: String,
-    pub(super) kind: String,
+    pub(super) type_name: String,
+    /// True if the column is part of the primary key.
     pub(super) is_key: bool,
     pub(super) comment: String,
 }
 
 /// Returns the tables of the database.
 pub(super) async fn tables(connection: &mut Connection) -> Result<Tables, SqlError> {
+    let query = Query::new(&connection.dialect().select_columns());
     let mut tables = Tables::new();
-    for row in Query::new(&connection.dialect().select_columns())
-        .rows(connection)
-        .await?
-    {
-        let text = |position: usize| Value::to_string(row.at(position));
-        let column = Column {
-            name: text(2),
-            kind: text(3),
-            is_key: row.at(4).integer() == Some(1),
-            comment: text(5),
-        };
+
+    for row in query.rows(connection).await? {
+        let [qualifier, table, name, type_name, is_key, comment] = row.columns();
+
         let table = TableName {
-            database: (*row.at(0) != Value::Null).then(|| text(0)),
-            table: text(1),
+            database: qualifier.to_text(),
+            table: table.to_string(),
         };
+        let column = Column {
+            name: name.to_string(),
+            type_name: type_name.to_string(),
+            is_key: is_key.is_true(),
+            comment: comment.to_string(),
+        };
+
         tables.entry(table).or_default().push(column);
     }
+
     Ok(tables)
 }

@@ -1,5 +1,5 @@
-//! Fills in `draft.toml` for an unknown shop. Values that follow from names alone are marked as guesses. Those that move
-//! money or stock stay blank, because names do not show what the shop charges or when it takes stock.
+//! Fills in `draft.toml` for an unknown shop. Values that follow from names alone are marked as guesses. Those that
+//! move money or stock stay blank, because names do not show what the shop charges or when it takes stock.
 
 use shop_file::{BLANK, GUESS, Syntax, TableName};
 
@@ -15,17 +15,15 @@ pub(super) async fn draft(connection: &mut Connection, tables: &Tables) -> Resul
     let name = |column| column_sql(column, syntax);
 
     let no_table = Table {
-        name: &TableName {
-            database: None,
-            table: BLANK.to_owned(),
-        },
+        name: &TableName::unqualified(BLANK),
         columns: &[],
     };
     let guess = Guess::new(tables);
     let orders = guess.orders.first().copied().unwrap_or(no_table);
     let lines = guess.lines.first().copied().unwrap_or(no_table);
 
-    let (id, status) = (name(orders.key()), name(orders.find(STATUS)));
+    let id = name(orders.key());
+    let status = name(orders.find(STATUS));
     let not_deleted = orders
         .find(DELETED)
         .map(|column| format!(" and {}", flag_condition(column, false, syntax)))
@@ -35,24 +33,20 @@ pub(super) async fn draft(connection: &mut Connection, tables: &Tables) -> Resul
         orders.name.quoted(syntax)
     );
 
-    let states = [orders.containing("status state"), orders.all(IS_PAID)].concat();
-    let states = frequencies(connection, orders, &states).await?;
-    let paid = values(
-        connection,
-        orders,
-        &[orders.all(PAID_AT), orders.all(IS_PAID), orders.all("pay_status")].concat(),
-    )
-    .await?;
+    // Each key is preceded by comments with sample values of its candidate columns.
+    let state_columns = [orders.containing("status state"), orders.all(IS_PAID)].concat();
+    let paid_columns = [orders.all(PAID_AT), orders.all(IS_PAID), orders.all("pay_status")].concat();
+    let amount_columns = orders.containing("amount price total money fee cents");
+    let trade_columns =
+        orders.containing("order_no order_sn order_number order_id trade pay_no pay_sn pay_type pay_way");
+    let item_columns = [lines.all(SKU), lines.all(QUANTITY)].concat();
+
+    let states = frequencies(connection, orders, &state_columns).await?;
+    let paid = values(connection, orders, &paid_columns).await?;
     let created = values(connection, orders, &orders.all(CREATED)).await?;
-    let amounts = values(
-        connection,
-        orders,
-        &orders.containing("amount price total money fee cents"),
-    )
-    .await?;
-    let numbers = orders.containing("order_no order_sn order_number order_id trade pay_no pay_sn pay_type pay_way");
-    let numbers = values(connection, orders, &numbers).await?;
-    let items = values(connection, lines, &[lines.all(SKU), lines.all(QUANTITY)].concat()).await?;
+    let amounts = values(connection, orders, &amount_columns).await?;
+    let numbers = values(connection, orders, &trade_columns).await?;
+    let items = values(connection, lines, &item_columns).await?;
 
     let mut stock = String::new();
     for table in &guess.stock {
@@ -82,11 +76,12 @@ fn entry(key: &str, sql: &str) -> String {
     if sql == BLANK { line } else { format!("{line}  {GUESS}") }
 }
 
-/// Returns a text in quotes that let the owner add SQL strings, and that keep quoted names readable.
+/// Returns a TOML string in quotes that let the owner add SQL strings, and that keep quoted names readable.
 pub(super) fn toml_string(text: &str) -> String {
     if text.contains('"') && !text.contains(|character: char| character == '\'' || character.is_control()) {
         return format!("'''{text}'''");
     }
+
     format!(
         "\"{}\"",
         text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n")
@@ -107,16 +102,17 @@ fn column_sql(column: Option<&Column>, syntax: Syntax) -> String {
 
 fn paid_condition(orders: Table<'_>, syntax: Syntax) -> String {
     match (orders.find(PAID_AT), orders.find(IS_PAID)) {
-        (Some(time), _) if time.kind.contains("int") => format!("{} > 0", column_sql(Some(time), syntax)),
+        (Some(time), _) if time.type_name.contains("int") => format!("{} > 0", column_sql(Some(time), syntax)),
         (Some(time), _) => format!("{} is not null", column_sql(Some(time), syntax)),
         (None, Some(flag)) => flag_condition(flag, true, syntax),
         (None, None) => BLANK.to_owned(),
     }
 }
 
+/// Returns the condition that a boolean or 0/1 column equals `value`.
 fn flag_condition(flag: &Column, value: bool, syntax: Syntax) -> String {
     let name = column_sql(Some(flag), syntax);
-    if flag.kind == "boolean" {
+    if flag.type_name == "boolean" {
         format!("{name} = {value}")
     } else {
         format!("{name} = {}", u8::from(value))
@@ -126,24 +122,35 @@ fn flag_condition(flag: &Column, value: bool, syntax: Syntax) -> String {
 /// Returns the query for the lines of orders. If several columns could be the SKU or the quantity, it is left blank.
 fn select_lines(orders: Table<'_>, lines: Table<'_>, syntax: Syntax) -> String {
     let name = |column: Option<&Column>| column_sql(column, syntax);
-    let only = |names: &str| name(lines.find(names).filter(|_| lines.all(names).len() == 1));
-    let (table, sku, quantity) = (lines.name.quoted(syntax), only(SKU), only(QUANTITY));
+    let table = lines.name.quoted(syntax);
+    let sku = name(unambiguous_column(lines, SKU));
+    let quantity = name(unambiguous_column(lines, QUANTITY));
+    let order_id = lines.find(ORDER_ID);
 
-    let (None, Some(number)) = (lines.find(ORDER_ID), lines.find(ORDER_NUMBER)) else {
-        let order = name(lines.find(ORDER_ID));
+    // Lines that have only the number of their order need a join.
+    if order_id.is_none()
+        && let Some(number) = lines.find(ORDER_NUMBER)
+    {
+        let id = name(orders.key());
+        let own_number = name(orders.find(&format!("{} {ORDER_NUMBER} sn no number", number.name)));
+        let number = name(Some(number));
+
         return format!(
-            "select {order} as order_id, {sku} as sku, {quantity} as quantity from {table} where {order} in (:orders)"
+            "select o.{id} as order_id, l.{sku} as sku, l.{quantity} as quantity from {table} l \
+             join {} o on o.{own_number} = l.{number} where o.{id} in (:orders)",
+            orders.name.quoted(syntax)
         );
-    };
+    }
 
-    let id = name(orders.key());
-    let own_number = name(orders.find(&format!("{} {ORDER_NUMBER} sn no number", number.name)));
-    let number = name(Some(number));
-    format!(
-        "select o.{id} as order_id, l.{sku} as sku, l.{quantity} as quantity from {table} l \
-         join {} o on o.{own_number} = l.{number} where o.{id} in (:orders)",
-        orders.name.quoted(syntax)
-    )
+    let order = name(order_id);
+    format!("select {order} as order_id, {sku} as sku, {quantity} as quantity from {table} where {order} in (:orders)")
+}
+
+fn unambiguous_column<'a>(table: Table<'a>, names: &str) -> Option<&'a Column> {
+    match table.all(names)[..] {
+        [only] => Some(only),
+        _ => None,
+    }
 }
 
 fn other_tables(candidates: &[Table<'_>]) -> String {
@@ -159,22 +166,21 @@ fn other_tables(candidates: &[Table<'_>]) -> String {
 fn appendix(guess: &Guess<'_>, tables: &Tables) -> String {
     let mut text = String::new();
 
-    for table in [&guess.orders, &guess.lines, &guess.stock]
-        .into_iter()
-        .filter_map(|ranked| ranked.first())
-    {
-        text += &format!("\n{}", comment(&format!("Columns of {}:", table.name)));
+    for candidates in [&guess.orders, &guess.lines, &guess.stock] {
+        let Some(table) = candidates.first() else { continue };
+
+        text.push('\n');
+        text += &comment(&format!("Columns of {}:", table.name));
         for column in table.columns {
-            text += &comment(&format!("  {} {}  {}", column.name, column.kind, column.comment));
+            text += &comment(&format!("  {} {}  {}", column.name, column.type_name, column.comment));
         }
     }
 
     if guess.orders.is_empty() {
         let names: Vec<_> = tables.keys().map(TableName::to_string).collect();
-        text += &format!(
-            "\n{}",
-            comment(&format!("Tables of the database: {}", names.join(", ")))
-        );
+        text.push('\n');
+        text += &comment(&format!("Tables of the database: {}", names.join(", ")));
     }
+
     text
 }

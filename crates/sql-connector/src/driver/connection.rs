@@ -140,12 +140,8 @@ pub trait Fetch {
 
     /// Returns the first row. If there is none, all columns of the result are null.
     async fn row(&self, connection: &mut Connection) -> Result<Row, SqlError> {
-        Ok(self
-            .rows(connection)
-            .await?
-            .into_iter()
-            .next()
-            .unwrap_or(Row(Vec::new())))
+        let rows = self.rows(connection).await?;
+        Ok(rows.into_iter().next().unwrap_or_default())
     }
 }
 

@@ -13,14 +13,14 @@ pub trait Dialect: Sync {
     /// Returns true if a change locks all rows that it reads, not only those that it matches.
     fn locks_scanned_rows(&self) -> bool;
 
-    /// Returns a query for the columns of the shop's tables: qualifier if one is needed, table, column, type, whether it
-    /// is in the primary key, and comment.
+    /// Returns a query for the columns of the shop's tables: qualifier if one is needed, table, column, type, whether
+    /// it is in the primary key, and comment.
     fn select_columns(&self) -> String;
 
     /// Returns an expression with the seconds since 1970.
     fn unix_time(&self) -> &'static str;
 
-    /// Returns a string literal that people can read.
+    /// Returns a human-readable string literal.
     fn string(&self, text: &str) -> String;
 
     /// Returns a query for the current time in UTC.

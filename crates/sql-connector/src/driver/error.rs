@@ -46,7 +46,7 @@ pub enum Cause {
 
 /// Row that another transaction has locked, identified by a change and the values in its condition.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(crate) struct HeldRow {
+pub(crate) struct LockedRow {
     pub(crate) change: Operation,
     pub(crate) values: Vec<String>,
 }
@@ -54,10 +54,10 @@ pub(crate) struct HeldRow {
 /// Details of a failed close, as far as they are known.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Blame {
-    /// Orders at fault. The others of the transaction may succeed without them.
+    /// Orders that caused the failure. The others of the transaction may succeed without them.
     pub(crate) orders: Vec<OrderId>,
     /// Row that another transaction had locked, if that is the cause.
-    pub(crate) held_row: Option<HeldRow>,
+    pub(crate) locked_row: Option<LockedRow>,
     /// Query that locks this row.
     pub(crate) lock: Option<Query>,
     /// True if the transaction should restart immediately: either a row was locked and the statement was not allowed
@@ -78,6 +78,21 @@ impl SqlError {
         }
     }
 
+    /// Returns an error of the kind [`ErrorKind::Unreachable`].
+    pub fn unreachable(text: impl Into<String>) -> Self {
+        Self::new(ErrorKind::Unreachable, text.into())
+    }
+
+    /// Returns an error of the kind [`ErrorKind::Misconfigured`].
+    pub fn misconfigured(text: impl Into<String>) -> Self {
+        Self::new(ErrorKind::Misconfigured, text.into())
+    }
+
+    /// Returns an error that the values of one order may have caused.
+    pub fn rejected(text: impl Into<String>) -> Self {
+        Self::new(ErrorKind::Refused, text.into())
+    }
+
     /// Returns an error after which the transaction may or may not be committed.
     pub fn uncertain(text: String) -> Self {
         let mut error = Self::new(ErrorKind::Unreachable, text);
@@ -86,10 +101,13 @@ impl SqlError {
     }
 
     pub(crate) fn missing_parameter(name: String) -> Self {
-        Self::new(
-            ErrorKind::Misconfigured,
-            format!("`rows` has no column {name} for `:{name}`"),
-        )
+        Self::misconfigured(format!("`rows` has no column {name} for `:{name}`"))
+    }
+
+    /// Sets the origin of the failure.
+    #[must_use]
+    pub fn with_cause(self, cause: Cause) -> Self {
+        Self { cause, ..self }
     }
 
     /// Puts `context` before the message.

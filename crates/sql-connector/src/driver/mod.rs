@@ -9,7 +9,7 @@ mod types;
 
 pub use self::connection::{Connection, Driver, Fetch, Session};
 pub use self::dialect::Dialect;
-pub(crate) use self::error::HeldRow;
+pub(crate) use self::error::LockedRow;
 pub use self::error::{Cause, SqlError};
 pub(crate) use self::pool::Pool;
 pub use self::types::{

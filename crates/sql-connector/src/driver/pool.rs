@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use connector::ErrorKind;
 use deadpool::Runtime;
 use deadpool::managed::{self, Manager, Metrics, Object, PoolError, RecycleResult};
 
@@ -45,6 +44,7 @@ impl Pool {
             .wait_timeout(Some(CALL_MAX))
             .recycle_timeout(Some(PING_MAX))
             .build();
+
         Self {
             pool: pool.expect("a pool with a runtime is valid"),
             has_closer: Arc::default(),
@@ -63,19 +63,21 @@ impl Pool {
     ) -> Result<T, SqlError> {
         let connection = self.pool.get().await.map_err(|error| match error {
             PoolError::Backend(error) => error,
-            error => SqlError::new(ErrorKind::Unreachable, error.to_string()),
+            error => SqlError::unreachable(error.to_string()),
         })?;
+
         let mut borrowed = Borrowed(Some(connection));
-        let result = tokio::time::timeout(CALL_MAX, work(borrowed.connection())).await;
-        let result = result.unwrap_or_else(|_| {
-            let text = format!("the shop's database did not respond within {} s", CALL_MAX.as_secs());
-            Err(SqlError::uncertain(text))
-        });
+        let result = tokio::time::timeout(CALL_MAX, work(borrowed.connection()))
+            .await
+            .unwrap_or_else(|_| {
+                let text = format!("the shop's database did not respond within {} s", CALL_MAX.as_secs());
+                Err(SqlError::uncertain(text))
+            });
         if result.is_ok() {
-            // Taking the connection out of `Borrowed` before it is dropped returns it to the pool.
-            drop(borrowed.0.take());
+            borrowed.return_to_pool();
             self.close_idle_later();
         }
+
         result
     }
 
@@ -84,6 +86,7 @@ impl Pool {
         if self.has_closer.swap(true, Ordering::Relaxed) {
             return;
         }
+
         let Self { pool, has_closer } = self.clone();
         tokio::spawn(async move {
             while pool.status().size > 0 {
@@ -92,6 +95,7 @@ impl Pool {
                     let _ = tokio::time::timeout(PING_MAX, connection.close()).await;
                 }
             }
+
             has_closer.store(false, Ordering::Relaxed);
         });
     }
@@ -102,13 +106,21 @@ struct Borrowed(Option<Object<DriverManager>>);
 
 impl Borrowed {
     fn connection(&mut self) -> &mut Connection {
-        self.0.as_mut().expect("a connection is held until it is dropped")
+        self.0.as_mut().expect("the connection is present until it is returned")
+    }
+
+    fn return_to_pool(mut self) {
+        // Dropping an `Object` returns it to its pool.
+        self.0 = None;
     }
 }
 
 impl Drop for Borrowed {
     fn drop(&mut self) {
-        drop(self.0.take().map(Object::take));
+        if let Some(pooled) = self.0.take() {
+            let detached = Object::take(pooled);
+            drop(detached);
+        }
     }
 }
 

@@ -1,7 +1,6 @@
 //! Types of the shop's columns for ID and time of creation, which differ from shop to shop, and the SQL and values that
 //! depend on them.
 
-use connector::ErrorKind;
 use order::OrderId;
 use shop_file::{Query, ShopFile, Statement, Value};
 use time::OffsetDateTime;
@@ -35,15 +34,19 @@ impl Columns {
             .describe(&Query::new(&sql))
             .await
             .map_err(|error| error.at(file, orders.table.line))?;
-        let (id, created) = (&columns[0], &columns[1]);
+
+        let id = &columns[0];
+        let created = &columns[1];
 
         if !matches!(id.kind, ColumnKind::Integer | ColumnKind::Text | ColumnKind::Uuid) {
             let text = format!(
-                "the ID has the type {}, but must be an integer, a text or a UUID",
+                "the ID has the type {}, but must be an integer, a string or a UUID",
                 id.type_name
             );
-            return Err(SqlError::new(ErrorKind::Misconfigured, text).at(file, orders.id.line));
+
+            return Err(SqlError::misconfigured(text).at(file, orders.id.line));
         }
+
         Ok(Self {
             id: id.kind,
             created: created.kind,
@@ -62,10 +65,11 @@ impl Columns {
 
     /// Returns the SQL for the last moment that has the local time of creation.
     pub(crate) fn repeated(self, created: &Statement) -> String {
-        match self.has_local_times() {
-            true => self.dialect.last_occurrence(&format!("({}\n)", created.text)),
-            false => "null".to_owned(),
+        if !self.has_local_times() {
+            return "null".to_owned();
         }
+
+        self.dialect.last_occurrence(&format!("({}\n)", created.text))
     }
 
     /// Returns true if the meaning of the time of creation depends on `time_zone`.
@@ -77,18 +81,19 @@ impl Columns {
     pub(crate) fn add_created_since(self, created: &Statement, since: OffsetDateTime, query: &mut Query) {
         let created = &created.text;
         if matches!(self.created, ColumnKind::LocalTime | ColumnKind::Instant) {
-            return self
-                .dialect
-                .add_local_time(since, query.text(&format!("({created}\n) >= ")));
+            query.text(&format!("({created}\n) >= "));
+            self.dialect.add_local_time(since, query);
+            return;
         }
 
         // The column may count seconds or milliseconds. Numbers of up to eleven digits are seconds.
         let seconds = since.unix_timestamp();
         query
             .text(&format!("(({created}\n) between "))
-            .values(&[Value::Int(seconds)]);
-        query.text(&format!(" and 99999999999 or ({created}\n) >= "));
-        query.values(&[Value::Int(seconds * 1000)]).text(")");
+            .values(&[Value::Int(seconds)])
+            .text(&format!(" and 99999999999 or ({created}\n) >= "))
+            .values(&[Value::Int(seconds * 1000)])
+            .text(")");
     }
 
     /// Returns the values of these IDs as a list for `in (…)`.
@@ -102,7 +107,7 @@ impl Columns {
         self.parse_id(id.as_str())
     }
 
-    /// Does the same for a value of the column that need not be a valid order ID.
+    /// Like [`Self::id`], for a value of the column that need not be a valid order ID.
     pub(crate) fn parse_id(self, id: &str) -> Option<Value> {
         if self.id == ColumnKind::Uuid && !Uuid::try_parse(id).is_ok_and(|uuid| uuid.to_string() == id) {
             return None;
@@ -110,10 +115,12 @@ impl Columns {
         if !self.has_numeric_ids() {
             return Some(Value::Text(id.to_owned()));
         }
+
         let number = match id.parse() {
             Ok(number) => Value::Int(number),
             Err(_) => Value::Unsigned(id.parse().ok()?),
         };
+
         (number.to_string() == id).then_some(number)
     }
 }
@@ -124,5 +131,6 @@ pub(crate) fn padded(mut values: Vec<Value>) -> Vec<Value> {
     if let Some(last) = values.last().cloned() {
         values.resize(values.len().next_power_of_two(), last);
     }
+
     values
 }

@@ -1,256 +1,271 @@
-//! Orders with a common trade, as in a checkout with several sellers. They are due together, because none of them can
-//! be paid once the trade is closed. Those with exactly the same trades form a group, which closes together or not at
-//! all. An order with a further trade closes separately, because that trade must be queried first.
+//! Applies the rules for orders that share a trade (a payment attempt), as after a checkout with several sellers.
+//!
+//! - Orders are *linked* if they share a trade, directly or through other orders. Linked orders are due at the latest
+//!   of their deadlines, because none of them can be paid once the trade is closed.
+//! - Linked orders with exactly the same trades form a *group*, which closes together or not at all. An order with an
+//!   additional trade is in another group, because that trade must be queried first.
 
 use std::collections::{BTreeSet, HashMap};
 
 use connector::{OrderLookup, TableOrder, Trade};
-use order::{OrderId, OrderStatus};
-use serde::{Deserialize, Serialize};
+use order::{Deadline, OrderId, OrderStatus};
 
-use super::load::{OrderRow, Snapshot};
-
-/// All facts on which the close of a group depends. Its JSON is the revision of each order in the group: a close
-/// computes it again after locking the orders, and closes them only if it is unchanged.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Group {
-    /// ID, deadline and amount of each order that waits.
-    orders: Vec<(String, String, i64)>,
-    trades: Vec<Trade>,
-}
-
-impl Group {
-    fn revision(rows: &[(&OrderId, &OrderRow)], trades: &[&Trade]) -> String {
-        let waiting = rows.iter().filter(|(_, row)| row.status == OrderStatus::Pending);
-        let orders = waiting.map(|(id, row)| (id.to_string(), row.times.deadline.to_string(), row.amount.minor));
-        let group = Self {
-            orders: orders.collect(),
-            trades: trades.iter().copied().cloned().collect(),
-        };
-
-        // Serializing cannot fail, because a group has only texts and numbers.
-        serde_json::to_string(&group).unwrap_or_default()
-    }
-
-    /// Returns the orders that wait, from the revision of one of them.
-    pub(crate) fn orders(revision: &str) -> Vec<OrderId> {
-        let group = serde_json::from_str::<Self>(revision);
-        group
-            .into_iter()
-            .flat_map(|group| group.orders)
-            .filter_map(|(id, ..)| OrderId::new(&id).ok())
-            .collect()
-    }
-}
-
-/// Trades by order, and orders by trade.
-struct Index<'a> {
-    trades: HashMap<&'a OrderId, Vec<&'a Trade>>,
-    orders: HashMap<&'a Trade, Vec<&'a OrderId>>,
-}
-
-impl Index<'_> {
-    fn trades(&self, id: &OrderId) -> &[&Trade] {
-        self.trades.get(id).map_or(&[], Vec::as_slice)
-    }
-}
+use super::load::Snapshot;
+use super::revision::Revision;
+use super::row::OrderRow;
 
 impl Snapshot {
-    /// Returns the orders, each with the revision of its group. Waiting orders get the latest deadline among
-    /// the orders with which they share trades.
+    /// Returns the orders with their effective deadlines and the revisions of their groups.
     pub(crate) fn orders(&self) -> HashMap<OrderId, OrderLookup> {
-        let mut index = Index {
-            trades: HashMap::new(),
-            orders: HashMap::new(),
-        };
-        for (id, trade) in &self.trades {
-            index.trades.entry(id).or_default().push(trade);
-            index.orders.entry(trade).or_default().push(id);
-        }
-        let mut loaded = HashMap::with_capacity(self.rows.len());
-        for id in self.rows.keys() {
-            if !loaded.contains_key(id) {
-                loaded.extend(self.connected_orders(&connected(id, &index), &index));
-            }
-        }
+        let graph = TradeGraph::new(&self.trades);
+        let mut orders = HashMap::with_capacity(self.rows.len());
+
         for (id, row) in &self.rows {
-            if let Err(mistake) = row {
-                loaded.insert(id.clone(), OrderLookup::Unusable(mistake.clone()));
-            }
-        }
-        loaded
-    }
-
-    /// Returns orders that are connected by trades, except those whose row has a mistake.
-    fn connected_orders(&self, ids: &BTreeSet<&OrderId>, index: &Index<'_>) -> Vec<(OrderId, OrderLookup)> {
-        let mut groups: HashMap<&[&Trade], Vec<(&OrderId, &OrderRow)>> = HashMap::new();
-        for id in ids {
-            if let Some(Ok(row)) = self.rows.get(*id) {
-                groups.entry(index.trades(id)).or_default().push((id, row));
+            if let Err(problem) = row {
+                orders.insert(id.clone(), OrderLookup::Unusable(problem.clone()));
+            } else if !orders.contains_key(id) {
+                let linked = graph.linked_orders(id);
+                orders.extend(self.resolve_linked(&linked, &graph));
             }
         }
 
-        let waiting = groups
-            .values()
-            .flatten()
-            .filter(|(_, row)| row.status == OrderStatus::Pending);
-        let latest = waiting.map(|(_, row)| row.times.deadline).max();
-        let obstacle = ids.iter().find_map(|id| self.obstacle(id, index));
-
-        let mut orders = Vec::new();
-        for (trades, rows) in groups {
-            let revision = Group::revision(&rows, trades);
-            for (id, row) in rows {
-                let is_waiting = row.status == OrderStatus::Pending;
-                let order = match &obstacle {
-                    Some(other) if is_waiting => OrderLookup::Blocked(format!("it shares a trade with {other}")),
-                    _ => OrderLookup::Order(TableOrder {
-                        status: row.status,
-                        deadline: latest.filter(|_| is_waiting).unwrap_or(row.times.deadline),
-                        times: row.times,
-                        amount: row.amount.clone(),
-                        trades: trades.iter().copied().cloned().collect(),
-                        revision: revision.clone(),
-                    }),
-                };
-                orders.push((id.clone(), order));
-            }
-        }
         orders
     }
 
-    /// Describes an order that keeps the orders connected with it open. A paid order does so only if no gateway is
-    /// queried about whether the common trade has paid it.
-    fn obstacle(&self, id: &OrderId, index: &Index<'_>) -> Option<String> {
-        let is_unverifiable =
-            |trade: &&Trade| index.orders[*trade].len() > 1 && self.unqueried_gateways.contains(&trade.gateway);
+    /// Returns the result for each of these linked orders that has a valid row.
+    fn resolve_linked(&self, linked: &BTreeSet<&OrderId>, graph: &TradeGraph<'_>) -> Vec<(OrderId, OrderLookup)> {
+        let shared_deadline = self.latest_waiting_deadline(linked);
+        let blocker = linked.iter().find_map(|id| self.describe_blocker(id, graph));
 
-        match self.rows.get(id)? {
-            Ok(row) if row.status == OrderStatus::Paid && index.trades(id).iter().any(is_unverifiable) => {
-                Some(format!("order {id}, which is paid"))
+        let mut groups: HashMap<&[Trade], Vec<(&OrderId, &OrderRow)>> = HashMap::new();
+        for id in linked {
+            if let Some(row) = self.valid_row(id) {
+                groups.entry(graph.trades_of(id)).or_default().push((id, row));
             }
-            Ok(_) => None,
-            Err(_) => Some(format!("order {id}, whose row is invalid")),
         }
+
+        let mut orders = Vec::new();
+        for (trades, members) in groups {
+            let revision = Revision::encode(&members, trades);
+
+            for (id, row) in members {
+                if row.is_waiting()
+                    && let Some(blocker) = &blocker
+                {
+                    let reason = format!("it shares a trade with {blocker}");
+                    orders.push((id.clone(), OrderLookup::Blocked(reason)));
+                    continue;
+                }
+
+                let deadline = match shared_deadline {
+                    Some(deadline) if row.is_waiting() => deadline,
+                    _ => row.times.deadline,
+                };
+                let order = TableOrder {
+                    status: row.status,
+                    deadline,
+                    times: row.times,
+                    amount: row.amount.clone(),
+                    trades: trades.to_vec(),
+                    revision: revision.clone(),
+                };
+
+                orders.push((id.clone(), OrderLookup::Order(order)));
+            }
+        }
+
+        orders
+    }
+
+    fn latest_waiting_deadline(&self, ids: &BTreeSet<&OrderId>) -> Option<Deadline> {
+        ids.iter()
+            .filter_map(|id| self.valid_row(id))
+            .filter(|row| row.is_waiting())
+            .map(|row| row.times.deadline)
+            .max()
+    }
+
+    /// Describes an order if it prevents the close of the orders that are linked to it.
+    fn describe_blocker(&self, id: &OrderId, graph: &TradeGraph<'_>) -> Option<String> {
+        let Ok(row) = self.rows.get(id)? else {
+            return Some(format!("order {id}, whose row is invalid"));
+        };
+
+        // The shared trade may have paid the other orders too, and no gateway query would reveal that.
+        if row.status == OrderStatus::Paid && self.shares_unqueried_trade(id, graph) {
+            return Some(format!("order {id}, which is paid"));
+        }
+
+        None
+    }
+
+    fn shares_unqueried_trade(&self, id: &OrderId, graph: &TradeGraph<'_>) -> bool {
+        graph
+            .trades_of(id)
+            .iter()
+            .any(|trade| graph.orders_of(trade).len() > 1 && self.unqueried_gateways.contains(&trade.gateway))
     }
 }
 
-/// Returns the order and all others that are connected with it by common trades.
-fn connected<'a>(id: &'a OrderId, index: &Index<'a>) -> BTreeSet<&'a OrderId> {
-    let (mut connected, mut open) = (BTreeSet::from([id]), vec![id]);
-    while let Some(id) = open.pop() {
-        for others in index.trades(id).iter().filter_map(|trade| index.orders.get(trade)) {
-            open.extend(others.iter().filter(|other| connected.insert(other)));
+/// Many-to-many relation of orders and trades, indexed in both directions.
+#[derive(Default)]
+struct TradeGraph<'a> {
+    trades_by_order: HashMap<&'a OrderId, Vec<Trade>>,
+    orders_by_trade: HashMap<&'a Trade, Vec<&'a OrderId>>,
+}
+
+impl<'a> TradeGraph<'a> {
+    fn new(trades: &'a [(OrderId, Trade)]) -> Self {
+        let mut graph = Self::default();
+        for (id, trade) in trades {
+            graph.trades_by_order.entry(id).or_default().push(trade.clone());
+            graph.orders_by_trade.entry(trade).or_default().push(id);
         }
+
+        graph
     }
-    connected
+
+    fn trades_of(&self, id: &OrderId) -> &[Trade] {
+        self.trades_by_order.get(id).map_or(&[], Vec::as_slice)
+    }
+
+    fn orders_of(&self, trade: &Trade) -> &[&'a OrderId] {
+        self.orders_by_trade.get(trade).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns `start` and all orders that can be reached from it through shared trades.
+    fn linked_orders(&self, start: &'a OrderId) -> BTreeSet<&'a OrderId> {
+        let mut linked = BTreeSet::from([start]);
+        let mut unvisited = vec![start];
+
+        while let Some(id) = unvisited.pop() {
+            for trade in self.trades_of(id) {
+                for &other in self.orders_of(trade) {
+                    if linked.insert(other) {
+                        unvisited.push(other);
+                    }
+                }
+            }
+        }
+
+        linked
+    }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use connector::OrderTimes;
-    use order::{Deadline, Money};
-    use time::OffsetDateTime;
+    use order::Money;
+    use order::OrderStatus::{Closed, Paid, Pending};
+    use time::{Duration, OffsetDateTime};
 
     use super::*;
+
+    /// Name of an unqueried gateway, and number of the only trade at it.
+    const WALLET: &str = "wallet";
 
     fn id(text: &str) -> OrderId {
         OrderId::new(text).unwrap()
     }
 
-    /// Loads made-up orders. `rows` has ID, status and minute of the deadline; `trades` has order ID and trade number.
-    fn load(rows: &[(&str, OrderStatus, i64)], trades: &[(&str, &str)]) -> HashMap<OrderId, OrderLookup> {
-        let row = |(text, status, minute): &(&str, OrderStatus, i64)| {
-            let created_at = OffsetDateTime::UNIX_EPOCH + time::Duration::minutes(*minute);
+    fn due_at_minute(minute: i64) -> Deadline {
+        Deadline::at(OffsetDateTime::UNIX_EPOCH + Duration::minutes(minute))
+    }
+
+    impl Snapshot {
+        fn empty() -> Self {
+            Self {
+                now: OffsetDateTime::UNIX_EPOCH,
+                rows: BTreeMap::new(),
+                trades: Vec::new(),
+                unqueried_gateways: vec![WALLET.to_owned()],
+            }
+        }
+
+        fn with_order(mut self, order_id: &str, status: OrderStatus, deadline: Deadline, trades: &[&str]) -> Self {
+            let times = OrderTimes {
+                created_at: deadline.instant(),
+                repeated_at: None,
+                deadline,
+            };
             let amount = Money {
                 minor: 1,
                 currency: "CNY".to_owned(),
             };
-            let times = OrderTimes {
-                created_at,
-                repeated_at: None,
-                deadline: Deadline::at(created_at),
-            };
-            (
-                id(text),
-                Ok(OrderRow {
-                    status: *status,
-                    times,
-                    amount,
-                }),
-            )
-        };
-        let trade = |(order, number): &(&str, &str)| {
-            let gateway = if *number == "wallet" { "wallet" } else { "wechat" };
-            (
-                id(order),
-                Trade {
-                    gateway: gateway.to_owned(),
-                    trade_no: (*number).to_owned(),
-                },
-            )
-        };
-        let rows = rows.iter().map(row).collect();
-        let snapshot = Snapshot {
-            now: OffsetDateTime::UNIX_EPOCH,
-            rows,
-            trades: trades.iter().map(trade).collect(),
-            unqueried_gateways: vec!["wallet".to_owned()],
-        };
-        snapshot.orders()
-    }
 
-    fn order(loaded: &HashMap<OrderId, OrderLookup>, text: &str) -> TableOrder {
-        match &loaded[&id(text)] {
-            OrderLookup::Order(order) => order.clone(),
-            other => panic!("{text}: {other:?}"),
+            self.rows.insert(id(order_id), Ok(OrderRow { status, times, amount }));
+
+            for &trade_no in trades {
+                let gateway = if trade_no == WALLET { WALLET } else { "wechat" };
+                let trade = Trade {
+                    gateway: gateway.to_owned(),
+                    trade_no: trade_no.to_owned(),
+                };
+
+                self.trades.push((id(order_id), trade));
+            }
+
+            self
+        }
+
+        fn expect_order(&self, order_id: &str) -> TableOrder {
+            match self.orders().remove(&id(order_id)) {
+                Some(OrderLookup::Order(order)) => order,
+                other => panic!("{order_id}: {other:?}"),
+            }
         }
     }
 
     #[test]
     fn orders_with_a_common_trade_are_due_together() {
-        use OrderStatus::{Closed, Pending};
-        let rows = [
-            ("1", Pending, 5),
-            ("2", Pending, 9),
-            ("3", Closed, 20),
-            ("4", Pending, 1),
-        ];
-        let loaded = load(
-            &rows,
-            &[("1", "a"), ("1", "b"), ("2", "a"), ("2", "b"), ("3", "b"), ("4", "c")],
-        );
-        let (first, second, other) = (order(&loaded, "1"), order(&loaded, "2"), order(&loaded, "4"));
-        assert_eq!((first.deadline, &first.revision), (second.deadline, &second.revision));
-        assert_eq!(
-            first.deadline.instant().minute(),
-            9,
-            "an order that has ended does not count"
-        );
-        assert_eq!(Group::orders(&first.revision), [id("1"), id("2")]);
-        assert_eq!(
-            (other.deadline.instant().minute(), Group::orders(&other.revision)),
-            (1, vec![id("4")])
-        );
+        let snapshot = Snapshot::empty()
+            .with_order("1", Pending, due_at_minute(5), &["a", "b"])
+            .with_order("2", Pending, due_at_minute(9), &["a", "b"])
+            .with_order("3", Closed, due_at_minute(20), &["b"])
+            .with_order("4", Pending, due_at_minute(1), &["c"]);
+
+        let first = snapshot.expect_order("1");
+        let second = snapshot.expect_order("2");
+        assert_eq!(first.deadline, due_at_minute(9), "a closed order does not count");
+        assert_eq!(first.deadline, second.deadline);
+        assert_eq!(first.revision, second.revision);
+        assert_eq!(Revision::order_ids(&first.revision), [id("1"), id("2")]);
+
+        let unrelated = snapshot.expect_order("4");
+        assert_eq!(unrelated.deadline, due_at_minute(1));
+        assert_eq!(Revision::order_ids(&unrelated.revision), [id("4")]);
     }
 
     #[test]
-    fn an_order_with_a_further_trade_is_not_closed_along_with_another() {
-        let rows = [("1", OrderStatus::Pending, 5), ("2", OrderStatus::Pending, 9)];
-        let loaded = load(&rows, &[("1", "a"), ("2", "a"), ("2", "b")]);
+    fn an_order_with_an_additional_trade_closes_separately() {
+        let snapshot = Snapshot::empty()
+            .with_order("1", Pending, due_at_minute(5), &["a"])
+            .with_order("2", Pending, due_at_minute(9), &["a", "b"]);
 
-        assert_eq!(Group::orders(&order(&loaded, "1").revision), [id("1")]);
-        assert_eq!(order(&loaded, "1").deadline, order(&loaded, "2").deadline);
+        let first = snapshot.expect_order("1");
+        assert_eq!(Revision::order_ids(&first.revision), [id("1")]);
+        assert_eq!(first.deadline, snapshot.expect_order("2").deadline);
     }
 
     #[test]
-    fn a_paid_order_blocks_another_only_if_their_common_trade_is_not_queried() {
-        let rows = [("1", OrderStatus::Pending, 5), ("2", OrderStatus::Paid, 5)];
-        let queried = load(&rows, &[("1", "a"), ("2", "a"), ("2", "wallet")]);
-        assert_eq!(order(&queried, "1").status, OrderStatus::Pending);
+    fn a_paid_order_does_not_block_another_if_their_shared_trade_is_queried() {
+        let snapshot = Snapshot::empty()
+            .with_order("1", Pending, due_at_minute(5), &["a"])
+            .with_order("2", Paid, due_at_minute(5), &["a", WALLET]);
 
-        let loaded = load(&rows, &[("1", "wallet"), ("2", "wallet")]);
-        assert!(matches!(&loaded[&id("1")], OrderLookup::Blocked(why) if why.contains("order 2")));
-        assert_eq!(order(&loaded, "2").status, OrderStatus::Paid);
+        assert_eq!(snapshot.expect_order("1").status, Pending);
+    }
+
+    #[test]
+    fn a_paid_order_blocks_another_if_their_shared_trade_is_not_queried() {
+        let snapshot = Snapshot::empty()
+            .with_order("1", Pending, due_at_minute(5), &[WALLET])
+            .with_order("2", Paid, due_at_minute(5), &[WALLET]);
+
+        let orders = snapshot.orders();
+        assert!(matches!(&orders[&id("1")], OrderLookup::Blocked(reason) if reason.contains("order 2")));
+        assert_eq!(snapshot.expect_order("2").status, Paid);
     }
 }

@@ -1,15 +1,15 @@
-//! Reads orders and their trades from the shop's tables with the SQL of the shop file, and interprets the rows. Loads,
-//! closes, the search and `overdue shop check` share these queries.
+//! Reads orders and their trades from the shop's tables with the SQL of the shop file. Loads, closes, the search and
+//! `overdue shop check` share these queries.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use connector::{ErrorKind, OrderTimes, Trade};
-use order::{Deadline, Money, OrderId, OrderStatus, is_currency};
-use shop_file::{Orders, Query, Row, ShopFile, Statement, Value};
-use time::{Duration, OffsetDateTime};
+use connector::Trade;
+use order::OrderId;
+use shop_file::{Query, Row, ShopFile, Statement, Value};
+use time::OffsetDateTime;
 
-use super::amount::minor_units;
 use super::columns::Schema;
+use super::row::{OrderRow, select_orders};
 use crate::driver::{Connection, Fetch as _, SqlError};
 
 /// Maximum number of orders that one statement reads.
@@ -21,19 +21,18 @@ pub(super) const LOAD_MAX: usize = 512;
 pub(crate) struct Snapshot {
     /// Time of the database after the queries.
     pub(crate) now: OffsetDateTime,
-    /// Orders, or a description of the mistake in their row.
+    /// Orders, or the reason why their row is invalid.
     pub(crate) rows: BTreeMap<OrderId, Result<OrderRow, String>>,
     pub(crate) trades: Vec<(OrderId, Trade)>,
     /// Gateways that Overdue does not query.
     pub(crate) unqueried_gateways: Vec<String>,
 }
 
-/// Row of an order.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct OrderRow {
-    pub(crate) status: OrderStatus,
-    pub(crate) times: OrderTimes,
-    pub(crate) amount: Money,
+impl Snapshot {
+    /// Returns the row of an order, unless it is missing or invalid.
+    pub(crate) fn valid_row(&self, id: &OrderId) -> Option<&OrderRow> {
+        self.rows.get(id)?.as_ref().ok()
+    }
 }
 
 /// Maximum number of rounds in `read`. Each round reads the orders that share a trade with those of the round before.
@@ -45,59 +44,75 @@ pub(crate) async fn read(
     schema: Schema<'_>,
     ids: &[OrderId],
 ) -> Result<Snapshot, SqlError> {
-    let Schema { file, columns } = schema;
-    let (mut rows, mut all_trades) = (BTreeMap::new(), Vec::new());
-    let mut next: Vec<OrderId> = ids.to_vec();
-    let mut asked = BTreeSet::new();
+    let file = schema.file;
+    let mut rows = BTreeMap::new();
+    let mut trades = BTreeSet::new();
+    let mut requested = BTreeSet::new();
+    let mut unread = ids.to_vec();
+
     for _ in 0..ROUNDS_MAX {
-        let mut found = Vec::new();
-        asked.extend(next.iter().cloned());
-        for part in next.chunks(LOAD_MAX) {
-            let values = columns.padded_ids(part);
-            if values.is_empty() {
-                continue;
-            }
-            for row in order_rows(connection, schema, &values).await? {
-                // Rows with another ID are skipped: a case-insensitive collation also finds `a1` for `A1`.
-                let Some(id) = row.order_id().filter(|id| part.contains(id)) else {
-                    continue;
-                };
-                let order = match rows.contains_key(&id) {
-                    true => Err(format!(
-                        "{}: the table has two rows with this ID",
-                        file.place(file.orders.id.line)
-                    )),
-                    false => order_row(&row, file),
-                };
-                rows.insert(id, order);
-            }
-            if let Some(trades) = &file.orders.trades {
-                found.extend(trades_of(connection, file, trades, &values).await?);
-            }
+        for chunk in unread.chunks(LOAD_MAX) {
+            trades.extend(read_chunk(connection, schema, chunk, &mut rows).await?);
         }
-        next = found
+
+        requested.extend(unread);
+
+        // The trades are sorted by order, so duplicate IDs are adjacent.
+        unread = trades
             .iter()
-            .map(|(id, _)| id.clone())
-            .filter(|id| !asked.contains(id))
+            .map(|(id, _)| id)
+            .filter(|id| !requested.contains(*id))
+            .cloned()
             .collect();
-        next.sort_unstable();
-        next.dedup();
-        all_trades.extend(found);
-        if next.is_empty() {
-            all_trades.sort_unstable();
-            all_trades.dedup();
-            let unqueried_gateways = file.orders.unqueried_gateways.clone();
+        unread.dedup();
+
+        if unread.is_empty() {
             // The time is read last, because callers take it for the database's time at the end of this call.
             return Ok(Snapshot {
                 now: now(connection).await?,
                 rows,
-                trades: all_trades,
-                unqueried_gateways,
+                trades: trades.into_iter().collect(),
+                unqueried_gateways: file.orders.unqueried_gateways.clone(),
             });
         }
     }
-    let text = "too many orders are linked by shared trades".to_owned();
-    Err(SqlError::new(ErrorKind::Refused, text).at(file, file.orders.table.line))
+
+    Err(SqlError::rejected("too many orders are linked by shared trades").at(file, file.orders.table.line))
+}
+
+/// Adds up to [`LOAD_MAX`] orders to `rows`, and returns their trades.
+async fn read_chunk(
+    connection: &mut Connection,
+    schema: Schema<'_>,
+    ids: &[OrderId],
+    rows: &mut BTreeMap<OrderId, Result<OrderRow, String>>,
+) -> Result<Vec<(OrderId, Trade)>, SqlError> {
+    let file = schema.file;
+    let id_values = schema.columns.padded_ids(ids);
+    if id_values.is_empty() {
+        return Ok(Vec::new());
+    }
+
+    for row in order_rows(connection, schema, &id_values).await? {
+        // Rows with another ID are skipped: a case-insensitive collation also finds `a1` for `A1`.
+        let Some(id) = row.order_id().filter(|id| ids.contains(id)) else {
+            continue;
+        };
+
+        let order = if rows.contains_key(&id) {
+            let place = file.place(file.orders.id.line);
+            Err(format!("{place}: the table has two rows with this ID"))
+        } else {
+            OrderRow::parse(&row, file)
+        };
+
+        rows.insert(id, order);
+    }
+
+    match &file.orders.trades {
+        Some(query) => trades_of(connection, file, query, &id_values).await,
+        None => Ok(Vec::new()),
+    }
 }
 
 /// Returns the most recent orders that meet a condition. Numeric IDs are assumed to ascend, which avoids a sort.
@@ -107,129 +122,45 @@ pub(crate) async fn newest_ids(
     condition: &str,
     orders_max: usize,
 ) -> Result<Vec<OrderId>, SqlError> {
-    let (id, table) = (&file.orders.id.text, &file.orders.table.text);
-    let age = if columns.has_numeric_ids() {
+    let id = &file.orders.id.text;
+    let table = &file.orders.table.text;
+    let sort_key = if columns.has_numeric_ids() {
         id
     } else {
         &file.orders.created.text
     };
 
     // Carts may have no time yet, and PostgreSQL sorts nulls as the highest values. A waiting order without a time is
-    // a fault, and is returned so that the check reports it.
+    // invalid, and is returned so that the check reports it.
     let condition = format!(
-        "({condition}\n) and (({age}\n) is not null or ({}\n))",
+        "({condition}\n) and (({sort_key}\n) is not null or ({}\n))",
         file.orders.waiting.text
     );
-    let sql = format!("select {id}\n from {table}\n where {condition} order by {age}\n desc limit {orders_max}");
-    Ok(Query::new(&sql)
-        .rows(connection)
-        .await?
-        .iter()
-        .filter_map(Row::order_id)
-        .collect())
+    let sql = format!("select {id}\n from {table}\n where {condition} order by {sort_key}\n desc limit {orders_max}");
+
+    let rows = Query::new(&sql).rows(connection).await?;
+    Ok(rows.iter().filter_map(Row::order_id).collect())
 }
 
 /// Returns the time of the database.
 pub(crate) async fn now(connection: &mut Connection) -> Result<OffsetDateTime, SqlError> {
-    let now = Query::new(connection.dialect().select_now())
-        .row(connection)
-        .await?
-        .at(0)
-        .instant();
-    now.ok_or_else(|| {
-        SqlError::new(
-            ErrorKind::Unreachable,
-            "the database did not return its time".to_owned(),
-        )
-    })
+    let row = Query::new(connection.dialect().select_now()).row(connection).await?;
+
+    row.at(0)
+        .instant()
+        .ok_or_else(|| SqlError::unreachable("the database did not return its time"))
 }
 
 async fn order_rows(connection: &mut Connection, schema: Schema<'_>, ids: &[Value]) -> Result<Vec<Row>, SqlError> {
-    let (mut query, orders) = (select_orders(schema), &schema.file.orders);
-    let rows = query
+    let orders = &schema.file.orders;
+
+    select_orders(schema)
         .text(&format!("{}\n in (", orders.id.text))
         .values(ids)
         .text(")")
         .rows(connection)
-        .await;
-    rows.map_err(|error| error.at(schema.file, orders.table.line))
-}
-
-/// Returns the beginning of a query for rows that `order_row` interprets, up to `where`. The columns are: 0 ID, 1
-/// waiting, 2 paid, 3 created, 4 minutes, 5 amount, 6 currency, 7 second occurrence of `created`.
-pub(crate) fn select_orders(Schema { file, columns }: Schema<'_>) -> Query {
-    let orders = &file.orders;
-    Query::new(&format!(
-        "select {}\n, ({}\n) is true, ({}\n) is true, {}\n, ({}\n), ({}\n), ({}\n), {} from {}\n where ",
-        orders.id.text,
-        orders.waiting.text,
-        orders.paid.text,
-        columns.created(&orders.created),
-        orders.minutes.text,
-        orders.amount_minor.text,
-        orders.currency.text,
-        columns.repeated(&orders.created),
-        orders.table.text,
-    ))
-}
-
-/// Interprets a row with the columns of `select_orders`. The error names the line of the file and the mistake.
-pub(crate) fn order_row(row: &Row, file: &ShopFile) -> Result<OrderRow, String> {
-    let Orders {
-        waiting,
-        created,
-        minutes,
-        amount_minor,
-        currency,
-        ..
-    } = &file.orders;
-    let mistake = |statement: &Statement, text: &str| format!("{}: {text}", file.place(statement.line));
-    let is_true = |position: usize| row.at(position).integer() == Some(1);
-    let status = match (is_true(1), is_true(2)) {
-        (true, true) => return Err(mistake(waiting, "the order meets both `waiting` and `paid`")),
-        (true, false) => OrderStatus::Pending,
-        (false, true) => OrderStatus::Paid,
-        (false, false) => OrderStatus::Closed,
-    };
-    let created_at = row
-        .at(3)
-        .instant()
-        .ok_or_else(|| mistake(created, "`created` is not a time"))?;
-    // Zero is rejected, because the server converts a text that is no number to zero. The limit is ten years.
-    let duration = row
-        .at(4)
-        .number()
-        .filter(|minutes| *minutes > 0.0 && *minutes < 5_256_000.0);
-    let deadline = duration.and_then(|minutes| created_at.checked_add(Duration::seconds_f64(minutes * 60.0)));
-    let deadline = deadline.ok_or_else(|| {
-        mistake(
-            minutes,
-            &format!("`minutes` is `{}`, not a number between 0 and ten years", row.at(4)),
-        )
-    })?;
-    let code = row.at(6).to_string();
-    if !is_currency(&code) {
-        return Err(mistake(
-            currency,
-            &format!("`currency` is `{code}`, not three capital letters (ISO 4217)"),
-        ));
-    }
-    let minor = minor_units(row.at(5)).ok_or_else(|| {
-        let text = "not a whole number of the smallest unit, such as cents";
-        mistake(amount_minor, &format!("`amount_minor` is `{}`, {text}", row.at(5)))
-    })?;
-
-    let repeated_at = row.at(7).instant().filter(|at| *at > created_at);
-    let times = OrderTimes {
-        created_at,
-        repeated_at,
-        deadline: Deadline::at(deadline),
-    };
-    Ok(OrderRow {
-        status,
-        times,
-        amount: Money { minor, currency: code },
-    })
+        .await
+        .map_err(|error| error.at(schema.file, orders.table.line))
 }
 
 /// Runs the query `trades` for these orders.
@@ -239,26 +170,33 @@ pub(super) async fn trades_of(
     trades: &Statement,
     ids: &[Value],
 ) -> Result<Vec<(OrderId, Trade)>, SqlError> {
-    let place = file.place(trades.line);
     let mut found = Vec::new();
+
     for row in rows_of(connection, file, trades, ids).await? {
-        let text = |name: &str| match row.get(name) {
-            Some(Value::Null) => Ok(None),
-            Some(value) => Ok(Some(value.to_key()).filter(|text| !text.is_empty())),
-            None => {
-                let text = format!("{place}: the query must return order_id, gateway and trade_no, but has no {name}");
-                Err(SqlError::new(ErrorKind::Misconfigured, text))
-            }
-        };
-        // A trade without a number has not begun.
-        let (Some(id), Some(gateway), Some(trade_no)) = (text("order_id")?, text("gateway")?, text("trade_no")?) else {
-            continue;
-        };
-        if let Ok(id) = OrderId::new(&id) {
+        let column = |name| trade_column(&row, name).map_err(|error| error.at(file, trades.line));
+        let order_id = column("order_id")?;
+        let gateway = column("gateway")?;
+        let trade_no = column("trade_no")?;
+
+        // A trade without a number has not started.
+        if let (Some(order_id), Some(gateway), Some(trade_no)) = (order_id, gateway, trade_no)
+            && let Ok(id) = OrderId::new(&order_id)
+        {
             found.push((id, Trade { gateway, trade_no }));
         }
     }
+
     Ok(found)
+}
+
+/// Returns a column of the query `trades`, or `None` if it is null or empty.
+fn trade_column(row: &Row, name: &str) -> Result<Option<String>, SqlError> {
+    match row.get(name) {
+        Some(value) => Ok(value.non_empty_key()),
+        None => Err(SqlError::misconfigured(format!(
+            "the query must return order_id, gateway and trade_no, but has no {name}"
+        ))),
+    }
 }
 
 /// Locks the rows of these orders until the transaction ends.

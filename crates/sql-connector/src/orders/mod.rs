@@ -4,9 +4,12 @@ mod amount;
 mod columns;
 mod groups;
 mod load;
+mod revision;
+mod row;
 mod trades;
 
 pub(crate) use self::columns::{Columns, Schema, padded};
-pub(crate) use self::groups::Group;
-pub(crate) use self::load::{Snapshot, lock_orders, newest_ids, now, order_row, read, select_orders};
+pub(crate) use self::load::{Snapshot, lock_orders, newest_ids, now, read};
+pub(crate) use self::revision::Revision;
+pub(crate) use self::row::{OrderRow, creation_time, meets_waiting, select_orders};
 pub(crate) use self::trades::{paid_with, trades};

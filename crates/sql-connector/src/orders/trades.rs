@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use connector::Trade;
 use order::OrderId;
-use shop_file::{Query, Value};
+use shop_file::Query;
 
 use super::columns::Schema;
 use super::load::{LOAD_MAX, trades_of};
@@ -24,6 +24,7 @@ pub(crate) async fn trades(
     for part in ids.chunks(LOAD_MAX) {
         trades.extend(trades_of(connection, file, query, &columns.padded_ids(part)).await?);
     }
+
     Ok(trades)
 }
 
@@ -36,20 +37,29 @@ pub(crate) async fn paid_with(
     let Some(paid_with) = &file.orders.paid_with else {
         return Ok(HashMap::new());
     };
-    let (id, table) = (&file.orders.id.text, &file.orders.table.text);
+
+    let id = &file.orders.id.text;
+    let table = &file.orders.table.text;
     let select = format!("select {id}\n, ({}\n) from {table}\n where {id}\n in (", paid_with.text);
 
-    let mut rows = Vec::new();
+    let mut numbers = HashMap::new();
     for part in ids.chunks(LOAD_MAX) {
-        let found = Query::new(&select)
+        let rows = Query::new(&select)
             .values(&columns.padded_ids(part))
             .text(")")
             .rows(connection)
-            .await;
-        rows.extend(found.map_err(|error| error.at(file, paid_with.line))?);
+            .await
+            .map_err(|error| error.at(file, paid_with.line))?;
+
+        for row in rows {
+            let [_id, number] = row.columns();
+            if let Some(id) = row.order_id()
+                && let Some(number) = number.non_empty_key()
+            {
+                numbers.insert(id, number);
+            }
+        }
     }
 
-    let rows = rows.into_iter().filter(|row| !matches!(row.at(1), Value::Null));
-    let numbers = rows.filter_map(|row| Some((row.order_id()?, row.at(1).to_key())));
-    Ok(numbers.filter(|(_, number)| !number.is_empty()).collect())
+    Ok(numbers)
 }

@@ -10,10 +10,12 @@ use shop_file::{Index, Query, Row};
 use time::{Duration, OffsetDateTime};
 
 use crate::driver::{Connection, Fetch as _, SqlError};
-use crate::orders::{Schema, now};
+use crate::orders::{Schema, creation_time, meets_waiting, now};
 
-/// Time between `created` and the commit that every poll allows, and that a thorough poll allows.
+/// Delay between a row's `created` and its commit that every poll allows for.
 const COMMIT_USUAL: Duration = Duration::seconds(2);
+
+/// Longer delay that the occasional thorough poll allows for.
 const COMMIT_MAX: Duration = Duration::seconds(30);
 
 /// Time after which the indexes are read again.
@@ -49,12 +51,17 @@ impl Carts {
             .retain(|(_, created_at)| *created_at > previous - 2 * COMMIT_MAX);
         self.reported.extend(rows.iter().filter_map(waiting_order));
 
-        let since = previous - if is_thorough { COMMIT_MAX } else { COMMIT_USUAL };
+        let overlap = if is_thorough { COMMIT_MAX } else { COMMIT_USUAL };
+        let since = previous - overlap;
         let mut placed = waiting_since(select_where, schema, since).rows(connection).await?;
 
-        // A row from the future is not new: with a wrong time zone, it may be hours old.
         placed.retain(|row| {
-            waiting_order(row).is_some_and(|order| order.1 < now + COMMIT_MAX && self.reported.insert(order))
+            let Some((id, created_at)) = waiting_order(row) else {
+                return false;
+            };
+
+            // A row from the future is not new: with a wrong time zone, it may be hours old.
+            created_at < now + COMMIT_MAX && self.reported.insert((id, created_at))
         });
 
         // A row may have changed between the two queries, and the later state counts.
@@ -65,9 +72,8 @@ impl Carts {
     }
 
     async fn is_enabled(&mut self, connection: &mut Connection, schema: Schema<'_>) -> Result<bool, SqlError> {
-        if let Some((is_indexed, _)) = self
-            .is_indexed
-            .filter(|(_, read_at)| read_at.elapsed() < INDEXES_AGE_MAX)
+        if let Some((is_indexed, read_at)) = self.is_indexed
+            && read_at.elapsed() < INDEXES_AGE_MAX
         {
             return Ok(is_indexed);
         }
@@ -109,9 +115,11 @@ fn waiting_since(mut query: Query, Schema { file, columns }: Schema<'_>, since: 
     query
 }
 
-/// Returns ID and time of creation, if a row of `select_orders` waits.
+/// Returns the ID and creation time in a row of `select_orders`, if the order is waiting for payment.
 fn waiting_order(row: &Row) -> Option<(OrderId, OffsetDateTime)> {
-    row.order_id()
-        .zip(row.at(3).instant())
-        .filter(|_| row.at(1).integer() == Some(1))
+    if !meets_waiting(row) {
+        return None;
+    }
+
+    Some((row.order_id()?, creation_time(row)?))
 }

@@ -8,6 +8,12 @@ use crate::database::Database;
 use crate::driver::{Connection, Fetch as _, SqlError};
 use crate::orders::{Columns, now};
 
+/// Greatest difference between two time zones. A wrong zone cannot explain a greater lag.
+pub(crate) const ZONE_DIFFERENCE_MAX: Duration = Duration::hours(26);
+
+/// Time by which an order may be dated ahead without counting as from the future.
+const FUTURE_TOLERANCE: Duration = Duration::minutes(10);
+
 impl Database {
     /// Returns the lag of the newest order, if all recent orders claim to be from the future.
     pub(crate) async fn lag_of_future_orders(&self) -> Result<Option<Duration>, SqlError> {
@@ -21,12 +27,17 @@ impl Database {
             let rows = Query::new(&newest).rows(connection).await?;
             let now = now(connection).await?;
 
-            // Time zones differ by up to 26 hours, so a wrong zone cannot explain a greater difference.
-            let ages = rows.iter().filter_map(|row| Some(now - row.at(0).instant()?));
-            let ages = ages.filter(|age| age.abs() < Duration::hours(26));
-            let are_all_future = ages.clone().all(|age| age < -Duration::minutes(10));
+            let ages: Vec<Duration> = rows
+                .iter()
+                .filter_map(|row| row.at(0).instant())
+                .map(|created_at| now - created_at)
+                .filter(|age| age.abs() < ZONE_DIFFERENCE_MAX)
+                .collect();
+            if ages.iter().any(|age| *age >= -FUTURE_TOLERANCE) {
+                return Ok(None);
+            }
 
-            Ok(ages.min().filter(|_| are_all_future))
+            Ok(ages.into_iter().min())
         })
         .await
     }

@@ -21,14 +21,14 @@ struct Gap {
 impl IdGaps {
     pub(super) fn add(&mut self, ids: Range<u64>, noticed_at: Instant) {
         if !ids.is_empty() {
-            self.0.insert(
-                ids.start,
-                Gap {
-                    end: ids.end,
-                    noticed_at,
-                },
-            );
+            let gap = Gap {
+                end: ids.end,
+                noticed_at,
+            };
+
+            self.0.insert(ids.start, gap);
         }
+
         if self.0.len() > GAPS_MAX {
             self.0.pop_first();
         }
@@ -55,8 +55,9 @@ impl IdGaps {
     pub(super) fn span(&self, is_wanted: impl Fn(Instant) -> bool) -> Option<Range<u64>> {
         let mut gaps = self.0.iter().filter(|(_, gap)| is_wanted(gap.noticed_at));
         let (start, first) = gaps.next()?;
+        let last = gaps.next_back().map_or(first, |(_, gap)| gap);
 
-        Some(*start..gaps.next_back().map_or(first.end, |(_, last)| last.end))
+        Some(*start..last.end)
     }
 }
 
@@ -69,21 +70,25 @@ mod tests {
         let mut gaps = IdGaps::default();
         gaps.add(5..8, Instant::now());
 
-        assert_eq!(
-            [4, 8, 6, 6, 5].map(|id| gaps.fill(id)),
-            [false, false, true, false, true]
-        );
+        assert!(!gaps.fill(4), "below the gap");
+        assert!(!gaps.fill(8), "above the gap");
+        assert!(gaps.fill(6));
+        assert!(!gaps.fill(6), "already filled");
+        assert!(gaps.fill(5));
         assert_eq!(gaps.span(|_| true), Some(7..8));
     }
 
     #[test]
     fn only_the_newest_gaps_are_kept() {
+        const ID_STEP: u64 = 1 << 32;
+
         let mut gaps = IdGaps::default();
         for order in 0..10_000 {
-            gaps.add((order << 32) + 1..(order + 1) << 32, Instant::now());
+            gaps.add(order * ID_STEP + 1..(order + 1) * ID_STEP, Instant::now());
         }
 
         assert_eq!(gaps.0.len(), GAPS_MAX);
-        assert!(!gaps.fill(1) && gaps.fill((9999 << 32) + 1));
+        assert!(!gaps.fill(1), "the oldest gap is dropped");
+        assert!(gaps.fill(9999 * ID_STEP + 1), "the newest gap is kept");
     }
 }

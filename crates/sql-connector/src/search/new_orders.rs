@@ -11,10 +11,10 @@ use time::format_description::well_known::Rfc3339;
 
 use super::carts::Carts;
 use super::id_gaps::{GAPS_MAX, IdGaps};
-use super::{IDS_MAX, Select, found, is_fault_of_row, select_ids};
+use super::{IDS_MAX, Select, found_order, is_row_error, select_ids};
 use crate::database::Database;
 use crate::driver::{Connection, Fetch as _, SqlError};
-use crate::orders::{Columns, now, padded, select_orders};
+use crate::orders::{Columns, creation_time, now, padded, select_orders};
 
 /// Progress of a search for new orders.
 #[derive(Debug, Clone)]
@@ -40,13 +40,14 @@ enum Cursor {
 /// Maximum number of new orders that one poll by ID finds. The next poll finds the others. A poll by time has no limit.
 const ORDERS_MAX: usize = 1000;
 
-/// A skipped ID is sought by every poll for `SOUGHT_OFTEN`, and then by every tenth until `SOUGHT` has passed. After
-/// that it is given up, because a transaction that was rolled back leaves a gap for ever.
-const SOUGHT_OFTEN: Duration = Duration::from_secs(5);
-const SOUGHT: Duration = Duration::from_mins(1);
+/// Age up to which every poll checks whether a gap in the IDs has filled.
+const RECENT_GAP_AGE: Duration = Duration::from_secs(5);
 
-/// Interval, in polls, of the thorough polls, which also seek the IDs that were skipped more than `SOUGHT_OFTEN` ago.
-const RARELY: u32 = 10;
+/// Age at which a gap is forgotten, because a transaction that was rolled back leaves a permanent one.
+const GAP_AGE_MAX: Duration = Duration::from_mins(1);
+
+/// Every nth poll is thorough: it also checks the gaps that are older than [`RECENT_GAP_AGE`].
+const THOROUGH_POLL_INTERVAL: u32 = 10;
 
 /// Time that a transaction may take between the time of creation that it writes and its commit.
 const COMMIT_MAX: time::Duration = time::Duration::seconds(5);
@@ -65,17 +66,21 @@ impl NewOrders {
         self.is_full
     }
 
-    /// Returns a text from which [`Database::new_orders`] continues the search.
+    /// Returns the position from which [`Database::new_orders`] continues the search.
     pub(crate) fn position(&self) -> String {
         match &self.cursor {
-            Cursor::Ids { last, skipped } => skipped.span(|_| true).map_or(*last, |gaps| gaps.start - 1).to_string(),
+            Cursor::Ids { last, skipped } => match skipped.span(|_| true) {
+                // The search resumes before the first gap, which may still fill.
+                Some(gaps) => (gaps.start - 1).to_string(),
+                None => last.to_string(),
+            },
             Cursor::Times { last } => last.format(&Rfc3339).unwrap_or_default(),
         }
     }
 }
 
 impl Database {
-    /// Begins a search for new orders, at the position of an earlier search if there is one.
+    /// Starts a search for new orders, at the position of an earlier search if there is one.
     pub(crate) async fn new_orders(&self, position: Option<&str>) -> Result<NewOrders, SqlError> {
         self.read_orders(async |connection, schema| {
             let cursor = if schema.columns.has_numeric_ids() && self.has_ascending_ids(connection).await? {
@@ -94,6 +99,7 @@ impl Database {
                     last: last.unwrap_or(now).clamp(now - INTERRUPTION_MAX, now),
                 }
             };
+
             Ok(NewOrders {
                 cursor,
                 carts: Carts::default(),
@@ -108,7 +114,7 @@ impl Database {
     /// was.
     pub(crate) async fn find_new(&self, search: &mut NewOrders) -> Result<FoundOrders, SqlError> {
         let result = self.poll(search, select_orders).await;
-        if is_fault_of_row(&result) {
+        if is_row_error(&result) {
             self.poll(search, select_ids).await
         } else {
             result
@@ -116,42 +122,50 @@ impl Database {
     }
 
     async fn poll(&self, search: &mut NewOrders, select: Select) -> Result<FoundOrders, SqlError> {
+        // The poll advances a copy, so that an error leaves the search unchanged.
         let mut next = search.clone();
         next.polls = next.polls.wrapping_add(1);
-        let is_thorough = next.polls.is_multiple_of(RARELY);
-        let rows = self.read_orders(async |connection, schema| {
-            let select_where = select(schema);
-            let mut rows = match &mut next.cursor {
-                Cursor::Ids { last, skipped } => {
-                    self.rows_by_id(connection, &select_where, (last, skipped), is_thorough)
-                        .await?
-                }
-                Cursor::Times { last } => {
-                    self.rows_by_time(connection, schema.columns, select_where.clone(), last)
-                        .await?
-                }
-            };
-            next.is_full = next.has_ids() && rows.len() >= ORDERS_MAX;
+        let is_thorough = next.polls.is_multiple_of(THOROUGH_POLL_INTERVAL);
 
-            next.carts
-                .add_to(&mut rows, connection, schema, select_where, is_thorough)
-                .await?;
-            Ok((rows, now(connection).await?))
-        });
-        let (rows, now) = rows.await?;
+        let (rows, now) = self
+            .read_orders(async |connection, schema| {
+                let select_where = select(schema);
+                let mut rows = match &mut next.cursor {
+                    Cursor::Ids { last, skipped } => {
+                        self.rows_by_id(connection, &select_where, last, skipped, is_thorough)
+                            .await?
+                    }
+                    Cursor::Times { last } => {
+                        self.rows_by_time(connection, schema.columns, select_where.clone(), last)
+                            .await?
+                    }
+                };
+
+                next.is_full = next.has_ids() && rows.len() >= ORDERS_MAX;
+
+                next.carts
+                    .add_to(&mut rows, connection, schema, select_where, is_thorough)
+                    .await?;
+                Ok((rows, now(connection).await?))
+            })
+            .await?;
+
         *search = next;
+
         let mut orders = FoundOrders {
             now,
             waiting: Vec::new(),
             ended: Vec::new(),
         };
+
         for row in &rows {
-            match found(row, &self.file) {
+            match found_order(row, &self.file) {
                 Some(order) => orders.waiting.push(order),
                 None if self.file.orders.trades.is_some() => orders.ended.extend(row.order_id()),
                 None => {}
             }
         }
+
         Ok(orders)
     }
 
@@ -161,25 +175,29 @@ impl Database {
         &self,
         connection: &mut Connection,
         select_where: &Query,
-        (last, skipped): (&mut u64, &mut IdGaps),
+        last: &mut u64,
+        skipped: &mut IdGaps,
         is_thorough: bool,
     ) -> Result<Vec<Row>, SqlError> {
         let id = &self.file.orders.id.text;
-        let mut query = select_where.clone();
-        query.text(&format!("{id}\n > ")).values(&[id_value(*last)]);
-        let mut rows = query
+        let mut rows = select_where
+            .clone()
+            .text(&format!("{id}\n > "))
+            .values(&[id_value(*last)])
             .text(&format!(" order by {id}\n limit {ORDERS_MAX}"))
             .rows(connection)
             .await?;
 
-        skipped.retain(|noticed_at| noticed_at.elapsed() < SOUGHT);
-        if let Some(span) = skipped.span(|noticed_at| is_thorough || noticed_at.elapsed() < SOUGHT_OFTEN) {
+        // Add the rows that were committed after a row with a higher ID.
+        skipped.retain(|noticed_at| noticed_at.elapsed() < GAP_AGE_MAX);
+        if let Some(span) = skipped.span(|noticed_at| is_thorough || noticed_at.elapsed() < RECENT_GAP_AGE) {
             let present = ids_within(connection, &self.file, span).await?;
             let late: Vec<Value> = present
                 .into_iter()
                 .filter(|id| skipped.fill(*id))
                 .map(id_value)
                 .collect();
+
             for part in late.chunks(IDS_MAX) {
                 let mut query = select_where.clone();
                 query
@@ -196,14 +214,16 @@ impl Database {
                 *last = id;
             }
         }
+
         if is_thorough && rows.is_empty() {
-            // `last` moves back if the table was emptied, because `auto_increment` then begins anew.
+            // `last` moves back if the table was emptied, because `auto_increment` then restarts.
             let highest = highest_id(connection, &self.file).await?;
             if highest < *last {
                 *last = highest;
                 *skipped = IdGaps::default();
             }
         }
+
         Ok(rows)
     }
 
@@ -216,19 +236,23 @@ impl Database {
     ) -> Result<Vec<Row>, SqlError> {
         columns.add_created_since(&self.file.orders.created, *last - COMMIT_MAX, &mut query);
         let rows = query.rows(connection).await?;
-        // Column 3 is the time of creation. The cursor stops at the present, because a shop may write times of the
-        // future.
-        let newest = rows.iter().filter_map(|row| row.at(3).instant()).max();
-        *last = newest
-            .map_or(*last, |newest| newest.max(*last))
-            .min(now(connection).await?);
+
+        if let Some(newest) = rows.iter().filter_map(creation_time).max() {
+            *last = newest.max(*last);
+        }
+
+        // The cursor stops at the present, because a shop may write times in the future.
+        let now = now(connection).await?;
+        *last = now.min(*last);
+
         Ok(rows)
     }
 }
 
 /// Returns the highest IDs in a range. The query reads only the index, and its size does not depend on the gaps.
 async fn ids_within(connection: &mut Connection, file: &ShopFile, ids: Range<u64>) -> Result<Vec<u64>, SqlError> {
-    let (id, table) = (&file.orders.id.text, &file.orders.table.text);
+    let id = &file.orders.id.text;
+    let table = &file.orders.table.text;
     let mut query = Query::new(&format!("select {id}\n from {table}\n where {id}\n between "));
     query
         .values(&[id_value(ids.start)])
@@ -240,7 +264,8 @@ async fn ids_within(connection: &mut Connection, file: &ShopFile, ids: Range<u64
 }
 
 async fn highest_id(connection: &mut Connection, file: &ShopFile) -> Result<u64, SqlError> {
-    let (id, table) = (&file.orders.id.text, &file.orders.table.text);
+    let id = &file.orders.id.text;
+    let table = &file.orders.table.text;
     let highest = Query::new(&format!("select {id}\n from {table}\n order by {id}\n desc limit 1"));
     Ok(row_id(&highest.row(connection).await?).unwrap_or_default())
 }

@@ -7,9 +7,10 @@ use crate::driver::{Connection, SqlError};
 use crate::orders::Schema;
 
 impl Database {
-    /// Returns true if the server numbers the orders.
+    /// Returns true if the server generates the order IDs, as with `auto_increment`.
     pub(super) async fn has_ascending_ids(&self, connection: &mut Connection) -> Result<bool, SqlError> {
-        let (Some(table), Some(id)) = (self.file.orders_table(), self.file.orders.id.names().last()) else {
+        let id_column = self.file.orders.id.names().last();
+        let (Some(table), Some(id)) = (self.file.orders_table(), id_column) else {
             return Ok(false);
         };
 
@@ -28,6 +29,7 @@ impl Database {
             ErrorKind::Unreachable => error,
             _ => error.at(&self.file, self.file.orders.table.line),
         };
+
         self.read_at_primary(async |connection, schema| read(connection, schema).await.map_err(locate))
             .await
     }

@@ -2,7 +2,7 @@
 //! whole table, which is read in parts by ID, or among given IDs.
 //!
 //! One bad row can fail a whole query, for example by a discount above an unsigned price. Such a row is returned with
-//! only its ID, and loading it later reports the mistake.
+//! only its ID, and loading it later reports the problem.
 
 use std::collections::HashSet;
 
@@ -10,23 +10,24 @@ use connector::{FoundOrder, FoundOrders, TablePart};
 use order::OrderId;
 use shop_file::Query;
 
-use super::{IDS_MAX, Select, found, is_fault_of_row, select_ids};
+use super::{IDS_MAX, Select, found_order, is_row_error, select_ids};
 use crate::database::Database;
-use crate::driver::{Fetch as _, SqlError};
+use crate::driver::{Connection, Fetch as _, SqlError};
 use crate::orders::{now, select_orders};
 
 /// Number of rows that are read at a time. It takes the server some ten milliseconds.
-const ROWS: usize = 20_000;
+const PART_ROWS: usize = 20_000;
 
 impl Database {
     /// Returns the waiting orders of the part of the table after `previous`, or of the first part.
     pub(crate) async fn waiting_after(&self, previous: Option<&TablePart>) -> Result<TablePart, SqlError> {
         let result = self.part_after(previous, select_orders).await;
-        if !is_fault_of_row(&result) {
+        if !is_row_error(&result) {
             return result;
         }
 
         let part = self.part_after(previous, select_ids).await?;
+
         Ok(TablePart {
             orders: self.with_terms(part.orders).await?,
             end: part.end,
@@ -41,7 +42,7 @@ impl Database {
 
         while let Some(batch) = batches.pop() {
             let result = self.waiting_among(batch, select_orders).await;
-            if !is_fault_of_row(&result) {
+            if !is_row_error(&result) {
                 let found = result?;
                 orders.waiting.extend(found.waiting);
                 orders.now = found.now;
@@ -54,42 +55,44 @@ impl Database {
                 batches.extend(batch.chunks(batch.len().div_ceil(2)));
             }
         }
+
         Ok(orders)
     }
 
     async fn part_after(&self, previous: Option<&TablePart>, select: Select) -> Result<TablePart, SqlError> {
         let orders = &self.file.orders;
-        let (id, table) = (&orders.id.text, &orders.table.text);
-        self.read_orders(async |connection, schema| {
-            let begin = previous.and_then(|part| schema.columns.parse_id(part.end.as_ref()?));
+        let id = &orders.id.text;
+        let table = &orders.table.text;
 
-            // The first query finds the ID at which this part ends. The second reads the waiting orders up to that ID.
-            let mut last = Query::new(&format!("select {id}\n from {table}\n"));
-            if let Some(begin) = &begin {
-                last.text(&format!(" where {id}\n > "))
-                    .values(std::slice::from_ref(begin));
+        self.read_orders(async |connection, schema| {
+            let start = previous.and_then(|part| schema.columns.parse_id(part.end.as_ref()?));
+
+            // Find the ID at which this part ends.
+            let mut end_query = Query::new(&format!("select {id}\n from {table}\n"));
+            if let Some(start) = &start {
+                end_query.text(&format!(" where {id}\n > ")).value(start);
             }
-            last.text(&format!(" order by {id}\n limit 1 offset {}", ROWS - 1));
-            let end = last.rows(connection).await?.first().map(|row| row.at(0).clone());
+
+            end_query.text(&format!(" order by {id}\n limit 1 offset {}", PART_ROWS - 1));
+            let end = end_query.rows(connection).await?.first().map(|row| row.at(0).clone());
+
+            // Read the waiting orders up to that ID.
             let mut query = select(schema);
             query.text(&format!("({}\n)", orders.waiting.text));
-            for (bound, value) in [(">", &begin), ("<=", &end)] {
-                if let Some(value) = value {
-                    query
-                        .text(&format!(" and {id}\n {bound} "))
-                        .values(std::slice::from_ref(value));
-                }
+            if let Some(start) = &start {
+                query.text(&format!(" and {id}\n > ")).value(start);
             }
+            if let Some(end) = &end {
+                query.text(&format!(" and {id}\n <= ")).value(end);
+            }
+
             let rows = query.rows(connection).await?;
-            let waiting = rows.iter().filter_map(|row| found(row, &self.file)).collect();
-            let end = end.map(|id| id.to_string());
+
+            let waiting = rows.iter().filter_map(|row| found_order(row, &self.file)).collect();
+
             Ok(TablePart {
-                orders: FoundOrders {
-                    now: now(connection).await?,
-                    waiting,
-                    ended: Vec::new(),
-                },
-                end,
+                orders: with_database_time(connection, waiting).await?,
+                end: end.map(|id| id.to_string()),
             })
         })
         .await
@@ -98,7 +101,7 @@ impl Database {
     /// Returns those of these orders that still wait.
     pub(crate) async fn still_waiting(&self, ids: &[OrderId]) -> Result<FoundOrders, SqlError> {
         let result = self.waiting_among(ids, select_orders).await;
-        if is_fault_of_row(&result) {
+        if is_row_error(&result) {
             self.waiting_among(ids, select_ids).await
         } else {
             result
@@ -107,31 +110,39 @@ impl Database {
 
     async fn waiting_among(&self, ids: &[OrderId], select: Select) -> Result<FoundOrders, SqlError> {
         let wanted: HashSet<&OrderId> = ids.iter().collect();
+
         self.read_orders(async |connection, schema| {
             let values = schema.columns.padded_ids(ids);
             if values.is_empty() {
-                return Ok(FoundOrders {
-                    now: now(connection).await?,
-                    waiting: Vec::new(),
-                    ended: Vec::new(),
-                });
+                return with_database_time(connection, Vec::new()).await;
             }
-            let mut query = select(schema);
-            let (id, waiting) = (&self.file.orders.id.text, &self.file.orders.waiting.text);
-            query
+
+            let id = &self.file.orders.id.text;
+            let waiting = &self.file.orders.waiting.text;
+            let rows = select(schema)
                 .text(&format!("({waiting}\n) and {id}\n in ("))
                 .values(&values)
-                .text(")");
-            let rows = query.rows(connection).await?;
+                .text(")")
+                .rows(connection)
+                .await?;
+
             // Rows with another ID are dropped: a case-insensitive collation also finds `a1` for `A1`.
-            let found = rows.iter().filter_map(|row| found(row, &self.file));
-            let waiting = found.filter(|order| wanted.contains(&order.id)).collect();
-            Ok(FoundOrders {
-                now: now(connection).await?,
-                waiting,
-                ended: Vec::new(),
-            })
+            let waiting = rows
+                .iter()
+                .filter_map(|row| found_order(row, &self.file))
+                .filter(|order| wanted.contains(&order.id))
+                .collect();
+
+            with_database_time(connection, waiting).await
         })
         .await
     }
+}
+
+async fn with_database_time(connection: &mut Connection, waiting: Vec<FoundOrder>) -> Result<FoundOrders, SqlError> {
+    Ok(FoundOrders {
+        now: now(connection).await?,
+        waiting,
+        ended: Vec::new(),
+    })
 }

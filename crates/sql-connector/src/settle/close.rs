@@ -1,5 +1,5 @@
 //! Closes a batch of orders in small transactions (parts), by ascending ID. A failed part is divided until the orders
-//! at fault are isolated.
+//! that cause the failure are isolated.
 
 use std::collections::{HashMap, VecDeque};
 use std::time::{Duration, Instant};
@@ -26,8 +26,9 @@ type Part = Vec<DueGroup>;
 /// Progress of one call.
 struct Batch {
     started: Instant,
-    /// Last time that the database has reported, and when. Until a part succeeds, it is this machine's time.
-    clock: (OffsetDateTime, Instant),
+    /// Last time that the database has reported. Until a part succeeds, it is this machine's time.
+    database_time: OffsetDateTime,
+    database_time_read_at: Instant,
     untried: VecDeque<Part>,
     failed: Vec<(Part, SqlError)>,
     has_closed: bool,
@@ -46,9 +47,10 @@ impl Closer {
             match self.transact(&part).await {
                 Ok(committed) => batch.add_commit(committed),
                 Err(error) if error.is_about_orders() => {
-                    if let Some(row) = error.blame.held_row.clone() {
-                        self.held_rows.add(row, Instant::now());
+                    if let Some(row) = error.blame.locked_row.clone() {
+                        self.locked_rows.add(row, Instant::now());
                     }
+
                     batch.add_failure(part, error)?;
                 }
                 Err(error) => batch.abort(&part, error)?,
@@ -58,6 +60,7 @@ impl Closer {
                 batch.skip_untried(&Outcome::Later("the orders before it took too long".to_owned()));
             }
         }
+
         Ok(batch.finish())
     }
 }
@@ -66,7 +69,8 @@ impl Batch {
     fn new(orders: &[(OrderId, String)]) -> Self {
         Self {
             started: Instant::now(),
-            clock: (OffsetDateTime::now_utc(), Instant::now()),
+            database_time: OffsetDateTime::now_utc(),
+            database_time_read_at: Instant::now(),
             untried: parts(orders).into(),
             failed: Vec::new(),
             has_closed: false,
@@ -74,51 +78,48 @@ impl Batch {
         }
     }
 
-    fn add_commit(
-        &mut self,
-        Committed {
-            now,
-            read_at,
-            closed,
-            changed,
-            postponed,
-        }: Committed,
-    ) {
-        self.clock = (now, read_at);
-        self.record(&closed, &Ok(Outcome::Done(None)));
-        self.record(&changed, &Ok(Outcome::Changed));
-        self.try_next(postponed);
+    fn add_commit(&mut self, committed: Committed) {
+        self.database_time = committed.now;
+        self.database_time_read_at = committed.read_at;
 
-        if !self.has_closed && !closed.is_empty() {
+        self.record(&committed.closed, &Ok(Outcome::Done(None)));
+        self.record(&committed.changed, &Ok(Outcome::Changed));
+        self.try_next(committed.postponed);
+
+        if !self.has_closed && !committed.closed.is_empty() {
             self.has_closed = true;
             // The earlier failures are retried, because the database may have caused them and works now.
             self.untried.extend(self.failed.drain(..).map(|(part, _)| part));
         }
     }
 
-    /// Separates the groups at fault from those that are tried again.
+    /// Splits a failed part for a retry, or sets the groups aside that caused the error. Fails if the call must end.
     fn add_failure(&mut self, mut part: Part, error: SqlError) -> Result<(), SqlError> {
         let is_blamed = |group: &DueGroup| group.ids.iter().any(|id| error.blame.orders.contains(id));
         let blamed = part.iter().position(is_blamed);
-        let cut = match blamed {
+        let split_at = match blamed {
             // An earlier order that fails too may be the cause, so a rejection counts only for the first of a part.
             Some(position) if error.kind == ErrorKind::Refused => position,
             None if self.started.elapsed() < DIVIDING_MAX => part.len() / 2,
             _ => 0,
         };
 
-        if cut > 0 {
-            self.try_next(part.split_off(cut));
+        if split_at > 0 {
+            self.try_next(part.split_off(split_at));
             self.try_next(part);
         } else {
-            let (at_fault, others) = part.into_iter().partition(|group| blamed.is_none() || is_blamed(group));
+            let (culprits, others) = part.into_iter().partition(|group| blamed.is_none() || is_blamed(group));
             self.try_next(others);
-            self.failed.push((at_fault, error));
+            self.failed.push((culprits, error));
         }
 
-        // As long as no order has closed, the file or the database may be at fault, so no order is blamed.
+        // As long as no order has closed, the file or the database may be the cause, so no order is blamed.
         let gives_up = !self.has_closed && (self.untried.is_empty() || self.failed.len() >= FAILURES_MAX);
-        self.failed.pop_if(|_| gives_up).map_or(Ok(()), |(_, error)| Err(error))
+        if gives_up && let Some((_, error)) = self.failed.pop() {
+            return Err(error);
+        }
+
+        Ok(())
     }
 
     /// Ends the call because the database is unreachable or misconfigured. Orders that are certainly still open count
@@ -133,6 +134,7 @@ impl Batch {
         } else {
             Ok(Outcome::Changed)
         };
+
         self.record(part, &verdict);
         self.skip_untried(&Outcome::Changed);
         Ok(())
@@ -144,11 +146,12 @@ impl Batch {
                 ErrorKind::Refused if part.len() == 1 && self.has_closed => Outcome::Refused(error.text),
                 _ => Outcome::Locked(error.text),
             };
+
             self.record(&part, &Ok(outcome));
         }
 
-        let (now, read_at) = self.clock;
-        (now + read_at.elapsed(), self.verdicts)
+        let now = self.database_time + self.database_time_read_at.elapsed();
+        (now, self.verdicts)
     }
 
     fn try_next(&mut self, part: Part) {
@@ -164,11 +167,9 @@ impl Batch {
     }
 
     fn record(&mut self, part: &Part, verdict: &Result<Outcome, NoVerdict>) {
-        self.verdicts.extend(
-            part.iter()
-                .flat_map(|group| &group.ids)
-                .map(|id| (id.clone(), verdict.clone())),
-        );
+        for id in part.iter().flat_map(|group| &group.ids) {
+            self.verdicts.insert(id.clone(), verdict.clone());
+        }
     }
 }
 
@@ -180,6 +181,7 @@ fn parts(orders: &[(OrderId, String)]) -> Vec<Part> {
     }
 
     let mut groups: Vec<_> = by_revision.into_iter().collect();
+
     // Comparing the length first puts 9 before 10.
     groups.sort_by_cached_key(|(_, ids)| ids.iter().map(|id| (id.as_str().len(), id.clone())).min());
 
@@ -190,6 +192,7 @@ fn parts(orders: &[(OrderId, String)]) -> Vec<Part> {
             revision: revision.clone(),
             ids,
         };
+
         size += group.ids.len();
         match parts.last_mut() {
             Some(part) if size <= TRANSACTION_ORDERS_MAX => part.push(group),
@@ -199,6 +202,7 @@ fn parts(orders: &[(OrderId, String)]) -> Vec<Part> {
             }
         }
     }
+
     parts
 }
 
@@ -206,26 +210,29 @@ fn parts(orders: &[(OrderId, String)]) -> Vec<Part> {
 mod tests {
     use super::*;
 
+    /// Returns the number of orders per transaction, if every `group_size` consecutive orders share a trade.
+    fn transaction_sizes(order_count: usize, group_size: usize) -> Vec<usize> {
+        let mut orders = Vec::new();
+        for number in 0..order_count {
+            let id = OrderId::new(&number.to_string()).unwrap();
+            let revision = format!("{:03}", number / group_size);
+            orders.push((id, revision));
+        }
+
+        parts(&orders)
+            .iter()
+            .map(|part| part.iter().map(|group| group.ids.len()).sum())
+            .collect()
+    }
+
     #[test]
     fn orders_with_a_common_trade_are_in_one_transaction() {
-        let order =
-            |number: usize, revision: usize| (OrderId::new(&number.to_string()).unwrap(), format!("{revision:03}"));
-        let orders: Vec<_> = (0..40).map(|number| order(number, number / 4)).collect();
-        let sizes = |orders: &[(OrderId, String)]| -> Vec<usize> {
-            parts(orders)
-                .iter()
-                .map(|part| part.iter().map(|group| group.ids.len()).sum())
-                .collect()
-        };
-        assert_eq!(sizes(&orders), [32, 8]);
-        assert_eq!(
-            sizes(&(0..35).map(|number| order(number, number / 5)).collect::<Vec<_>>()),
-            [30, 5]
-        );
-        assert_eq!(
-            sizes(&(0..40).map(|number| order(number, 0)).collect::<Vec<_>>()),
-            [40],
-            "a large group stays whole"
-        );
+        assert_eq!(transaction_sizes(40, 4), [32, 8]);
+        assert_eq!(transaction_sizes(35, 5), [30, 5]);
+    }
+
+    #[test]
+    fn a_group_above_the_transaction_limit_stays_whole() {
+        assert_eq!(transaction_sizes(40, 40), [40]);
     }
 }

@@ -1,9 +1,9 @@
-//! Inputs of the runner.
+//! Inputs of the runner, which executes the shop file's statements for a close or payment.
 
 use async_trait::async_trait;
 use shop_file::{Catalog, Operation, Parameters, Plan, Query, Row, Settlement, Statement};
 
-use super::held_rows::HeldRows;
+use super::locked_rows::LockedRows;
 use super::locking::Locking;
 use crate::driver::{Connection, Executed, SqlError};
 use crate::orders::Schema;
@@ -18,7 +18,7 @@ pub(crate) struct Job<'a> {
     /// Further parameters, if a payment is recorded.
     pub(crate) payment: Option<&'a Row>,
     pub(crate) locking: &'a Locking,
-    pub(crate) held_rows: &'a HeldRows,
+    pub(crate) locked_rows: &'a LockedRows,
 }
 
 impl Job<'_> {

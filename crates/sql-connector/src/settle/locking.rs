@@ -17,7 +17,7 @@ pub(crate) struct Locking {
 
 impl Locking {
     /// Lets each statement wait from the first attempt on.
-    pub(crate) fn in_turn() -> Self {
+    pub(crate) fn always_wait() -> Self {
         Self {
             conflicts: CONFLICTS_MAX,
             last_conflict: None,
@@ -25,7 +25,7 @@ impl Locking {
     }
 
     /// Records a conflict. Returns false if a transaction with this many groups of orders must not restart, because
-    /// it would hold too many rows while it waits.
+    /// it would keep too many rows locked while it waits.
     pub(crate) fn restart_after(&mut self, conflict: &SqlError, groups: usize) -> bool {
         self.conflicts += 1;
         self.last_conflict = Some(conflict.clone());

@@ -2,8 +2,8 @@
 //! `runner` executes the file's statements, for workers and `overdue shop check` alike.
 
 mod close;
-mod held_rows;
 mod job;
+mod locked_rows;
 mod locking;
 mod payment;
 mod plans;
@@ -14,8 +14,8 @@ mod transaction;
 mod turns;
 mod write;
 
-pub(crate) use self::held_rows::HeldRows;
 pub(crate) use self::job::{Job, Observer};
+pub(crate) use self::locked_rows::LockedRows;
 pub(crate) use self::locking::Locking;
 pub(crate) use self::payment::{local_time, payment_parameters, record_payment};
 pub(crate) use self::runner::run;

@@ -1,46 +1,50 @@
 //! Records a payment that the shop has missed in its tables, with the statements under `[payment]` in the shop file.
 
 use connector::MissedPayment;
-use order::{OrderId, OrderStatus};
+use order::OrderId;
 use shop_file::{Catalog, ORDER_ID, PaymentRecord, Plan, Query, Row, Value};
 use time::OffsetDateTime;
 
-use super::held_rows::HeldRows;
 use super::job::Job;
+use super::locked_rows::LockedRows;
 use super::locking::Locking;
 use super::runner::run;
 use crate::database::Database;
 use crate::driver::{Connection, Fetch as _, SqlError};
-use crate::orders::{Columns, Schema, lock_orders, read};
+use crate::orders::{Columns, OrderRow, Schema, lock_orders, read};
 
 /// Records a payment for those orders of its trade that still wait, and returns them.
 pub(crate) async fn record_payment(database: &Database, payment: &MissedPayment) -> Result<Vec<OrderId>, SqlError> {
     let PaymentRecord::Statements(settlement) = &database.file.payment else {
         return Ok(Vec::new());
     };
+
     let plan = Plan::sequential(settlement);
 
-    let recording = database.pool.call(async |connection| {
-        let schema = database.schema(connection).await?;
-        connection.begin().await?;
+    database
+        .pool
+        .call(async |connection| {
+            let schema = database.schema(connection).await?;
+            connection.begin().await?;
 
-        let ids = lock_trade(payment, connection, schema).await?;
-        let values = payment_parameters(payment, connection, schema.columns).await?;
-        let job = Job {
-            schema,
-            settlement,
-            plan: &plan,
-            catalog: &Catalog::new(),
-            payment: Some(&values),
-            locking: &Locking::in_turn(),
-            held_rows: &HeldRows::default(),
-        };
-        run(connection, job, std::slice::from_ref(&ids), None).await?;
+            let ids = lock_trade(payment, connection, schema).await?;
+            let values = payment_parameters(payment, connection, schema.columns).await?;
+            let job = Job {
+                schema,
+                settlement,
+                plan: &plan,
+                catalog: &Catalog::new(),
+                payment: Some(&values),
+                locking: &Locking::always_wait(),
+                locked_rows: &LockedRows::default(),
+            };
 
-        connection.commit().await?;
-        Ok(ids)
-    });
-    recording.await
+            run(connection, job, std::slice::from_ref(&ids), None).await?;
+
+            connection.commit().await?;
+            Ok(ids)
+        })
+        .await
 }
 
 /// Locks the paid order and the others of its trade, and returns those that still wait once they are locked.
@@ -49,22 +53,23 @@ async fn lock_trade(
     connection: &mut Connection,
     schema: Schema<'_>,
 ) -> Result<Vec<OrderId>, SqlError> {
-    let trades = read(connection, schema, std::slice::from_ref(&payment.id))
-        .await?
-        .trades;
-    let mut ids: Vec<OrderId> = trades
+    let snapshot = read(connection, schema, std::slice::from_ref(&payment.id)).await?;
+    let mut ids: Vec<OrderId> = snapshot
+        .trades
         .into_iter()
         .filter(|(_, trade)| *trade == payment.trade)
         .map(|(id, _)| id)
         .collect();
+
     ids.push(payment.id.clone());
     ids.sort_unstable();
     ids.dedup();
+
     let values: Vec<Value> = ids.iter().filter_map(|id| schema.columns.id(id)).collect();
     lock_orders(connection, schema.file, &values).await?;
-    let rows = read(connection, schema, &ids).await?.rows;
-    let waits = |id: &OrderId| matches!(rows.get(id), Some(Ok(row)) if row.status == OrderStatus::Pending);
-    ids.retain(waits);
+
+    let locked = read(connection, schema, &ids).await?;
+    ids.retain(|id| locked.valid_row(id).is_some_and(OrderRow::is_waiting));
     Ok(ids)
 }
 
@@ -85,6 +90,7 @@ pub(crate) async fn payment_parameters(
         ("paid_at", local),
         ("amount_minor", Value::Int(payment.amount_minor)),
     ];
+
     Ok(Row(values.map(|(name, value)| (name.to_owned(), value)).to_vec()))
 }
 

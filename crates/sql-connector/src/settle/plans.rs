@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use shop_file::{Catalog, Plan, Reason, Stage};
+use shop_file::{Catalog, Plan};
 use tokio::sync::Mutex;
 
 use crate::database::Database;
@@ -36,22 +36,21 @@ impl PlanCache {
         let catalog = database.catalog(connection).await?;
         let plan = Plan::batched(&database.file.close, &catalog);
 
-        let previous = cached.as_ref().and_then(|current| obstacle(&current.plan));
-        if let Some(reason) = obstacle(&plan).filter(|reason| Some(*reason) != previous) {
+        let previous_blocker = cached.as_ref().and_then(|current| current.plan.batching_blocker());
+        if let Some(reason) = plan.batching_blocker()
+            && Some(reason) != previous_blocker
+        {
             tracing::info!(%reason, "no statement of the shop file is batched; `overdue shop check` has details");
         }
-        Ok(Arc::clone(cached.insert(Arc::new(CurrentPlan {
+
+        let current = Arc::new(CurrentPlan {
             plan,
             catalog,
             read_at: Instant::now(),
-        }))))
-    }
-}
+        });
 
-/// Returns the reason why a plan batches nothing.
-fn obstacle(plan: &Plan) -> Option<&Reason> {
-    let [Stage::PerOrder { reason, .. }] = &plan.stages[..] else {
-        return None;
-    };
-    Some(reason)
+        *cached = Some(Arc::clone(&current));
+
+        Ok(current)
+    }
 }

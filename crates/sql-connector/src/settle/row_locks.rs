@@ -1,4 +1,7 @@
-//! Locks the rows of queued changes as `locking.rs` prescribes, and attributes failures to rows and orders.
+//! Locks the rows of queued changes, and attributes failures to rows and orders.
+//!
+//! To avoid deadlocks with customers, a close waits for a row only while it has locked nothing but its orders. Any
+//! later lock fails immediately, and the transaction restarts (`locking.rs`).
 
 use std::collections::HashSet;
 use std::time::Instant;
@@ -6,10 +9,10 @@ use std::time::Instant;
 use connector::ErrorKind;
 use shop_file::{Parameters, Query, Value};
 
-use super::held_rows::RowState;
 use super::job::Job;
+use super::locked_rows::RowState;
 use super::write::{Input, Write, lock_order};
-use crate::driver::{Connection, Dialect, HeldRow, LockWait, NoWait, SqlError};
+use crate::driver::{Connection, Dialect, LockWait, LockedRow, NoWait, SqlError};
 
 /// Rows that the queued statements change.
 pub(super) struct RowLocks<'a> {
@@ -26,12 +29,13 @@ pub(super) struct Target<'a> {
 }
 
 impl Target<'_> {
-    fn row(self) -> HeldRow {
+    fn row(self) -> LockedRow {
         let names = self.write.change.statement.condition_parameters();
         let values = names
             .filter_map(|name| self.input.row.get(&name.to_lowercase()))
             .map(Value::to_string);
-        HeldRow {
+
+        LockedRow {
             change: self.write.operation,
             values: values.collect(),
         }
@@ -43,6 +47,7 @@ impl<'a> RowLocks<'a> {
         let targets = writes
             .iter()
             .flat_map(|write| write.inputs.iter().map(move |input| Target { write, input }));
+
         Self {
             job,
             dialect,
@@ -50,41 +55,44 @@ impl<'a> RowLocks<'a> {
         }
     }
 
-    /// Locks rows before they are changed. `has_locks` is true if the transaction may already hold rows other than its
-    /// orders, so that it must not wait.
+    /// Locks rows before they are changed. `has_locks` is true if the transaction may already have locked rows other
+    /// than its orders, so that it must not wait.
     pub(super) async fn acquire(&self, connection: &mut Connection, has_locks: bool) -> Result<(), SqlError> {
-        let doubtful = self.check_held_rows()?;
-        if let Some(target) = doubtful.filter(|_| !has_locks) {
+        let recently_locked = self.check_lock_history()?;
+        if !has_locks && let Some(target) = recently_locked {
             self.lock(connection, &[target], LockWait::Wait).await?;
-            self.job.held_rows.remove(&target.row());
+            self.job.locked_rows.remove(&target.row());
         }
 
-        // If changes cannot fail at a locked row, queries that can do so lock the rows first.
+        // If the server supports `nowait` only in queries, `select … for update` locks the rows before the changes.
         if self.job.locking.wait() == LockWait::Fail && connection.no_wait() != NoWait::AllStatements {
             self.lock(connection, &self.in_lock_order(), LockWait::Fail).await?;
         }
+
         Ok(())
     }
 
-    /// Fails if a recent close has waited in vain for one of the rows. Returns a row for which that is longer ago.
-    fn check_held_rows(&self) -> Result<Option<Target<'a>>, SqlError> {
-        if self.job.held_rows.is_empty() {
+    /// Fails if one of the rows is [`RowState::Locked`]. Otherwise returns one that is [`RowState::RecentlyLocked`].
+    fn check_lock_history(&self) -> Result<Option<Target<'a>>, SqlError> {
+        if self.job.locked_rows.is_empty() {
             return Ok(None);
         }
+
         let find = |state| self.targets.iter().copied().find(|target| self.state(*target) == state);
-        let Some(held) = find(RowState::Held) else {
-            return Ok(find(RowState::Doubtful));
+        let Some(locked) = find(RowState::Locked) else {
+            return Ok(find(RowState::RecentlyLocked));
         };
 
         let error = SqlError::new(ErrorKind::Slow, "another transaction holds the row".to_owned());
-        let mut error = self.blame(error, held, LockWait::Wait);
+        let mut error = self.blame(error, locked, LockWait::Wait);
+
         // Naming the row would renew its entry, so that it would never be tried again.
-        error.blame.held_row = None;
+        error.blame.locked_row = None;
         Err(error)
     }
 
     fn state(&self, target: Target<'_>) -> RowState {
-        self.job.held_rows.state(&target.row(), Instant::now())
+        self.job.locked_rows.state(&target.row(), Instant::now())
     }
 
     /// Returns each row once, by statement and key. On servers that can only wait, this order avoids most deadlocks.
@@ -105,15 +113,16 @@ impl<'a> RowLocks<'a> {
     }
 
     async fn lock(&self, connection: &mut Connection, targets: &[Target<'a>], wait: LockWait) -> Result<(), SqlError> {
-        let locks = targets
+        let (targets, queries): (Vec<_>, Vec<_>) = targets
             .iter()
-            .filter_map(|target| Some((*target, self.lock_query(*target, wait)?)));
-        let (targets, queries): (Vec<_>, Vec<_>) = locks.unzip();
+            .filter_map(|target| Some((*target, self.lock_query(*target, wait)?)))
+            .unzip();
 
         let results = connection.execute(&queries.iter().collect::<Vec<_>>(), wait).await;
         for (target, result) in targets.into_iter().zip(results) {
             result.map_err(|error| self.blame(error, target, wait))?;
         }
+
         Ok(())
     }
 
@@ -126,10 +135,11 @@ impl<'a> RowLocks<'a> {
         if wait == LockWait::Fail {
             query.text(self.dialect.nowait());
         }
+
         Some(query)
     }
 
-    /// Adds the line and the orders at fault to an error. For a locked row, these are all orders that need it.
+    /// Adds the line and the affected orders to an error. For a locked row, these are all orders that need it.
     pub(super) fn blame(&self, error: SqlError, target: Target<'_>, wait: LockWait) -> SqlError {
         let mut error = self.job.locate(error, target.write.operation);
         if error.kind != ErrorKind::Slow {
@@ -141,9 +151,10 @@ impl<'a> RowLocks<'a> {
         let blocked = self
             .targets
             .iter()
-            .filter(|other| other.row() == row || self.state(**other) == RowState::Held);
+            .filter(|other| other.row() == row || self.state(**other) == RowState::Locked);
+
         error.blame.orders = blocked.map(|other| other.input.order.clone()).collect();
-        error.blame.held_row = Some(row);
+        error.blame.locked_row = Some(row);
         error.blame.lock = self.lock_query(target, LockWait::Wait);
         error.blame.is_conflict = wait == LockWait::Fail && error.is_locked();
         error
@@ -161,6 +172,7 @@ pub(super) async fn await_conflict(connection: &mut Connection, job: Job<'_>) ->
 
     match connection.execute(&[lock], LockWait::Wait).await.pop() {
         Some(Err(error)) if error.is_locked() => {
+            // The wait has timed out, so another restart would not help.
             let mut error = conflict.clone();
             error.blame.is_conflict = false;
             Err(error)

@@ -4,7 +4,6 @@
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
-use connector::ErrorKind;
 use order::OrderId;
 use shop_file::{KeyedUpdate, ORDER_ID, Operation, Row, Stage, Triggers, Value};
 
@@ -30,6 +29,7 @@ pub(crate) async fn run<'a>(
     for (group, ids) in groups.iter().enumerate() {
         orders.extend(ids.iter().filter_map(|id| Order::new(job, id, group)));
     }
+
     orders.sort_by(|one, other| one.group.cmp(&other.group).then_with(|| one.key.compare(&other.key)));
     if orders.is_empty() {
         return Ok(0);
@@ -40,6 +40,7 @@ pub(crate) async fn run<'a>(
         orders,
         sender: Sender::new(connection, job, observer),
     };
+
     for stage in &job.plan.stages {
         let all = 0..runner.orders.len();
         match stage {
@@ -48,6 +49,8 @@ pub(crate) async fn run<'a>(
             Stage::PerOrder { operations, .. } => runner.perform_per_order(operations).await?,
         }
     }
+
+    // A stage may have dropped the last groups.
     Ok(runner.orders.last().map_or(0, |order| order.group + 1))
 }
 
@@ -102,18 +105,17 @@ impl Runner<'_> {
                 self.perform(*operation, position..position + 1, None).await?;
             }
         }
+
         Ok(())
     }
 
-    /// A server that can only wait would lock the rows of further orders out of order, and deadlock customers. A
-    /// deferred trigger would see the changes of later orders.
+    /// Returns true if groups must not share a transaction. A server without `nowait` would lock their rows out of
+    /// order, and deadlock customers. A deferred trigger would see the changes of later orders.
     fn needs_transaction_per_group(&self) -> bool {
-        self.sender.connection.no_wait() == NoWait::Unsupported
-            || self
-                .job
-                .catalog
-                .values()
-                .any(|table| table.triggers == Triggers::Deferred)
+        let mut tables = self.job.catalog.values();
+        let has_deferred_trigger = tables.any(|table| table.triggers == Triggers::Deferred);
+
+        has_deferred_trigger || self.sender.connection.no_wait() == NoWait::Unsupported
     }
 
     /// Returns true if the order belongs to the same group as the one before it.
@@ -121,6 +123,7 @@ impl Runner<'_> {
         position > 0 && self.orders[position].group == self.orders[position - 1].group
     }
 
+    /// Runs a query, or queues a change, for a range of `self.orders`. With `update`, changes may share a statement.
     async fn perform(
         &mut self,
         operation: Operation,
@@ -144,11 +147,16 @@ impl Runner<'_> {
                 } else {
                     &job.settlement.set
                 };
+
                 Write::set(job, set, keys).map(|write| self.sender.queue.push(write))
             }
             Operation::Change { step, change } => self.queue_change(step, change, orders, update),
-            Operation::Verify => reject_unsettled(&self.sender.query(operation, &padded(keys)).await?, job),
+            Operation::Verify => {
+                let unsettled = self.sender.query(operation, &padded(keys)).await?;
+                reject_unsettled(&unsettled, job)
+            }
         };
+
         result.map_err(|error| job.locate(error, operation))
     }
 
@@ -168,20 +176,24 @@ impl Runner<'_> {
             rows.sort_by(|one, other| lock_order(change, one, other));
 
             for mut row in rows {
-                row.0
-                    .extend(self.job.payment.iter().flat_map(|payment| payment.0.clone()));
+                if let Some(payment) = self.job.payment {
+                    row.extend(payment);
+                }
+
                 writes.push(Write::single(operation, change, Input { order: order.id, row })?);
             }
         }
 
         let hint = self.sender.connection.dialect().primary_key_hint();
-        let update = update.filter(|_| self.job.locking.may_combine());
-        let combined = update.and_then(|update| Write::combine(&writes, update, hint));
-        self.sender.queue.extend(
-            combined
-                .filter(|combined| combined.len() < writes.len())
-                .unwrap_or(writes),
-        );
+        if self.job.locking.may_combine()
+            && let Some(update) = update
+            && let Some(combined) = Write::combine(&writes, update, hint)
+            && combined.len() < writes.len()
+        {
+            writes = combined;
+        }
+
+        self.sender.queue.extend(writes);
         Ok(())
     }
 }
@@ -192,15 +204,16 @@ fn distribute(rows: Vec<Row>, step: usize, orders: &mut [Order<'_>]) -> Result<(
     for row in rows {
         let Some(id) = row.get(ORDER_ID).map(Value::to_key) else {
             let text = format!("the query must return a column {ORDER_ID} with the order of each row");
-            return Err(SqlError::new(ErrorKind::Misconfigured, text));
+            return Err(SqlError::misconfigured(text));
         };
         let Some(order) = orders.iter_mut().find(|order| order.id.as_str() == id) else {
             let text = format!("the query returned a row with the {ORDER_ID} {id}, which is not among `:orders`");
-            return Err(SqlError::new(ErrorKind::Refused, text));
+            return Err(SqlError::rejected(text));
         };
 
         order.rows[step].push(row);
     }
+
     Ok(())
 }
 
@@ -210,8 +223,9 @@ fn reject_unsettled(rows: &[Row], job: Job<'_>) -> Result<(), SqlError> {
     let Some(row) = rows.first() else { return Ok(()) };
 
     let advice = "`set` must change that, or `waiting` matches orders that have ended";
-    Err(SqlError::new(
-        ErrorKind::Refused,
-        format!("order {} {}: {advice}", row.at(0), job.settlement.mistake),
-    ))
+    Err(SqlError::rejected(format!(
+        "order {} {}: {advice}",
+        row.at(0),
+        job.settlement.unsettled_message
+    )))
 }

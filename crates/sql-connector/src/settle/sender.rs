@@ -7,7 +7,7 @@ use shop_file::{Operation, Row, Value};
 use super::job::{Job, Observer};
 use super::row_locks::{RowLocks, Target, await_conflict};
 use super::write::Write;
-use crate::driver::{Cause, Connection, Executed, LockWait, SqlError};
+use crate::driver::{Cause, Connection, LockWait, SqlError};
 
 /// Open transaction with its queued changes.
 pub(super) struct Sender<'a> {
@@ -15,7 +15,7 @@ pub(super) struct Sender<'a> {
     pub(super) queue: Vec<Write<'a>>,
     job: Job<'a>,
     observer: Option<&'a mut dyn Observer>,
-    /// True once the transaction may hold rows other than its orders.
+    /// True once the transaction may have locked rows other than its orders.
     has_locks: bool,
 }
 
@@ -36,26 +36,37 @@ impl<'a> Sender<'a> {
 
         let statement = operation.statement(self.job.settlement);
         let mut query = statement.for_orders(orders).map_err(SqlError::missing_parameter)?;
+
         let mut wait = LockWait::Wait;
-        if statement.is_for_update() && self.start_locking().await? && self.job.locking.wait() == LockWait::Fail {
-            query.text(self.connection.dialect().nowait());
-            wait = LockWait::Fail;
+        if statement.is_for_update() {
+            let has_locks = self.start_locking().await?;
+            if has_locks && self.job.locking.wait() == LockWait::Fail {
+                query.text(self.connection.dialect().nowait());
+                wait = LockWait::Fail;
+            }
         }
 
         let rows = self.connection.fetch(&query).await.map_err(|mut error| {
             error.blame.is_conflict = wait == LockWait::Fail && error.is_locked();
             self.job.locate(error, operation)
         })?;
-        if let Some(observer) = self.observer.as_mut().filter(|_| !rows.is_empty()) {
+        if !rows.is_empty()
+            && let Some(observer) = &mut self.observer
+        {
             observer.found_rows(statement);
         }
+
         Ok(rows)
     }
 
-    /// Prepares for a statement that locks rows. Returns true if the transaction may hold some already.
+    /// Prepares for a statement that locks rows. Returns true if the transaction may have locked some already.
     async fn start_locking(&mut self) -> Result<bool, SqlError> {
-        let had_locks = std::mem::replace(&mut self.has_locks, true);
-        Ok(had_locks || await_conflict(self.connection, self.job).await?)
+        if self.has_locks {
+            return Ok(true);
+        }
+
+        self.has_locks = true;
+        await_conflict(self.connection, self.job).await
     }
 
     async fn flush(&mut self) -> Result<(), SqlError> {
@@ -65,10 +76,10 @@ impl<'a> Sender<'a> {
         }
         if let Some(observer) = &mut self.observer {
             for write in &mut writes {
-                let approved = observer
+                observer
                     .approve(self.connection, &write.change.statement, &mut write.query)
-                    .await;
-                approved.map_err(|error| self.job.locate(error, write.operation))?;
+                    .await
+                    .map_err(|error| self.job.locate(error, write.operation))?;
             }
         }
 
@@ -78,12 +89,13 @@ impl<'a> Sender<'a> {
 
         // An observer reads between the statements, unless that would change their meaning.
         let is_observed = self.observer.is_some();
-        let runs: Vec<_> = writes
+        let round_trips: Vec<_> = writes
             .chunk_by(|_, next| !is_observed || next.change.statement.depends_on_previous())
             .collect();
-        for run in runs {
-            self.execute(run, &locks).await?;
+        for round_trip in round_trips {
+            self.execute(round_trip, &locks).await?;
         }
+
         Ok(())
     }
 
@@ -100,21 +112,21 @@ impl<'a> Sender<'a> {
         let results = self.connection.execute(&queries, self.job.locking.wait()).await;
 
         for (write, result) in writes.iter().zip(results) {
-            let executed = match result.and_then(|done: Executed| write.check_matched(done.matched).map(|()| done)) {
+            let checked = result.and_then(|executed| {
+                write.check_matched(executed.matched)?;
+                Ok(executed)
+            });
+            let executed = match checked {
                 Ok(executed) => executed,
                 Err(error) => return Err(self.attribute(error, write, locks).await),
             };
             if let Some(observer) = &mut self.observer {
-                observer
-                    .after(
-                        self.connection,
-                        &write.change.statement,
-                        write.parameters(self.job),
-                        executed,
-                    )
-                    .await?;
+                let statement = &write.change.statement;
+                let parameters = write.parameters(self.job);
+                observer.after(self.connection, statement, parameters, executed).await?;
             }
         }
+
         Ok(())
     }
 
@@ -131,7 +143,7 @@ impl<'a> Sender<'a> {
         error.blame.is_conflict = match &write.inputs[..] {
             [] => wait == LockWait::Fail && error.is_locked(),
             [input] => return locks.blame(error, Target { write, input }, wait),
-            // A restart with a statement per row shows which row of a combined update is at fault.
+            // A restart with a statement per row shows which row of a combined update has failed.
             _ => error.is_about_orders(),
         };
         self.job.locate(error, write.operation)

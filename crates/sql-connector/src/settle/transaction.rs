@@ -1,5 +1,6 @@
 //! Closes some orders in one transaction, and restarts it after conflicts and deadlocks.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -7,15 +8,15 @@ use connector::{ErrorKind, OrderLookup};
 use order::{OrderId, OrderStatus};
 use time::OffsetDateTime;
 
-use super::held_rows::HeldRows;
 use super::job::Job;
+use super::locked_rows::LockedRows;
 use super::locking::Locking;
 use super::plans::PlanCache;
 use super::runner::run;
 use super::turns::Turns;
 use crate::database::Database;
 use crate::driver::{Connection, Rollback, SqlError};
-use crate::orders::{Group, lock_orders, read};
+use crate::orders::{Revision, lock_orders, read};
 
 /// Maximum number of orders per transaction. A larger one would keep customers waiting for its locks.
 pub(crate) const TRANSACTION_ORDERS_MAX: usize = 32;
@@ -28,7 +29,7 @@ const BUSY_PAUSE: Duration = Duration::from_millis(20);
 pub(crate) struct Closer {
     database: Arc<Database>,
     plans: PlanCache,
-    pub(super) held_rows: HeldRows,
+    pub(super) locked_rows: LockedRows,
     turns: Turns,
 }
 
@@ -51,12 +52,24 @@ pub(super) struct Committed {
     pub(super) postponed: Vec<DueGroup>,
 }
 
+impl DueGroup {
+    /// Returns true if the group is complete, and all of its orders still wait with the same revision.
+    fn is_unchanged(&self, current: &HashMap<OrderId, OrderLookup>) -> bool {
+        let all_match = self.ids.iter().all(|id| match current.get(id) {
+            Some(OrderLookup::Order(order)) => order.status == OrderStatus::Pending && order.revision == self.revision,
+            _ => false,
+        });
+
+        all_match && Revision::order_ids(&self.revision).len() == self.ids.len()
+    }
+}
+
 impl Closer {
     pub(crate) fn new(database: Arc<Database>) -> Self {
         Self {
             database,
             plans: PlanCache::default(),
-            held_rows: HeldRows::default(),
+            locked_rows: LockedRows::default(),
             turns: Turns::default(),
         }
     }
@@ -66,12 +79,14 @@ impl Closer {
         let mut retries = 0;
 
         loop {
-            let turn = self.turns.next().await;
-            let attempt = self
+            let turn = self.turns.lock_process().await;
+            let result = self
                 .database
                 .pool
-                .call(async |connection| self.attempt(connection, groups, &locking).await);
-            let result = attempt.await.flatten();
+                .call(async |connection| self.attempt(connection, groups, &locking).await)
+                .await
+                .flatten();
+
             drop(turn);
 
             match result {
@@ -110,10 +125,10 @@ impl Closer {
             catalog: &current.catalog,
             payment: None,
             locking,
-            held_rows: &self.held_rows,
+            locked_rows: &self.locked_rows,
         };
 
-        let has_turn = self.turns.next_shared(connection).await;
+        let has_server_lock = self.turns.lock_server(connection).await;
         connection.begin().await?;
         let result = close_unchanged(connection, job, groups).await;
 
@@ -126,9 +141,11 @@ impl Closer {
                 }
             }
         }
-        if has_turn {
-            Turns::end_shared(connection).await;
+
+        if has_server_lock {
+            Turns::unlock_server(connection).await;
         }
+
         Ok(result)
     }
 }
@@ -145,16 +162,12 @@ async fn close_unchanged(
     let read_at = Instant::now();
 
     let orders = snapshot.orders();
-    let is_unchanged = |id: &OrderId, revision: &str| match orders.get(id) {
-        Some(OrderLookup::Order(order)) => order.status == OrderStatus::Pending && order.revision == revision,
-        _ => false,
-    };
-    let (mut closed, changed): (Vec<_>, Vec<_>) = groups.iter().cloned().partition(|DueGroup { revision, ids }| {
-        ids.iter().all(|id| is_unchanged(id, revision)) && Group::orders(revision).len() == ids.len()
-    });
+    let (mut closed, changed): (Vec<_>, Vec<_>) = groups.iter().cloned().partition(|group| group.is_unchanged(&orders));
 
     let ready: Vec<Vec<OrderId>> = closed.iter().map(|group| group.ids.clone()).collect();
-    let postponed = closed.split_off(run(connection, job, &ready, None).await?);
+    let closed_count = run(connection, job, &ready, None).await?;
+    let postponed = closed.split_off(closed_count);
+
     Ok(Committed {
         now: snapshot.now,
         read_at,

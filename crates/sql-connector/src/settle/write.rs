@@ -34,13 +34,12 @@ pub(super) struct Input<'a> {
 impl<'a> Write<'a> {
     /// Returns the update of the orders themselves.
     pub(super) fn set(job: Job<'a>, change: &'a Change, orders: Vec<Value>) -> Result<Self, SqlError> {
-        let query = bind(
-            change,
-            Parameters {
-                orders: &orders,
-                row: job.payment,
-            },
-        )?;
+        let parameters = Parameters {
+            orders: &orders,
+            row: job.payment,
+        };
+        let query = bind(change, parameters)?;
+
         Ok(Self {
             operation: Operation::Set,
             change,
@@ -69,43 +68,26 @@ impl<'a> Write<'a> {
     /// Merges the updates of single rows that differ only in their key, which takes the server a fifth of the time.
     /// Returns `None` if a key is not an integer.
     pub(super) fn combine(writes: &[Self], update: &KeyedUpdate, hint: &str) -> Option<Vec<Self>> {
-        // `in (…)` changes a row once, even if its key is listed twice. So the nth use of each key goes into round n,
-        // which also preserves the sequence of the updates of each row.
-        let mut uses: HashMap<i64, usize> = HashMap::new();
-        let mut groups: BTreeMap<_, Vec<(Value, &Input<'a>)>> = BTreeMap::new();
-        for input in writes.iter().flat_map(|write| &write.inputs) {
-            let &Value::Int(key) = input.row.get(&update.key)?.untyped() else {
-                return None;
-            };
-            let round = *uses.entry(key).and_modify(|count| *count += 1).or_default();
-            let others: Vec<_> = update
-                .other_parameters()
-                .map(|name| Parameters::of(&input.row).get(name))
-                .collect();
-            groups
-                .entry((round, format!("{others:?}")))
-                .or_default()
-                .push((Value::Int(key), input));
+        let first = writes.first()?;
+        let mut combined = Vec::new();
+
+        for group in combinable_groups(writes, update)? {
+            for chunk in group.chunks(KEYS_MAX) {
+                let keys: Vec<_> = chunk.iter().map(|keyed| Value::Int(keyed.key)).collect();
+                let inputs: Vec<_> = chunk.iter().map(|keyed| keyed.input.clone()).collect();
+                let query = update.query(&keys, hint, Parameters::of(&inputs[0].row))?;
+
+                combined.push(Self {
+                    operation: first.operation,
+                    change: first.change,
+                    query,
+                    inputs,
+                    orders: Vec::new(),
+                });
+            }
         }
 
-        let Self { operation, change, .. } = *writes.first()?;
-        let merge = |group: &[(Value, &Input<'a>)]| {
-            let (keys, inputs): (Vec<_>, Vec<_>) =
-                group.iter().map(|(key, input)| (key.clone(), (*input).clone())).unzip();
-            let query = update.query(&keys, hint, Parameters::of(&inputs[0].row))?;
-            Some(Self {
-                operation,
-                change,
-                query,
-                inputs,
-                orders: Vec::new(),
-            })
-        };
-        groups
-            .values()
-            .flat_map(|group| group.chunks(KEYS_MAX))
-            .map(merge)
-            .collect()
+        Some(combined)
     }
 
     /// Returns the parameters of a statement that is not combined.
@@ -127,36 +109,65 @@ impl<'a> Write<'a> {
 
         let values: Vec<String> = self.query.arguments().map(Value::to_string).collect();
         let text = format!("the statement matched no row, with the values {}", values.join(", "));
-        Err(SqlError {
-            cause: Cause::NoMatch,
-            ..SqlError::new(ErrorKind::Refused, text)
-        })
+        Err(SqlError::rejected(text).with_cause(Cause::NoMatch))
     }
+}
+
+/// Input of an update, with the primary key of the row that it changes.
+struct KeyedInput<'w, 'a> {
+    key: i64,
+    input: &'w Input<'a>,
+}
+
+/// Groups the inputs that one statement can serve, in the order in which the statements must run.
+///
+/// `in (…)` changes a row once, even if its key is listed twice. So the nth use of each key goes into round n, which
+/// also preserves the sequence of the updates of each row.
+fn combinable_groups<'w, 'a>(writes: &'w [Write<'a>], update: &KeyedUpdate) -> Option<Vec<Vec<KeyedInput<'w, 'a>>>> {
+    let mut uses_by_key: HashMap<i64, usize> = HashMap::new();
+    let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
+
+    for input in writes.iter().flat_map(|write| &write.inputs) {
+        let &Value::Int(key) = input.row.get(&update.key)?.untyped() else {
+            return None;
+        };
+
+        let round = uses_by_key.entry(key).or_default();
+        *round += 1;
+
+        // `Value` is not `Ord`, so the other parameters are compared by their debug output.
+        let parameters = Parameters::of(&input.row);
+        let others: Vec<_> = update.other_parameters().map(|name| parameters.get(name)).collect();
+        let group = (*round, format!("{others:?}"));
+
+        groups.entry(group).or_default().push(KeyedInput { key, input });
+    }
+
+    Some(groups.into_values().collect())
 }
 
 /// Compares rows by the values in the statement's condition, so that all transactions lock SKUs in the same order.
 pub(super) fn lock_order(change: &Change, one: &Row, other: &Row) -> Ordering {
-    let names = change.statement.condition_parameters().map(str::to_lowercase);
-    let mut orderings = names.filter_map(|name| Some(one.get(&name)?.compare(other.get(&name)?)));
-
-    orderings.find(|ordering| ordering.is_ne()).unwrap_or(Ordering::Equal)
+    change
+        .statement
+        .condition_parameters()
+        .map(str::to_lowercase)
+        .filter_map(|name| Some(one.get(&name)?.compare(other.get(&name)?)))
+        .find(|ordering| ordering.is_ne())
+        .unwrap_or(Ordering::Equal)
 }
 
 /// Returns the statement with its values. A null is an error, because `stock + null` would erase the stock.
 fn bind(change: &Change, parameters: Parameters<'_>) -> Result<Query, SqlError> {
-    let query = change
-        .statement
-        .query(parameters)
-        .map_err(SqlError::missing_parameter)?;
+    let statement = &change.statement;
+    let query = statement.query(parameters).map_err(SqlError::missing_parameter)?;
 
-    if let Some(name) = change
-        .statement
-        .parameters()
-        .find(|name| parameters.get(name) == Some(&[Value::Null]))
-    {
+    let is_null = |name: &&str| parameters.get(name) == Some(&[Value::Null]);
+    if let Some(name) = statement.parameters().find(is_null) {
         let text = format!("`:{name}` is null: leave such rows out of `rows`, or use coalesce there");
-        return Err(SqlError::new(ErrorKind::Refused, text));
+        return Err(SqlError::rejected(text));
     }
+
     Ok(query)
 }
 
@@ -171,7 +182,7 @@ fn check_orders_matched(matched: u64, orders: u64) -> Result<(), SqlError> {
         )),
         Ordering::Greater => {
             let text = format!("the statement matched {matched} rows for {orders} orders: no two may share an `id`");
-            Err(SqlError::new(ErrorKind::Refused, text))
+            Err(SqlError::rejected(text))
         }
     }
 }

@@ -10,8 +10,10 @@ use shop_file::{Syntax, TimeZone};
 use sqlx::mysql::MySqlConnectOptions;
 use url::Url;
 
-use self::parameters::{ENCODING, Parameters, decode};
+use self::parameters::{ENCODING_ADVICE, Parameters, decode};
 pub(super) use self::tls_settings::{TlsMode, TlsSettings};
+
+const DEFAULT_PORT: u16 = 3306;
 
 /// Address and login of the shop's database: `mysql://user:password@host:3306/database`.
 #[derive(Debug, Clone)]
@@ -32,15 +34,17 @@ impl MySqlUrl {
     /// Reads a URL; `docs/mysql.md` lists its forms and parameters. The error does not contain the password.
     pub fn parse(url: &SecretString) -> Result<Self, String> {
         let text = url.expose_secret().trim();
-        let url = parse_address(match text.split_once(':') {
+        let without_jdbc = match text.split_once(':') {
             Some((scheme, rest)) if scheme.eq_ignore_ascii_case("jdbc") => rest,
             _ => text,
-        })?;
+        };
+        let url = parse_address(without_jdbc)?;
 
         let mut parameters = Parameters::of(&url);
         let user = decode(parameters.take_raw(&["user", "username"]).unwrap_or(url.username()))?;
         let raw_password = parameters.take_raw(&["password"]).or(url.password());
         let password = raw_password.map(decode).transpose()?;
+
         let socket = parameters.take(&["socket", "unix_socket", "socketPath", "localSocket"])?;
         let time_zone = parameters.take_time_zone()?;
         let tls = TlsSettings::read(&mut parameters, url.scheme())?;
@@ -56,11 +60,12 @@ impl MySqlUrl {
             return Err(format!("the URL names no user: {advice}"));
         }
 
-        let port = url.port().unwrap_or(3306);
+        let port = url.port().unwrap_or(DEFAULT_PORT);
         let mut login = MySqlConnectOptions::new().username(&user).database(&database);
         if let Some(password) = password.as_deref().filter(|password| !password.is_empty()) {
             login = login.password(password);
         }
+
         let options = match &socket {
             Some(socket) => login.clone().socket(socket),
             None => login.clone().host(host.trim_matches(['[', ']'])).port(port),
@@ -101,17 +106,20 @@ impl MySqlUrl {
 
 /// Parses a URL without the prefix `jdbc:`, and checks that it names one MySQL or MariaDB server.
 fn parse_address(text: &str) -> Result<Url, String> {
+    // The authority is the part after `scheme://`.
     let authority = text.split(['/', '?']).nth(2).unwrap_or_default();
     if authority.rsplit('@').next().is_some_and(|hosts| hosts.contains(',')) {
-        return Err(format!("the URL must name one host, the primary server; {ENCODING}"));
+        return Err(format!(
+            "the URL must name one host, the primary server; {ENCODING_ADVICE}"
+        ));
     }
 
-    let url = Url::parse(text).map_err(|error| format!("the URL is not valid ({error}); {ENCODING}"))?;
+    let url = Url::parse(text).map_err(|error| format!("the URL is not valid ({error}); {ENCODING_ADVICE}"))?;
     if url.cannot_be_a_base() || Syntax::of_url(text) != Some(Syntax::MySql) {
-        return Err("the URL must begin with mysql:// or jdbc:mysql://".to_owned());
+        return Err("the URL must start with mysql:// or jdbc:mysql://".to_owned());
     }
     if url.fragment().is_some() || url.path().matches('/').count() > 1 {
-        return Err(format!("the URL is not valid; {ENCODING}"));
+        return Err(format!("the URL is not valid; {ENCODING_ADVICE}"));
     }
 
     Ok(url)

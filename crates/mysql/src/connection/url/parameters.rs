@@ -5,10 +5,11 @@ use shop_file::TimeZone;
 use url::Url;
 
 /// Advice for URLs that cannot be read, most often because of their password.
-pub(super) const ENCODING: &str = "in a password, write @ as %40, : as %3A, / as %2F, # as %23, & as %26 and % as %25";
+pub(super) const ENCODING_ADVICE: &str =
+    "in a password, write @ as %40, : as %3A, / as %2F, # as %23, & as %26 and % as %25";
 
 /// Options that only configure another driver: character sets, pools, timeouts, caches, type conversions and logs.
-/// Unlisted names are rejected, because a misspelled or unknown one may have asked for TLS.
+/// Unlisted names are rejected, because a misspelled or unknown one may be meant to require TLS.
 const IGNORED: &str = "
     charset collation encoding characterEncoding characterSetResults connectionCollation useUnicode binary_prefix
     pool pool_size pool_timeout pool_recycle pool_pre_ping max_overflow connection_limit queueLimit waitForConnections
@@ -33,9 +34,11 @@ pub(super) struct Parameters<'a>(Vec<(&'a str, &'a str)>);
 
 impl<'a> Parameters<'a> {
     pub(super) fn of(url: &'a Url) -> Self {
-        let pairs = url.query().unwrap_or_default().split('&');
         // A URL from an XML file has `&amp;` between its parameters.
-        let pairs = pairs
+        let pairs = url
+            .query()
+            .unwrap_or_default()
+            .split('&')
             .map(|pair| pair.trim_start_matches("amp;"))
             .filter(|pair| !pair.is_empty());
 
@@ -44,10 +47,10 @@ impl<'a> Parameters<'a> {
 
     /// Removes the parameters with any of these names, and returns the last value without decoding it.
     pub(super) fn take_raw(&mut self, names: &[&str]) -> Option<&'a str> {
-        let matching = self
-            .0
-            .extract_if(.., |(name, _)| names.iter().any(|wanted| is_same_name(name, wanted)));
-        matching.last().map(|(_, value)| value)
+        self.0
+            .extract_if(.., |(name, _)| names.iter().any(|wanted| is_same_name(name, wanted)))
+            .last()
+            .map(|(_, value)| value)
     }
 
     /// Removes a parameter, and returns its decoded value.
@@ -88,7 +91,7 @@ impl<'a> Parameters<'a> {
         match self.0.into_iter().find(|(name, _)| !is_ignored(name)) {
             None => Ok(()),
             // The name is not printed, because it may be the rest of a password with `&`.
-            Some((_, "")) => Err(format!("the URL has a parameter without a value; {ENCODING}")),
+            Some((_, "")) => Err(format!("the URL has a parameter without a value; {ENCODING_ADVICE}")),
             Some((name, _)) => Err(format!(
                 "the URL's parameter {name} is not supported: remove it, and if it concerns TLS, use sslmode and PEM \
                  files in sslrootcert, sslcert and sslkey"
@@ -102,7 +105,7 @@ pub(super) fn decode(text: &str) -> Result<String, String> {
     let decoded = percent_decode_str(text).decode_utf8();
     decoded
         .map(|text| text.into_owned())
-        .map_err(|_| format!("the URL is not UTF-8; {ENCODING}"))
+        .map_err(|_| format!("the URL is not UTF-8; {ENCODING_ADVICE}"))
 }
 
 fn is_same_name(one: &str, other: &str) -> bool {

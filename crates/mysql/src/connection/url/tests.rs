@@ -11,8 +11,10 @@ fn a_url_names_user_host_and_database() {
     let url = parsed("mysql://overdue:p%40ss@db.internal/mall?sslmode=require").unwrap();
     assert_eq!(url.address(), "db.internal:3306/mall");
     assert!(matches!(url.options.get_ssl_mode(), MySqlSslMode::Required));
+
     let system = parsed("mysql://u@db.internal/mall?sslrootcert=system").unwrap();
     assert!(matches!(system.options.get_ssl_mode(), MySqlSslMode::VerifyIdentity));
+
     assert_eq!(
         parsed("mariadb://u@[::1]:3307/mall\n").unwrap().address(),
         "[::1]:3307/mall"
@@ -32,11 +34,12 @@ fn a_server_is_local_by_its_address_or_socket() {
     ] {
         assert!(parsed(url).unwrap().is_local(), "{url}");
     }
+
     assert!(!parsed("mysql://u@db.internal/mall").unwrap().is_local());
 }
 
 #[test]
-fn mistakes_are_named_without_the_password() {
+fn errors_name_the_problem_without_the_password() {
     for (url, word) in [
         ("jdbc:mysql://db:3306/mall?useSSL=false", "user=USER"),
         ("postgres://u:secret@db/mall", "mysql://"),
@@ -83,11 +86,10 @@ fn mistakes_are_named_without_the_password() {
             "/nowhere/ca.pem",
         ),
     ] {
-        let mistake = parsed(url).unwrap_err();
-        assert!(
-            mistake.contains(word) && !mistake.contains("secret"),
-            "{url}: {mistake}"
-        );
+        let error = parsed(url).unwrap_err();
+
+        assert!(error.contains(word), "{url}: {error}");
+        assert!(!error.contains("secret"), "{url}: {error}");
     }
 }
 
@@ -115,11 +117,9 @@ fn urls_of_other_drivers_are_accepted() {
         ),
     ] {
         let parsed = parsed(url).unwrap_or_else(|error| panic!("{url}: {error}"));
-        assert_eq!(
-            (parsed.address().as_str(), parsed.options.get_username()),
-            ("db:3306/mall", "u"),
-            "{url}"
-        );
+
+        assert_eq!(parsed.address(), "db:3306/mall", "{url}");
+        assert_eq!(parsed.options.get_username(), "u", "{url}");
         assert_eq!(parsed.time_zone.as_ref().map(TimeZone::as_str), zone, "{url}");
     }
 }
@@ -152,10 +152,8 @@ fn tls_options_of_other_drivers_are_never_weakened() {
         ("mysql", "sslaccept=strict", "VerifyIdentity"),
     ] {
         let url = format!("{scheme}://u@db/mall?{}", parameters.replace("CA", ca));
-        assert_eq!(
-            format!("{:?}", parsed(&url).unwrap().options.get_ssl_mode()),
-            mode,
-            "{url}"
-        );
+        let actual = parsed(&url).unwrap().options.get_ssl_mode();
+
+        assert_eq!(format!("{actual:?}"), mode, "{url}");
     }
 }

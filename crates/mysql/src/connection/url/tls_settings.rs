@@ -22,21 +22,20 @@ pub(crate) enum TlsMode {
 #[derive(Debug, Clone)]
 pub(crate) struct TlsSettings {
     pub(crate) mode: TlsMode,
-    /// CA file. `None` means the system's authorities.
+    /// CA file. `None` means the system's CA certificates.
     pub(crate) root: Option<PathBuf>,
     /// Client certificate and its key.
     identity: Option<(PathBuf, PathBuf)>,
 }
 
-/// Boolean options of other drivers, with the modes that true and false stand for.
-const FLAGS: [(&str, TlsMode, Option<TlsMode>); 7] = [
-    ("ssl_disabled", TlsMode::Disable, None),
-    ("requireSSL", TlsMode::Require, None),
-    ("verifyServerCertificate", TlsMode::VerifyCa, None),
-    ("ssl_verify_cert", TlsMode::VerifyCa, None),
-    ("ssl_verify_identity", TlsMode::VerifyFull, None),
-    ("sslverify", TlsMode::VerifyFull, None),
-    ("ssl", TlsMode::VerifyFull, Some(TlsMode::Disable)),
+/// Boolean options of other drivers, with the mode that `true` requests. `false` has no effect.
+const FLAGS: [(&str, TlsMode); 6] = [
+    ("ssl_disabled", TlsMode::Disable),
+    ("requireSSL", TlsMode::Require),
+    ("verifyServerCertificate", TlsMode::VerifyCa),
+    ("ssl_verify_cert", TlsMode::VerifyCa),
+    ("ssl_verify_identity", TlsMode::VerifyFull),
+    ("sslverify", TlsMode::VerifyFull),
 ];
 
 impl TlsSettings {
@@ -47,34 +46,37 @@ impl TlsSettings {
 
         let root = parameters.take(&["sslrootcert"])?.or(ca);
         let is_system = root.as_deref() == Some("system");
-        let root = root.filter(|_| !is_system).map(PathBuf::from);
+        let root = if is_system { None } else { root.map(PathBuf::from) };
         let identity = match (parameters.take(&["sslcert"])?, parameters.take(&["sslkey"])?) {
             (None, None) => None,
             (Some(certificate), Some(key)) => Some((certificate.into(), key.into())),
             _ => return Err("sslcert and sslkey must be given together".to_owned()),
         };
 
-        requested.extend(is_system.then_some(TlsMode::VerifyFull));
-        let mode = match parameters.take(&["sslmode"])? {
+        if is_system {
+            requested.push(TlsMode::VerifyFull);
+        }
+
+        let mut mode = match parameters.take(&["sslmode"])? {
             Some(name) => TlsMode::parse(&name)?,
             None => strictest(&requested)?,
         };
+
         // As in PostgreSQL, `require` verifies the certificate if the URL names a CA.
-        let mode = if mode == TlsMode::Require && root.is_some() {
-            TlsMode::VerifyCa
-        } else {
-            mode
-        };
+        if mode == TlsMode::Require && root.is_some() {
+            mode = TlsMode::VerifyCa;
+        }
 
         if is_system && mode != TlsMode::VerifyFull {
             return Err("sslrootcert=system needs sslmode=verify-full".to_owned());
         }
         if mode == TlsMode::VerifyCa && root.is_none() {
-            let reason = "because the system's authorities sign certificates for any host";
+            let reason = "because the system's CAs sign certificates for any host";
             return Err(format!(
                 "verifying only the CA (sslmode=verify-ca) needs sslrootcert, {reason}"
             ));
         }
+
         if parameters.take_flag("allowPublicKeyRetrieval")? == Some(false) && mode < TlsMode::Require {
             return Err("allowPublicKeyRetrieval=false needs TLS: add sslmode=require, or remove it".to_owned());
         }
@@ -124,16 +126,21 @@ impl TlsMode {
     }
 }
 
-/// Takes the TLS options of other drivers, and returns the mode that each one asks for.
+/// Takes the TLS options of other drivers, and returns the mode that each one requests.
 fn modes_of_other_drivers(parameters: &mut Parameters<'_>, scheme: &str, has_ca: bool) -> Result<Vec<TlsMode>, String> {
     let mut modes = Vec::new();
-    for (name, if_true, if_false) in FLAGS {
-        modes.extend(
-            parameters
-                .take_flag(name)?
-                .and_then(|is_on| if is_on { Some(if_true) } else { if_false }),
-        );
+    for (name, mode) in FLAGS {
+        if parameters.take_flag(name)? == Some(true) {
+            modes.push(mode);
+        }
     }
+
+    match parameters.take_flag("ssl")? {
+        Some(true) => modes.push(TlsMode::VerifyFull),
+        Some(false) => modes.push(TlsMode::Disable),
+        None => {}
+    }
+
     if let Some(name) = parameters.take(&["tls", "sslaccept"])? {
         modes.push(TlsMode::parse(&name)?);
     }
@@ -153,8 +160,12 @@ fn modes_of_other_drivers(parameters: &mut Parameters<'_>, scheme: &str, has_ca:
     let checks_host = parameters
         .take_flag("ssl_check_hostname")?
         .unwrap_or(has_ca && scheme.ends_with("+pymysql"));
-    modes.extend(has_ca.then_some(TlsMode::VerifyCa));
-    modes.extend(checks_host.then_some(TlsMode::VerifyFull));
+    if has_ca {
+        modes.push(TlsMode::VerifyCa);
+    }
+    if checks_host {
+        modes.push(TlsMode::VerifyFull);
+    }
 
     Ok(modes)
 }
