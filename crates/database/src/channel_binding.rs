@@ -1,5 +1,5 @@
 //! Implementation of `channel_binding=require` for sqlx, which does not support it. Channel binding ties the login to
-//! the TLS connection, so that nobody can intercept it.
+//! the TLS connection, which prevents man-in-the-middle attacks.
 //!
 //! tokio-postgres logs in, and this module takes the TLS stream away from it. sqlx then connects to a Unix-domain
 //! socket that accepts only this process. There this module plays the server's part of a successful login, and
@@ -7,11 +7,12 @@
 
 use std::io;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, try_join};
+use parking_lot::Mutex;
 use sqlx::postgres::{PgConnectOptions, PgSslMode};
 use sqlx::{ConnectOptions as _, PgConnection};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf, copy, split};
@@ -41,8 +42,9 @@ pub(crate) async fn connect(
     port: u16,
     options: PgConnectOptions,
 ) -> Result<PgConnection, BindingError> {
-    let (connection, version) = log_in(config, tls, host, port).await?;
-    // A name that begins with a null byte is an abstract socket, so the program needs no writable directory.
+    let (server, version) = log_in(config, tls, host, port).await?;
+
+    // A name that starts with a null byte is an abstract socket, so no writable directory is needed.
     let directory = format!("\0overdue-{}", Uuid::now_v7().simple());
     let listener = UnixListener::bind(format!("{directory}/.s.PGSQL.{port}"))?;
     let accepting = async {
@@ -54,24 +56,28 @@ pub(crate) async fn connect(
             }
         }
     };
+
     let options = options.socket(directory).port(port).ssl_mode(PgSslMode::Disable);
     let connecting = async { options.connect().await.map_err(BindingError::from) };
-    let (driver, connected) = try_join(accepting, connecting).await?;
+    let (driver, connection) = try_join(accepting, connecting).await?;
+
     // Errors of the connection appear in the calls that use it.
-    tokio::spawn(copy_both_ways(driver, connection));
-    Ok(connected)
+    tokio::spawn(copy_both_ways(driver, server));
+    Ok(connection)
 }
 
 /// Copies data in both directions until one side closes.
 async fn copy_both_ways(driver: UnixStream, server: Tls) {
-    let ((mut from_driver, mut to_driver), (mut from_server, mut to_server)) = (split(driver), split(server));
+    let (mut from_driver, mut to_driver) = split(driver);
+    let (mut from_server, mut to_server) = split(server);
+
     tokio::select! {
         _ = copy(&mut from_driver, &mut to_server) => {}
         _ = copy(&mut from_server, &mut to_driver) => {}
     }
 }
 
-/// Reason why there is no connection.
+/// Failure to connect with channel binding.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum BindingError {
     #[error(transparent)]
@@ -91,6 +97,7 @@ async fn log_in(
 ) -> Result<(Tls, String), BindingError> {
     let stream = TcpStream::connect((host, port)).await?;
     stream.set_nodelay(true)?;
+
     let Ok(connector) = MakeTlsConnect::<TcpStream>::make_tls_connect(&mut tls.clone(), host);
     let captured = Arc::new(Mutex::new(None));
     let capturing = CapturingConnector {
@@ -99,13 +106,17 @@ async fn log_in(
     };
     let (client, connection) = config.connect_raw(stream, capturing).await?;
     let version = connection.parameter("server_version").unwrap_or_default().to_owned();
+
     // The connection's future is dropped without being polled, so that it never sends the `Terminate` message that
     // would end the session on the server.
     drop((client, connection));
-    let shared = captured.lock().unwrap_or_else(PoisonError::into_inner).take();
-    let stream = shared.and_then(|SharedStream(stream)| Arc::into_inner(stream));
-    let stream = stream.ok_or_else(|| io::Error::other("the connection has no TLS"))?;
-    Ok((stream.into_inner().unwrap_or_else(PoisonError::into_inner), version))
+
+    let stream = captured
+        .lock()
+        .take()
+        .and_then(|SharedStream(stream)| Arc::into_inner(stream))
+        .ok_or_else(|| io::Error::other("the connection has no TLS"))?;
+    Ok((stream.into_inner(), version))
 }
 
 /// Sends the messages with which a server confirms a login to a driver that has just connected
@@ -115,15 +126,17 @@ async fn confirm_login(driver: &mut UnixStream, version: &str) -> io::Result<()>
     let length = driver.read_u32().await?.saturating_sub(4);
     let mut startup = driver.take(length.into());
     tokio::io::copy(&mut startup, &mut tokio::io::sink()).await?;
-    let mut answer = Vec::new();
+
+    let mut response = Vec::new();
     let parameter = [b"server_version\0", version.as_bytes(), b"\0"].concat();
     // The messages are `AuthenticationOk`, `ParameterStatus`, and `ReadyForQuery` with the status idle.
     for (kind, body) in [(b'R', &[0; 4][..]), (b'S', &parameter), (b'Z', b"I")] {
-        answer.push(kind);
-        answer.extend_from_slice(&u32::try_from(body.len() + 4).unwrap_or(u32::MAX).to_be_bytes());
-        answer.extend_from_slice(body);
+        response.push(kind);
+        response.extend_from_slice(&u32::try_from(body.len() + 4).unwrap_or(u32::MAX).to_be_bytes());
+        response.extend_from_slice(body);
     }
-    driver.write_all(&answer).await
+
+    driver.write_all(&response).await
 }
 
 impl<C> TlsConnect<TcpStream> for CapturingConnector<C, C::Stream>
@@ -140,7 +153,7 @@ where
         let connecting = self.connector.connect(stream);
         let connect = async move {
             let shared = Arc::new(Mutex::new(connecting.await?));
-            *self.captured.lock().unwrap_or_else(PoisonError::into_inner) = Some(SharedStream(Arc::clone(&shared)));
+            *self.captured.lock() = Some(SharedStream(Arc::clone(&shared)));
             Ok(SharedStream(shared))
         };
         connect.boxed()
@@ -149,7 +162,7 @@ where
 
 impl<S: Unpin> SharedStream<S> {
     fn with<T>(&self, work: impl FnOnce(Pin<&mut S>) -> T) -> T {
-        work(Pin::new(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner)))
+        work(Pin::new(&mut *self.0.lock()))
     }
 }
 

@@ -1,5 +1,5 @@
-//! Connections as both pools keep them. A check queries whether the server has switched between read-write and
-//! read-only, and whether the policies of row security have changed (`row_security.rs`).
+//! A pooled connection of either driver. A check queries whether the server has switched between read-write and
+//! read-only, and whether the row security policies have changed (`row_security.rs`).
 
 use std::ops::{Deref, DerefMut};
 use std::time::{Duration, Instant};
@@ -10,10 +10,10 @@ use crate::DatabaseError;
 use crate::row_security::PolicyVersion;
 
 /// Connection with the time of its last check. Its server may have restarted or become read-only, so it must be checked
-/// now and then; checking it before each use would double the round trips.
+/// periodically; checking it before each use would double the round trips.
 pub(crate) struct CheckedConnection<C> {
     connection: C,
-    at: Instant,
+    checked_at: Instant,
     policies: PolicyVersion,
     /// True if the session runs with `row_security = on`. A changed policy would then hide rows without an error, so
     /// the connection is checked before each use.
@@ -25,10 +25,10 @@ const FRESH_FOR: Duration = Duration::from_secs(1);
 
 impl<C> CheckedConnection<C> {
     /// Wraps a connection that was checked just now.
-    pub(crate) fn now(connection: C, policies: PolicyVersion, relies_on_policies: bool) -> Self {
+    pub(crate) fn new(connection: C, policies: PolicyVersion, relies_on_policies: bool) -> Self {
         Self {
             connection,
-            at: Instant::now(),
+            checked_at: Instant::now(),
             policies,
             relies_on_policies,
         }
@@ -36,7 +36,7 @@ impl<C> CheckedConnection<C> {
 
     /// Returns true if the connection may be used without another check.
     pub(crate) fn is_fresh(&self) -> bool {
-        !self.relies_on_policies && self.at.elapsed() < FRESH_FOR
+        !self.relies_on_policies && self.checked_at.elapsed() < FRESH_FOR
     }
 
     pub(crate) fn policies(&self) -> &PolicyVersion {
@@ -47,9 +47,9 @@ impl<C> CheckedConnection<C> {
         self.relies_on_policies
     }
 
-    /// Notes that a check has succeeded just now. Returns `Ok`, as the result for the pool's `recycle`.
+    /// Records a successful check. Returns `Ok`, as the result for the pool's `recycle`.
     pub(crate) fn mark_checked(&mut self) -> RecycleResult<DatabaseError> {
-        self.at = Instant::now();
+        self.checked_at = Instant::now();
         Ok(())
     }
 

@@ -19,9 +19,9 @@ use crate::url::DatabaseUrl;
 pub struct Client {
     pool: TokioPool,
     statement_timeout: Duration,
-    answer_timeout: Duration,
+    response_timeout: Duration,
     /// True if each connection prepares a statement once.
-    keeps_plans: bool,
+    caches_plans: bool,
 }
 
 /// Values for `$1`, `$2` and so on.
@@ -35,6 +35,7 @@ pub enum CallError {
     Unreachable(#[from] DatabaseError),
     /// The server did not respond in time. The call may or may not have taken effect.
     #[error("no answer within {0} ms")]
+    // RENAME: Timeout
     Silent(u128),
     /// The driver or the server returned an error.
     #[error("{}", trace::causes(.0))]
@@ -44,28 +45,30 @@ pub enum CallError {
 impl Client {
     /// Creates a client for the servers in the URL. It connects when it is first used.
     pub fn new(url: &DatabaseUrl, settings: &PoolSettings) -> Result<Self, DatabaseError> {
-        let statement_timeout = settings.statement_timeout;
-        let answer_timeout = answer_timeout(statement_timeout);
         Ok(Self {
             pool: TokioPool::new(url, settings)?,
-            statement_timeout,
-            answer_timeout,
-            keeps_plans: true,
+            statement_timeout: settings.statement_timeout,
+            response_timeout: answer_timeout(settings.statement_timeout),
+            caches_plans: true,
         })
     }
 
-    /// Replaces the time after which a silent connection counts as dead.
+    /// Sets the time after which an unresponsive connection is considered dead.
     #[must_use]
-    pub fn answering_within(self, answer_timeout: Duration) -> Self {
-        Self { answer_timeout, ..self }
+    // RENAME: with_response_timeout
+    pub fn answering_within(self, response_timeout: Duration) -> Self {
+        Self {
+            response_timeout,
+            ..self
+        }
     }
 
-    /// Returns a client that prepares and plans each statement anew. A cached plan that was made while a table was
-    /// small may scan the whole table, which is slow after the table has grown suddenly.
+    /// Returns a client that prepares and plans a statement for each call. A cached plan that was made while a table
+    /// was small may scan the whole table, which is slow after the table has grown suddenly.
     #[must_use]
     pub fn replanning(&self) -> Self {
         Self {
-            keeps_plans: false,
+            caches_plans: false,
             ..self.clone()
         }
     }
@@ -78,8 +81,9 @@ impl Client {
 
     /// Returns the maximum duration of a call.
     #[must_use]
+    // RENAME: response_timeout
     pub fn answer_timeout(&self) -> Duration {
-        self.answer_timeout
+        self.response_timeout
     }
 
     /// Checks that a connection is available and that tables show it all rows. If the query for hidden rows fails, the
@@ -99,18 +103,25 @@ impl Client {
     /// Checks that connections are available and keep their session on the server, which prepared statements, locks and
     /// settings need. PgBouncer assigns each transaction to any free session, unless it is configured otherwise.
     pub async fn probe_sessions(&self) -> Result<(), DatabaseError> {
-        let (first, second) = (self.pool.take().await?, self.pool.take().await?);
+        let first = self.pool.take().await?;
+        let second = self.pool.take().await?;
+
         // Behind a pooler that shares sessions, two open connections may report the same server process, or one
         // connection may report another process the second time.
-        let sessions = [session(&first).await, session(&second).await, session(&first).await];
-        let [Ok(first), Ok(second), Ok(later)] = sessions else {
+        let sessions = [
+            backend_pid(&first).await,
+            backend_pid(&second).await,
+            backend_pid(&first).await,
+        ];
+        let [Ok(first_pid), Ok(second_pid), Ok(first_pid_again)] = sessions else {
             return self.probe().await;
         };
-        if first == second || first != later {
+        if first_pid == second_pid || first_pid != first_pid_again {
             return Err(DatabaseError::SharedSessions {
                 address: self.pool.address().to_owned(),
             });
         }
+
         Ok(())
     }
 
@@ -122,20 +133,15 @@ impl Client {
 
     /// As [`Client::query`], with each row as a value whose fields have the names of the columns.
     pub async fn query_as<T: FromRow>(&self, statement: &str, arguments: Arguments<'_>) -> Result<Vec<T>, CallError> {
-        Ok(self
-            .query(statement, arguments)
-            .await?
-            .iter()
-            .map(T::try_from_row)
-            .collect::<Result<_, _>>()?)
+        let rows = self.query(statement, arguments).await?;
+        Ok(rows.iter().map(T::try_from_row).collect::<Result<_, _>>()?)
     }
 
     /// As [`Client::query`], for a statement that returns exactly one row.
     pub async fn query_one(&self, statement: &str, arguments: Arguments<'_>) -> Result<Row, CallError> {
         self.within(async |client| {
-            client
-                .query_one(&self.prepare(client, statement).await?, arguments)
-                .await
+            let prepared = self.prepare(client, statement).await?;
+            client.query_one(&prepared, arguments).await
         })
         .await
     }
@@ -160,12 +166,13 @@ impl Client {
         &self,
         work: impl AsyncFnOnce(&Transaction<'_>) -> Result<T, Error>,
     ) -> Result<T, CallError> {
-        let committed = async |client: &mut ClientWrapper| {
+        let run_and_commit = async |client: &mut ClientWrapper| {
             let transaction = client.transaction().await?;
             let result = work(&transaction).await?;
             transaction.commit().await.map(|()| result)
         };
-        self.within(committed).await
+
+        self.within(run_and_commit).await
     }
 
     /// As [`Client::transaction`], for rare work that may read all orders. Its time limit is ten minutes.
@@ -177,6 +184,7 @@ impl Client {
             transaction.batch_execute("set local statement_timeout = 0").await?;
             work(transaction).await
         };
+
         self.clone()
             .answering_within(Duration::from_mins(10))
             .transaction(unlimited)
@@ -186,23 +194,27 @@ impl Client {
     /// Runs some work on one connection, within the time limit for a call. All queries above go through this function.
     /// After a timeout or an error that the connection may have caused, the connection is discarded, because a new one
     /// may reach a working server.
+    // RENAME: with_connection
     pub async fn within<T>(
         &self,
         work: impl AsyncFnOnce(&mut ClientWrapper) -> Result<T, Error>,
     ) -> Result<T, CallError> {
         let mut client = self.pool.get().await?;
-        let error = match timeout(self.answer_timeout, work(&mut client)).await {
-            Ok(Ok(answer)) => return Ok(answer),
+        let error = match timeout(self.response_timeout, work(&mut client)).await {
+            Ok(Ok(value)) => return Ok(value),
             Ok(Err(error)) if !is_connection_error(&error) => return Err(error.into()),
             Ok(Err(error)) => CallError::Driver(error),
-            Err(_) => CallError::Silent(self.answer_timeout.as_millis()),
+            Err(_) => CallError::Silent(self.response_timeout.as_millis()),
         };
+
         drop(deadpool::managed::Object::take(client));
+
         // Row security was turned on after this connection was set up. A test connection either fails with an error
         // that names the tables with hidden rows, or shows that new connections can work with the policies.
         if matches!(&error, CallError::Driver(error) if is_refused_by_row_security(error)) {
-            self.pool.connect_anew().await?;
+            self.pool.reconnect().await?;
         }
+
         Err(error)
     }
 
@@ -229,7 +241,7 @@ impl Client {
     }
 
     async fn prepare(&self, client: &ClientWrapper, statement: &str) -> Result<Statement, Error> {
-        if self.keeps_plans {
+        if self.caches_plans {
             client.prepare_cached(statement).await
         } else {
             client.prepare(statement).await
@@ -237,7 +249,7 @@ impl Client {
     }
 }
 
-/// Returns true if the connection may be at fault: it is dead, its server has become read-only, or row security has
+/// Returns true if the connection may be the cause: it is dead, its server has become read-only, or row security has
 /// changed since it was set up.
 fn is_connection_error(error: &Error) -> bool {
     match error.code() {
@@ -251,23 +263,24 @@ fn is_connection_error(error: &Error) -> bool {
 /// Returns true if the driver could not convert a value into the expected type. Only the error's text shows that.
 #[must_use]
 pub fn is_conversion_error(error: &Error) -> bool {
-    let text = error.to_string();
-    [
+    const MESSAGE_PREFIXES: [&str; 4] = [
         "error serializing parameter",
         "error deserializing column",
         "invalid column",
         "expected ",
-    ]
-    .iter()
-    .any(|start| text.starts_with(start))
+    ];
+
+    let message = error.to_string();
+    MESSAGE_PREFIXES.iter().any(|prefix| message.starts_with(prefix))
 }
 
 /// Returns the process ID of the session's server process, without preparing a statement.
-async fn session(client: &ClientWrapper) -> Result<Option<String>, Error> {
-    let answer = client.simple_query("select pg_backend_pid()").await?;
-    let row = |message: &SimpleQueryMessage| match message {
+async fn backend_pid(client: &ClientWrapper) -> Result<Option<String>, Error> {
+    let messages = client.simple_query("select pg_backend_pid()").await?;
+    let first_column = |message: &SimpleQueryMessage| match message {
         SimpleQueryMessage::Row(row) => row.get(0).map(str::to_owned),
         _ => None,
     };
-    Ok(answer.iter().find_map(row))
+
+    Ok(messages.iter().find_map(first_column))
 }

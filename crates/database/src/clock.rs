@@ -8,25 +8,25 @@ use time::OffsetDateTime;
 #[derive(Debug, Clone, Copy)]
 pub struct ServerTime {
     /// Time that the server has reported.
-    read: OffsetDateTime,
-    /// Moment on this machine at which `read` was received.
-    at: Instant,
+    reported: OffsetDateTime,
+    /// Moment on this machine at which `reported` was received.
+    received_at: Instant,
 }
 
 impl ServerTime {
     /// Starts from the server's current time.
     #[must_use]
-    pub fn from(read: OffsetDateTime) -> Self {
+    pub fn from(reported: OffsetDateTime) -> Self {
         Self {
-            read,
-            at: Instant::now(),
+            reported,
+            received_at: Instant::now(),
         }
     }
 
     /// Returns the server's current time.
     #[must_use]
     pub fn now(self) -> OffsetDateTime {
-        self.read + self.at.elapsed()
+        self.reported + self.received_at.elapsed()
     }
 }
 

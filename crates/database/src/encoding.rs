@@ -2,8 +2,8 @@
 
 use sqlx::PgConnection;
 
-/// Migration that only a database in UTF-8 may receive. A database in another encoding, such as EUC_CN, that has this
-/// migration already is not rejected, because it works as long as its IDs and texts fit its encoding.
+/// First migration that requires UTF-8. A database in another encoding, such as EUC_CN, that already has this migration
+/// is not rejected, because it works as long as its IDs and strings fit its encoding.
 const NEEDS_UTF8: i64 = 8;
 
 /// Database whose encoding is not UTF-8.
@@ -17,15 +17,17 @@ pub struct OtherEncoding {
 
 /// Returns the encoding of a database that must be rejected because it is not UTF-8, or else `None`. `version` is the
 /// database's newest migration, or 0.
-pub(crate) async fn unfit_encoding(
+pub(crate) async fn unsupported_encoding(
     connection: &mut PgConnection,
     version: i64,
 ) -> Result<Option<OtherEncoding>, sqlx::Error> {
     if version >= NEEDS_UTF8 {
         return Ok(None);
     }
-    let other = "select current_setting('server_encoding'), quote_ident(current_database() || '_utf8')
+
+    let query = "select current_setting('server_encoding'), quote_ident(current_database() || '_utf8')
                  where current_setting('server_encoding') <> 'UTF8'";
-    let found: Option<(String, String)> = sqlx::query_as(other).fetch_optional(connection).await?;
-    Ok(found.map(|(encoding, new_database)| OtherEncoding { encoding, new_database }))
+    let row: Option<(String, String)> = sqlx::query_as(query).fetch_optional(connection).await?;
+
+    Ok(row.map(|(encoding, new_database)| OtherEncoding { encoding, new_database }))
 }

@@ -16,7 +16,7 @@ pub enum DatabaseError {
         /// Description of the problem.
         reason: String,
     },
-    /// No server responds, accepts a connection now, or takes writes.
+    /// No server responds, currently accepts connections, or accepts writes.
     #[error("cannot use the database at {address}: {reason}")]
     Unreachable {
         /// Hosts and ports.
@@ -24,8 +24,9 @@ pub enum DatabaseError {
         /// Description of the problem.
         reason: String,
     },
-    /// All servers refuse the login or lack the database, or their certificates are not trusted.
+    /// All servers reject the login or lack the database, or their certificates are not trusted.
     #[error("cannot use the database at {address}: {reason}")]
+    // RENAME: Rejected
     Refused {
         /// Hosts and ports.
         address: String,
@@ -37,7 +38,9 @@ pub enum DatabaseError {
     HiddenRows(HiddenRows),
     /// A pooler does not keep sessions.
     #[error(
-        "the pooler at {address} uses another session of the database for each transaction (PgBouncer: pool_mode = transaction), but Overdue needs sessions of its own: set pool_mode = session for its user, or connect to the database directly"
+        "the pooler at {address} uses another session of the database for each transaction (PgBouncer: pool_mode = \
+         transaction), but Overdue needs dedicated sessions: set pool_mode = session for its user, or connect to the \
+         database directly"
     )]
     SharedSessions {
         /// Hosts and ports.

@@ -48,12 +48,10 @@ impl ExternalDatabase {
 
     /// Returns the time zone that new sessions get. It needs the other driver, because sqlx logs in with UTC.
     pub async fn default_time_zone(&self) -> Result<String, DatabaseError> {
-        let mut connection = self
-            .connector
-            .connect(&TokioManager::new(self.connector.clone())?)
-            .await?;
+        let manager = TokioManager::new(self.connector.clone())?;
+        let mut connection = self.connector.connect(&manager).await?;
 
-        match connection.texts("show timezone").await {
+        match connection.query_text("show timezone").await {
             Ok(rows) => Ok(rows.into_iter().flatten().flatten().collect()),
             Err(failure) => Err(DatabaseError::Unreachable {
                 address: self.url.address(),

@@ -19,27 +19,29 @@ impl HiddenRows {
     /// Groups the result of `row_security.sql` by user. Its rows have user, table and repair, and are sorted by user.
     /// Rows without a table are skipped, because they report no hidden rows.
     pub(crate) fn by_user(rows: &[Vec<Option<String>>]) -> Vec<Self> {
-        let mut found: Vec<Self> = Vec::new();
+        let mut users: Vec<Self> = Vec::new();
         for row in rows {
             let [Some(user), Some(table), Some(repair)] = &row[..] else {
                 continue;
             };
-            if found.last().is_none_or(|last| last.user != *user) {
-                found.push(Self {
+
+            if users.last().is_none_or(|last| last.user != *user) {
+                users.push(Self {
                     user: user.clone(),
                     tables: Vec::new(),
                     repairs: Vec::new(),
                 });
             }
-            if let Some(last) = found.last_mut() {
+            if let Some(last) = users.last_mut() {
                 last.tables.push(table.clone());
                 last.repairs.push(repair.clone());
             }
         }
-        found
+
+        users
     }
 
-    /// Describes the fault without advice.
+    /// Describes the problem, without the fix.
     #[must_use]
     pub fn problem(&self) -> String {
         let named = self.tables[..self.tables.len().min(NAMED_MAX)].join(", ");
@@ -47,15 +49,18 @@ impl HiddenRows {
             0 => String::new(),
             count => format!(" and {count} other tables"),
         };
+
         format!("row security hides rows of {named}{others} from the user {}", self.user)
     }
 
-    /// Returns the statements that end the fault, for all tables.
+    /// Describes how to fix the problem, with the statements for all tables.
     #[must_use]
     pub fn advice(&self) -> String {
-        let (user, repairs) = (&self.user, self.repairs.join("; "));
+        let user = &self.user;
+        let repairs = self.repairs.join("; ");
         let policy = |table: &String| format!("create policy overdue on {table} to {user} using (true)");
         let policies = self.tables.iter().map(policy).collect::<Vec<_>>().join("; ");
+
         format!("run `{repairs}`, or `alter role {user} bypassrls`, or show this user all rows: `{policies}`")
     }
 }
@@ -65,7 +70,9 @@ impl std::fmt::Display for HiddenRows {
         if self.tables.len() <= NAMED_MAX {
             return write!(f, "{}: {}", self.problem(), self.advice());
         }
-        let (problem, user) = (self.problem(), &self.user);
+
+        let problem = self.problem();
+        let user = &self.user;
         write!(
             f,
             "{problem}: run `alter role {user} bypassrls`, or the SQL for each table that `overdue doctor` prints"
@@ -77,24 +84,50 @@ impl std::fmt::Display for HiddenRows {
 mod tests {
     use super::*;
 
+    /// Returns a result of `row_security.sql` in which these tables hide rows from the user `u`.
+    fn rows_hiding(tables: &[&str]) -> Vec<Vec<Option<String>>> {
+        let mut rows = vec![vec![Some("u".to_owned()), None, None], vec![None, None, None]];
+        rows.extend(tables.iter().map(|table| row("u", table)));
+        rows
+    }
+
+    fn row(user: &str, table: &str) -> Vec<Option<String>> {
+        vec![
+            Some(user.to_owned()),
+            Some(table.to_owned()),
+            Some(format!("alter {table}")),
+        ]
+    }
+
     #[test]
-    fn tables_that_hide_rows_are_named_with_the_cure() {
-        let row = |texts: [Option<&str>; 3]| texts.map(|text| text.map(str::to_owned)).to_vec();
-        let mut rows = vec![row([Some("u"), None, None]), row([None, None, None])];
-        assert_eq!(HiddenRows::by_user(&rows), [], "policies show all rows");
-        rows.extend(["a", "b"].map(|table| row([Some("u"), Some(table), Some(&format!("alter {table}"))])));
+    fn rows_without_a_table_are_ignored() {
+        assert_eq!(HiddenRows::by_user(&rows_hiding(&[])), []);
+    }
+
+    #[test]
+    fn message_names_the_tables_and_the_fix() {
+        let rows = rows_hiding(&["a", "b"]);
+
         let [hidden] = &HiddenRows::by_user(&rows)[..] else {
             panic!("one user")
         };
         assert_eq!(
             hidden.to_string(),
             "row security hides rows of a, b from the user u: run `alter a; alter b`, or `alter role u bypassrls`, or \
-             show this user all rows: `create policy overdue on a to u using (true); create policy overdue on b to u using (true)`"
+             show this user all rows: `create policy overdue on a to u using (true); create policy overdue on b to u \
+             using (true)`"
         );
-        rows.extend(["c", "d", "e"].map(|table| row([Some("u"), Some(table), Some("x")])));
-        rows.push(row([Some("v"), Some("a"), Some("x")]));
+    }
+
+    #[test]
+    fn tables_are_grouped_by_user_and_long_lists_are_shortened() {
+        let mut rows = rows_hiding(&["a", "b", "c", "d", "e"]);
+        rows.push(row("v", "a"));
+
         let users = HiddenRows::by_user(&rows);
-        assert_eq!((users.len(), users[1].user.as_str()), (2, "v"));
+
+        assert_eq!(users.len(), 2);
+        assert_eq!(users[1].user, "v");
         assert!(
             users[0]
                 .to_string()

@@ -4,7 +4,9 @@ use std::path::PathBuf;
 
 use secrecy::SecretString;
 
-/// Server that may be tried.
+const DEFAULT_PORT: u16 = 5432;
+
+/// One server of a database URL.
 #[derive(Debug, Clone)]
 pub(crate) struct Host {
     pub(crate) name: HostName,
@@ -31,34 +33,43 @@ impl Host {
 
 /// Pairs each host name with its port. `ports` is a list separated by commas, with one port for all hosts or one per
 /// host; the default is 5432. The passwords are filled in later, by `url.rs`.
-pub(crate) fn hosts(named: &[String], ports: Option<&str>) -> Result<Vec<Host>, String> {
-    if named.is_empty() {
+pub(crate) fn hosts(names: &[String], ports: Option<&str>) -> Result<Vec<Host>, String> {
+    if names.is_empty() {
         return Err("the host is missing".to_owned());
     }
+
     let ports: Vec<&str> = ports.map_or(Vec::new(), |ports| ports.split(',').collect());
-    if ports.len() > 1 && ports.len() != named.len() {
-        return Err(format!("there are {} hosts and {} ports", named.len(), ports.len()));
+    if ports.len() > 1 && ports.len() != names.len() {
+        return Err(format!("there are {} hosts and {} ports", names.len(), ports.len()));
     }
-    let host = |(place, name): (usize, &String)| {
-        let port = ports
-            .get(place)
-            .or(ports.first())
-            .copied()
-            .filter(|port| !port.is_empty());
-        // The value is not quoted in the error, because it may be part of a password.
-        let not_a_port = |_| "a port is not a number from 0 to 65535".to_owned();
-        let port = port.map_or(Ok(5432), |port| port.parse().map_err(not_a_port))?;
-        let name = match name.as_str() {
-            "" => return Err("a host name is empty".to_owned()),
-            directory if directory.starts_with('/') => HostName::Unix(directory.into()),
-            name if name.starts_with('@') => return Err(format!("{name}: abstract sockets are not supported")),
-            name => HostName::Tcp(name.to_owned()),
-        };
-        Ok(Host {
-            name,
-            port,
+
+    let mut hosts = Vec::new();
+    for (index, name) in names.iter().enumerate() {
+        let port = ports.get(index).or(ports.first()).copied();
+        hosts.push(Host {
+            port: parse_port(port)?,
+            name: parse_name(name)?,
             password: None,
-        })
-    };
-    named.iter().enumerate().map(host).collect()
+        });
+    }
+    Ok(hosts)
+}
+
+fn parse_port(port: Option<&str>) -> Result<u16, String> {
+    match port {
+        None | Some("") => Ok(DEFAULT_PORT),
+        // The value is not quoted in the error, because it may be part of a password.
+        Some(port) => port
+            .parse()
+            .map_err(|_| "a port is not a number from 0 to 65535".to_owned()),
+    }
+}
+
+fn parse_name(name: &str) -> Result<HostName, String> {
+    match name {
+        "" => Err("a host name is empty".to_owned()),
+        directory if directory.starts_with('/') => Ok(HostName::Unix(directory.into())),
+        name if name.starts_with('@') => Err(format!("{name}: abstract sockets are not supported")),
+        name => Ok(HostName::Tcp(name.to_owned())),
+    }
 }

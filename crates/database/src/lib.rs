@@ -1,6 +1,6 @@
 //! Connections to PostgreSQL. Two drivers reach the same server in the same way, with the same hosts, TLS and session
 //! settings from one URL: sqlx takes part in a shop's transactions and runs migrations, tokio-postgres serves the
-//! worker. Begin with [`DatabaseUrl`], then [`SqlxPool`] and [`Client`]; [`migrate()`] and [`check()`] look after the
+//! worker. Start with [`DatabaseUrl`], then [`SqlxPool`] and [`Client`]; [`migrate()`] and [`check()`] manage the
 //! schema.
 //!
 //! Neither driver can replace the other. Services with sqlx must be able to arm timeouts in their own transactions. The
@@ -11,6 +11,7 @@
 //! `session_comparison`, a part of `pool`). But the program would need its own migrator and a second version of the
 //! crate `outbox`, and its API would stop using the functions that shops link.
 
+mod attempt;
 mod attempt_failure;
 mod channel_binding;
 mod checked_connection;

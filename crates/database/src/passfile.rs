@@ -8,33 +8,31 @@ use support::text;
 
 use crate::host::{Host, HostName};
 
-/// Returns the password for this host, database and user from the password file. `named` is the file that the URL or
+/// Permission bits of the file's group and of other users.
+const GROUP_AND_OTHERS: u32 = 0o077;
+
+/// Returns the password for this host, database and user from the password file. `path` is the file that the URL or
 /// `PGPASSFILE` names; the default is `~/.pgpass`, if that exists. `variable` reads an environment variable.
 pub(crate) fn password_for(
-    named: Option<&str>,
+    path: Option<&str>,
     variable: &impl Fn(&str) -> Option<String>,
     host: &Host,
     database: &str,
     user: &str,
 ) -> Result<Option<SecretString>, String> {
-    let file = match named {
-        Some(file) => PathBuf::from(file),
-        None => match variable("HOME")
-            .map(|home| Path::new(&home).join(".pgpass"))
-            .filter(|file| file.is_file())
-        {
-            Some(file) => file,
-            None => return Ok(None),
-        },
+    let Some(file) = path.map(PathBuf::from).or_else(|| default_file(variable)) else {
+        return Ok(None);
     };
+
     let metadata = std::fs::metadata(&file).map_err(|error| format!("passfile {}: {error}", file.display()))?;
-    if metadata.mode() & 0o077 != 0 {
+    if metadata.mode() & GROUP_AND_OTHERS != 0 {
         return Err(format!(
             "passfile {}: other users can read it; run `chmod 600`",
             file.display()
         ));
     }
     let text = text::read(&file).map_err(|error| format!("passfile {}: {error}", file.display()))?;
+
     let name = match &host.name {
         HostName::Tcp(name) => name.clone(),
         // The default directory has the name `localhost` in the file, as in libpq.
@@ -42,10 +40,17 @@ pub(crate) fn password_for(
         HostName::Unix(directory) => directory.display().to_string(),
     };
     let port = host.port.to_string();
-    let found = text
+
+    let password = text
         .lines()
         .find_map(|line| password_of_line(line, [&name, &port, database, user]));
-    Ok(found.map(Into::into))
+    Ok(password.map(Into::into))
+}
+
+/// Returns `~/.pgpass` if it exists.
+fn default_file(variable: &impl Fn(&str) -> Option<String>) -> Option<PathBuf> {
+    let file = Path::new(&variable("HOME")?).join(".pgpass");
+    file.is_file().then_some(file)
 }
 
 /// Returns the password of a line `host:port:database:user:password` if its first four fields are `*` or equal
@@ -54,6 +59,7 @@ fn password_of_line(line: &str, wanted: [&str; 4]) -> Option<String> {
     if line.starts_with('#') {
         return None;
     }
+
     let mut fields = vec![String::new()];
     let mut characters = line.chars();
     while let Some(character) = characters.next() {
@@ -65,12 +71,13 @@ fn password_of_line(line: &str, wanted: [&str; 4]) -> Option<String> {
             other => last.push(other),
         }
     }
-    let password = (fields.len() > wanted.len()).then(|| fields.pop()).flatten()?;
-    let fits = fields
+
+    let password = fields.get(wanted.len())?.clone();
+    let is_match = fields
         .iter()
         .zip(wanted)
         .all(|(field, wanted)| field == "*" || field == wanted);
-    fits.then_some(password)
+    is_match.then_some(password)
 }
 
 #[cfg(test)]
@@ -78,7 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_fits_by_its_four_fields() {
+    fn line_matches_by_host_port_database_and_user() {
         let wanted = ["db", "5432", "shop", "u"];
         assert_eq!(
             password_of_line("db:5432:shop:u:secret", wanted).as_deref(),
@@ -93,6 +100,7 @@ mod tests {
             password_of_line("\\:\\:1:*:*:*:secret", ["::1", "1", "d", "u"]).as_deref(),
             Some("secret")
         );
+
         for line in ["", "# db:5432:shop:u:secret", "db:5432:shop:u", "db:5433:shop:u:secret"] {
             assert_eq!(password_of_line(line, wanted), None, "{line}");
         }

@@ -1,13 +1,14 @@
 //! Connection pools of both drivers, with the same limits.
 
 use std::ops::{Deref, DerefMut};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use deadpool::Runtime;
 use deadpool::managed::{self, Manager, Object, PoolError, QueueMode};
 use deadpool_postgres::ClientWrapper;
 use futures_util::FutureExt;
+use parking_lot::Mutex;
 use sqlx::{Connection as _, PgConnection};
 use tokio::runtime::Handle;
 use trace::causes;
@@ -55,18 +56,18 @@ impl PoolState {
 /// Pool of sqlx connections. It connects when it is first used. Clones share the connections. It replaces sqlx's own
 /// pool, which cannot try several hosts.
 #[derive(Clone)]
-pub struct SqlxPool(Bounded<SqlxManager>);
+pub struct SqlxPool(BoundedPool<SqlxManager>);
 
 /// Pooled sqlx connection, which returns to its pool when dropped. The option is `None` only during the drop.
 pub struct SqlxConnection(Option<Object<SqlxManager>>);
 
 /// Pool of tokio-postgres connections. It connects when it is first used. Clones share the connections.
 #[derive(Clone)]
-pub(crate) struct TokioPool(Bounded<TokioManager>);
+pub(crate) struct TokioPool(BoundedPool<TokioManager>);
 
 /// Pool with limits for everything: the number of connections, the wait for one, the time to open it, and the time that
 /// it stays open unused.
-struct Bounded<M: Manager> {
+struct BoundedPool<M: Manager> {
     pool: managed::Pool<M>,
     address: String,
     last_idle_check: Arc<Mutex<Instant>>,
@@ -75,28 +76,25 @@ struct Bounded<M: Manager> {
 /// Default for the maximum duration of a statement, including its waits for locks.
 pub const STATEMENT_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Time beyond the statement timeout after which a silent connection counts as dead.
-const SILENCE: Duration = Duration::from_secs(5);
+/// Time beyond the statement timeout after which an unresponsive connection is considered dead.
+const RESPONSE_GRACE: Duration = Duration::from_secs(5);
 
-/// Returns the time after which a silent connection counts as dead, if its statements have this timeout.
+/// Returns the time after which an unresponsive connection is considered dead, given its statement timeout.
 #[must_use]
+// RENAME: response_timeout
 pub fn answer_timeout(statement_timeout: Duration) -> Duration {
-    statement_timeout + SILENCE
+    statement_timeout + RESPONSE_GRACE
 }
 
 /// Panic message for an empty `SqlxConnection`, which cannot be observed before its drop.
-const HELD: &str = "a connection is held until it is dropped";
+const PRESENT_UNTIL_DROP: &str = "the connection is present until it is dropped";
 
 impl SqlxPool {
     /// Creates a pool for the servers in the URL.
     pub fn new(url: &DatabaseUrl, settings: &PoolSettings) -> Result<Self, DatabaseError> {
         let connector = Connector::new(url, settings.purpose, settings.statement_timeout)?;
-        Ok(Self(Bounded::new(
-            SqlxManager::new(connector.clone())?,
-            &connector,
-            url,
-            settings,
-        )?))
+        let manager = SqlxManager::new(connector.clone())?;
+        BoundedPool::new(manager, &connector, url, settings).map(Self)
     }
 
     /// Returns a connection as soon as one is free.
@@ -135,12 +133,15 @@ impl Drop for SqlxConnection {
         if !connection.should_flush() {
             return;
         }
+
         let Ok(runtime) = Handle::try_current() else {
             drop(Object::take(connection));
             return;
         };
+
         runtime.spawn(async move {
-            if !matches!(tokio::time::timeout(SILENCE, connection.ping()).await, Ok(Ok(()))) {
+            let ping = tokio::time::timeout(RESPONSE_GRACE, connection.ping()).await;
+            if !matches!(ping, Ok(Ok(()))) {
                 drop(Object::take(connection));
             }
         });
@@ -151,25 +152,21 @@ impl Deref for SqlxConnection {
     type Target = PgConnection;
 
     fn deref(&self) -> &PgConnection {
-        self.0.as_deref().expect(HELD)
+        self.0.as_deref().expect(PRESENT_UNTIL_DROP)
     }
 }
 
 impl DerefMut for SqlxConnection {
     fn deref_mut(&mut self) -> &mut PgConnection {
-        self.0.as_deref_mut().expect(HELD)
+        self.0.as_deref_mut().expect(PRESENT_UNTIL_DROP)
     }
 }
 
 impl TokioPool {
     pub(crate) fn new(url: &DatabaseUrl, settings: &PoolSettings) -> Result<Self, DatabaseError> {
         let connector = Connector::new(url, settings.purpose, settings.statement_timeout)?;
-        Ok(Self(Bounded::new(
-            TokioManager::new(connector.clone())?,
-            &connector,
-            url,
-            settings,
-        )?))
+        let manager = TokioManager::new(connector.clone())?;
+        BoundedPool::new(manager, &connector, url, settings).map(Self)
     }
 
     pub(crate) async fn get(&self) -> Result<Object<TokioManager>, DatabaseError> {
@@ -182,7 +179,7 @@ impl TokioPool {
     }
 
     /// Closes unused connections, and opens a new one as a test.
-    pub(crate) async fn connect_anew(&self) -> Result<(), DatabaseError> {
+    pub(crate) async fn reconnect(&self) -> Result<(), DatabaseError> {
         self.0.pool.retain(|_, _| false);
         self.0.pool.manager().create().boxed().await.map(drop)
     }
@@ -200,7 +197,7 @@ impl TokioPool {
 /// Time after which an unused connection may be closed. `get` searches for such connections, at most once in this time.
 const IDLE_MAX: Duration = Duration::from_secs(15);
 
-impl<M: Manager<Error = DatabaseError>> Bounded<M> {
+impl<M: Manager<Error = DatabaseError>> BoundedPool<M> {
     fn new(
         manager: M,
         connector: &Connector,
@@ -209,8 +206,9 @@ impl<M: Manager<Error = DatabaseError>> Bounded<M> {
     ) -> Result<Self, DatabaseError> {
         // `connect_timeout` applies to each attempt. The factor is 2 because `Connector::connect` repeats all attempts
         // if the URL's file has a new login, and one more timeout is a margin.
-        let all_attempts =
+        let create_timeout =
             connector.connect_timeout * u32::try_from(2 * connector.attempts().len() + 1).unwrap_or(u32::MAX);
+
         let pool = managed::Pool::builder(manager)
             .max_size(settings.connections_max)
             // The connection that was used last is taken first, because its data is still in the processor's caches,
@@ -218,10 +216,11 @@ impl<M: Manager<Error = DatabaseError>> Bounded<M> {
             .queue_mode(QueueMode::Lifo)
             .runtime(Runtime::Tokio1)
             .wait_timeout(Some(connector.connect_timeout))
-            .create_timeout(Some(all_attempts))
+            .create_timeout(Some(create_timeout))
             .recycle_timeout(Some(connector.connect_timeout))
             .build()
             .map_err(|error| DatabaseError::BadUrl(error.to_string()))?;
+
         Ok(Self {
             pool,
             address: url.address(),
@@ -231,17 +230,18 @@ impl<M: Manager<Error = DatabaseError>> Bounded<M> {
 
     async fn get(&self) -> Result<Object<M>, DatabaseError> {
         self.close_idle();
+
         // Boxing the future keeps the code for opening connections out of all callers, which saves seconds of compile
         // time.
         self.pool
             .get()
             .boxed()
             .await
-            .map_err(|error| unreachable(&self.address, &error))
+            .map_err(|error| to_database_error(&self.address, &error))
     }
 
     fn close_idle(&self) {
-        let mut checked_at = self.last_idle_check.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut checked_at = self.last_idle_check.lock();
         if checked_at.elapsed() > IDLE_MAX {
             *checked_at = Instant::now();
             self.pool.retain(|_, metrics| metrics.last_used() < IDLE_MAX);
@@ -259,22 +259,17 @@ impl<M: Manager<Error = DatabaseError>> Bounded<M> {
     }
 }
 
-impl<M: Manager> Clone for Bounded<M> {
+impl<M: Manager> Clone for BoundedPool<M> {
     fn clone(&self) -> Self {
-        let Self {
-            pool,
-            address,
-            last_idle_check,
-        } = self;
         Self {
-            pool: pool.clone(),
-            address: address.clone(),
-            last_idle_check: Arc::clone(last_idle_check),
+            pool: self.pool.clone(),
+            address: self.address.clone(),
+            last_idle_check: Arc::clone(&self.last_idle_check),
         }
     }
 }
 
-fn unreachable(address: &str, error: &PoolError<DatabaseError>) -> DatabaseError {
+fn to_database_error(address: &str, error: &PoolError<DatabaseError>) -> DatabaseError {
     match error {
         PoolError::Backend(error) => error.clone(),
         PoolError::Timeout(managed::TimeoutType::Wait) => DatabaseError::Unreachable {

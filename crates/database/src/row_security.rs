@@ -21,12 +21,14 @@ use crate::text_query::TextQuery;
 pub(crate) struct PolicyVersion(pub(crate) String);
 
 /// Expression for the [`PolicyVersion`]. It is null if no table has row security; the version is then empty.
-pub(crate) const POLICY_VERSION: &str = "(select string_agg(concat(oid, relforcerowsecurity), ',' order by oid) || ';' || coalesce(
-        (select string_agg(concat(oid, '.', xmin), ',' order by oid) from pg_policy), '') from pg_class where relrowsecurity)";
+pub(crate) const POLICY_VERSION: &str = "(
+    select string_agg(concat(oid, relforcerowsecurity), ',' order by oid) || ';'
+           || coalesce((select string_agg(concat(oid, '.', xmin), ',' order by oid) from pg_policy), '')
+    from pg_class where relrowsecurity)";
 
 impl PolicyVersion {
     /// Returns true if any table has row security.
-    pub(crate) fn is_any(&self) -> bool {
+    pub(crate) fn has_row_security(&self) -> bool {
         !self.0.is_empty()
     }
 }
@@ -42,49 +44,52 @@ static AFFECTED_USERS: LazyLock<String> = LazyLock::new(|| {
 
 /// Prepares a session of a database in which tables have row security. Returns true if the session relies on policies.
 /// Fails if tables hide rows from it.
-pub(crate) async fn admit(connection: &mut impl TextQuery) -> Result<bool, AttemptFailure> {
-    let users = connection.texts(&AFFECTED_USERS).await?;
+pub(crate) async fn configure_session(connection: &mut impl TextQuery) -> Result<bool, AttemptFailure> {
+    let users = connection.query_text(&AFFECTED_USERS).await?;
     if let Some(hidden) = HiddenRows::by_user(&users).pop() {
-        let failure = AttemptFailure::new(false, hidden.to_string());
+        let failure = AttemptFailure::temporary(hidden.to_string());
         return Err(AttemptFailure {
             hidden_rows: Some(hidden),
             ..failure
         });
     }
-    // No row is hidden, so any rows of the result stand for policies that show everything or for triggers of the shop.
-    // Statements would fail in both cases with `row_security = off`.
-    if !users.is_empty() {
-        connection.texts("set row_security = on").await?;
+
+    // No row is hidden, so any result is due to policies that show everything or to triggers of the shop. In both
+    // cases, statements would fail with `row_security = off`.
+    let relies_on_policies = !users.is_empty();
+    if relies_on_policies {
+        connection.query_text("set row_security = on").await?;
     }
-    Ok(!users.is_empty())
+    Ok(relies_on_policies)
 }
 
 /// Returns the tables that hide rows from the user of this session.
 pub(crate) async fn hidden_from_user(connection: &mut impl TextQuery) -> Result<Option<HiddenRows>, AttemptFailure> {
-    let is_used = connection
-        .texts("select from pg_class where relrowsecurity limit 1")
+    let secured_tables = connection
+        .query_text("select from pg_class where relrowsecurity limit 1")
         .await?;
-    let users = if is_used.is_empty() {
-        Vec::new()
-    } else {
-        connection.texts(&AFFECTED_USERS).await?
-    };
+    if secured_tables.is_empty() {
+        return Ok(None);
+    }
+
+    let users = connection.query_text(&AFFECTED_USERS).await?;
     Ok(HiddenRows::by_user(&users).pop())
 }
 
 /// Returns the tables that hide rows from any user of Overdue's processes.
 pub(crate) async fn hidden_from_all_users(connection: &mut impl TextQuery) -> Result<Vec<HiddenRows>, AttemptFailure> {
-    // `row_security.sql` reads this setting. It is no parameter, because `TextQuery` runs statements without
-    // parameters.
-    connection.texts("set overdue.examines_all_users = on").await?;
-    let users = connection.texts(&AFFECTED_USERS).await;
-    connection.texts("reset overdue.examines_all_users").await?;
+    // `row_security.sql` reads this setting, because `TextQuery` does not support parameters.
+    connection.query_text("set overdue.examines_all_users = on").await?;
+    let users = connection.query_text(&AFFECTED_USERS).await;
+    connection.query_text("reset overdue.examines_all_users").await?;
+
     Ok(HiddenRows::by_user(&users?))
 }
 
-/// Returns true if PostgreSQL has refused a statement that row security would affect. The error's message may be
+/// Returns true if PostgreSQL has rejected a statement that row security would affect. The error's message may be
 /// translated, so the error is recognised by the function of PostgreSQL's source code that has raised it.
 #[must_use]
+// RENAME: is_rejected_by_row_security
 pub fn is_refused_by_row_security(error: &tokio_postgres::Error) -> bool {
     error.as_db_error().and_then(tokio_postgres::error::DbError::routine) == Some("check_enable_rls")
 }

@@ -30,7 +30,7 @@ pub(crate) enum Target {
 
 impl Target {
     /// Returns true if a server in this state meets the requirement.
-    pub(crate) fn is(self, read_only: bool) -> bool {
+    pub(crate) fn accepts(self, read_only: bool) -> bool {
         match self {
             Self::Any => true,
             Self::Primary => !read_only,
@@ -92,8 +92,8 @@ const DEFAULTS: [(&str, &str); 1] = [("jit", "off")];
 ///
 /// [`crate::row_security`] explains `row_security`. `check_function_bodies` must be on, because the SQL function
 /// `overdue_restores` assumes that a session with both settings off is restoring a backup. `overdue.is_program` marks
-/// Overdue's own sessions, whose changes `overdue_watch_guard` refuses during a watch.
-const RELIED_ON: [(&str, &str); 5] = [
+/// Overdue's own sessions, whose changes `overdue_watch_guard` rejects during a watch.
+const REQUIRED: [(&str, &str); 5] = [
     ("default_transaction_isolation", "read committed"),
     ("standard_conforming_strings", "on"),
     ("check_function_bodies", "on"),
@@ -110,9 +110,9 @@ const SERVER_KEEPALIVES: [(&str, &str); 3] = [
 ];
 
 /// Returns true if the URL's `options` must not contain this setting, because Overdue sets it for some or all purposes.
-/// The settings of `RELIED_ON` are not included: they are accepted and then overridden.
+/// The settings of `REQUIRED` are not included: they are accepted and then overridden.
 pub(crate) fn is_set_by_overdue(name: &str) -> bool {
-    let all = [Purpose::Settle, Purpose::Relay, Purpose::Clients, Purpose::Replica]
+    let by_purpose = [Purpose::Settle, Purpose::Relay, Purpose::Clients, Purpose::Replica]
         .into_iter()
         .flat_map(Purpose::settings);
     let fixed = [
@@ -122,8 +122,12 @@ pub(crate) fn is_set_by_overdue(name: &str) -> bool {
         "statement_timeout",
         "idle_in_transaction_session_timeout",
     ];
-    let ours = all.chain(&SERVER_KEEPALIVES).map(|(name, _)| *name).chain(fixed);
-    ours.into_iter().any(|ours| ours.eq_ignore_ascii_case(name))
+
+    by_purpose
+        .chain(&SERVER_KEEPALIVES)
+        .map(|(name, _)| *name)
+        .chain(fixed)
+        .any(|ours| ours.eq_ignore_ascii_case(name))
 }
 
 /// Returns all settings of a session, in the order in which they are set: `DEFAULTS`, those from the URL, and Overdue's
@@ -141,15 +145,12 @@ pub(crate) fn settings(
         ("idle_in_transaction_session_timeout", timeout_ms.as_str()),
     ];
     let owned = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
-    let ours = fixed
-        .iter()
-        .chain(&SERVER_KEEPALIVES)
-        .chain(&RELIED_ON)
-        .chain(purpose.settings());
-    DEFAULTS
-        .iter()
-        .map(owned)
-        .chain(from_url.iter().cloned())
-        .chain(ours.map(owned))
-        .collect()
+
+    let mut settings: Vec<_> = DEFAULTS.iter().map(owned).collect();
+    settings.extend_from_slice(from_url);
+    settings.extend(fixed.iter().map(owned));
+    settings.extend(SERVER_KEEPALIVES.iter().map(owned));
+    settings.extend(REQUIRED.iter().map(owned));
+    settings.extend(purpose.settings().iter().map(owned));
+    settings
 }

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use sqlx::PgConnection;
+use sqlx::{PgConnection, Row as _};
 
 use crate::pool::{PoolSettings, SqlxPool};
 use crate::{CallError, Client, DatabaseError, DatabaseUrl, Purpose};
@@ -18,6 +18,7 @@ pub struct SessionProperties {
     /// True if the session rejects writes.
     pub read_only: bool,
     /// True if the requested settings are in effect. A pooler between the program and the server may drop them.
+    // RENAME: has_requested_settings
     pub is_as_set: bool,
 }
 
@@ -25,6 +26,7 @@ pub struct SessionProperties {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Difference {
     /// Name of the property.
+    // RENAME: property
     pub what: &'static str,
     /// Value with sqlx, which relay and order service use.
     pub sqlx: String,
@@ -35,11 +37,18 @@ pub struct Difference {
 const NAMES: [&str; 6] = ["address", "database", "user", "search path", "TLS", "in recovery"];
 
 /// Query for the properties in the order of [`NAMES`], followed by the read-only state and the plan cache mode.
-const PROPERTIES_QUERY: &str =
-    "select coalesce(host(inet_server_addr()) || ' port ' || inet_server_port(), 'Unix-domain socket'),
-    current_database()::text, current_user::text, current_setting('search_path'),
-    coalesce((select version from pg_stat_ssl where pid = pg_backend_pid() and ssl), 'none'),
-    pg_is_in_recovery()::text, current_setting('transaction_read_only'), current_setting('plan_cache_mode')";
+const PROPERTIES_QUERY: &str = "
+    select coalesce(host(inet_server_addr()) || ' port ' || inet_server_port(), 'Unix-domain socket'),
+           current_database()::text,
+           current_user::text,
+           current_setting('search_path'),
+           coalesce((select version from pg_stat_ssl where pid = pg_backend_pid() and ssl), 'none'),
+           pg_is_in_recovery()::text,
+           current_setting('transaction_read_only'),
+           current_setting('plan_cache_mode')";
+
+/// Result of [`PROPERTIES_QUERY`].
+type Columns = [String; 8];
 
 /// Returns the properties of a session with each driver: sqlx, tokio-postgres.
 ///
@@ -58,51 +67,62 @@ pub async fn session_properties(
         address: url.address(),
         reason,
     };
+
     let mut connection = SqlxPool::new(url, &settings)?.get().await?;
-    let by_sqlx = query(&mut connection)
+    let by_sqlx = query_with_sqlx(&mut connection)
         .await
         .map_err(|error| unreachable(trace::causes(&error)))?;
+
     let client = Client::new(url, &settings)?;
-    let row = client.query_one(PROPERTIES_QUERY, &[]).await;
-    let row = row.map_err(|error| match error {
-        CallError::Unreachable(error) => error,
-        other => unreachable(other.to_string()),
-    })?;
-    let fields: Vec<String> = (0..row.len()).map(|place| row.get(place)).collect();
-    Ok((by_sqlx, properties(&fields)))
+    let row = client
+        .query_one(PROPERTIES_QUERY, &[])
+        .await
+        .map_err(|error| match error {
+            CallError::Unreachable(error) => error,
+            other => unreachable(other.to_string()),
+        })?;
+    let by_tokio = properties(&std::array::from_fn(|index| row.get(index)));
+
+    Ok((by_sqlx, by_tokio))
 }
 
-async fn query(connection: &mut PgConnection) -> Result<SessionProperties, sqlx::Error> {
-    let row: (String, String, String, String, String, String, String, String) =
-        sqlx::query_as(PROPERTIES_QUERY).fetch_one(connection).await?;
-    Ok(properties(&[row.0, row.1, row.2, row.3, row.4, row.5, row.6, row.7]))
+async fn query_with_sqlx(connection: &mut PgConnection) -> Result<SessionProperties, sqlx::Error> {
+    let row = sqlx::query(PROPERTIES_QUERY).fetch_one(connection).await?;
+
+    let mut columns = Columns::default();
+    for (index, column) in columns.iter_mut().enumerate() {
+        *column = row.try_get(index)?;
+    }
+    Ok(properties(&columns))
 }
 
 /// Converts the columns of `PROPERTIES_QUERY`. `Purpose::Settle` sets `plan_cache_mode`, so its value shows whether the
 /// session's settings have arrived.
-fn properties(fields: &[String]) -> SessionProperties {
+fn properties(columns: &Columns) -> SessionProperties {
+    let [.., in_recovery, read_only, plan_cache_mode] = columns;
+
     SessionProperties {
-        facts: NAMES.into_iter().zip(fields.iter().cloned()).collect(),
-        in_recovery: fields[5] == "true",
-        read_only: fields[6] == "on",
-        is_as_set: fields[7] == "force_generic_plan",
+        facts: NAMES.into_iter().zip(columns.iter().cloned()).collect(),
+        in_recovery: in_recovery == "true",
+        read_only: read_only == "on",
+        is_as_set: plan_cache_mode == "force_generic_plan",
     }
 }
 
 /// Returns the properties that differ.
 #[must_use]
 pub fn differences(sqlx: &SessionProperties, tokio: &SessionProperties) -> Vec<Difference> {
-    let pairs = sqlx
-        .facts
-        .iter()
-        .zip(&tokio.facts)
-        .filter(|(ours, theirs)| ours.1 != theirs.1);
-    let difference = |((what, sqlx), (_, tokio)): (&(&'static str, String), &(&'static str, String))| Difference {
-        what,
-        sqlx: sqlx.clone(),
-        tokio: tokio.clone(),
-    };
-    pairs.map(difference).collect()
+    let mut differences = Vec::new();
+    for ((name, sqlx_value), (_, tokio_value)) in sqlx.facts.iter().zip(&tokio.facts) {
+        if sqlx_value != tokio_value {
+            differences.push(Difference {
+                what: name,
+                sqlx: sqlx_value.clone(),
+                tokio: tokio_value.clone(),
+            });
+        }
+    }
+    differences
 }
 
 #[cfg(test)]
@@ -111,8 +131,8 @@ mod tests {
 
     #[test]
     fn each_difference_is_named() {
-        let of = |database: &str| {
-            let texts = [
+        let session = |database: &str| {
+            let columns = [
                 "127.0.0.1 port 5432",
                 database,
                 "u",
@@ -122,10 +142,12 @@ mod tests {
                 "off",
                 "force_generic_plan",
             ];
-            properties(&texts.map(str::to_owned))
+            properties(&columns.map(str::to_owned))
         };
-        assert_eq!(differences(&of("shop"), &of("shop")), []);
-        let found = differences(&of("shop"), &of("stock"));
+
+        assert_eq!(differences(&session("shop"), &session("shop")), []);
+
+        let found = differences(&session("shop"), &session("stock"));
         assert_eq!(
             found,
             [Difference {

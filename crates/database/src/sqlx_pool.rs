@@ -11,12 +11,13 @@ use sqlx::{AssertSqlSafe, ConnectOptions as _, PgConnection, Row as _};
 use trace::causes;
 
 use crate::DatabaseError;
+use crate::attempt::Attempt;
 use crate::attempt_failure::AttemptFailure;
 use crate::channel_binding::{self, BindingError};
 use crate::checked_connection::CheckedConnection;
-use crate::connector::{Attempt, Connector, Driver};
+use crate::connector::{Connector, Driver};
 use crate::host::HostName;
-use crate::sqlstate::is_lasting;
+use crate::sqlstate::is_permanent;
 use crate::text_query::{TextQuery, TextRow};
 use crate::tokio_pool::{self, TokioManager};
 use crate::url::Binding;
@@ -36,89 +37,92 @@ impl SqlxManager {
         for verify in connector.attempts().iter().filter_map(|attempt| attempt.tls) {
             connector.certificates.client_config(verify)?;
         }
-        let binding = (connector.binding == Binding::Require)
-            .then(|| TokioManager::new(connector.clone()))
-            .transpose()?;
+
+        let binding = match connector.binding {
+            Binding::Require => Some(TokioManager::new(connector.clone())?),
+            Binding::Disable | Binding::Prefer => None,
+        };
         Ok(Self { connector, binding })
     }
 
     fn options(&self, attempt: &Attempt) -> PgConnectOptions {
-        let Connector {
-            database,
-            application_name,
-            certificates,
-            ..
-        } = &self.connector;
-        // The options begin with values from the environment, so everything relevant is set explicitly.
-        let options = PgConnectOptions::new_without_pgpass()
-            .port(attempt.port)
-            .username(&attempt.user)
-            .database(database);
-        let options = match &attempt.name {
-            HostName::Tcp(name) => options.host(name),
-            HostName::Unix(directory) => options.socket(directory),
-        };
-        let options = match &attempt.password {
-            Some(password) => options.password(password.expose_secret()),
-            None => options,
-        };
-        let options = options.application_name(application_name).ssl_mode(match attempt.tls {
+        let certificates = &self.connector.certificates;
+        let ssl_mode = match attempt.tls {
             None => PgSslMode::Disable,
             Some(Verify::Nothing) => PgSslMode::Require,
             Some(Verify::Authority) => PgSslMode::VerifyCa,
             Some(Verify::AuthorityAndName) => PgSslMode::VerifyFull,
-        });
+        };
         let root = certificates
             .root
             .as_ref()
             .map_or_else(Vec::new, |root| root.bytes.clone());
-        let options = options.ssl_root_cert_from_pem(root);
-        // PgBouncer rejects this parameter, and it has no effect since PostgreSQL 12.
-        let options = options.extra_float_digits(None);
-        // Statements for an external database contain its data.
-        let options = if self.connector.is_external {
-            options.disable_statement_logging()
-        } else {
-            options
+
+        // The options start with values from the environment, so everything relevant is set explicitly.
+        let mut options = PgConnectOptions::new_without_pgpass()
+            .port(attempt.port)
+            .username(&attempt.user)
+            .database(&self.connector.database)
+            .application_name(&self.connector.application_name)
+            .ssl_mode(ssl_mode)
+            .ssl_root_cert_from_pem(root)
+            // PgBouncer rejects this parameter, and it has no effect since PostgreSQL 12.
+            .extra_float_digits(None);
+
+        options = match &attempt.name {
+            HostName::Tcp(name) => options.host(name),
+            HostName::Unix(directory) => options.socket(directory),
         };
-        match &certificates.identity {
-            Some((certificate, key)) => options
-                .ssl_client_cert_from_pem(&certificate.bytes)
-                .ssl_client_key_from_pem(&key.bytes),
-            None => options,
+        if let Some(password) = &attempt.password {
+            options = options.password(password.expose_secret());
         }
+        if let Some((certificate, key)) = &certificates.identity {
+            options = options
+                .ssl_client_cert_from_pem(&certificate.bytes)
+                .ssl_client_key_from_pem(&key.bytes);
+        }
+
+        // Statements for an external database contain its data.
+        if self.connector.is_external {
+            options = options.disable_statement_logging();
+        }
+
+        options
     }
 
     async fn connect(&self, attempt: &Attempt) -> Result<PgConnection, AttemptFailure> {
         let options = self.options(attempt);
-        let by_binding = self
-            .binding
-            .as_ref()
-            .and_then(|binding| Some((binding, binding.tls_connector(attempt)?)));
-        match (by_binding, &attempt.name) {
-            (Some((binding, tls)), HostName::Tcp(host)) => {
-                let config = binding.config(attempt, tokio_postgres::config::SslMode::Require);
-                channel_binding::connect(&config, tls, host, attempt.port, options)
-                    .await
-                    .map_err(|failure| match failure {
-                        BindingError::Login(error) => tokio_pool::attempt_failure(&error),
-                        BindingError::Socket(error) => AttemptFailure::new(false, error.to_string()),
-                        BindingError::Sqlx(error) => attempt_failure(&error),
-                    })
-            }
-            _ => options.connect().await.map_err(|error| attempt_failure(&error)),
+
+        if let Some(binding) = &self.binding
+            && let Some(tls) = binding.tls_connector(attempt)
+            && let HostName::Tcp(host) = &attempt.name
+        {
+            let config = binding.config(attempt, tokio_postgres::config::SslMode::Require);
+            channel_binding::connect(&config, tls, host, attempt.port, options)
+                .await
+                .map_err(|failure| match failure {
+                    BindingError::Login(error) => tokio_pool::attempt_failure(&error),
+                    BindingError::Socket(error) => AttemptFailure::temporary(error.to_string()),
+                    BindingError::Sqlx(error) => attempt_failure(&error),
+                })
+        } else {
+            options.connect().await.map_err(|error| attempt_failure(&error))
         }
     }
 }
 
 impl TextQuery for PgConnection {
-    async fn texts(&mut self, statements: &str) -> Result<Vec<TextRow>, AttemptFailure> {
+    async fn query_text(&mut self, statements: &str) -> Result<Vec<TextRow>, AttemptFailure> {
         let rows = sqlx::raw_sql(AssertSqlSafe(statements.to_owned()))
             .fetch_all(self)
-            .await;
+            .await
+            .map_err(|error| attempt_failure(&error))?;
+
         let text_row = |row: &PgRow| (0..row.len()).map(|column| row.try_get_unchecked(column)).collect();
-        let texts = rows.and_then(|rows| rows.iter().map(text_row).collect::<Result<Vec<TextRow>, sqlx::Error>>());
-        texts.map_err(|error| attempt_failure(&error))
+        rows.iter()
+            .map(text_row)
+            .collect::<Result<Vec<TextRow>, sqlx::Error>>()
+            .map_err(|error| attempt_failure(&error))
     }
 }
 
@@ -127,7 +131,11 @@ impl Driver for SqlxManager {
 
     async fn open(&self, attempt: &Attempt) -> Result<Self::Connection, AttemptFailure> {
         let limit = self.connector.connect_timeout;
-        let connecting = async { self.connector.set_up(self.connect(attempt).await?).await };
+        let connecting = async {
+            let connection = self.connect(attempt).await?;
+            self.connector.set_up(connection).await
+        };
+
         tokio::time::timeout(limit, connecting)
             .await
             .unwrap_or_else(|_| Err(AttemptFailure::timed_out(limit)))
@@ -150,14 +158,14 @@ impl Manager for SqlxManager {
         if connection.is_fresh() {
             Ok(())
         } else {
-            self.connector.check_again(connection).await
+            self.connector.recheck(connection).await
         }
     }
 }
 
-/// Classifies an error of sqlx for `Connector`. `AttemptFailure` explains `refused` and `is_lasting`.
+/// Classifies an error of sqlx for `Connector`. `AttemptFailure` explains `allows_fallback` and `is_permanent`.
 fn attempt_failure(error: &sqlx::Error) -> AttemptFailure {
-    let refused = match error {
+    let allows_fallback = match error {
         sqlx::Error::Tls(_) => true,
         // sqlx reports a failed TLS handshake as an I/O error: `InvalidData` comes from rustls, and the other kinds
         // from a server that closes the connection during the handshake.
@@ -165,18 +173,26 @@ fn attempt_failure(error: &sqlx::Error) -> AttemptFailure {
             io.kind(),
             ErrorKind::InvalidData | ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset | ErrorKind::BrokenPipe
         ),
-        sqlx::Error::Database(refusal) => refusal.code().as_deref() == Some("28000"),
+        sqlx::Error::Database(error) => error.code().as_deref() == Some("28000"),
         _ => false,
     };
-    // The message of the server is used alone, because sqlx adds a line number of PostgreSQL's source code.
+
+    // Only the server's message is used, because sqlx adds a line number of PostgreSQL's source code.
     let reason = error
         .as_database_error()
-        .map_or_else(|| causes(error), |refusal| refusal.message().to_owned());
-    let is_lasting = match error {
+        .map_or_else(|| causes(error), |error| error.message().to_owned());
+
+    let is_permanent = match error {
         sqlx::Error::Tls(_) => true,
         sqlx::Error::Io(io) => io.kind() == ErrorKind::InvalidData,
-        sqlx::Error::Database(refusal) => refusal.code().is_some_and(|code| is_lasting(&code)),
+        sqlx::Error::Database(error) => error.code().is_some_and(|code| is_permanent(&code)),
         _ => false,
     };
-    AttemptFailure::new(refused, reason).lasting(is_lasting)
+
+    AttemptFailure {
+        allows_fallback,
+        is_permanent,
+        reason,
+        hidden_rows: None,
+    }
 }

@@ -55,11 +55,13 @@ mod tests {
         let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/../../migrations");
         let mut created = vec!["overdue_migrations".to_owned()];
         let entries = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
+
         for file in entries.filter(|path| path.is_file()) {
             let text = std::fs::read_to_string(file).unwrap();
             let tables = text.lines().filter_map(|line| line.strip_prefix("create table "));
             created.extend(tables.map(|rest| rest.split([' ', '(']).next().unwrap().to_owned()));
         }
+
         created.sort_unstable();
         assert_eq!(created, TABLES);
     }

@@ -2,11 +2,11 @@
 
 use crate::attempt_failure::AttemptFailure;
 
-/// Values of a row as texts.
+/// Values of a row as strings.
 pub(crate) type TextRow = Vec<Option<String>>;
 
-/// Connection that answers queries with texts, whichever driver it belongs to.
+/// Connection of either driver that returns query results as strings.
 pub(crate) trait TextQuery: Send {
     /// Runs statements without preparing them, and returns the rows of all.
-    fn texts(&mut self, statements: &str) -> impl Future<Output = Result<Vec<TextRow>, AttemptFailure>> + Send;
+    fn query_text(&mut self, statements: &str) -> impl Future<Output = Result<Vec<TextRow>, AttemptFailure>> + Send;
 }

@@ -16,18 +16,19 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 use trace::causes;
 
 use crate::DatabaseError;
+use crate::attempt::Attempt;
 use crate::attempt_failure::AttemptFailure;
 use crate::checked_connection::CheckedConnection;
-use crate::connector::{Attempt, Connector, Driver};
+use crate::connector::{Connector, Driver};
 use crate::host::HostName;
-use crate::sqlstate::is_lasting;
+use crate::sqlstate::is_permanent;
 use crate::text_query::{TextQuery, TextRow};
 use crate::url::Binding;
 
 /// Manager that opens connections and checks them before they are reused.
 pub(crate) struct TokioManager {
     connector: Connector,
-    /// TLS connector per extent of verification.
+    /// One TLS connector per verification level.
     tls: Vec<(Verify, MakeRustlsConnect)>,
 }
 
@@ -36,12 +37,11 @@ impl TokioManager {
         let mut tls: Vec<(Verify, MakeRustlsConnect)> = Vec::new();
         for verify in connector.attempts().iter().filter_map(|attempt| attempt.tls) {
             if tls.iter().all(|(known, _)| *known != verify) {
-                tls.push((
-                    verify,
-                    MakeRustlsConnect::new(connector.certificates.client_config(verify)?),
-                ));
+                let config = connector.certificates.client_config(verify)?;
+                tls.push((verify, MakeRustlsConnect::new(config)));
             }
         }
+
         Ok(Self { connector, tls })
     }
 
@@ -65,6 +65,7 @@ impl TokioManager {
             .user(&attempt.user)
             .dbname(&self.connector.database)
             .ssl_mode(ssl_mode);
+
         config.channel_binding(match self.connector.binding {
             Binding::Disable => ChannelBinding::Disable,
             Binding::Prefer => ChannelBinding::Prefer,
@@ -73,6 +74,7 @@ impl TokioManager {
         if let Some(password) = &attempt.password {
             config.password(password.expose_secret());
         }
+
         config
             .application_name(&self.connector.application_name)
             // With the driver's own keep-alive of two hours, a worker would wait that long for a dead host.
@@ -85,12 +87,13 @@ impl TokioManager {
 }
 
 impl TextQuery for ClientWrapper {
-    async fn texts(&mut self, statements: &str) -> Result<Vec<TextRow>, AttemptFailure> {
-        let answer = self
+    async fn query_text(&mut self, statements: &str) -> Result<Vec<TextRow>, AttemptFailure> {
+        let messages = self
             .simple_query(statements)
             .await
             .map_err(|error| attempt_failure(&error))?;
-        let texts = |message: &SimpleQueryMessage| match message {
+
+        let text_row = |message: &SimpleQueryMessage| match message {
             SimpleQueryMessage::Row(row) => Some(
                 (0..row.len())
                     .map(|column| row.get(column).map(str::to_owned))
@@ -98,7 +101,7 @@ impl TextQuery for ClientWrapper {
             ),
             _ => None,
         };
-        Ok(answer.iter().filter_map(texts).collect())
+        Ok(messages.iter().filter_map(text_row).collect())
     }
 }
 
@@ -110,17 +113,18 @@ impl Driver for TokioManager {
         // A Unix-domain socket gets no TLS connector at the start, and the URL's file may name a TCP host by now.
         if attempt.tls.is_some() && tls.is_none() {
             let reason = "the URL requires TLS now, but did not at the start: restart the process".to_owned();
-            return Err(AttemptFailure::new(false, reason));
+            return Err(AttemptFailure::temporary(reason));
         }
+
         let connecting = async {
-            let client = match tls {
+            let result = match tls {
                 Some(tls) => open(&self.config(attempt, SslMode::Require), tls.clone()).await,
                 None => open(&self.config(attempt, SslMode::Disable), NoTls).await,
             };
-            self.connector
-                .set_up(client.map_err(|error| attempt_failure(&error))?)
-                .await
+            let client = result.map_err(|error| attempt_failure(&error))?;
+            self.connector.set_up(client).await
         };
+
         let limit = self.connector.connect_timeout;
         tokio::time::timeout(limit, connecting)
             .await
@@ -144,7 +148,7 @@ impl Manager for TokioManager {
         if client.is_fresh() && !client.is_closed() {
             Ok(())
         } else {
-            self.connector.check_again(client).await
+            self.connector.recheck(client).await
         }
     }
 }
@@ -157,38 +161,46 @@ where
     <T::TlsConnect as tokio_postgres::tls::TlsConnect<Socket>>::Future: Send,
 {
     let (client, connection) = config.connect(tls).await?;
+
     // Errors of the connection appear in the calls that use it.
     let task = tokio::spawn(async move { drop(connection.await) });
     Ok(ClientWrapper::new(client, task))
 }
 
-/// Classifies an error of tokio-postgres for `Connector`. `AttemptFailure` explains `refused` and `is_lasting`. The
-/// driver does not expose the kinds of its own errors, so they are recognised by their texts.
+/// Classifies an error of tokio-postgres for `Connector`. The driver does not expose the kinds of its own errors, so
+/// they are recognised by their messages.
 pub(crate) fn attempt_failure(error: &Error) -> AttemptFailure {
-    let by_access_rule = error.code() == Some(&SqlState::INVALID_AUTHORIZATION_SPECIFICATION);
+    let is_access_denied = error.code() == Some(&SqlState::INVALID_AUTHORIZATION_SPECIFICATION);
     // With TLS 1.3, a server may reject the client's certificate after the handshake. rustls reports that alert as an
     // I/O error of the kind `InvalidData`.
-    let by_alert = error
+    let is_tls_alert = error
         .source()
         .and_then(|source| source.downcast_ref::<std::io::Error>())
         .is_some_and(|io| io.kind() == ErrorKind::InvalidData);
-    let text = error.to_string();
-    let by_tls = by_alert || text.starts_with("error performing TLS handshake");
+    let message = error.to_string();
+    let is_tls_error = is_tls_alert || message.starts_with("error performing TLS handshake");
+
     let reason = error
         .as_db_error()
-        .map_or_else(|| causes(error), |refusal| refusal.message().to_owned());
-    let is_lasting = match error.code() {
-        Some(code) => is_lasting(code.code()),
+        .map_or_else(|| causes(error), |error| error.message().to_owned());
+    let is_permanent = match error.code() {
+        Some(code) => is_permanent(code.code()),
         // The driver itself gives up if the password is missing, or if channel binding is required and unavailable.
-        None if text.starts_with("invalid configuration") || text.starts_with("authentication error") => true,
-        None => by_tls && !is_broken_connection(error),
+        None if message.starts_with("invalid configuration") || message.starts_with("authentication error") => true,
+        None => is_tls_error && !is_broken_connection(error),
     };
-    AttemptFailure::new(by_access_rule || by_tls, reason).lasting(is_lasting)
+
+    AttemptFailure {
+        allows_fallback: is_access_denied || is_tls_error,
+        is_permanent,
+        reason,
+        hidden_rows: None,
+    }
 }
 
 /// Returns true if the connection ended, as it does when a server or a proxy stops.
 fn is_broken_connection(error: &Error) -> bool {
-    let mut sources = std::iter::successors(error.source(), |cause| (*cause).source());
-    let io = sources.find_map(|cause| cause.downcast_ref::<std::io::Error>());
-    io.is_some_and(|io| io.kind() != ErrorKind::InvalidData)
+    std::iter::successors(error.source(), |cause| (*cause).source())
+        .find_map(|cause| cause.downcast_ref::<std::io::Error>())
+        .is_some_and(|io| io.kind() != ErrorKind::InvalidData)
 }

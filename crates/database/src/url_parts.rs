@@ -29,68 +29,81 @@ pub(crate) struct UrlParts {
 
 impl UrlParts {
     pub(crate) fn split(url: &str) -> Result<Self, String> {
-        let mut parts = Self::default();
-        let rest = url
-            .strip_prefix("postgres://")
-            .or_else(|| url.strip_prefix("postgresql://"));
-        let rest = rest.ok_or_else(|| match url.split_once("://") {
-            Some((scheme, _)) => format!("the scheme is {scheme} instead of postgres"),
-            None => "the URL does not begin with postgres://".to_owned(),
-        })?;
+        let rest = match url.split_once("://") {
+            Some(("postgres" | "postgresql", rest)) => rest,
+            Some((scheme, _)) => return Err(format!("the scheme is {scheme} instead of postgres")),
+            None => return Err("the URL does not begin with postgres://".to_owned()),
+        };
+
         // The login ends at the first @ if there is no slash before it, as in libpq.
-        let login_ends = rest.find(['@', '/']).filter(|at| rest[*at..].starts_with('@'));
-        let (login, rest) = login_ends.map_or((None, rest), |at| (Some(&rest[..at]), &rest[at + 1..]));
+        let (login, rest) = match rest.split_once('@') {
+            Some((login, rest)) if !login.contains('/') => (login, rest),
+            _ => ("", rest),
+        };
+        let (user, password) = login.split_once(':').unwrap_or((login, ""));
+
         let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
         if rest.contains('@') {
             return Err("write @ as %40 and / as %2F in a user name or password".to_owned());
         }
         let (hosts, path) = rest.split_once('/').unwrap_or((rest, ""));
-        if let Some(login) = login {
-            let (user, password) = login
-                .split_once(':')
-                .map_or((login, None), |(user, password)| (user, Some(password)));
-            parts.user = non_empty(decoded(user, "user")?);
-            parts.password = password
-                .map(|password| decoded(password, "password"))
-                .transpose()?
-                .and_then(non_empty);
-        }
+
+        let mut parts = Self {
+            user: non_empty(decode(user, "user")?),
+            password: non_empty(decode(password, "password")?),
+            ..Self::default()
+        };
+        parts.set_hosts(hosts)?;
+        parts.database = non_empty(decode(path, "database")?);
+        parts.set_parameters(query)?;
+        Ok(parts)
+    }
+
+    /// Sets hosts and ports from a list such as `a:5432,b`.
+    fn set_hosts(&mut self, hosts: &str) -> Result<(), String> {
         let mut ports = Vec::new();
         for host in hosts.split(',') {
             let (name, port) = host_and_port(host)?;
-            parts.hosts.push(decoded(name, "host")?);
+            self.hosts.push(decode(name, "host")?);
             ports.push(port.unwrap_or_default());
         }
-        if parts.hosts == [""] {
-            parts.hosts.clear();
+
+        if self.hosts == [""] {
+            self.hosts.clear();
         }
-        parts.ports = non_empty(ports.join(","));
-        parts.database = non_empty(decoded(path, "database")?);
+        self.ports = non_empty(ports.join(","));
+        Ok(())
+    }
+
+    /// Sets the parameters of a query string such as `sslmode=require&port=5433`.
+    fn set_parameters(&mut self, query: &str) -> Result<(), String> {
         for pair in query.split('&').filter(|pair| !pair.is_empty()) {
             // An @ in the query suggests that the "query" is the rest of a password with an unescaped question mark.
             // Errors then leave out the parameter's name, so that they reveal no part of the password.
-            let shown = |name: &str| {
+            let name_for_error = |name: &str| {
                 if query.contains('@') {
                     "after the question mark".to_owned()
                 } else {
                     name.to_owned()
                 }
             };
+
             let (name, value) = pair
                 .split_once('=')
-                .ok_or_else(|| format!("the parameter {} has no value", shown(pair)))?;
-            let name = decoded(name, "name of a parameter")?;
-            let value = decoded(value, &shown(&name))?;
-            if !parts.set(&name, value)? {
-                return Err(format!("the parameter {} is not supported", shown(&name)));
+                .ok_or_else(|| format!("the parameter {} has no value", name_for_error(pair)))?;
+            let name = decode(name, "name of a parameter")?;
+            let value = decode(value, &name_for_error(&name))?;
+
+            if !self.set(&name, value)? {
+                return Err(format!("the parameter {} is not supported", name_for_error(&name)));
             }
         }
-        Ok(parts)
+        Ok(())
     }
 
     /// Sets a parameter. Returns false if it is not supported.
     fn set(&mut self, name: &str, value: String) -> Result<bool, String> {
-        let place = match name {
+        let field = match name {
             "host" => {
                 self.hosts = value.split(',').map(str::to_owned).collect();
                 return Ok(true);
@@ -115,7 +128,8 @@ impl UrlParts {
             "target_session_attrs" => &mut self.target,
             _ => return Ok(false),
         };
-        *place = non_empty(value);
+
+        *field = non_empty(value);
         Ok(true)
     }
 
@@ -126,7 +140,8 @@ impl UrlParts {
         {
             self.hosts = hosts.split(',').map(str::to_owned).collect();
         }
-        for (place, name) in [
+
+        for (field, name) in [
             (&mut self.ports, "PGPORT"),
             (&mut self.options, "PGOPTIONS"),
             (&mut self.user, "PGUSER"),
@@ -142,8 +157,8 @@ impl UrlParts {
             (&mut self.connect_timeout, "PGCONNECT_TIMEOUT"),
             (&mut self.target, "PGTARGETSESSIONATTRS"),
         ] {
-            if place.is_none() {
-                *place = variable(name);
+            if field.is_none() {
+                *field = variable(name);
             }
         }
     }
@@ -151,17 +166,16 @@ impl UrlParts {
 
 /// Decodes percent escapes. `part` names the part of the URL for errors, which never quote `text`, because it may be a
 /// password.
-fn decoded(text: &str, part: &str) -> Result<String, String> {
+fn decode(text: &str, part: &str) -> Result<String, String> {
     let is_code = |code: &str| code.len() == 2 && code.bytes().all(|byte| byte.is_ascii_hexdigit()) && code != "00";
-    if text
-        .split('%')
-        .skip(1)
-        .any(|after| !after.get(..2).is_some_and(is_code))
-    {
+    let has_valid_escapes = text.split('%').skip(1).all(|after| after.get(..2).is_some_and(is_code));
+    if !has_valid_escapes {
         return Err(format!("write a percent sign in the {part} as %25"));
     }
-    let text = percent_decode_str(text).decode_utf8();
-    text.map(|text| text.into_owned())
+
+    percent_decode_str(text)
+        .decode_utf8()
+        .map(|text| text.into_owned())
         .map_err(|_| format!("the {part} is not UTF-8"))
 }
 
@@ -181,6 +195,7 @@ fn host_and_port(text: &str) -> Result<(&str, Option<&str>), String> {
             None => Err("the text after a closing bracket is not a port".to_owned()),
         };
     }
+
     match text.split_once(':') {
         Some((_, port)) if port.contains(':') => {
             Err("a host looks like an IPv6 address: write it in brackets, as in [::1]".to_owned())
@@ -193,19 +208,7 @@ fn host_and_port(text: &str) -> Result<(&str, Option<&str>), String> {
 /// Parses the parameter `options`: `-c name=value`, `-cname=value` and `--name=value`, separated by spaces. A backslash
 /// escapes the next character.
 pub(crate) fn session_settings(options: &str) -> Result<Vec<(String, String)>, String> {
-    let mut words = vec![String::new()];
-    let mut characters = options.chars();
-    while let Some(character) = characters.next() {
-        match character {
-            '\\' => words
-                .last_mut()
-                .into_iter()
-                .for_each(|word| word.extend(characters.next())),
-            blank if blank.is_whitespace() => words.push(String::new()),
-            other => words.last_mut().into_iter().for_each(|word| word.push(other)),
-        }
-    }
-    let mut words = words.into_iter().filter(|word| !word.is_empty());
+    let mut words = split_words(options).into_iter();
     let mut settings = Vec::new();
     while let Some(word) = words.next() {
         let setting = if word == "-c" {
@@ -215,9 +218,12 @@ pub(crate) fn session_settings(options: &str) -> Result<Vec<(String, String)>, S
                 .or_else(|| word.strip_prefix("-c"))
                 .map(str::to_owned)
         };
-        let setting = setting.as_deref().and_then(|setting| setting.split_once('='));
-        let (name, value) =
-            setting.ok_or_else(|| format!("options: {word:?} does not have the form -c name=value or --name=value"))?;
+        let Some((name, value)) = setting.as_deref().and_then(|setting| setting.split_once('=')) else {
+            return Err(format!(
+                "options: {word:?} does not have the form -c name=value or --name=value"
+            ));
+        };
+
         // The server reads `--statement-timeout` as `statement_timeout`, too.
         let name = name.replace('-', "_");
         if is_set_by_overdue(&name) {
@@ -227,5 +233,25 @@ pub(crate) fn session_settings(options: &str) -> Result<Vec<(String, String)>, S
         }
         settings.push((name, value.to_owned()));
     }
+
     Ok(settings)
+}
+
+/// Splits at whitespace that is not escaped with a backslash.
+fn split_words(options: &str) -> Vec<String> {
+    let mut words = Vec::new();
+    let mut word = String::new();
+
+    let mut characters = options.chars();
+    while let Some(character) = characters.next() {
+        match character {
+            '\\' => word.extend(characters.next()),
+            blank if blank.is_whitespace() => words.push(std::mem::take(&mut word)),
+            other => word.push(other),
+        }
+    }
+    words.push(word);
+
+    words.retain(|word| !word.is_empty());
+    words
 }

@@ -1,5 +1,5 @@
--- Returns the tables that lack a valid index of ended orders: `orders` itself, and before it its partitions. Each row has the quoted names
--- of table, schema and index, and whether the table is partitioned.
+-- Returns the tables that lack a valid index of ended orders: first the partitions of `orders`, then `orders` itself.
+-- All names are quoted.
 with tables as (
     select c.oid, c.relnamespace, c.relkind, c.relowner, c.oid = 'orders'::regclass as is_root, named.index,
            exists (select from pg_index i join pg_class x on x.oid = i.indexrelid
@@ -7,7 +7,11 @@ with tables as (
     from pg_class c, lateral (select (c.relname || '_ended_by_deadline')::name as index) named
     where c.oid = 'orders'::regclass or c.oid in (select relid from pg_partition_tree('orders') where isleaf)
 )
-select oid::regclass::text, relnamespace::regnamespace::text, quote_ident(index), relkind = 'p'
+
+select oid::regclass::text as table_name,
+       relnamespace::regnamespace::text as schema_name,
+       quote_ident(index) as index_name,
+       relkind = 'p' as is_partitioned
 from tables
 where not has_index and relkind in ('r', 'p')
   and exists (select from tables root where root.is_root and not root.has_index and pg_has_role(root.relowner, 'usage'))

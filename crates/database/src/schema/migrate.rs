@@ -8,7 +8,7 @@ use sqlx::{AssertSqlSafe, PgConnection};
 use super::check::{check, has_oldest_program};
 use super::migrations::{FILES, MIGRATOR, TABLE, has_table, move_migration_table, oldest_program};
 use super::{SchemaError, functions};
-use crate::encoding::unfit_encoding;
+use crate::encoding::unsupported_encoding;
 
 /// Maximum wait of a migration for a table. All later users of the table wait behind it.
 const LOCK_TIMEOUT_MS: u32 = 1000;
@@ -19,9 +19,10 @@ const LOCK_TIMEOUT_MS: u32 = 1000;
 const MIGRATION_LOCK: &str = "select pg_advisory_lock(hashtextextended('overdue.migrate', coalesce((
     select n.oid::bigint from pg_namespace n
     where n.nspname <> 'public'
-      and n.oid = coalesce((select relnamespace from pg_class where oid = to_regclass('overdue_migrations')), to_regnamespace(quote_ident(current_schema())))), 0)))";
+      and n.oid = coalesce((select relnamespace from pg_class where oid = to_regclass('overdue_migrations')),
+                           to_regnamespace(quote_ident(current_schema())))), 0)))";
 
-/// Delay before a migration is repeated that found a table locked.
+/// Delay before retrying a migration that found a table locked.
 pub(super) const LOCKED_RETRY_DELAY: Duration = Duration::from_secs(3);
 
 /// Migrates the schema to the version that this program needs, and returns the resulting version. A schema that already
@@ -32,21 +33,24 @@ pub(super) const LOCKED_RETRY_DELAY: Duration = Duration::from_secs(3);
 /// statement timeout afterwards.
 pub async fn migrate(connection: &mut PgConnection) -> Result<i64, SchemaError> {
     remove_time_limits(connection).await?;
-    // During a watch, the trigger `overdue_watch_guard` refuses changes by sessions that have this setting on.
+    // During a watch, the trigger `overdue_watch_guard` rejects changes by sessions that have this setting on.
     // Migrations must be able to change rows even then.
     sqlx::raw_sql("set overdue.is_program = off")
         .execute(&mut *connection)
         .await?;
+
     sqlx::raw_sql(MIGRATION_LOCK).execute(&mut *connection).await?;
     limit_lock_wait(connection).await?;
     move_migration_table(connection).await?;
+
     let version = newest_migration(connection).await?;
-    if let Some(encoding) = unfit_encoding(connection, version).await? {
+    if let Some(encoding) = unsupported_encoding(connection, version).await? {
         return Err(SchemaError::Encoding(encoding));
     }
     if is_first_run(connection).await? && has_foreign_orders(connection).await? {
         return Err(SchemaError::ForeignOrders);
     }
+
     for migration in MIGRATOR.iter() {
         match apply(connection, migration.version).await {
             // `oldest_program` is set after each migration, because an older program that starts in between needs it to
@@ -56,30 +60,33 @@ pub async fn migrate(connection: &mut PgConnection) -> Result<i64, SchemaError> 
             Err(MigrateError::VersionMissing(_)) => match check(connection).await {
                 // The newer program was interrupted before it had replaced the functions, so this one installs its own.
                 Err(SchemaError::OldFunctions) => break,
-                checked => return checked,
+                result => return result,
             },
             Err(MigrateError::Execute(error)) => return Err(SchemaError::Database(error)),
             Err(MigrateError::ExecuteMigration(error, version)) => {
                 return Err(SchemaError::NotApplied {
                     version,
-                    reason: reason(&error),
+                    reason: error_message(&error),
                 });
             }
             Err(error) => return Err(SchemaError::Foreign(error.to_string())),
         }
     }
+
     while let Err(error) = functions::apply(connection).await {
         if !is_locked(&error) {
-            return Err(SchemaError::FunctionsNotApplied(reason(&error)));
+            return Err(SchemaError::FunctionsNotApplied(error_message(&error)));
         }
         tracing::warn!("the list of migrations is in use; replacing the functions is repeated");
         tokio::time::sleep(LOCKED_RETRY_DELAY).await;
     }
+
     // The functions have the schema's name in their search path, so that path is set again in case the schema was
     // renamed.
     sqlx::raw_sql("select overdue_find_tables()")
         .execute(&mut *connection)
         .await?;
+
     Ok(newest_migration(connection).await?)
 }
 
@@ -88,9 +95,11 @@ pub(super) async fn remove_time_limits(connection: &mut PgConnection) -> Result<
     sqlx::raw_sql("set statement_timeout = 0; set lock_timeout = 0")
         .execute(&mut *connection)
         .await?;
+
     // The setting exists since PostgreSQL 17.
     let unlimited = "select set_config(name, '0', false) from pg_settings where name = 'transaction_timeout'";
     sqlx::raw_sql(unlimited).execute(&mut *connection).await?;
+
     // Some platforms do not support this setting.
     let _ = sqlx::raw_sql("set client_connection_check_interval = '10s'")
         .execute(&mut *connection)
@@ -111,8 +120,8 @@ pub(super) async fn limit_lock_wait(connection: &mut PgConnection) -> Result<(),
 /// therefore gives up after `LOCK_TIMEOUT_MS`, and is repeated until it gets its locks.
 async fn apply(connection: &mut PgConnection, version: i64) -> Result<(), MigrateError> {
     loop {
-        let done = MIGRATOR.run_to(version, &mut *connection).await;
-        match &done {
+        let result = MIGRATOR.run_to(version, &mut *connection).await;
+        match &result {
             Err(MigrateError::Execute(error) | MigrateError::ExecuteMigration(error, _)) if is_locked(error) => {
                 tracing::warn!(
                     version,
@@ -120,23 +129,23 @@ async fn apply(connection: &mut PgConnection, version: i64) -> Result<(), Migrat
                 );
                 tokio::time::sleep(LOCKED_RETRY_DELAY).await;
             }
-            _ => return done,
+            _ => return result,
         }
     }
 }
 
-fn reason(error: &sqlx::Error) -> String {
+fn error_message(error: &sqlx::Error) -> String {
     error
         .as_database_error()
         .map_or_else(|| error.to_string(), |error| error.message().to_owned())
 }
 
 pub(super) fn is_locked(error: &sqlx::Error) -> bool {
-    // The codes are `lock_not_available` and `deadlock_detected`.
-    matches!(
-        error.as_database_error().and_then(|refusal| refusal.code()).as_deref(),
-        Some("55P03" | "40P01")
-    )
+    const LOCK_NOT_AVAILABLE: &str = "55P03";
+    const DEADLOCK_DETECTED: &str = "40P01";
+
+    let code = error.as_database_error().and_then(|error| error.code());
+    matches!(code.as_deref(), Some(LOCK_NOT_AVAILABLE | DEADLOCK_DETECTED))
 }
 
 /// Stores in `oldest_program` of each migration the oldest program that can run with it. Older programs do not contain
@@ -149,15 +158,17 @@ async fn record_oldest_programs(connection: &mut PgConnection) -> Result<(), sql
         let add = "alter table overdue_migrations add column if not exists oldest_program bigint";
         sqlx::query(add).execute(&mut *connection).await?;
     }
+
     let (versions, oldest): (Vec<i64>, Vec<i64>) = (1..)
         .zip(FILES)
         .map(|(version, (_, sql))| (version, oldest_program(sql).unwrap_or(version)))
         .unzip();
-    let write = "update overdue_migrations m set oldest_program = oldest.program
+    let update = "update overdue_migrations m set oldest_program = oldest.program
                  from unnest($1::bigint[], $2::bigint[]) oldest (version, program)
                  where m.version = oldest.version and m.oldest_program is distinct from oldest.program
                    and m.oldest_program is distinct from m.version";
-    sqlx::query(write)
+
+    sqlx::query(update)
         .bind(&versions)
         .bind(&oldest)
         .execute(connection)
@@ -170,6 +181,7 @@ async fn newest_migration(connection: &mut PgConnection) -> Result<i64, sqlx::Er
     if is_first_run(connection).await? {
         return Ok(0);
     }
+
     sqlx::query_scalar("select coalesce(max(version), 0) from overdue_migrations")
         .fetch_one(connection)
         .await
@@ -181,7 +193,7 @@ async fn is_first_run(connection: &mut PgConnection) -> Result<bool, sqlx::Error
 
 /// Returns true if the schema for Overdue's tables already contains something called `orders`.
 async fn has_foreign_orders(connection: &mut PgConnection) -> Result<bool, sqlx::Error> {
-    let found = "select exists (select from pg_class where relname = 'orders' and relnamespace = (
+    let query = "select exists (select from pg_class where relname = 'orders' and relnamespace = (
                      select oid from pg_namespace where nspname = current_schema()))";
-    sqlx::query_scalar(found).fetch_one(connection).await
+    sqlx::query_scalar(query).fetch_one(connection).await
 }

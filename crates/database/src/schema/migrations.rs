@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use sqlx::migrate::{Migration, MigrationType, Migrator};
 use sqlx::{AssertSqlSafe, Connection as _, PgConnection, SqlSafeStr as _};
 
-/// Names and texts of the migrations, in order.
+/// Name and SQL of each migration, in order.
 pub(super) const FILES: &[(&str, &str)] = sql_files! { "migrations":
     "0001_orders" "0002_payments" "0003_events" "0004_sweep" "0005_operators" "0006_traces" "0007_fillfactor"
     "0008_kinds_and_events" "0009_foreign" "0010_attempts" "0011_on_time" "0012_timers" "0013_webhooks" "0014_console"
@@ -32,14 +32,16 @@ pub(super) const SHARED_TABLE: &str = "_sqlx_migrations";
 pub(super) static MIGRATOR: LazyLock<Migrator> = LazyLock::new(|| {
     let migration = |(version, &(name, sql)): (i64, &(&'static str, &'static str))| {
         let description = name.split_once('_').map_or(name, |(_, words)| words).replace('_', " ");
+        let without_transaction = false;
         Migration::new(
             version,
             description.into(),
             MigrationType::Simple,
             sql.into_sql_str(),
-            false,
+            without_transaction,
         )
     };
+
     let mut migrator = Migrator::with_migrations((1..).zip(FILES).map(migration).collect());
     migrator.dangerous_set_table_name(TABLE);
     migrator
@@ -51,7 +53,7 @@ pub(super) fn oldest_program(sql: &str) -> Option<i64> {
 }
 
 /// Returns the newest migration of this program.
-pub(super) fn needed() -> i64 {
+pub(super) fn required_version() -> i64 {
     FILES.len() as i64
 }
 
@@ -61,43 +63,46 @@ pub(super) async fn move_migration_table(connection: &mut PgConnection) -> Resul
     if has_table(connection, TABLE).await? || !has_table(connection, SHARED_TABLE).await? {
         return Ok(());
     }
+
     let (versions, checksums): (Vec<i64>, Vec<&[u8]>) = MIGRATOR
         .iter()
         .map(|migration| (migration.version, &*migration.checksum))
         .unzip();
+
     let mut transaction = connection.begin().await?;
     let is_ours = "(version, checksum) in (select * from unnest($1::bigint[], $2::bytea[]))";
-    let count: i64 = sqlx::query_scalar(AssertSqlSafe(format!(
-        "select count(*) from {SHARED_TABLE} where {is_ours}"
-    )))
-    .bind(&versions)
-    .bind(&checksums)
-    .fetch_one(&mut *transaction)
-    .await?;
+    let count_ours = format!("select count(*) from {SHARED_TABLE} where {is_ours}");
+    let count: i64 = sqlx::query_scalar(AssertSqlSafe(count_ours))
+        .bind(&versions)
+        .bind(&checksums)
+        .fetch_one(&mut *transaction)
+        .await?;
     if count == 0 {
         return Ok(());
     }
-    sqlx::query(AssertSqlSafe(format!(
-        "create table {TABLE} (like {SHARED_TABLE} including all)"
-    )))
-    .execute(&mut *transaction)
-    .await?;
-    let moved = format!(
+
+    let create_table = format!("create table {TABLE} (like {SHARED_TABLE} including all)");
+    sqlx::query(AssertSqlSafe(create_table))
+        .execute(&mut *transaction)
+        .await?;
+    let move_rows = format!(
         "with moved as (delete from {SHARED_TABLE} where {is_ours} returning *) insert into {TABLE} select * from moved"
     );
-    sqlx::query(AssertSqlSafe(moved))
+    sqlx::query(AssertSqlSafe(move_rows))
         .bind(&versions)
         .bind(&checksums)
         .execute(&mut *transaction)
         .await?;
-    let left: i64 = sqlx::query_scalar(AssertSqlSafe(format!("select count(*) from {SHARED_TABLE}")))
+
+    let remaining: i64 = sqlx::query_scalar(AssertSqlSafe(format!("select count(*) from {SHARED_TABLE}")))
         .fetch_one(&mut *transaction)
         .await?;
-    if left == 0 {
+    if remaining == 0 {
         sqlx::query(AssertSqlSafe(format!("drop table {SHARED_TABLE}")))
             .execute(&mut *transaction)
             .await?;
     }
+
     transaction.commit().await
 }
 
@@ -114,9 +119,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_file_is_there_under_its_number() {
+    fn every_migration_file_is_listed_in_order() {
         let known: Vec<&str> = FILES.iter().map(|(name, _)| *name).collect();
         assert_eq!(super::super::names_in("migrations"), known);
+
         for (number, name) in (1..).zip(&known) {
             assert!(
                 name.starts_with(&format!("{number:04}_")),
@@ -137,16 +143,17 @@ mod tests {
     }
 
     #[test]
-    fn a_new_migration_says_which_programs_may_still_run() {
+    fn new_migrations_declare_the_oldest_compatible_program() {
         // Programs older than the 18th migration only run on their own schema, whatever the migrations state.
         for (version, (name, sql)) in (1..).zip(FILES).skip(18) {
             let oldest = oldest_program(sql);
-            let is_fit = oldest.is_some_and(|oldest| (18..=version).contains(&oldest));
+            let is_valid = oldest.is_some_and(|oldest| (18..=version).contains(&oldest));
             assert!(
-                is_fit,
+                is_valid,
                 "{name}.sql must begin with `{OLDEST_PROGRAM}` and the newest migration of that program"
             );
         }
+
         assert_eq!(oldest_program("-- oldest program: 18\ncreate table t ()"), Some(18));
         assert_eq!(oldest_program("create table t ()"), None);
     }

@@ -2,7 +2,7 @@
 //! the SQL functions if their files have changed (`functions`). [`check()`] decides whether this program can use the
 //! result. [`build_list_index`] adds an index that is too slow for a migration.
 
-/// Pairs the names of files in a folder of the repository with their texts. The macro of sqlx for that would cost half
+/// Embeds the SQL files of a folder of the repository, as pairs of name and content. sqlx's own macro would cost half
 /// a minute of compile time.
 macro_rules! sql_files {
     ($folder:literal: $($name:literal)*) => {
@@ -25,11 +25,13 @@ pub use self::migrate::migrate;
 /// Returns the names of the SQL files in a folder of the repository, in order.
 #[cfg(test)]
 fn names_in(folder: &str) -> Vec<String> {
-    let files = std::fs::read_dir(format!("{}/../../{folder}", env!("CARGO_MANIFEST_DIR"))).unwrap();
-    let files = files.map(|entry| entry.unwrap().file_name().into_string().unwrap());
-    let mut names: Vec<String> = files
+    let path = format!("{}/../../{folder}", env!("CARGO_MANIFEST_DIR"));
+    let mut names: Vec<String> = std::fs::read_dir(path)
+        .unwrap()
+        .map(|entry| entry.unwrap().file_name().into_string().unwrap())
         .filter_map(|file| Some(file.strip_suffix(".sql")?.to_owned()))
         .collect();
+
     names.sort_unstable();
     names
 }
