@@ -1,4 +1,4 @@
-//! Interface of a shop that has the orders, and the results of its calls. An order that is missing from a result, or
+//! Interface to a shop that owns the orders, and the results of its calls. An order that is missing from a result, or
 //! described in an invalid way, counts neither as closed nor as unpaid, but is queried again.
 
 use std::collections::HashSet;
@@ -21,7 +21,7 @@ pub trait OrderBackend: Send + Sync + 'static {
 
     /// Closes orders that have not changed since they were loaded. After an error, no order was closed, or the result
     /// is unknown.
-    async fn close(&self, closings: &[CloseRequest], by: &Actor) -> Result<Settled, StoreError>;
+    async fn close(&self, requests: &[CloseRequest], by: &Actor) -> Result<Settled, StoreError>;
 
     /// Reports payments to the shop. The outcome per order shows whether the payment has paid it (`Done`), or came
     /// after it had ended (`Late`) or had been paid (`Twice`). A shop's tables cannot reply, so their outcome is
@@ -31,8 +31,8 @@ pub trait OrderBackend: Send + Sync + 'static {
     /// cannot revive orders returns `Late` for them. After an error the result is unknown.
     async fn pay(&self, payments: &[Payment], revivable: &HashSet<OrderId>, by: &Actor) -> Result<Settled, StoreError>;
 
-    /// Returns true if the shop stores the idempotency keys of closes, and so answers a repeated close with the result
-    /// of the first. Otherwise Overdue records each close before it begins (`store::BegunCloses`), so that it
+    /// Returns true if the shop stores the idempotency keys of closes, so that a repeated close returns the result
+    /// of the first. Otherwise Overdue records each close before it starts (`store::BegunCloses`), so that it
     /// recognises its own closes after a crash.
     fn remembers_closes(&self) -> bool;
 
@@ -41,7 +41,7 @@ pub trait OrderBackend: Send + Sync + 'static {
         true
     }
 
-    /// Returns true if a customer can begin a payment while the order closes, so that the trades must be read once more
+    /// Returns true if a customer can start a payment while the order closes, so that the trades must be read once more
     /// afterwards.
     fn can_begin_payments_late(&self) -> bool {
         false
@@ -49,12 +49,13 @@ pub trait OrderBackend: Send + Sync + 'static {
 
     /// Returns these requests, and further ones for orders that must close together with them, because they share a
     /// trade.
-    fn with_groups(&self, closings: &[CloseRequest]) -> Vec<CloseRequest> {
-        closings.to_vec()
+    fn with_groups(&self, requests: &[CloseRequest]) -> Vec<CloseRequest> {
+        requests.to_vec()
     }
 
     /// Passes on to the shop what gateways have reported about unpaid trades. This is only information: no decision
     /// depends on whether it arrives.
+    // RENAME: forward_trade_notes
     fn note(self: Arc<Self>, _notes: &[TradeNote]) {}
 
     /// Checks that the shop can be used. Returns its time.
@@ -107,7 +108,7 @@ pub struct ReportedOrder {
     pub amount: Money,
     /// Time of creation, if the shop reports it.
     pub created_at: Option<OffsetDateTime>,
-    /// Payments that have begun.
+    /// Payments that have started.
     pub payments: Vec<RemotePayment>,
 }
 

@@ -1,5 +1,5 @@
 //! Decides whether the order that a shop reports under an ID is the one that Overdue has copied. Shops truncate and
-//! restore tables, so an ID alone proves nothing. Only another time of creation can make an order a new one.
+//! restore tables, so IDs can be reused. An order counts as new only if its creation time differs from the copy's.
 
 use std::collections::HashMap;
 
@@ -18,7 +18,7 @@ enum Identity {
     Same,
     /// Another order.
     New,
-    /// Either of the two, with a paid copy.
+    /// The copy is paid, and the order may or may not be the same.
     Unclear,
 }
 
@@ -30,18 +30,18 @@ pub(crate) async fn separate_new_orders(
     reported: &mut HashMap<OrderId, ReportedOrder>,
 ) -> Result<HashMap<OrderId, ItemReply<LoadedOrder>>, StoreError> {
     let mut replies = HashMap::new();
-    let times: Vec<_> = reported
+    let creation_times: Vec<_> = reported
         .iter()
         .filter_map(|(id, order)| Some((id, order.created_at?)))
         .collect();
-    let copies = table.created_at_other_times(&times).await?;
+    let copies = table.created_at_other_times(&creation_times).await?;
     if copies.is_empty() {
         return Ok(replies);
     }
 
     // The report may be older than the copy, so the orders are loaded again.
     let (_, mut reloaded) = shop.load(&copies.keys().cloned().collect::<Vec<_>>()).await?;
-    let mut redated = Vec::new();
+    let mut corrected_times = Vec::new();
     for (id, copy) in copies {
         reported.remove(&id);
         let order = match reloaded.remove(&id) {
@@ -54,23 +54,23 @@ pub(crate) async fn separate_new_orders(
 
         let created_at = order.created_at.unwrap_or(copy.created_at);
         match identity(&id, &copy, &order, created_at) {
-            Identity::Same => redated.push((id.clone(), created_at)),
+            Identity::Same => corrected_times.push((id.clone(), created_at)),
             Identity::New => {
                 if let Some(kept_as) = table.replace(&id, &copy, order.deadline).await? {
                     tracing::warn!(order = %id, kept_as, "the shop has given the ID of an earlier order to a new one");
                 }
             }
             Identity::Unclear => {
-                let why = "an order with this ID was paid, and it is unclear whether the shop's order is the same \
+                let reason = "an order with this ID was paid, and it is unclear whether the shop's order is the same \
                            one: compare them, then set it to paid or to cancelled in the shop";
-                replies.insert(id, ItemReply::Refused(why.to_owned()));
+                replies.insert(id, ItemReply::Refused(reason.to_owned()));
                 continue;
             }
         }
         reported.insert(id, order);
     }
 
-    table.set_created(&redated).await?;
+    table.set_created(&corrected_times).await?;
     Ok(replies)
 }
 
@@ -80,8 +80,10 @@ fn identity(id: &OrderId, copy: &CopiedOrder, order: &ReportedOrder, created_at:
         return Identity::Same;
     }
 
-    let trades = order.payments.iter().filter(|payment| payment.gateway != "none");
-    let mut trade_nos: Vec<&str> = trades
+    let mut trade_nos: Vec<&str> = order
+        .payments
+        .iter()
+        .filter(|payment| payment.gateway != "none")
         .map(|trade| trade.trade_no.as_deref().unwrap_or(id.as_str()))
         .collect();
     if order.payments.is_empty() {
@@ -114,10 +116,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_another_time_without_a_common_trade_makes_a_new_order() {
+    fn order_is_new_if_its_creation_time_differs_and_no_trade_is_shared() {
         const ZONE: i64 = 8 * 3600;
-        // Copy and reported order are each a status and a trade number.
-        for (case, copy, reported, seconds_later, expected) in [
+
+        // The columns are: name, the copy's status and trade number, the same for the reported order, the difference
+        // between their creation times, and the expected result.
+        for (case, (copy_status, copy_trade), (status, trade), seconds_later, expected) in [
             ("truncated", (Paid, Some("A")), (Pending, Some("B")), 77, New),
             ("paid before it is seen", (Paid, Some("A")), (Paid, Some("B")), 77, New),
             ("older order restored", (Closed, None), (Pending, None), -77, New),
@@ -151,21 +155,22 @@ mod tests {
         ] {
             let before = time::macros::datetime!(2026-01-05 10:00 UTC);
             let created_at = before + Duration::seconds(seconds_later);
-            let trade_nos = copy.1.map(str::to_owned).into_iter().collect();
+            let trade_nos = copy_trade.map(str::to_owned).into_iter().collect();
             let copy = CopiedOrder {
-                status: copy.0,
+                status: copy_status,
                 created_at: before,
                 deadline: Deadline::at(before),
                 trade_nos,
             };
+
             let payment = RemotePayment {
-                gateway: reported.1.map_or("none", |_| "wechat").to_owned(),
-                trade_no: reported.1.map(str::to_owned),
+                gateway: if trade.is_some() { "wechat" } else { "none" }.to_owned(),
+                trade_no: trade.map(str::to_owned),
                 prepay: Prepay::Attempted,
                 begun_at: None,
             };
             let order = ReportedOrder {
-                status: reported.0,
+                status,
                 deadline: Deadline::at(created_at + Duration::HOUR),
                 revision: Revision(String::new()),
                 amount: Money {

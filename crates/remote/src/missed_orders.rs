@@ -1,7 +1,7 @@
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use order::OrderId;
+use parking_lot::Mutex;
 use store::{OrderStore as _, PageCursor, PageRequest, RemoteOrderTable, StoreError};
 
 /// `MissedOrders` pages through the orders that Overdue's copy still has as pending past their deadline, so that the
@@ -26,27 +26,25 @@ const GRACE: Duration = Duration::from_mins(2);
 const PAUSE: Duration = Duration::from_mins(10);
 
 impl MissedOrders {
-    /// Returns the next part of the orders, or nothing during the pause after the last part.
+    /// Returns the next page of orders, or nothing during the pause after the last page.
     pub(crate) async fn next(&self, table: &RemoteOrderTable, orders_max: usize) -> Result<Vec<OrderId>, StoreError> {
-        let Position { after, not_before } = self.position().clone();
+        let Position { after, not_before } = self.0.lock().clone();
         if not_before.is_some_and(|not_before| Instant::now() < not_before) {
             return Ok(Vec::new());
         }
-        let page = table
-            .store()
-            .overdue(&PageRequest {
-                grace: GRACE,
-                after,
-                orders_max,
-            })
-            .await?;
-        let (ids, after) = page.map_or_else(Default::default, |page| (page.ids, page.next));
-        let not_before = after.is_none().then(|| Instant::now() + PAUSE);
-        *self.position() = Position { after, not_before };
-        Ok(ids)
-    }
 
-    fn position(&self) -> MutexGuard<'_, Position> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        let request = PageRequest {
+            grace: GRACE,
+            after,
+            orders_max,
+        };
+        let (ids, after) = match table.store().overdue(&request).await? {
+            Some(page) => (page.ids, page.next),
+            None => (Vec::new(), None),
+        };
+
+        let not_before = after.is_none().then(|| Instant::now() + PAUSE);
+        *self.0.lock() = Position { after, not_before };
+        Ok(ids)
     }
 }

@@ -1,6 +1,6 @@
-//! Resolves differences between the status of orders in Overdue's table (`kept`, `local`) and at the shop (`reported`,
-//! `remote`). They arise when the shop changes an order itself, or when a process dies between a change at the shop and
-//! its record in Overdue's table. `RemoteStore` calls `agree` with every load.
+//! Resolves differences between the status of orders in Overdue's table (`copies`, `local`) and at the shop
+//! (`reported`, `remote`). They arise when the shop changes an order itself, or when a process dies between a change at
+//! the shop and its record in Overdue's table. `RemoteStore` calls `reconcile` with every load.
 
 use std::collections::HashMap;
 
@@ -9,7 +9,7 @@ use order::{OrderId, OrderStatus};
 use store::{Actor, BegunClose, BegunCloses, CloseRequest, ItemReply, LoadedOrder, RemoteOrderTable, StoreError};
 
 use crate::backend::{LoadResult, OrderBackend, ReportedOrder};
-use crate::replies::{UNANSWERED, close_request, reply_to_close, reply_to_load};
+use crate::replies::{NO_RESPONSE_DELAY, close_request, reply_to_close, reply_to_load};
 
 /// Replies for the orders that must be loaded again, or need an operator.
 type Replies = HashMap<OrderId, ItemReply<LoadedOrder>>;
@@ -18,7 +18,7 @@ type Replies = HashMap<OrderId, ItemReply<LoadedOrder>>;
 pub(crate) struct Reconciler<'a> {
     pub(crate) shop: &'a dyn OrderBackend,
     pub(crate) table: &'a RemoteOrderTable,
-    /// Overdue's notes of the closes that it has begun in the shop's tables. `None` if the shop is a service, which
+    /// Overdue's notes of the closes that it has started in the shop's tables. `None` if the shop is a service, which
     /// remembers Overdue's closes itself, by their idempotency keys.
     pub(crate) begun: Option<&'a BegunCloses>,
 }
@@ -26,90 +26,117 @@ pub(crate) struct Reconciler<'a> {
 impl Reconciler<'_> {
     /// Updates Overdue's table for all orders that have another status there than at the shop. Returns replies for the
     /// orders that must be loaded again, or need an operator.
-    pub(crate) async fn agree(
+    pub(crate) async fn reconcile(
         &self,
         reported: &HashMap<OrderId, ReportedOrder>,
-        kept: &HashMap<OrderId, LoadedOrder>,
+        copies: &HashMap<OrderId, LoadedOrder>,
     ) -> Result<Replies, StoreError> {
-        // `closed` and `ended` are pending in Overdue's table, while the shop has closed them, or paid or cancelled
-        // them. `ended_locally` have ended in Overdue's table and have another status at the shop. `pending` are
-        // pending in both.
-        let (mut closed, mut ended, mut ended_locally, mut pending) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
-        for (id, facts) in reported {
-            let Some(local) = kept.get(id).map(|kept| kept.facts.status) else {
-                continue;
-            };
-            match (local, facts.status) {
-                (OrderStatus::Pending, OrderStatus::Pending) => pending.push(close_request(id, facts)),
+        let mut pending_in_both = Vec::new();
+        let mut closed_at_shop = Vec::new();
+        let mut paid_or_cancelled_at_shop = Vec::new();
+        let mut ended_locally = Vec::new();
+
+        for (id, order) in reported {
+            let Some(copy) = copies.get(id) else { continue };
+            let local = copy.facts.status;
+
+            match (local, order.status) {
+                (OrderStatus::Pending, OrderStatus::Pending) => pending_in_both.push(close_request(id, order)),
                 (local, remote) if is_same_status(local, remote) => {}
-                (OrderStatus::Pending, OrderStatus::Closed) => closed.push(id.clone()),
-                (OrderStatus::Pending, remote) => ended.push((id.clone(), local, remote)),
+                (OrderStatus::Pending, OrderStatus::Closed) => closed_at_shop.push(id.clone()),
+                (OrderStatus::Pending, remote) => paid_or_cancelled_at_shop.push((id.clone(), local, remote)),
                 _ => ended_locally.push(id.clone()),
             }
         }
+
         if let Some(begun) = self.begun {
-            let not_closed = reported.iter().filter(|(_, facts)| facts.status != OrderStatus::Closed);
-            begun
-                .forget_failed(&not_closed.map(|(id, _)| id).collect::<Vec<_>>())
-                .await?;
+            let not_closed: Vec<_> = reported
+                .iter()
+                .filter(|(_, order)| order.status != OrderStatus::Closed)
+                .map(|(id, _)| id)
+                .collect();
+            begun.forget_failed(&not_closed).await?;
         }
-        let mut replies = self.record_own_closes(&closed, reported).await?;
-        replies.extend(self.reject_reopened(&pending).await?);
-        self.table.set_statuses(&ended, "status reported by the shop").await?;
+
+        let mut replies = self.record_own_closes(&closed_at_shop, reported).await?;
+        replies.extend(self.reject_reopened(&pending_in_both).await?);
+        self.table
+            .set_statuses(&paid_or_cancelled_at_shop, "status reported by the shop")
+            .await?;
         if !ended_locally.is_empty() {
-            replies.extend(self.reload_ended(&ended_locally, kept).await?);
+            replies.extend(self.reload_ended(&ended_locally, copies).await?);
         }
+
         Ok(replies)
+    }
+
+    /// Returns true if the orders are in the shop's tables, and false if they are in its service.
+    fn uses_shop_tables(&self) -> bool {
+        self.begun.is_some()
     }
 
     /// Handles orders that have ended in Overdue's table, but had another status at the shop. The shop's report may be
     /// older than Overdue's row, so the orders are loaded from the shop again. If the difference remains, Overdue's
     /// table takes the shop's status, with the exceptions below.
-    async fn reload_ended(&self, ids: &[OrderId], kept: &HashMap<OrderId, LoadedOrder>) -> Result<Replies, StoreError> {
+    async fn reload_ended(
+        &self,
+        ids: &[OrderId],
+        copies: &HashMap<OrderId, LoadedOrder>,
+    ) -> Result<Replies, StoreError> {
         let (_, mut reloaded) = self.shop.load(ids).await?;
-        let (mut status_changes, mut pending, mut replies) = (Vec::new(), Vec::new(), HashMap::new());
+
+        let mut status_changes = Vec::new();
+        let mut pending = Vec::new();
+        let mut replies = HashMap::new();
         for id in ids {
-            let Some(local) = kept.get(id).map(|kept| kept.facts.status) else {
-                continue;
+            let Some(copy) = copies.get(id) else { continue };
+            let order = match reloaded.remove(id) {
+                Some(Ok(LoadResult::Order(order))) => order,
+                verdict => {
+                    replies.insert(id.clone(), reply_to_load(verdict));
+                    continue;
+                }
             };
-            match reloaded.remove(id) {
-                Some(Ok(LoadResult::Order(facts))) if is_same_status(local, facts.status) => {}
+
+            let local = copy.facts.status;
+            match order.status {
+                remote if is_same_status(local, remote) => {}
                 // Some shops accept the payment of an order that Overdue has closed. It stays closed here, so that an
                 // operator decides about its payment.
-                Some(Ok(LoadResult::Order(facts)))
-                    if self.begun.is_some() && (local, facts.status) == (OrderStatus::Closed, OrderStatus::Paid) => {}
-                Some(Ok(LoadResult::Order(facts))) if facts.status == OrderStatus::Pending => {
-                    pending.push(close_request(id, &facts));
-                }
+                OrderStatus::Paid if self.uses_shop_tables() && local == OrderStatus::Closed => {}
+                OrderStatus::Pending => pending.push(close_request(id, &order)),
                 // Overdue's table has the status closed only for Overdue's own closes.
-                Some(Ok(LoadResult::Order(facts))) if facts.status == OrderStatus::Closed => {
-                    status_changes.push((id.clone(), local, OrderStatus::Cancelled));
-                }
-                Some(Ok(LoadResult::Order(facts))) => status_changes.push((id.clone(), local, facts.status)),
-                verdict => drop(replies.insert(id.clone(), reply_to_load(verdict))),
+                OrderStatus::Closed => status_changes.push((id.clone(), local, OrderStatus::Cancelled)),
+                remote => status_changes.push((id.clone(), local, remote)),
             }
         }
+
         replies.extend(self.reject_reopened(&pending).await?);
+
         // An order that is paid in Overdue's table and pending at the shop goes to an operator: the shop may have lost
         // the payment by restoring a backup, or the ID may belong to a new order.
         let paid = pending
             .iter()
-            .map(|closing| &closing.id)
-            .filter(|id| kept[*id].facts.status == OrderStatus::Paid);
+            .map(|request| &request.id)
+            .filter(|id| copies[*id].facts.status == OrderStatus::Paid);
         let transactions = self.table.paying_transactions(paid.clone()).await?;
         for id in paid {
             let by = transactions
                 .get(id)
                 .map(|transaction| format!(" by {transaction}"))
                 .unwrap_or_default();
-            let why = format!("the order was paid{by} and is pending again: set it to paid, or to cancelled");
-            replies.insert(id.clone(), ItemReply::Refused(why));
+            let reason = format!("the order was paid{by} and is pending again: set it to paid, or to cancelled");
+            replies.insert(id.clone(), ItemReply::Refused(reason));
         }
-        let reopened = pending.into_iter().filter(|closing| !replies.contains_key(&closing.id));
-        status_changes.extend(reopened.filter_map(|closing| {
-            let local = kept.get(&closing.id)?.facts.status;
-            Some((closing.id, local, OrderStatus::Pending))
-        }));
+
+        // The shop has reopened the remaining orders.
+        for request in pending {
+            if !replies.contains_key(&request.id) {
+                let local = copies[&request.id].facts.status;
+                status_changes.push((request.id, local, OrderStatus::Pending));
+            }
+        }
+
         self.table
             .set_statuses(&status_changes, "status reported by the shop after a reload")
             .await?;
@@ -123,27 +150,30 @@ impl Reconciler<'_> {
     async fn reject_reopened(&self, pending: &[CloseRequest]) -> Result<Replies, StoreError> {
         let mut replies = HashMap::new();
         // A shop's tables have no idempotency keys, so a second close works there.
-        if self.begun.is_some() {
+        if self.uses_shop_tables() {
             return Ok(replies);
         }
+
         let closed_before: Vec<OrderId> = self.table.recorded_closes(pending).await?.into_iter().collect();
         if closed_before.is_empty() {
             return Ok(replies);
         }
+
         let (_, mut reloaded) = self.shop.load(&closed_before).await?;
-        for closing in pending.iter().filter(|closing| closed_before.contains(&closing.id)) {
-            let reply = match reloaded.remove(&closing.id) {
-                Some(Ok(LoadResult::Order(facts)))
-                    if facts.status == OrderStatus::Pending && facts.deadline == closing.deadline =>
+        for request in pending.iter().filter(|request| closed_before.contains(&request.id)) {
+            let reply = match reloaded.remove(&request.id) {
+                Some(Ok(LoadResult::Order(order)))
+                    if order.status == OrderStatus::Pending && order.deadline == request.deadline =>
                 {
-                    let why =
+                    let reason =
                         "the order was opened again with the deadline at which it was closed: give it another deadline";
-                    ItemReply::Refused(why.to_owned())
+                    ItemReply::Refused(reason.to_owned())
                 }
                 verdict => reply_to_load(verdict),
             };
-            replies.insert(closing.id.clone(), reply);
+            replies.insert(request.id.clone(), reply);
         }
+
         Ok(replies)
     }
 
@@ -159,70 +189,84 @@ impl Reconciler<'_> {
         if ids.is_empty() {
             return Ok(replies);
         }
+
         let by = Actor::on_timeout("worker");
-        let closings: Vec<CloseRequest> = ids.iter().map(|id| close_request(id, &reported[id])).collect();
-        let (mut by_overdue, mut by_shop, mut partial_failure) = (Vec::new(), Vec::new(), None);
+        let requests: Vec<CloseRequest> = ids.iter().map(|id| close_request(id, &reported[id])).collect();
+        let mut by_overdue = Vec::new();
+        let mut by_shop = Vec::new();
+        let mut partial_failure = None;
+
         if let Some(begun) = self.begun {
             let notes = begun.begun(ids).await?;
-            for closing in closings {
-                match notes.get(&closing.id) {
+            for request in requests {
+                match notes.get(&request.id) {
                     // Another process may still be closing the order, and will record the result itself.
                     Some(BegunClose { may_run: true, .. }) => {
-                        replies.insert(closing.id.clone(), ItemReply::Later(UNANSWERED));
+                        replies.insert(request.id.clone(), ItemReply::Later(NO_RESPONSE_DELAY));
                     }
                     Some(BegunClose { deadline, .. }) => by_overdue.push(CloseRequest {
                         deadline: *deadline,
-                        ..closing
+                        ..request
                     }),
-                    None => by_shop.push(closing),
+                    None => by_shop.push(request),
                 }
             }
         } else {
             // The close is repeated with the same idempotency key: the service returns `Done` if the close was
             // Overdue's, and `Changed` otherwise. Without a result, the order is handled again later.
-            let settled = self.shop.close(&closings, &by).await?;
-            for closing in closings {
-                match settled.verdicts.get(&closing.id) {
-                    Some(Ok(Outcome::Done(_))) => by_overdue.push(closing),
-                    Some(Ok(Outcome::Changed)) => by_shop.push(closing),
-                    verdict => drop(replies.insert(closing.id.clone(), reply_to_close(verdict))),
+            let settled = self.shop.close(&requests, &by).await?;
+            for request in requests {
+                match settled.verdicts.get(&request.id) {
+                    Some(Ok(Outcome::Done(_))) => by_overdue.push(request),
+                    Some(Ok(Outcome::Changed)) => by_shop.push(request),
+                    verdict => {
+                        replies.insert(request.id.clone(), reply_to_close(verdict));
+                    }
                 }
             }
             partial_failure = settled.partial_failure;
         }
+
         for (id, item) in self.table.record_closes(&by_overdue, &by, None).await?.items {
             if !matches!(item, ItemReply::Done(_)) {
-                replies.insert(id, ItemReply::Later(UNANSWERED));
+                replies.insert(id, ItemReply::Later(NO_RESPONSE_DELAY));
             }
         }
+
         let by_shop: Vec<_> = by_shop
             .into_iter()
-            .map(|closing| (closing.id, OrderStatus::Pending, OrderStatus::Cancelled))
+            .map(|request| (request.id, OrderStatus::Pending, OrderStatus::Cancelled))
             .collect();
         self.table.set_statuses(&by_shop, "closed by the shop").await?;
+
         if let Some(begun) = self.begun {
             let recorded = by_overdue
                 .iter()
-                .map(|closing| &closing.id)
+                .map(|request| &request.id)
                 .filter(|id| !replies.contains_key(id))
                 .collect::<Vec<_>>();
-            settle_begun(self.shop, begun, &recorded).await?;
+            finish_begun_closes(self.shop, begun, &recorded).await?;
         }
-        partial_failure.map_or(Ok(replies), Err)
+
+        match partial_failure {
+            Some(error) => Err(error),
+            None => Ok(replies),
+        }
     }
 }
 
-/// Ends the notes of begun closes for orders whose close is now in Overdue's table. If a customer can begin a payment
+/// Clears the notes of started closes once those are recorded in Overdue's table. If a customer can start a payment
 /// during a close, the notes are kept as finished instead of deleted, so that `search/pending_orders.rs` loads the
 /// trades of these orders once more a minute later.
-pub(crate) async fn settle_begun(
+pub(crate) async fn finish_begun_closes(
     shop: &dyn OrderBackend,
     begun: &BegunCloses,
     recorded: &[&OrderId],
 ) -> Result<(), StoreError> {
-    match shop.can_begin_payments_late() {
-        true => begun.finish(recorded).await,
-        false => begun.forget(recorded).await,
+    if shop.can_begin_payments_late() {
+        begun.finish(recorded).await
+    } else {
+        begun.forget(recorded).await
     }
 }
 

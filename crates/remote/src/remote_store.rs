@@ -1,5 +1,5 @@
 //! The order store for a shop's orders. Orders are loaded here; `closes` and `payments` change them. A verdict is the
-//! shop's result for one order. `reported` are orders as the shop has them, and `kept` as Overdue's table has them.
+//! shop's result for one order. `reported` are orders as the shop has them, and `copies` as Overdue's table has them.
 
 mod closes;
 mod payments;
@@ -24,12 +24,12 @@ use crate::reconcile::Reconciler;
 use crate::replies::{close_request, remote_order, reply_to_load};
 use crate::unclear_orders::UnclearOrders;
 
-/// Order store for orders that a shop has. The shop reports the state of an order, and closes it together with its
+/// Order store for orders that a shop owns. The shop reports the state of an order, and closes it together with its
 /// stock. Overdue keeps everything about payments itself, in a row per order in the [`RemoteOrderTable`].
 pub struct RemoteStore {
     shop: Arc<dyn OrderBackend>,
     table: RemoteOrderTable,
-    /// Record of the closes that Overdue has begun. `None` if the shop remembers them itself, as a service does.
+    /// Record of the closes that Overdue has started. `None` if the shop remembers them itself, as a service does.
     begun: Option<BegunCloses>,
     unclear: UnclearOrders,
     missed: MissedOrders,
@@ -49,6 +49,11 @@ impl RemoteStore {
         }
     }
 
+    /// Returns true if the orders are in the shop's tables, and false if they are in its service.
+    fn uses_shop_tables(&self) -> bool {
+        self.begun.is_some()
+    }
+
     /// Writes the reported orders into Overdue's table, and returns its rows for them, with their payments. `time` is
     /// the shop's time. The `not_found_at` of payments is converted to the shop's clock, because the worker compares it
     /// with that time.
@@ -61,28 +66,35 @@ impl RemoteStore {
         if reported.is_empty() {
             return Ok(HashMap::new());
         }
-        let orders: Vec<RemoteOrder> = reported.iter().map(|(id, facts)| remote_order(id, facts)).collect();
+
+        let orders: Vec<RemoteOrder> = reported.iter().map(|(id, order)| remote_order(id, order)).collect();
         self.table.upsert(&orders).await?;
+
         let ids: Vec<OrderId> = reported.keys().cloned().collect();
-        let kept = self.table.store().load(&ids, gateway).await?;
-        let shop_clock_ahead = time.now() - kept.time.now();
+        let copies = self.table.store().load(&ids, gateway).await?;
+        let shop_clock_ahead = time.now() - copies.time.now();
+
         let mut loaded = HashMap::with_capacity(ids.len());
-        for (id, item) in kept.items {
+        for (id, item) in copies.items {
             let ItemReply::Done(mut order) = item else { continue };
             for payment in &mut order.facts.payments {
                 payment.not_found_at = payment.not_found_at.map(|at| at + shop_clock_ahead);
             }
             loaded.insert(id, order);
         }
+
         Ok(loaded)
     }
 
     /// Returns the copy in place of an order that was deleted from the shop's tables, as long as it has trades to
     /// close. A service may report an order as unknown by mistake, so its trades stay open.
     async fn load_deleted(&self, items: &mut HashMap<OrderId, ItemReply<LoadedOrder>>) -> Result<(), StoreError> {
-        let unknown = items.iter().filter(|(_, reply)| **reply == ItemReply::Unknown);
-        let unknown: Vec<OrderId> = unknown.map(|(id, _)| id.clone()).collect();
-        if unknown.is_empty() || self.begun.is_none() {
+        let unknown: Vec<OrderId> = items
+            .iter()
+            .filter(|(_, reply)| **reply == ItemReply::Unknown)
+            .map(|(id, _)| id.clone())
+            .collect();
+        if unknown.is_empty() || !self.uses_shop_tables() {
             return Ok(());
         }
 
@@ -90,11 +102,9 @@ impl RemoteStore {
             let ItemReply::Done(mut order) = reply else { continue };
             if order.facts.status != OrderStatus::Pending && order.facts.payable().next().is_some() {
                 // Without a currency, a payment counts as that of a deleted order.
-                order
-                    .facts
-                    .payments
-                    .iter_mut()
-                    .for_each(|trade| trade.amount.currency.clear());
+                for trade in &mut order.facts.payments {
+                    trade.amount.currency.clear();
+                }
                 items.insert(id, ItemReply::Done(order));
             }
         }
@@ -102,25 +112,29 @@ impl RemoteStore {
     }
 
     /// Keeps those orders open whose close would also close an order that needs an operator.
-    fn block_groups_of_refused(
+    fn block_groups_of_rejected(
         &self,
         reported: &HashMap<OrderId, ReportedOrder>,
         items: &mut HashMap<OrderId, ItemReply<LoadedOrder>>,
     ) {
-        let refused = items.iter().filter(|(_, reply)| matches!(reply, ItemReply::Refused(_)));
-        let refused: HashSet<OrderId> = refused.map(|(id, _)| id.clone()).collect();
-        if refused.is_empty() {
+        let rejected: HashSet<OrderId> = items
+            .iter()
+            .filter(|(_, reply)| matches!(reply, ItemReply::Refused(_)))
+            .map(|(id, _)| id.clone())
+            .collect();
+        if rejected.is_empty() {
             return;
         }
 
-        for (id, order) in reported
-            .iter()
-            .filter(|(id, order)| order.status == OrderStatus::Pending && !refused.contains(*id))
-        {
+        for (id, order) in reported {
+            if order.status != OrderStatus::Pending || rejected.contains(id) {
+                continue;
+            }
+
             let group = self.shop.with_groups(&[close_request(id, order)]);
-            if let Some(other) = group.iter().find(|other| refused.contains(&other.id)) {
-                let why = format!("it shares a trade with order {}, which needs an operator", other.id);
-                items.insert(id.clone(), ItemReply::Locked(why));
+            if let Some(other) = group.iter().find(|other| rejected.contains(&other.id)) {
+                let reason = format!("it shares a trade with order {}, which needs an operator", other.id);
+                items.insert(id.clone(), ItemReply::Locked(reason));
             }
         }
     }
@@ -140,8 +154,9 @@ impl RemoteStore {
 
     /// Returns `None` if the shop reports no usable state of the order.
     async fn status_at_shop(&self, id: &OrderId) -> Result<Option<OrderStatus>, StoreError> {
-        match self.shop.load(std::slice::from_ref(id)).await?.1.get(id) {
-            Some(Ok(LoadResult::Order(facts))) => Ok(Some(facts.status)),
+        let (_, verdicts) = self.shop.load(std::slice::from_ref(id)).await?;
+        match verdicts.get(id) {
+            Some(Ok(LoadResult::Order(order))) => Ok(Some(order.status)),
             _ => Ok(None),
         }
     }
@@ -152,65 +167,78 @@ impl OrderStore for RemoteStore {
     async fn load(&self, ids: &[OrderId], gateway: Option<&str>) -> StoreResult<LoadedOrder> {
         let (now, mut verdicts) = self.shop.load(ids).await?;
         let time = ServerTime::from(now);
+
         let mut items = HashMap::with_capacity(ids.len());
-        let (mut reported, mut gone) = (HashMap::with_capacity(ids.len()), Vec::new());
+        let mut reported = HashMap::with_capacity(ids.len());
+        let mut deleted = Vec::new();
         for id in ids {
             match verdicts.remove(id) {
-                Some(Ok(LoadResult::Order(facts))) => drop(reported.insert(id.clone(), facts)),
+                Some(Ok(LoadResult::Order(order))) => {
+                    reported.insert(id.clone(), order);
+                }
                 verdict => {
                     if verdict == Some(Ok(LoadResult::Unknown)) {
-                        gone.push((id.clone(), OrderStatus::Pending, OrderStatus::Cancelled));
+                        deleted.push((id.clone(), OrderStatus::Pending, OrderStatus::Cancelled));
                     }
                     items.insert(id.clone(), reply_to_load(verdict));
                 }
             }
         }
+
         // The remaining verdicts are about orders that were not requested, but close together with a requested one.
         // They are written into Overdue's table, but not returned.
         let mut group_members = Vec::new();
         for (id, verdict) in verdicts {
-            if let Ok(LoadResult::Order(facts)) = verdict {
+            if let Ok(LoadResult::Order(order)) = verdict {
                 group_members.push(id.clone());
-                reported.insert(id, facts);
+                reported.insert(id, order);
             }
         }
+
         let reused_ids = self.table.reused_ids();
         items.extend(separate_new_orders(&*self.shop, &reused_ids, &mut reported).await?);
-        items.extend(reused_ids.load_replaced(gone.iter().map(|(id, ..)| id)).await?);
-        let kept = self.update_copies(&reported, time, gateway).await?;
+        items.extend(reused_ids.load_replaced(deleted.iter().map(|(id, ..)| id)).await?);
+
+        let copies = self.update_copies(&reported, time, gateway).await?;
         let reconciler = Reconciler {
             shop: &*self.shop,
             table: &self.table,
             begun: self.begun.as_ref(),
         };
-        let unresolved = reconciler.agree(&reported, &kept).await?;
+        let unresolved = reconciler.reconcile(&reported, &copies).await?;
+
         // Orders that no longer exist at the shop must not stay open in Overdue's table.
         self.table
-            .set_statuses(&gone, "the order has disappeared from the shop")
+            .set_statuses(&deleted, "the order has disappeared from the shop")
             .await?;
         self.load_deleted(&mut items).await?;
-        for (id, mut loaded) in kept {
-            let facts = &reported[&id];
-            (loaded.facts.status, loaded.facts.deadline) = (facts.status, facts.deadline);
-            loaded.creation = facts.creation();
-            loaded.revision = Some(facts.revision.clone());
+
+        // The shop is authoritative for status and deadline; the copy contributes the payments.
+        for (id, mut loaded) in copies {
+            let order = &reported[&id];
+            loaded.facts.status = order.status;
+            loaded.facts.deadline = order.deadline;
+            loaded.creation = order.creation();
+            loaded.revision = Some(order.revision.clone());
             items.insert(id, ItemReply::Done(loaded));
         }
+
         items.extend(unresolved);
-        self.block_groups_of_refused(&reported, &mut items);
+        self.block_groups_of_rejected(&reported, &mut items);
         for id in group_members {
             items.remove(&id);
         }
+
         Ok(Reply { time, items })
     }
 
     async fn settle(
         &self,
-        closings: &[CloseRequest],
+        requests: &[CloseRequest],
         by: &Actor,
         trace: Option<&TraceParent>,
     ) -> StoreResult<ClosedOrder> {
-        self.close_in_parts(closings, by, trace).await
+        self.close_in_parts(requests, by, trace).await
     }
 
     async fn pay(&self, payments: &[Payment], by: &Actor, trace: Option<&TraceParent>) -> StoreResult<PaymentOutcome> {
@@ -240,9 +268,8 @@ impl OrderStore for RemoteStore {
     }
 
     async fn is_paid_after_close(&self, id: &OrderId) -> Result<bool, StoreError> {
-        // Only a shop's tables, for which `begun` is set, need this test. A service decides itself whether it accepts a
-        // late payment.
-        Ok(self.begun.is_some() && self.status_at_shop(id).await? == Some(OrderStatus::Paid))
+        // A service decides itself whether it accepts a late payment.
+        Ok(self.uses_shop_tables() && self.status_at_shop(id).await? == Some(OrderStatus::Paid))
     }
 
     async fn ready(&self) -> Result<ServerTime, StoreError> {
@@ -278,9 +305,11 @@ impl OrderStore for RemoteStore {
         {
             begun.forget_ended().await?;
         }
+
         let Some(OverduePage { ids, next }) = self.shop.overdue(page).await? else {
             return Ok(None);
         };
+
         // A service lists orders that stay open by design in every round, and each would be loaded again.
         Ok(Some(OverduePage {
             ids: self.table.without_waiting(ids).await?,

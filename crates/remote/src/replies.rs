@@ -1,4 +1,4 @@
-//! Translates what the shop has reported about an order into the replies of an order store. A faulty response counts as
+//! Translates what the shop has reported about an order into the replies of an order store. An invalid response is
 //! `Locked`, so that the order is retried and finally parked. `Changed` makes the worker load the order again.
 
 use std::time::Duration;
@@ -10,38 +10,30 @@ use store::{CloseRequest, ItemReply, RemoteOrder};
 use crate::backend::{LoadResult, ReportedOrder};
 
 /// Delay before an order is handled again if the service has responded for others, but not for this one.
-pub(crate) const UNANSWERED: Duration = Duration::from_secs(1);
+pub(crate) const NO_RESPONSE_DELAY: Duration = Duration::from_secs(1);
 
 /// Delay before an order is handled again if the service cannot report or settle it now. There is no limit to the
 /// number of attempts.
-pub(crate) const LATER: Duration = Duration::from_secs(15);
+pub(crate) const RETRY_LATER_DELAY: Duration = Duration::from_secs(15);
 
 /// Returns Overdue's copy of an order.
-pub(crate) fn remote_order(id: &OrderId, facts: &ReportedOrder) -> RemoteOrder {
-    let ReportedOrder {
-        status,
-        deadline,
-        created_at,
-        ..
-    } = *facts;
-    let (amount, payments) = (facts.amount.clone(), facts.payments.clone());
+pub(crate) fn remote_order(id: &OrderId, order: &ReportedOrder) -> RemoteOrder {
     RemoteOrder {
         id: id.clone(),
-        status,
-        deadline,
-        amount,
-        created_at,
-        payments,
+        status: order.status,
+        deadline: order.deadline,
+        amount: order.amount.clone(),
+        created_at: order.created_at,
+        payments: order.payments.clone(),
     }
 }
 
 /// Returns the request that records the close of an order as the shop has reported it.
-pub(crate) fn close_request(id: &OrderId, facts: &ReportedOrder) -> CloseRequest {
-    let (deadline, revision) = (facts.deadline, Some(facts.revision.clone()));
+pub(crate) fn close_request(id: &OrderId, order: &ReportedOrder) -> CloseRequest {
     CloseRequest {
         id: id.clone(),
-        deadline,
-        revision,
+        deadline: order.deadline,
+        revision: Some(order.revision.clone()),
         payments: Vec::new(),
         recheck: None,
     }
@@ -52,11 +44,11 @@ pub(crate) fn close_request(id: &OrderId, facts: &ReportedOrder) -> CloseRequest
 pub fn reply_to_load<T>(verdict: Option<Result<LoadResult, NoVerdict>>) -> ItemReply<T> {
     match verdict {
         Some(Ok(LoadResult::Unknown)) => ItemReply::Unknown,
-        Some(Ok(LoadResult::Later(_))) => ItemReply::Later(LATER),
-        Some(Ok(LoadResult::Locked(why))) => ItemReply::Locked(why),
-        Some(Ok(LoadResult::Unusable(why))) => ItemReply::Refused(why),
+        Some(Ok(LoadResult::Later(_))) => ItemReply::Later(RETRY_LATER_DELAY),
+        Some(Ok(LoadResult::Locked(reason))) => ItemReply::Locked(reason),
+        Some(Ok(LoadResult::Unusable(reason))) => ItemReply::Refused(reason),
         Some(Ok(LoadResult::Order(_))) => ItemReply::Changed,
-        Some(Err(why)) => no_verdict(&why),
+        Some(Err(reason)) => no_verdict(&reason),
         None => missing_reply(),
     }
 }
@@ -65,12 +57,14 @@ pub fn reply_to_load<T>(verdict: Option<Result<LoadResult, NoVerdict>>) -> ItemR
 /// any other success becomes `Changed`, so that the order is loaded again.
 pub(crate) fn reply_to<T>(verdict: &Result<Outcome, NoVerdict>) -> ItemReply<T> {
     match verdict {
-        Err(why) => no_verdict(why),
+        Err(reason) => no_verdict(reason),
         Ok(Outcome::Unknown) => ItemReply::Unknown,
-        Ok(Outcome::Locked(why)) if why.is_empty() => ItemReply::Locked("the shop has locked the order".to_owned()),
-        Ok(Outcome::Locked(why)) => ItemReply::Locked(why.clone()),
-        Ok(Outcome::Refused(why)) => ItemReply::Refused(format!("the shop rejected the request: {why}")),
-        Ok(Outcome::Later(_)) => ItemReply::Later(LATER),
+        Ok(Outcome::Locked(reason)) if reason.is_empty() => {
+            ItemReply::Locked("the shop has locked the order".to_owned())
+        }
+        Ok(Outcome::Locked(reason)) => ItemReply::Locked(reason.clone()),
+        Ok(Outcome::Refused(reason)) => ItemReply::Refused(format!("the shop rejected the request: {reason}")),
+        Ok(Outcome::Later(_)) => ItemReply::Later(RETRY_LATER_DELAY),
         Ok(Outcome::Changed | Outcome::Done(_) | Outcome::Late | Outcome::Twice | Outcome::Observed(_)) => {
             ItemReply::Changed
         }
@@ -88,10 +82,10 @@ pub(crate) fn reply_to_close<T>(verdict: Option<&Result<Outcome, NoVerdict>>) ->
     }
 }
 
-fn no_verdict<T>(why: &NoVerdict) -> ItemReply<T> {
-    match why {
-        NoVerdict::Garbled(why) => ItemReply::Locked(why.clone()),
-        NoVerdict::Unanswered => ItemReply::Later(UNANSWERED),
+fn no_verdict<T>(reason: &NoVerdict) -> ItemReply<T> {
+    match reason {
+        NoVerdict::Garbled(reason) => ItemReply::Locked(reason.clone()),
+        NoVerdict::Unanswered => ItemReply::Later(NO_RESPONSE_DELAY),
     }
 }
 

@@ -1,7 +1,7 @@
 use std::collections::HashSet;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use order::OrderId;
+use parking_lot::Mutex;
 use store::CloseRequest;
 
 /// Orders whose last close or payment at the shop has an unknown result, for example after a timeout. `RemoteStore`
@@ -16,27 +16,23 @@ const ORDERS_MAX: usize = 65_536;
 
 impl UnclearOrders {
     pub(crate) fn add<'a>(&self, ids: impl Iterator<Item = &'a OrderId>) {
-        let mut orders = self.orders();
+        let mut orders = self.0.lock();
         if orders.len() > ORDERS_MAX {
             orders.clear();
         }
         orders.extend(ids.cloned());
     }
 
-    pub(crate) fn among<'a>(&self, closings: &'a [CloseRequest]) -> Vec<&'a CloseRequest> {
-        let orders = self.orders();
-        closings.iter().filter(|closing| orders.contains(&closing.id)).collect()
+    pub(crate) fn among<'a>(&self, requests: &'a [CloseRequest]) -> Vec<&'a CloseRequest> {
+        let orders = self.0.lock();
+        requests.iter().filter(|request| orders.contains(&request.id)).collect()
     }
 
     pub(crate) fn remove(&self, ids: &[OrderId]) {
-        let mut orders = self.orders();
+        let mut orders = self.0.lock();
         for id in ids {
             orders.remove(id);
         }
-    }
-
-    fn orders(&self) -> MutexGuard<'_, HashSet<OrderId>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -46,13 +42,15 @@ mod tests {
 
     /// `remove` must take linear time: comparing each of these IDs with every other would take minutes.
     #[test]
-    fn as_many_orders_as_fit_are_removed_at_once() {
+    fn removing_a_full_set_is_fast() {
         let ids: Vec<OrderId> = (0..ORDERS_MAX)
             .map(|id| OrderId::new(&format!("{id:0128}")).unwrap())
             .collect();
         let unclear = UnclearOrders::default();
         unclear.add(ids.iter());
+
         unclear.remove(&ids[1..]);
-        assert_eq!(*unclear.orders(), HashSet::from([ids[0].clone()]));
+
+        assert_eq!(*unclear.0.lock(), HashSet::from([ids[0].clone()]));
     }
 }

@@ -23,8 +23,12 @@ pub struct UpcomingOrders {
 
 /// Minimum pause between two listings.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
+
+/// Pause after a failed listing.
+const RETRY_DELAY: Duration = Duration::from_secs(5);
+
 /// Pause after a listing, as a multiple of the time that it took. It limits the load on the shop's service.
-const REST_FACTOR: u32 = 20;
+const PAUSE_FACTOR: u32 = 20;
 
 /// Extra time by which a listing looks ahead. If this process dies, the copied orders then suffice until another
 /// process has taken over the sweep.
@@ -46,23 +50,26 @@ impl UpcomingOrders {
         }
     }
 
-    /// Lists the orders again and again while `is_leader` returns true.
+    /// Periodically lists the orders while `is_leader` returns true.
     pub async fn run(self, is_leader: impl Fn() -> bool) {
-        let (mut pause, warnings) = (PAUSE_MIN, Throttle::default());
+        let mut pause = PAUSE_MIN;
+        let warnings = Throttle::default();
+
         loop {
             if is_leader() {
                 // The listing must include every order whose first reminder is due before the next listing. The pause
                 // counts twice, because the next one may be longer.
                 pause = match self.record_due_within(self.remind_before + pause * 2 + MARGIN).await {
-                    Ok(took) => PAUSE_MIN.max(took * REST_FACTOR),
+                    Ok(elapsed) => PAUSE_MIN.max(elapsed * PAUSE_FACTOR),
                     Err(error) => {
                         if let Some(more) = warnings.lets_through("list") {
                             tracing::warn!(%error, more, "cannot find the orders that need a reminder");
                         }
-                        PAUSE_MIN * 5
+                        RETRY_DELAY
                     }
                 };
             }
+
             tokio::time::sleep(pause).await;
         }
     }
@@ -70,22 +77,26 @@ impl UpcomingOrders {
     /// Lists the orders that are due within `time`, and loads those that are new or have another deadline.
     /// `RemoteStore` writes each order that it loads into Overdue's copy. Returns how long the listing took.
     async fn record_due_within(&self, time: Duration) -> Result<Duration, StoreError> {
-        let begun = Instant::now();
-        let without_pages = || StoreError::Misconfigured("the shop's service lacks the feature `overdue`".to_owned());
-        let mut listed = self.service.due_within(time).await?.ok_or_else(without_pages)?;
-        let (took, now) = (begun.elapsed(), OffsetDateTime::now_utc());
+        let started = Instant::now();
+        let missing_feature = || StoreError::Misconfigured("the shop's service lacks the feature `overdue`".to_owned());
+        let mut listed = self.service.due_within(time).await?.ok_or_else(missing_feature)?;
+        let elapsed = started.elapsed();
+
+        let now = OffsetDateTime::now_utc();
         listed.retain(|order| !order.deadline.is_past(now));
+
         for part in listed.chunks(ORDERS_MAX) {
-            let known = self
-                .copies
-                .known(&part.iter().map(|order| &order.id).collect::<Vec<_>>())
-                .await?;
-            let changed = part
+            let ids: Vec<&OrderId> = part.iter().map(|order| &order.id).collect();
+            let known = self.copies.known(&ids).await?;
+
+            let changed: Vec<OrderId> = part
                 .iter()
-                .filter(|order| known.get(&order.id) != Some(&(OrderStatus::Pending, order.deadline)));
-            let changed: Vec<OrderId> = changed.map(|order| order.id.clone()).collect();
+                .filter(|order| known.get(&order.id) != Some(&(OrderStatus::Pending, order.deadline)))
+                .map(|order| order.id.clone())
+                .collect();
             load_apart(&self.store, &changed).await?;
         }
-        Ok(took)
+
+        Ok(elapsed)
     }
 }

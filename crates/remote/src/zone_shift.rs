@@ -1,4 +1,4 @@
-//! Recognizes a time that was only read in another zone.
+//! Recognizes two times that differ only because they were read in different time zones.
 
 use time::{Duration, OffsetDateTime};
 

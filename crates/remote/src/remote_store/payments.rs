@@ -17,7 +17,7 @@ use crate::replies::{missing_reply, reply_to, reply_to_load};
 
 type PaymentReplies = HashMap<OrderId, ItemReply<PaymentOutcome>>;
 
-/// Payments that are ready for the decision.
+/// Payments, each with the state of its order and payment at the shop. `record_payments` decides by these.
 type Views<'p> = Vec<(&'p Payment, ShopView)>;
 
 impl RemoteStore {
@@ -28,31 +28,29 @@ impl RemoteStore {
         by: &Actor,
         trace: Option<&TraceParent>,
     ) -> StoreResult<PaymentOutcome> {
-        // A payment whose transaction is refunded, or pays another trade, does not pay its order, so the shop is not
-        // told. `pay` on Overdue's table applies the same rule, and only records it. The others are reported with
-        // idempotency keys, so a report can be repeated without loading the orders first.
+        // The shop is not notified of a payment that cannot pay its order: its transaction is refunded or pays another
+        // trade, or the shop has replaced the order. `pay` on Overdue's table applies the same rule, and only records
+        // it.
         let mut only_recorded = self.table.refunded_or_shared(payments).await?;
-        // The shop has deleted the replaced orders.
-        only_recorded.extend(
-            self.table
-                .reused_ids()
-                .replaced_among(payments.iter().map(|payment| &payment.id))
-                .await?,
-        );
+        let ids = payments.iter().map(|payment| &payment.id);
+        only_recorded.extend(self.table.reused_ids().replaced_among(ids).await?);
         let (not_reported, to_report): (Vec<Payment>, Vec<Payment>) = payments
             .iter()
             .cloned()
             .partition(|payment| only_recorded.contains(&payment.id));
+
         let mut replies = HashMap::new();
         let mut time = ServerTime::from(OffsetDateTime::now_utc());
         if !not_reported.is_empty() {
             let recorded = self.table.store().pay(&not_reported, by, trace).await?;
             time = recorded.time;
             replies.extend(recorded.items);
-            // These refusals replace the replies above.
+            // These rejections replace the replies above.
             replies.extend(self.waiting_for_refund(&not_reported).await?);
         }
+
         if !to_report.is_empty() {
+            // Reports have idempotency keys, so they can be repeated without loading the orders first.
             let revivable = self.table.accepting_late(&to_report).await?;
             let Settled {
                 now,
@@ -64,37 +62,41 @@ impl RemoteStore {
             let views = self.shop_views(&to_report, &verdicts, &mut replies).await?;
             replies.extend(self.table.record_payments(&views, by, trace).await?.items);
             for (payment, view) in &views {
-                replies
-                    .entry(payment.id.clone())
-                    .and_modify(|reply| retry_if_unrecorded(reply, payment, view));
+                if let Some(reply) = replies.get_mut(&payment.id) {
+                    retry_if_unrecorded(reply, payment, view);
+                }
             }
 
             // If one of several calls to the shop has failed, the caller repeats the batch, which finds these records.
-            partial_failure.map_or(Ok(()), Err)?;
+            if let Some(error) = partial_failure {
+                return Err(error);
+            }
         }
+
         Ok(Reply { time, items: replies })
     }
 
-    /// Records a payment that cannot be credited now if the shop has recorded it before, for example before a partial
-    /// refund. The test is to report the payment, because a service accepts the same payment again.
+    /// Records a payment that can no longer be credited (after a partial refund, for example), provided that the shop
+    /// already has it. To find out, the payment is reported again, because a service accepts a repeated payment.
     pub(super) async fn record_if_shop_has(&self, received: &ReceivedPayment) -> Result<(), StoreError> {
         let (Some(id), Some(receipt)) = (&received.id, received.receipt()) else {
             return Ok(());
         };
+
         // A pending order must be excluded, because the request would pay it.
         if matches!(self.status_at_shop(id).await?, None | Some(OrderStatus::Pending)) {
             return Ok(());
         }
 
         // The shop's own payment is never refunded here, so it needs no refund number.
-        let (gateway, trade_no) = (received.gateway.clone(), received.trade_no.clone());
         let payment = [Payment {
             id: id.clone(),
-            gateway,
-            trade_no,
+            gateway: received.gateway.clone(),
+            trade_no: received.trade_no.clone(),
             receipt,
             refund_no: String::new(),
         }];
+
         let by = Actor::on_timeout("worker");
         let Settled { verdicts, .. } = self.report_payments(&payment, &HashSet::new(), &by).await?;
         let Some((payment, view)) = self.shop_views(&payment, &verdicts, &mut HashMap::new()).await?.pop() else {
@@ -112,28 +114,32 @@ impl RemoteStore {
             .map(drop)
     }
 
-    /// Returns a refusal for each order that is pending although this payment of it is recorded as paid: the order was
-    /// reopened while the payment's refund waits for an operator. Until the refund is settled, the order can neither be
-    /// paid with this payment nor be closed.
+    /// Returns a rejection for each order that is pending although this payment of it is recorded as paid: the order
+    /// was reopened while the payment's refund waits for an operator. Until the refund is settled, the order can
+    /// neither be paid with this payment nor be closed.
     async fn waiting_for_refund(&self, payments: &[Payment]) -> Result<PaymentReplies, StoreError> {
         let ids: Vec<OrderId> = payments.iter().map(|payment| payment.id.clone()).collect();
-        let mut kept = self.table.store().load(&ids, None).await?.items;
-        let mut stuck = HashMap::new();
+        let mut copies = self.table.store().load(&ids, None).await?.items;
+
+        let mut rejections = HashMap::new();
         for payment in payments {
-            let Some(ItemReply::Done(order)) = kept.remove(&payment.id) else {
+            let Some(ItemReply::Done(order)) = copies.remove(&payment.id) else {
                 continue;
             };
+
             let is_paid_trade = |known: &PaymentFacts| {
-                (&known.gateway, &known.trade_no) == (&payment.gateway, &payment.trade_no)
+                known.gateway == payment.gateway
+                    && known.trade_no == payment.trade_no
                     && known.state == PaymentState::Paid
             };
             if order.facts.status == OrderStatus::Pending && order.facts.payments.iter().any(is_paid_trade) {
-                let why = "the order was opened again while the refund of its payment needs an operator: \
+                let reason = "the order was opened again while the refund of its payment needs an operator: \
                     settle the refund first";
-                stuck.insert(payment.id.clone(), ItemReply::Refused(why.to_owned()));
+                rejections.insert(payment.id.clone(), ItemReply::Refused(reason.to_owned()));
             }
         }
-        Ok(stuck)
+
+        Ok(rejections)
     }
 
     /// Sends payments to the shop, and remembers the orders for which it has returned no result.
@@ -144,10 +150,9 @@ impl RemoteStore {
         by: &Actor,
     ) -> Result<Settled, StoreError> {
         let settled = self.shop.pay(payments, revivable, by).await;
-        self.note_unclear(
-            &payments.iter().map(|payment| payment.id.clone()).collect::<Vec<_>>(),
-            &settled,
-        );
+
+        let ids: Vec<OrderId> = payments.iter().map(|payment| payment.id.clone()).collect();
+        self.note_unclear(&ids, &settled);
         settled
     }
 
@@ -158,7 +163,8 @@ impl RemoteStore {
         verdicts: &Verdicts<Outcome>,
         replies: &mut PaymentReplies,
     ) -> Result<Views<'p>, StoreError> {
-        let (mut views, mut accepted) = (Vec::new(), Vec::new());
+        let mut views = Vec::new();
+        let mut accepted = Vec::new();
         for payment in payments {
             let view = |status, record| (payment, ShopView { status, record });
             match verdicts.get(&payment.id) {
@@ -166,7 +172,10 @@ impl RemoteStore {
                 Some(Ok(Outcome::Late)) => views.push(view(OrderStatus::Cancelled, ShopRecord::None)),
                 Some(Ok(Outcome::Twice)) => views.push(view(OrderStatus::Paid, ShopRecord::Other(None))),
                 Some(Ok(Outcome::Observed(view))) => views.push((payment, view.clone())),
-                verdict => drop(replies.insert(payment.id.clone(), verdict.map_or_else(missing_reply, reply_to))),
+                verdict => {
+                    let reply = verdict.map_or_else(missing_reply, reply_to);
+                    replies.insert(payment.id.clone(), reply);
+                }
             }
         }
 
@@ -199,15 +208,12 @@ impl RemoteStore {
                     } else {
                         order.status
                     };
-                    views.push((
-                        *payment,
-                        ShopView {
-                            status,
-                            record: ShopRecord::Accepted,
-                        },
-                    ));
+                    let record = ShopRecord::Accepted;
+                    views.push((*payment, ShopView { status, record }));
                 }
-                verdict => drop(replies.insert(payment.id.clone(), reply_to_load(verdict))),
+                verdict => {
+                    replies.insert(payment.id.clone(), reply_to_load(verdict));
+                }
             }
         }
         Ok(views)
@@ -234,9 +240,9 @@ impl RemoteStore {
         for (id, loaded) in self.load(&ids, None).await?.items {
             let reply = match loaded {
                 ItemReply::Later(wait) => ItemReply::Later(wait),
-                ItemReply::Locked(why) => ItemReply::Locked(why),
+                ItemReply::Locked(reason) => ItemReply::Locked(reason),
                 // The response of a service is final, whereas a shop's tables may have changed since they were read.
-                _ if self.begun.is_none() => continue,
+                _ if !self.uses_shop_tables() => continue,
                 ItemReply::Done(order) if order.facts.status == ended[&id].status => continue,
                 _ => ItemReply::Changed,
             };
@@ -251,7 +257,7 @@ fn retry_if_unrecorded(reply: &mut ItemReply<PaymentOutcome>, payment: &Payment,
     let Payment { gateway, trade_no, .. } = payment;
 
     if *reply == ItemReply::Done(PaymentOutcome::Awaited) {
-        let why = view.record.detail().unwrap_or_default();
-        *reply = ItemReply::Locked(format!("{gateway} has received payment {trade_no}, but {why}"));
+        let reason = view.record.detail().unwrap_or_default();
+        *reply = ItemReply::Locked(format!("{gateway} has received payment {trade_no}, but {reason}"));
     }
 }

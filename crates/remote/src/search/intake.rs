@@ -20,7 +20,7 @@ pub(super) struct Intake {
     pub(super) trades: TradeNumbers,
     pub(super) store: RemoteStore,
     /// Stored state of the search in Overdue's database, through which new orders are also inserted.
-    pub(super) record: ShopSearch,
+    pub(super) search: ShopSearch,
     pub(super) closes: BegunCloses,
     /// During a watch: its log, and the time from which deadlines get a timeout; orders that were due earlier get none.
     /// `None` means that the deployment closes orders.
@@ -34,7 +34,7 @@ impl Intake {
     /// Copies new pending orders into Overdue's table with their timeouts, reloads known ones that have changed, and
     /// stores `position`, at which the search continues. Unknown orders that were due before `old_before` are not
     /// copied, because they wait for an operator's decision. Returns their deadlines.
-    pub(super) async fn take(
+    pub(super) async fn ingest(
         &self,
         found: &FoundOrders,
         source: Source,
@@ -48,30 +48,35 @@ impl Intake {
             log.record_found(&pending_orders(found, &checked), ended, Some(*arm_from))
                 .await?;
             if position.is_some() {
-                self.record.record(&[], position).await?;
+                self.search.record(&[], position).await?;
             }
             return Ok(Vec::new());
         }
 
-        let known = match waiting.len() + ended.len() {
-            0 => HashMap::new(),
-            _ => {
-                self.record
-                    .known(&waiting.iter().map(|order| &order.id).chain(ended).collect::<Vec<_>>())
-                    .await?
-            }
+        let ids: Vec<&OrderId> = waiting.iter().map(|order| &order.id).chain(ended).collect();
+        let known = if ids.is_empty() {
+            HashMap::new()
+        } else {
+            self.search.known(&ids).await?
         };
+
         // An order that ended before the search found it is loaded too, because it may have an open trade that the
         // customer could still pay.
         let mut changed: Vec<OrderId> = ended.iter().filter(|id| !known.contains_key(id)).cloned().collect();
-        let (mut new, mut old, mut unpaid_again) = (Vec::new(), Vec::new(), Vec::new());
+        let mut new = Vec::new();
+        let mut old_deadlines = Vec::new();
+        let mut unpaid_again = Vec::new();
+
         for order @ FoundOrder { id, terms } in waiting {
             let deadline = checked.get(id).map(|checked| checked.deadline);
             let claimed = terms.as_ref().map(|terms| terms.times.deadline);
             let is_old = claimed.zip(old_before).is_some_and(|(claimed, at)| claimed.is_past(at));
+
             match known.get(id) {
-                None if is_old && !checked[id].is_backdated => old.extend(claimed),
+                // An old order waits for an operator, unless it only looks old because its row is backdated.
+                None if is_old && !checked[id].is_backdated => old_deadlines.extend(claimed),
                 None => new.push(remote_order(order, deadline)),
+                // The copy is up to date.
                 Some((OrderStatus::Pending, stored)) if deadline.is_none_or(|deadline| deadline == *stored) => {}
                 Some((OrderStatus::Paid, _)) => unpaid_again.push(id.clone()),
                 Some(_) => changed.push(id.clone()),
@@ -82,30 +87,31 @@ impl Intake {
         // of one poll usually fit into that part, and need one transaction.
         let (earlier, last) = new.split_at(new.len().saturating_sub(PART_ORDERS_MAX));
         for part in earlier.chunks(PART_ORDERS_MAX) {
-            self.record.record(part, None).await?;
+            self.search.record(part, None).await?;
         }
         if !last.is_empty() || position.is_some() {
-            self.record.record(last, position).await?;
+            self.search.record(last, position).await?;
         }
 
-        let not_due = new.into_iter().filter(|order| !order.deadline.is_past(found.now));
-        self.trades
-            .remember_new(&not_due.map(|order| order.id).collect::<Vec<_>>())
-            .await;
+        let not_due: Vec<OrderId> = new
+            .into_iter()
+            .filter(|order| !order.deadline.is_past(found.now))
+            .map(|order| order.id)
+            .collect();
+        self.trades.remember_new(&not_due).await;
 
         self.load(&changed).await?;
         self.load_or_park(&unpaid_again).await?;
-        Ok(old)
+        Ok(old_deadlines)
     }
 
-    /// Loads orders that have no timeout, and has those parked that need an operator.
+    /// Loads orders that have no timeout, and requests parking for those that need an operator.
     async fn load_or_park(&self, ids: &[OrderId]) -> Result<(), StoreError> {
         let mut loaded = load_apart(&self.store, ids).await?;
         loaded.retain(|_, reply| matches!(reply, ItemReply::Refused(_)));
 
-        self.store
-            .request_parking(&loaded.into_keys().collect::<Vec<_>>())
-            .await
+        let rejected: Vec<OrderId> = loaded.into_keys().collect();
+        self.store.request_parking(&rejected).await
     }
 
     /// Loads orders that have changed at the shop, which updates Overdue's copy and arms their timeouts. An order whose
@@ -117,18 +123,19 @@ impl Intake {
 
 /// Returns Overdue's copy of a newly found order. `TradeNumbers` adds its trades.
 fn remote_order(FoundOrder { id, terms }: &FoundOrder, deadline: Option<Deadline>) -> RemoteOrder {
-    // `terms` is `None` if the shop's row is invalid. The order then gets placeholder values and is due at once, so
+    // `terms` is `None` if the shop's row is invalid. The order then gets placeholder values and is due immediately, so
     // that the worker loads it and reports the mistake to an operator.
-    let (created_at, amount) = match terms {
-        Some(terms) => (terms.times.created_at, terms.amount.clone()),
-        None => (
-            OffsetDateTime::now_utc(),
-            Money {
-                minor: 0,
-                currency: "CNY".to_owned(),
-            },
-        ),
+    let created_at = terms
+        .as_ref()
+        .map_or_else(OffsetDateTime::now_utc, |terms| terms.times.created_at);
+    let amount = match terms {
+        Some(terms) => terms.amount.clone(),
+        None => Money {
+            minor: 0,
+            currency: "CNY".to_owned(),
+        },
     };
+
     // The gateway `none` means that no gateway is queried.
     let payment = RemotePayment {
         gateway: "none".to_owned(),
@@ -136,6 +143,7 @@ fn remote_order(FoundOrder { id, terms }: &FoundOrder, deadline: Option<Deadline
         prepay: Prepay::None,
         begun_at: None,
     };
+
     RemoteOrder {
         id: id.clone(),
         status: OrderStatus::Pending,

@@ -17,7 +17,6 @@ use std::time::Duration;
 
 use connector::Connector;
 use database::Client;
-use futures_util::future::OptionFuture;
 use store::{BegunCloses, ShopSearch, StoreError, WatchLog};
 use time::OffsetDateTime;
 use trace::Throttle;
@@ -31,14 +30,15 @@ use crate::{RemoteStore, TableBackend};
 pub struct OrderSearch {
     intake: Intake,
     is_leader: Box<dyn Fn() -> bool + Send + Sync>,
-    /// True if the whole table was read since the poll last began. Until then, rows from an interruption may be unseen.
+    /// True if the whole table was read since the poll last started. Until then, rows from an interruption may be
+    /// unseen.
     has_read_table: AtomicBool,
     warnings: Throttle,
 }
 
 /// Pause of the search, as a multiple of the time that its queries took. It limits the load on the shop's database.
 /// `new_orders` uses half of it, and only after a slow poll.
-const REST_FACTOR: u32 = 200;
+const PAUSE_FACTOR: u32 = 200;
 
 /// Time between two attempts to become the leader, or to reach a server that is unavailable.
 const RETRY_EVERY: Duration = Duration::from_millis(500);
@@ -54,7 +54,6 @@ impl OrderSearch {
     ) -> Self {
         let shop = TableBackend::new(Arc::clone(&connector), client.clone());
         let store = RemoteStore::new(Arc::new(shop), store::RemoteOrderTable::new(client.clone()));
-        let (record, closes) = (ShopSearch::new(client.clone()), BegunCloses::new(client.clone()));
         let deadlines = Deadlines::new(Arc::clone(&connector), client.clone());
         let trades = TradeNumbers::new(Arc::clone(&connector), client.clone());
         let intake = Intake {
@@ -62,10 +61,11 @@ impl OrderSearch {
             trades,
             deadlines,
             store,
-            record,
-            closes,
+            search: ShopSearch::new(client.clone()),
+            closes: BegunCloses::new(client.clone()),
             watch: None,
         };
+
         Self {
             intake,
             is_leader: Box::new(is_leader),
@@ -84,29 +84,33 @@ impl OrderSearch {
 
     /// Searches until the future is dropped.
     pub async fn run(self) {
-        // During a watch, pending orders are not checked here, because `watch/src/follower.rs` reloads them. The
-        // futures are boxed, because together they overflow the stack of a build without optimisation.
-        let check = OptionFuture::from(
-            self.intake
-                .watch
-                .is_none()
-                .then(|| Box::pin(self.check_pending_orders())),
+        // During a watch, pending orders are not checked here, because `watch/src/follower.rs` reloads them.
+        let check_pending = async {
+            if self.intake.watch.is_none() {
+                self.check_pending_orders().await;
+            }
+        };
+
+        // The futures are boxed, because together they overflow the stack of a build without optimisation.
+        tokio::join!(
+            Box::pin(self.find_new_orders()),
+            Box::pin(self.read_table()),
+            Box::pin(check_pending)
         );
-        tokio::join!(Box::pin(self.find_new_orders()), Box::pin(self.read_table()), check);
     }
 
-    /// Waits until this process leads.
-    async fn lead(&self) {
+    async fn wait_until_leader(&self) {
         while !(self.is_leader)() {
             tokio::time::sleep(RETRY_EVERY).await;
         }
     }
 
     /// Reports a failure, and waits before the next attempt.
-    async fn wait_after(&self, error: &StoreError) {
+    async fn log_and_back_off(&self, error: &StoreError) {
         if let Some(more) = self.warnings.lets_through(&error.to_string()) {
             tracing::warn!(%error, more, "the search for orders of the shop is interrupted");
         }
+
         tokio::time::sleep(RETRY_EVERY).await;
     }
 }

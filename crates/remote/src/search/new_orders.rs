@@ -8,7 +8,7 @@ use connector::{ConnectorError, OrderFeed};
 use store::StoreError;
 use time::OffsetDateTime;
 
-use super::{OrderSearch, REST_FACTOR};
+use super::{OrderSearch, PAUSE_FACTOR};
 use crate::tables::{Source, store_error};
 
 /// Time between two polls.
@@ -19,7 +19,7 @@ const POLL_EVERY: Duration = Duration::from_millis(500);
 const SLOW_POLL_MIN: Duration = Duration::from_millis(50);
 
 /// Maximum pause after a slow poll.
-const REST_MAX: Duration = Duration::from_mins(1);
+const PAUSE_MAX: Duration = Duration::from_mins(1);
 
 /// Time between two updates of the stored time up to which all orders were seen.
 const RECORD_SEEN_EVERY: Duration = Duration::from_secs(5);
@@ -40,15 +40,16 @@ impl OrderSearch {
         loop {
             if !(self.is_leader)() {
                 cursor = None;
-                self.lead().await;
+                self.wait_until_leader().await;
             }
+
             match self.poll(&mut cursor).await {
                 Ok(pause) => tokio::time::sleep(pause).await,
                 Err(error) => {
                     // The cursor is dropped and rebuilt from the stored position, because it may have passed orders
                     // that were not recorded, and another process may have advanced that position.
                     cursor = None;
-                    self.wait_after(&error).await;
+                    self.log_and_back_off(&error).await;
                 }
             }
         }
@@ -57,27 +58,33 @@ impl OrderSearch {
     /// Polls once, records the orders that were found, and returns the pause before the next poll. If `cursor` is
     /// `None`, it is created from the stored position. After an error, the cursor must be dropped.
     async fn poll(&self, cursor: &mut Option<Cursor>) -> Result<Duration, StoreError> {
-        let record = &self.intake.record;
-        let state = record.state().await?;
+        let search = &self.intake.search;
+        let state = search.state().await?;
         let current = match cursor {
             Some(current) => current,
             None => cursor.insert(self.open_cursor(state.position.as_deref()).await?),
         };
-        let (feed, started) = (&mut current.orders, Instant::now());
-        let found = self.noting_outage(feed.poll().await).await?;
-        let took = started.elapsed();
+
+        let feed = &mut current.orders;
+        let started = Instant::now();
+        let found = self.record_if_outage(feed.poll().await).await?;
+        let elapsed = started.elapsed();
+
         let pause = if feed.has_more() {
             Duration::ZERO
-        } else if feed.has_ids() || took < SLOW_POLL_MIN {
+        } else if feed.has_ids() || elapsed < SLOW_POLL_MIN {
             POLL_EVERY
         } else {
             // Without an index on the time of creation, each poll reads the whole table.
-            took.saturating_mul(REST_FACTOR / 2).min(REST_MAX)
+            elapsed.saturating_mul(PAUSE_FACTOR / 2).min(PAUSE_MAX)
         };
+
         // The shop's database has responded, so the recorded outage is cleared.
         if state.is_away {
-            record.record_outage(None).await?;
+            search.record_outage(None).await?;
         }
+
+        // The position is stored only if it has changed.
         let position = Some(feed.position()).filter(|position| state.position.as_ref() != Some(position));
         let source = if feed.has_ids() {
             Source::NewIds(current.polled_at)
@@ -85,7 +92,7 @@ impl OrderSearch {
             Source::Other
         };
         self.intake
-            .take(&found, source, state.old_before, position.as_deref())
+            .ingest(&found, source, state.old_before, position.as_deref())
             .await?;
 
         if !current.orders.has_more() {
@@ -94,9 +101,11 @@ impl OrderSearch {
         Ok(pause)
     }
 
-    /// Continues the search at its stored position, or begins the first search.
+    /// Continues the search at its stored position, or starts the first search.
     async fn open_cursor(&self, position: Option<&str>) -> Result<Cursor, StoreError> {
-        let (connector, deadlines) = (&self.intake.connector, &self.intake.deadlines);
+        let connector = &self.intake.connector;
+        let deadlines = &self.intake.deadlines;
+
         self.has_read_table.store(false, Ordering::Relaxed);
         deadlines
             .sightings
@@ -104,15 +113,16 @@ impl OrderSearch {
             .await?;
 
         if position.is_none()
-            && let Some(lag) = self.noting_outage(connector.lag_of_future_orders().await).await?
+            && let Some(lag) = self.record_if_outage(connector.lag_of_future_orders().await).await?
         {
             deadlines.reject_future_orders(lag).await?;
         }
 
-        let orders = self.noting_outage(connector.new_orders(position).await).await?;
+        let orders = self.record_if_outage(connector.new_orders(position).await).await?;
         if position.is_none() {
-            self.intake.record.begin(&orders.position()).await?;
+            self.intake.search.begin(&orders.position()).await?;
         }
+
         Ok(Cursor {
             orders,
             polled_at: None,
@@ -120,7 +130,7 @@ impl OrderSearch {
         })
     }
 
-    /// Notes that a row which is found from now on has appeared after this time.
+    /// Records that all rows up to `time` have been seen, so that any row found later must be newer.
     async fn note_seen_until(&self, time: OffsetDateTime, cursor: &mut Cursor) -> Result<(), StoreError> {
         cursor.polled_at = Some(time);
 
@@ -136,11 +146,11 @@ impl OrderSearch {
 
     /// Passes on the result of a call to the shop's database. A failure is also recorded in Overdue's database, so that
     /// the console of every process shows the outage.
-    async fn noting_outage<T>(&self, result: Result<T, ConnectorError>) -> Result<T, StoreError> {
+    async fn record_if_outage<T>(&self, result: Result<T, ConnectorError>) -> Result<T, StoreError> {
         match result {
             Ok(value) => Ok(value),
             Err(error) => {
-                self.intake.record.record_outage(Some(&error.to_string())).await?;
+                self.intake.search.record_outage(Some(&error.to_string())).await?;
                 Err(store_error(error))
             }
         }

@@ -7,42 +7,47 @@ use std::time::{Duration, Instant};
 use order::OrderId;
 use store::{PendingOrder, StoreError};
 
-use super::{OrderSearch, REST_FACTOR};
+use super::{OrderSearch, PAUSE_FACTOR};
 use crate::tables::{Source, store_error};
 
 /// Number of orders that are checked at a time.
 const ORDERS_MAX: usize = 512;
 
-/// Minimum and maximum time between two checks of all pending orders.
+/// Minimum time between two checks of all pending orders.
 const CHECK_EVERY: Duration = Duration::from_secs(30);
+
+/// Maximum time between two checks of all pending orders.
 const CHECK_EVERY_MAX: Duration = Duration::from_mins(4);
 
 impl OrderSearch {
-    /// Checks again and again which of the orders that are pending in Overdue's table still wait at the shop.
+    /// Periodically checks which of the orders that are pending in Overdue's table are still pending at the shop.
     pub(super) async fn check_pending_orders(&self) {
         loop {
-            self.lead().await;
+            self.wait_until_leader().await;
+
             if let Err(error) = self.read_late_trades().await {
-                self.wait_after(&error).await;
+                self.log_and_back_off(&error).await;
             }
+
             match self.check_all_pending().await {
-                Ok(took) => {
-                    let rest = took.saturating_mul(REST_FACTOR).clamp(CHECK_EVERY, CHECK_EVERY_MAX);
-                    tokio::time::sleep(rest).await;
+                Ok(elapsed) => {
+                    let pause = elapsed.saturating_mul(PAUSE_FACTOR).clamp(CHECK_EVERY, CHECK_EVERY_MAX);
+                    tokio::time::sleep(pause).await;
                 }
-                Err(error) => self.wait_after(&error).await,
+                Err(error) => self.log_and_back_off(&error).await,
             }
         }
     }
 
-    /// Loads orders again that were closed a minute ago. A payment that has begun meanwhile is then found, and closed
-    /// or refunded.
+    /// Loads orders again that were closed a minute ago. A payment that has started in the meantime is then found, and
+    /// closed or refunded.
     async fn read_late_trades(&self) -> Result<(), StoreError> {
         loop {
             let closed = self.intake.closes.due_for_recheck(ORDERS_MAX).await?;
             if closed.is_empty() {
                 return Ok(());
             }
+
             self.intake.load(&closed).await?;
             self.intake.closes.forget(&closed.iter().collect::<Vec<_>>()).await?;
         }
@@ -51,13 +56,17 @@ impl OrderSearch {
     /// Compares all pending orders of Overdue's table with the shop, a page at a time, and reloads those that have
     /// ended or have another deadline. Returns the total duration of the queries to the shop's database.
     async fn check_all_pending(&self) -> Result<Duration, StoreError> {
-        let (mut after, mut took) = (None, Duration::ZERO);
+        let mut after = None;
+        let mut elapsed = Duration::ZERO;
+
         loop {
-            let (pending, next) = self.intake.record.pending(after.as_ref(), ORDERS_MAX).await?;
+            let (pending, next) = self.intake.search.pending(after.as_ref(), ORDERS_MAX).await?;
             let ids: Vec<OrderId> = pending.iter().map(|order| order.id.clone()).collect();
-            let begun = Instant::now();
+
+            let started = Instant::now();
             let found = self.intake.connector.still_waiting(&ids).await.map_err(store_error)?;
-            took += begun.elapsed();
+            elapsed += started.elapsed();
+
             let checked = self.intake.deadlines.of_found(&found, Source::Other).await?;
             let waiting: HashSet<&OrderId> = found.waiting.iter().map(|order| &order.id).collect();
             // A waiting order whose row is invalid has no deadline to compare.
@@ -68,23 +77,21 @@ impl OrderSearch {
                         .is_none_or(|checked| checked.deadline == order.deadline)
             };
             let (unchanged, changed): (Vec<_>, Vec<_>) = pending.into_iter().partition(is_unchanged);
-            self.intake
-                .load(&changed.into_iter().map(|order| order.id).collect::<Vec<_>>())
-                .await?;
+            let changed_ids: Vec<OrderId> = changed.into_iter().map(|order| order.id).collect();
+            self.intake.load(&changed_ids).await?;
 
-            let reading_trades = Instant::now();
-            self.intake
-                .trades
-                .remember(&unchanged.into_iter().map(|order| order.id).collect::<Vec<_>>())
-                .await;
-            took += reading_trades.elapsed();
+            let trades_started = Instant::now();
+            let unchanged_ids: Vec<OrderId> = unchanged.into_iter().map(|order| order.id).collect();
+            self.intake.trades.remember(&unchanged_ids).await;
+            elapsed += trades_started.elapsed();
 
             after = next;
             if after.is_none() {
-                return Ok(took);
+                return Ok(elapsed);
             }
+
             // The pause between pages limits the load on both databases.
-            tokio::time::sleep(begun.elapsed().saturating_mul(2)).await;
+            tokio::time::sleep(started.elapsed().saturating_mul(2)).await;
         }
     }
 }

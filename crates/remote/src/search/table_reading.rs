@@ -9,71 +9,73 @@ use connector::TablePart;
 use store::StoreError;
 use time::OffsetDateTime;
 
-use super::{OrderSearch, REST_FACTOR, RETRY_EVERY};
+use super::{OrderSearch, PAUSE_FACTOR, RETRY_EVERY};
 use crate::tables::{Source, store_error};
 use crate::zone_shift::ZONE_SPAN;
 
 /// Minimum time between two readings of the table.
 const READ_EVERY: Duration = Duration::from_secs(10);
 
-/// Pause after each query of the first reading, as a multiple of the query's duration. It is far below [`REST_FACTOR`],
-/// because orders from before the start get their timeouts only when this reading finds them.
-const FIRST_REST_FACTOR: u32 = 2;
+/// Pause after each query of the first reading, as a multiple of the query's duration. It is far below
+/// [`PAUSE_FACTOR`], because orders from before the start get their timeouts only when this reading finds them.
+const FIRST_PAUSE_FACTOR: u32 = 2;
 
 impl OrderSearch {
-    /// Reads the table of orders again and again, while this process leads the sweep.
+    /// Periodically reads the table of orders, while this process leads the sweep.
     pub(super) async fn read_table(&self) {
-        let mut rest_factor = FIRST_REST_FACTOR;
+        let mut pause_factor = FIRST_PAUSE_FACTOR;
         loop {
             if !(self.is_leader)() {
-                rest_factor = FIRST_REST_FACTOR;
-                self.lead().await;
+                pause_factor = FIRST_PAUSE_FACTOR;
+                self.wait_until_leader().await;
             }
-            match self.read_parts(rest_factor).await {
+
+            match self.read_parts(pause_factor).await {
                 Ok(()) => {
                     self.has_read_table.store(true, Ordering::Relaxed);
-                    rest_factor = REST_FACTOR;
+                    pause_factor = PAUSE_FACTOR;
                     tokio::time::sleep(READ_EVERY).await;
                 }
-                Err(error) => self.wait_after(&error).await,
+                Err(error) => self.log_and_back_off(&error).await,
             }
         }
     }
 
     /// Reads the whole table once, a part per query, and records the pending orders with their timeouts. Stores the
     /// number of old orders, which get no timeout.
-    async fn read_parts(&self, rest_factor: u32) -> Result<(), StoreError> {
-        let source = if rest_factor == FIRST_REST_FACTOR {
+    async fn read_parts(&self, pause_factor: u32) -> Result<(), StoreError> {
+        let source = if pause_factor == FIRST_PAUSE_FACTOR {
             Source::FirstReading
         } else {
             Source::Other
         };
         let mut previous: Option<TablePart> = None;
-        let (mut old_count, mut has_recent) = (0, false);
+        let mut old_count = 0;
+        let mut has_recent = false;
 
         while previous.as_ref().is_none_or(|part| !part.is_last()) {
             let old_before = self.old_before().await?;
-            let begun = Instant::now();
+            let started = Instant::now();
             let part = self
                 .intake
                 .connector
                 .waiting_after(previous.as_ref())
                 .await
                 .map_err(store_error)?;
-            let rest = begun.elapsed().saturating_mul(rest_factor);
+            let pause = started.elapsed().saturating_mul(pause_factor);
 
-            for deadline in self.intake.take(&part.orders, source, old_before, None).await? {
+            for deadline in self.intake.ingest(&part.orders, source, old_before, None).await? {
                 old_count += 1;
                 has_recent |= !deadline.is_past(part.orders.now - ZONE_SPAN);
             }
             previous = Some(part);
-            tokio::time::sleep(rest).await;
+            tokio::time::sleep(pause).await;
         }
 
-        self.intake
-            .record
-            .record_old(old_count, has_recent && !self.intake.connector.profile().backdates)
-            .await?;
+        // An order that was due within the span of time zones may look old only because its zone is wrong.
+        let may_have_wrong_zone = has_recent && !self.intake.connector.profile().backdates;
+        self.intake.search.record_old(old_count, may_have_wrong_zone).await?;
+
         // A watch also records that it has now seen every pending order.
         if let Some((log, _)) = &self.intake.watch {
             log.record_listed().await?;
@@ -86,7 +88,7 @@ impl OrderSearch {
     /// sets the time.
     async fn old_before(&self) -> Result<Option<OffsetDateTime>, StoreError> {
         loop {
-            let state = self.intake.record.state().await?;
+            let state = self.intake.search.state().await?;
             if state.position.is_some() {
                 return Ok(state.old_before);
             }

@@ -16,13 +16,13 @@ use crate::tables::store_error;
 
 /// Pause after reading the trades of new orders, as a multiple of the time that it took. It limits the load if the
 /// query has no index.
-const REST_FACTOR: u32 = 10;
+const PAUSE_FACTOR: u32 = 10;
 
 /// Reader of the trades of waiting orders.
 pub(super) struct TradeNumbers {
     connector: Arc<dyn Connector>,
     client: Client,
-    rests_until: Mutex<Instant>,
+    paused_until: Mutex<Instant>,
     warnings: Throttle,
 }
 
@@ -31,21 +31,21 @@ impl TradeNumbers {
         Self {
             connector,
             client,
-            rests_until: Mutex::new(Instant::now()),
+            paused_until: Mutex::new(Instant::now()),
             warnings: Throttle::default(),
         }
     }
 
     /// Stores the trades of new orders. During a pause, they are left to the next check of all pending orders.
     pub(super) async fn remember_new(&self, ids: &[OrderId]) {
-        let Ok(mut rests_until) = self.rests_until.try_lock() else {
+        let Ok(mut paused_until) = self.paused_until.try_lock() else {
             return;
         };
 
         let started = Instant::now();
-        if started >= *rests_until {
+        if started >= *paused_until {
             self.remember(ids).await;
-            *rests_until = Instant::now() + started.elapsed().saturating_mul(REST_FACTOR);
+            *paused_until = Instant::now() + started.elapsed().saturating_mul(PAUSE_FACTOR);
         }
     }
 
@@ -63,6 +63,7 @@ impl TradeNumbers {
         if ids.is_empty() || !self.connector.profile().has_trades {
             return Ok(());
         }
+
         let gateways = registered_gateways(&self.client).await?;
         if gateways.is_empty() {
             return Ok(());

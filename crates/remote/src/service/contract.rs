@@ -16,13 +16,13 @@ pub(crate) const BODY_BYTES_MAX: usize = 256 * 1024;
 
 /// Features of a service, from its response to `/describe`.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, Serialize)]
-pub struct Described {
+pub struct Description {
     /// Contracts that the service implements.
     pub contracts: Vec<String>,
     /// Maximum number of items per request.
     #[serde(default = "items_max")]
     pub items_max: usize,
-    /// Features beside `load` and `settle`.
+    /// Features in addition to `load` and `settle`.
     #[serde(default)]
     pub features: Vec<String>,
     /// Current time of the service.
@@ -34,7 +34,7 @@ fn items_max() -> usize {
     ITEMS_MAX
 }
 
-/// Optional feature of a service, beside `load` and `settle`.
+/// Optional feature of a service, in addition to `load` and `settle`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Feature {
     /// Pages of overdue orders, for the sweep.
@@ -45,23 +45,23 @@ pub enum Feature {
     Revive,
 }
 
-impl Described {
+impl Description {
     /// Returns true if the service offers this feature.
     #[must_use]
     pub fn offers(&self, feature: Feature) -> bool {
-        let word = match feature {
+        let name = match feature {
             Feature::Overdue => "overdue",
             Feature::Note => "note",
             Feature::Revive => "revive",
         };
-        self.features.iter().any(|offered| offered == word)
+        self.features.iter().any(|offered| offered == name)
     }
 }
 
-/// Response to `/orders/load` or `/orders/settle`, with one item per order. The items stay JSON here: `answers.rs`
+/// Response to `/orders/load` or `/orders/settle`, with one item per order. The items stay JSON here: `responses.rs`
 /// parses each separately, so that an invalid item does not affect the others.
 #[derive(Debug, Deserialize)]
-pub(crate) struct Answer {
+pub(crate) struct BatchResponse {
     #[serde(with = "time::serde::rfc3339")]
     pub(crate) now: OffsetDateTime,
     pub(crate) items: Vec<Value>,
@@ -84,7 +84,7 @@ pub(crate) struct LoadedItem {
     pub(crate) detail: Option<String>,
 }
 
-/// Version of an order: a text or an integer, which is sent back unchanged.
+/// Version of an order: a string or an integer, which is sent back unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(untagged)]
 pub(crate) enum Revision {
@@ -113,7 +113,7 @@ pub(crate) struct SettledItem {
 
 /// Page of overdue orders.
 #[derive(Debug, Deserialize)]
-pub(crate) struct OverdueAnswer {
+pub(crate) struct OverdueResponse {
     pub(crate) items: Vec<Value>,
 }
 

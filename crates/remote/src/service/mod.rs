@@ -2,15 +2,15 @@
 //! `OrderBackend` for the client `ShopService`.
 //!
 //! `requests` builds the items of a call, `shop_service` divides them into requests, `signed_client` sends each
-//! request, and `answers` reads the responses. `order_list` lists pending orders for the console, and `verify` tests a
-//! service for `overdue shop verify`.
+//! request, and `responses` reads the responses. `order_list` lists pending orders for the console, and `verify` tests
+//! a service for `overdue shop verify`.
 
-mod answers;
-mod call_fault;
 mod contract;
+mod error;
 mod order_list;
 mod pause;
 mod requests;
+mod responses;
 mod shop_service;
 mod signed_client;
 mod verify;
@@ -27,10 +27,10 @@ use serde_json::{Value, json};
 use store::{Actor, CloseRequest, OverduePage, PageCursor, PageRequest, Payment, PendingOrder, StoreError, TradeNote};
 use time::OffsetDateTime;
 
-pub use self::call_fault::CallFault;
 pub use self::contract::Feature;
-use self::contract::{Described, ITEMS_MAX, OverdueItem};
-use self::requests::{Item, close_item, pay_item, text};
+use self::contract::{Description, ITEMS_MAX, OverdueItem};
+pub use self::error::CallFault;
+use self::requests::{Item, close_item, pay_item, rfc3339};
 pub use self::shop_service::{ShopService, ShopServiceSettings};
 pub use self::verify::verify;
 use crate::backend::{LoadResult, OrderBackend, Settled};
@@ -42,20 +42,23 @@ impl ShopService {
     /// Sends items that close or pay orders. The service applies an item only if the order still matches the item's
     /// field `if`. Orders without a result may or may not have been settled.
     async fn settle(&self, items: Vec<Item>) -> Result<Settled, StoreError> {
-        let (now, verdicts, fault) = self
-            .in_parts("/orders/settle", "items", items, answers::settled)
+        let batch = self
+            .send_batch("/orders/settle", "items", items, responses::parse_settled)
             .await?;
+
         Ok(Settled {
-            now,
-            verdicts,
-            partial_failure: fault.map(StoreError::from),
+            now: batch.now,
+            verdicts: batch.verdicts,
+            partial_failure: batch.partial_failure.map(StoreError::from),
         })
     }
 
     /// Returns all pending orders that are due within this time, or `None` if the service cannot list them.
     pub(crate) async fn due_within(&self, time: Duration) -> Result<Option<Vec<PendingOrder>>, StoreError> {
         let before = self.described().await?.clock + time;
-        let (mut orders, mut after) = (Vec::new(), None);
+        let mut orders = Vec::new();
+        let mut after = None;
+
         loop {
             let Some((items, next)) = self.page(before, after.as_ref(), ITEMS_MAX).await? else {
                 return Ok(None);
@@ -66,6 +69,7 @@ impl ShopService {
                     deadline: item["payment_deadline"].as_str()?.parse().ok()?,
                 })
             }));
+
             after = next;
             if after.is_none() {
                 return Ok(Some(orders));
@@ -81,19 +85,21 @@ impl ShopService {
         after: Option<&PageCursor>,
         orders_max: usize,
     ) -> Result<Option<(Vec<Value>, Option<PageCursor>)>, StoreError> {
-        let described: Described = self.described().await?;
-        if !described.offers(Feature::Overdue) {
+        let description: Description = self.described().await?;
+        if !description.offers(Feature::Overdue) {
             return Ok(None);
         }
-        let limit = orders_max.min(described.items_max.clamp(1, ITEMS_MAX));
-        let mut request = json!({ "before": text(before), "limit": limit });
+
+        let limit = orders_max.min(description.items_max.clamp(1, ITEMS_MAX));
+        let mut request = json!({ "before": rfc3339(before), "limit": limit });
         if let Some(after) = after {
             request["after"] = json!({ "payment_deadline": after.deadline, "id": after.id });
         }
-        let answer = self.overdue_orders(&request).await?;
+        let response = self.overdue_orders(&request).await?;
+
         // A service may return fewer orders than requested, so a short page is not the last one. The list ends with a
         // page that has no valid item.
-        let last = answer
+        let last = response
             .items
             .iter()
             .rev()
@@ -102,8 +108,9 @@ impl ShopService {
             deadline: last.payment_deadline,
             id: last.id,
         });
-        // A page that ends where it began would cause an endless loop.
-        Ok(Some((answer.items, next.filter(|next| Some(next) != after))))
+
+        // A page that ends where it started would cause an endless loop.
+        Ok(Some((response.items, next.filter(|next| Some(next) != after))))
     }
 }
 
@@ -117,26 +124,33 @@ impl OrderBackend for ShopService {
                 json: Value::from(id.as_str()),
             })
             .collect();
-        let (now, verdicts, fault) = self.in_parts("/orders/load", "ids", items, answers::loaded).await?;
-        // `fault` is set if one of several requests has failed, perhaps because of an order in it. The whole load then
-        // fails, so that the caller loads fewer orders at a time.
-        fault.map_or(Ok((now, verdicts)), |fault| Err(fault.into()))
+        let batch = self
+            .send_batch("/orders/load", "ids", items, responses::parse_loaded)
+            .await?;
+
+        // If one of several requests has failed, perhaps because of an order in it, the whole load fails, so that the
+        // caller loads fewer orders at a time.
+        match batch.partial_failure {
+            Some(error) => Err(error.into()),
+            None => Ok((batch.now, batch.verdicts)),
+        }
     }
 
-    async fn close(&self, closings: &[CloseRequest], by: &Actor) -> Result<Settled, StoreError> {
-        self.settle(closings.iter().map(|closing| close_item(closing, by)).collect())
+    async fn close(&self, requests: &[CloseRequest], by: &Actor) -> Result<Settled, StoreError> {
+        self.settle(requests.iter().map(|request| close_item(request, by)).collect())
             .await
     }
 
     async fn pay(&self, payments: &[Payment], revivable: &HashSet<OrderId>, by: &Actor) -> Result<Settled, StoreError> {
-        let revives = !revivable.is_empty() && self.described().await?.offers(Feature::Revive);
+        let can_revive = !revivable.is_empty() && self.described().await?.offers(Feature::Revive);
         let item = |payment: &Payment| {
             let mut item = pay_item(payment, by);
-            if revives && revivable.contains(&payment.id) {
+            if can_revive && revivable.contains(&payment.id) {
                 item.json["revive"] = Value::Bool(true);
             }
             item
         };
+
         self.settle(payments.iter().map(item).collect()).await
     }
 
@@ -149,16 +163,19 @@ impl OrderBackend for ShopService {
         if notes.is_empty() {
             return;
         }
+
         let item = |note: &TradeNote| {
-            let (id, finding) = (note.id.as_str(), note.finding.as_str());
+            let id = note.id.as_str();
+            let finding = note.finding.as_str();
             json!({ "id": id, "gateway": note.gateway, "trade_no": note.trade_no, "finding": finding })
         };
         let items: Vec<Value> = notes.iter().map(item).collect();
+
         tokio::spawn(async move {
-            if let Err(fault) = self.send_notes(items).await
+            if let Err(error) = self.send_notes(items).await
                 && let Some(more) = self.warnings.lets_through("note")
             {
-                tracing::warn!(%fault, more, "the shop's service did not accept a report about unpaid trades");
+                tracing::warn!(fault = %error, more, "the shop's service did not accept a report about unpaid trades");
             }
         });
     }
@@ -172,6 +189,7 @@ impl OrderBackend for ShopService {
         let Some((items, next)) = self.page(before, page.after.as_ref(), page.orders_max).await? else {
             return Ok(None);
         };
+
         Ok(Some(OverduePage {
             ids: items.iter().filter_map(id_of).collect(),
             next,

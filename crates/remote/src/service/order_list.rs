@@ -33,28 +33,37 @@ impl ShopService {
                 "the page begins at no valid deadline: {error}"
             )));
         }
+
         let now = self.described().await?.clock;
-        // The contract has no lower bound, so overdue orders are skipped here, in pages that are as large as possible.
-        let (from, before, page_max) = match filter {
-            OrderFilter::Overdue => (None, now, orders_max + 1),
-            OrderFilter::DueWithin(time) => (Some(now), now + time, ITEMS_MAX),
-            _ => (None, now + ALL_DUE_WITHIN, orders_max + 1),
+        let before = match filter {
+            OrderFilter::Overdue => now,
+            OrderFilter::DueWithin(time) => now + time,
+            _ => now + ALL_DUE_WITHIN,
         };
+
+        // The contract has no lower bound, so overdue orders are skipped here, in pages that are as large as possible.
+        // Otherwise one extra order is enough to show whether there is a next page.
+        let skips_overdue = matches!(filter, OrderFilter::DueWithin(_));
+        let page_max = if skips_overdue { ITEMS_MAX } else { orders_max + 1 };
+
         let mut orders = Vec::new();
         while orders.len() <= orders_max {
             let Some((items, next)) = self.page(before, after.as_ref(), page_max).await? else {
                 return Ok(None);
             };
+
             let page = items
                 .iter()
                 .filter_map(|item| OverdueItem::deserialize(item).ok())
-                .map(listed);
-            orders.extend(page.filter(|(order, _)| from.is_none() || order.deadline > from));
+                .map(order_and_cursor);
+            orders.extend(page.filter(|(order, _)| !skips_overdue || order.deadline > Some(now)));
+
             after = next;
             if after.is_none() {
                 break;
             }
         }
+
         let mut list = OrderList::of(orders, orders_max);
         self.add_amounts(&mut list.orders).await;
         Ok(Some(list))
@@ -66,29 +75,32 @@ impl ShopService {
         if ids.is_empty() {
             return;
         }
+
         let Ok(Ok((_, mut loaded))) = timeout(AMOUNTS_TIMEOUT, self.load(&ids)).await else {
             return;
         };
+
         for order in orders {
-            if let Some(Ok(LoadResult::Order(found))) = OrderId::new(&order.id).ok().and_then(|id| loaded.remove(&id)) {
+            if let Ok(id) = OrderId::new(&order.id)
+                && let Some(Ok(LoadResult::Order(found))) = loaded.remove(&id)
+            {
                 order.amount = Some(found.amount);
             }
         }
     }
 }
 
-fn listed(OverdueItem { id, payment_deadline }: OverdueItem) -> (ListedOrder, PageCursor) {
+fn order_and_cursor(OverdueItem { id, payment_deadline }: OverdueItem) -> (ListedOrder, PageCursor) {
     let order = ListedOrder {
         id: id.clone(),
         status: Some(OrderStatus::Pending.as_str().to_owned()),
         deadline: payment_deadline.parse().ok().map(Deadline::instant),
         amount: None,
     };
-    (
-        order,
-        PageCursor {
-            deadline: payment_deadline,
-            id,
-        },
-    )
+    let cursor = PageCursor {
+        deadline: payment_deadline,
+        id,
+    };
+
+    (order, cursor)
 }

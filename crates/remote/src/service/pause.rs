@@ -1,10 +1,10 @@
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use http::HeaderMap;
 use http::header::RETRY_AFTER;
+use parking_lot::Mutex;
 
-use crate::service::call_fault::CallFault;
+use crate::service::error::CallFault;
 
 /// End of the pause that the shop's service has requested by `Retry-After`. Until then, calls fail without being sent.
 #[derive(Default)]
@@ -14,9 +14,9 @@ pub(crate) struct Pause(Mutex<Option<Instant>>);
 const PAUSE_MAX: Duration = Duration::from_mins(1);
 
 impl Pause {
-    /// Returns a fault while the pause lasts.
+    /// Returns an error while the pause lasts.
     pub(crate) fn check(&self) -> Result<(), CallFault> {
-        let until = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let until = *self.0.lock();
         match until.and_then(|until| until.checked_duration_since(Instant::now())) {
             Some(left) => Err(CallFault::Away(format!(
                 "it requested a pause, for {} s more",
@@ -28,8 +28,9 @@ impl Pause {
 
     /// Extends the pause to at least this time from now.
     pub(crate) fn extend(&self, wait: Duration) {
-        let mut until = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        *until = (*until).max(Some(Instant::now() + wait.min(PAUSE_MAX)));
+        let mut until = self.0.lock();
+        let requested = Instant::now() + wait.min(PAUSE_MAX);
+        *until = (*until).max(Some(requested));
     }
 }
 

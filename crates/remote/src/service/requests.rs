@@ -1,5 +1,5 @@
-//! Bodies of requests to the shop's service. An item is the JSON for one order, and `cut` divides many items into parts
-//! that each fit into one request.
+//! Bodies of requests to the shop's service. An item is the JSON for one order, and `split_batch` divides many items
+//! into parts that each fit into one request.
 
 use order::OrderId;
 use serde_json::{Map, Value, json};
@@ -7,7 +7,7 @@ use store::{Actor, CloseRequest, Payment};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-use crate::service::answers::Guard;
+use crate::service::responses::Guard;
 
 /// Item of a request.
 #[derive(Debug, Clone, PartialEq)]
@@ -19,28 +19,30 @@ pub(crate) struct Item {
 }
 
 /// Returns the item that closes an order, unless the order has changed since it was loaded.
-pub(crate) fn close_item(closing: &CloseRequest, by: &Actor) -> Item {
-    // The revision is the `Guard` that `answers.rs` stored when the order was loaded. It has the deadline exactly as
-    // the service wrote it, which may be more precise than `closing.deadline`.
-    let guard = closing
+pub(crate) fn close_item(request: &CloseRequest, by: &Actor) -> Item {
+    // The revision is the `Guard` that `responses.rs` stored when the order was loaded. It has the deadline exactly as
+    // the service wrote it, which may be more precise than `request.deadline`.
+    let guard = request
         .revision
         .as_ref()
         .and_then(|revision| serde_json::from_str::<Guard>(&revision.0).ok());
     let payment_deadline = guard
         .as_ref()
-        .map_or_else(|| closing.deadline.to_string(), |guard| guard.payment_deadline.clone());
+        .map_or_else(|| request.deadline.to_string(), |guard| guard.payment_deadline.clone());
+
     let mut json = json!({
-        "id": closing.id.as_str(),
+        "id": request.id.as_str(),
         "do": "close",
         "if": { "status": "pending", "payment_deadline": payment_deadline },
-        "key": closing.idempotency_key(),
+        "key": request.idempotency_key(),
     });
     if let Some(revision) = guard.and_then(|guard| guard.revision) {
         json["if"]["revision"] = json!(revision);
     }
     add_actor(&mut json, by);
+
     Item {
-        id: closing.id.clone(),
+        id: request.id.clone(),
         json,
     }
 }
@@ -57,15 +59,17 @@ pub(crate) fn pay_item(payment: &Payment, by: &Actor) -> Item {
             "gateway": payment.gateway,
             "trade_no": payment.trade_no,
             "transaction_id": receipt.transaction_id,
-            "paid_at": receipt.paid_at.map(text),
+            "paid_at": receipt.paid_at.map(rfc3339),
             "amount_minor": receipt.amount.minor,
             "currency": receipt.amount.currency,
             "combined": receipt.combined,
         },
     });
+
     add_actor(&mut json, by);
     // The actor's own reason, such as `payment timeout`, describes a close, so it is replaced.
     json["reason"] = json!("paid at the gateway");
+
     Item {
         id: payment.id.clone(),
         json,
@@ -81,29 +85,30 @@ fn add_actor(json: &mut Value, by: &Actor) {
 }
 
 /// Formats a time as RFC 3339. The text is empty for a time that the format cannot express, such as a negative year.
-pub(crate) fn text(instant: OffsetDateTime) -> String {
+pub(crate) fn rfc3339(instant: OffsetDateTime) -> String {
     instant.format(&Rfc3339).unwrap_or_default()
 }
 
-/// Divides items into parts with a maximum number of items and bytes. An item that is too large by itself gets a part
-/// of its own.
-pub(crate) fn cut(items: Vec<Item>, items_max: usize, bytes_max: usize) -> Vec<Vec<Item>> {
+/// Divides items into parts with a maximum number of items and bytes. An oversized item gets a separate part.
+pub(crate) fn split_batch(items: Vec<Item>, items_max: usize, bytes_max: usize) -> Vec<Vec<Item>> {
     let mut parts: Vec<Vec<Item>> = Vec::new();
-    let mut bytes = 0;
+    let mut part_bytes = 0;
+
     for item in items {
         // The comma after the item counts as well.
-        let more = item.json.to_string().len() + 1;
+        let item_bytes = item.json.to_string().len() + 1;
         match parts.last_mut() {
-            Some(part) if part.len() < items_max && bytes + more <= bytes_max => {
-                bytes += more;
+            Some(part) if part.len() < items_max && part_bytes + item_bytes <= bytes_max => {
+                part_bytes += item_bytes;
                 part.push(item);
             }
             _ => {
-                bytes = more;
+                part_bytes = item_bytes;
                 parts.push(vec![item]);
             }
         }
     }
+
     parts
 }
 
@@ -116,30 +121,27 @@ pub(crate) fn body(field: &str, items: Vec<Value>) -> Value {
 mod tests {
     use super::*;
 
+    /// Splits items that are strings of these lengths, and returns the number of items per part.
+    fn part_sizes(lengths: &[usize], items_max: usize, bytes_max: usize) -> Vec<usize> {
+        let item = |length: &usize| Item {
+            id: OrderId::new("a").unwrap(),
+            json: json!("9".repeat(*length)),
+        };
+
+        let parts = split_batch(lengths.iter().map(item).collect(), items_max, bytes_max);
+        parts.iter().map(Vec::len).collect()
+    }
+
     #[test]
     fn no_part_has_too_many_items_or_bytes() {
-        let item = |number: usize| Item {
-            id: OrderId::new("a").unwrap(),
-            json: json!("9".repeat(number)),
-        };
-        let sizes = |numbers: &[usize], items_max, bytes_max| -> Vec<usize> {
-            cut(
-                numbers.iter().map(|number| item(*number)).collect(),
-                items_max,
-                bytes_max,
-            )
-            .iter()
-            .map(Vec::len)
-            .collect()
-        };
-        assert_eq!(sizes(&[1; 5], 2, 100), [2, 2, 1]);
+        assert_eq!(part_sizes(&[1; 5], 2, 100), [2, 2, 1]);
         // Each item has two quotation marks and a comma.
-        assert_eq!(sizes(&[7, 7, 7], 9, 20), [2, 1]);
+        assert_eq!(part_sizes(&[7, 7, 7], 9, 20), [2, 1]);
         assert_eq!(
-            sizes(&[50, 1], 9, 20),
+            part_sizes(&[50, 1], 9, 20),
             [1, 1],
-            "one that is too large by itself goes alone"
+            "an oversized item gets a separate part"
         );
-        assert_eq!(sizes(&[], 9, 20), [0; 0]);
+        assert_eq!(part_sizes(&[], 9, 20), [0; 0]);
     }
 }

@@ -16,11 +16,13 @@ use tokio::sync::{Mutex, Semaphore};
 use trace::Throttle;
 use url::Url;
 
-use crate::service::answers::by_id;
-use crate::service::call_fault::CallFault;
-use crate::service::contract::{Answer, BODY_BYTES_MAX, CONTRACT, Described, Feature, ITEMS_MAX, OverdueAnswer};
+use crate::service::contract::{
+    BODY_BYTES_MAX, BatchResponse, CONTRACT, Description, Feature, ITEMS_MAX, OverdueResponse,
+};
+use crate::service::error::CallFault;
 use crate::service::pause::Pause;
-use crate::service::requests::{Item, body, cut};
+use crate::service::requests::{Item, body, split_batch};
+use crate::service::responses::verdicts_by_id;
 use crate::service::signed_client::SignedClient;
 
 /// Settings of the shop's service.
@@ -48,7 +50,7 @@ pub struct ShopService {
     /// Permit for notes, which are sent one at a time. If it is taken, further notes are dropped.
     note_permit: Semaphore,
     /// Last response to `/describe`, with the time at which it arrived.
-    described: Mutex<Option<(Instant, Described)>>,
+    description: Mutex<Option<(Instant, Description)>>,
     /// Pause that the service has requested by `Retry-After`. It stops all calls.
     pause: Pause,
     /// Pause that the service has requested in response to `/orders/overdue`. It stops only calls to that path.
@@ -58,8 +60,21 @@ pub struct ShopService {
     pub(super) warnings: Throttle,
 }
 
+/// Combined result of the requests for one batch.
+pub(super) struct BatchResult<T> {
+    /// Time of the service.
+    pub(super) now: OffsetDateTime,
+    /// Result per order. The orders of a failed request are `NoVerdict::Unanswered`.
+    pub(super) verdicts: Verdicts<T>,
+    /// First error of a failed request that may be due to its items.
+    pub(super) partial_failure: Option<CallFault>,
+}
+
+/// Room in a request's body for the JSON around the items.
+const ENVELOPE_BYTES: usize = 1024;
+
 /// Time for which a description of the service is reused.
-const DESCRIBED_FOR: Duration = Duration::from_mins(1);
+const DESCRIPTION_TTL: Duration = Duration::from_mins(1);
 
 impl ShopService {
     /// Creates a client. It sends nothing yet. Fails if a secret is too short.
@@ -73,11 +88,12 @@ impl ShopService {
             ..
         } = settings.clone();
         let client = SignedClient::new(base_url, &key_id, (secret, old_secret), call_timeout, environment);
+
         Ok(Self {
             client: client.ok_or("the secret of the shop's service must have 32 bytes or more")?,
             permits: Semaphore::new(settings.calls_in_flight_max.max(1)),
             note_permit: Semaphore::new(1),
-            described: Mutex::new(None),
+            description: Mutex::new(None),
             pause: Pause::default(),
             overdue_pause: Pause::default(),
             note_pause: Pause::default(),
@@ -88,6 +104,7 @@ impl ShopService {
     /// Adds a function that returns the current and the previous secret from their files. It is called if the service
     /// rejects the signature, or if its response cannot be verified.
     #[must_use]
+    // RENAME: with_secret_reload
     pub fn rereading(
         self,
         reread: impl Fn() -> Option<(SecretString, Option<SecretString>)> + Send + Sync + 'static,
@@ -107,44 +124,46 @@ impl ShopService {
     /// Returns the features and the current time of the service. The response is reused for a minute, with its time
     /// advanced. Fails with `CallFault::Misconfigured` if the service implements another contract, or if its clock
     /// differs from this machine's by five minutes or more.
-    pub async fn described(&self) -> Result<Described, CallFault> {
-        let mut known = self.described.lock().await;
-        if let Some((at, described)) = known.as_ref().filter(|(at, _)| at.elapsed() < DESCRIBED_FOR) {
-            return Ok(Described {
-                clock: described.clock + at.elapsed(),
-                ..described.clone()
+    // RENAME: description
+    pub async fn described(&self) -> Result<Description, CallFault> {
+        let mut cached = self.description.lock().await;
+        if let Some((at, description)) = cached.as_ref().filter(|(at, _)| at.elapsed() < DESCRIPTION_TTL) {
+            return Ok(Description {
+                clock: description.clock + at.elapsed(),
+                ..description.clone()
             });
         }
-        let described = self.describe().await?;
-        *known = Some((Instant::now(), described.clone()));
-        Ok(described)
+
+        let description = self.describe().await?;
+        *cached = Some((Instant::now(), description.clone()));
+        Ok(description)
     }
 
-    async fn describe(&self) -> Result<Described, CallFault> {
-        // Some faults make callers retry with fewer orders. That cannot help `/describe`, which has no orders, so these
-        // faults are converted to `Away` or `Misconfigured`.
-        let described: Described =
-            self.call("/describe", &json!({}), &self.pause)
-                .await
-                .map_err(|fault| match fault {
-                    CallFault::Garbled(what) => CallFault::Misconfigured(what),
-                    CallFault::Slow(_) | CallFault::Failed(500.., _) => CallFault::Away(fault.to_string()),
-                    CallFault::Failed(..) => CallFault::Misconfigured(fault.to_string()),
-                    fault => fault,
-                })?;
-        if !described.contracts.iter().any(|contract| contract == CONTRACT) {
-            let contracts = described.contracts.join(", ");
+    async fn describe(&self) -> Result<Description, CallFault> {
+        // Some errors make callers retry with fewer orders. That cannot help `/describe`, which has no orders, so these
+        // errors are converted to `Away` or `Misconfigured`.
+        let result = self.call("/describe", &json!({}), &self.pause).await;
+        let description: Description = result.map_err(|error| match error {
+            CallFault::Garbled(detail) => CallFault::Misconfigured(detail),
+            CallFault::Slow(_) | CallFault::Failed(500.., _) => CallFault::Away(error.to_string()),
+            CallFault::Failed(..) => CallFault::Misconfigured(error.to_string()),
+            error => error,
+        })?;
+
+        if !description.contracts.iter().any(|contract| contract == CONTRACT) {
+            let contracts = description.contracts.join(", ");
             let detail = format!("it implements {contracts:?} instead of the contract {CONTRACT}");
             return Err(CallFault::Misconfigured(detail));
         }
-        self.check_clock(described.clock)?;
-        Ok(described)
+
+        self.check_clock(description.clock)?;
+        Ok(description)
     }
 
     /// Returns the difference between the service's clock and this machine's.
     #[must_use]
-    pub fn skew(&self, described: &Described) -> time::Duration {
-        described.clock - self.client.now()
+    pub fn skew(&self, description: &Description) -> time::Duration {
+        description.clock - self.client.now()
     }
 
     fn check_clock(&self, now: OffsetDateTime) -> Result<(), CallFault> {
@@ -157,7 +176,7 @@ impl ShopService {
     }
 
     /// Returns a page of pending orders that are past their deadline.
-    pub(crate) async fn overdue_orders(&self, request: &Value) -> Result<OverdueAnswer, CallFault> {
+    pub(crate) async fn overdue_orders(&self, request: &Value) -> Result<OverdueResponse, CallFault> {
         self.overdue_pause.check()?;
         self.call("/orders/overdue", request, &self.overdue_pause).await
     }
@@ -165,19 +184,21 @@ impl ShopService {
     /// Reports the state of unpaid trades at their gateways, if the service supports that. Reports are dropped while an
     /// earlier one is being sent or no call is free, so that they never delay other calls.
     pub(crate) async fn send_notes(&self, items: Vec<Value>) -> Result<(), CallFault> {
-        let described = self.described().await?;
-        if !described.offers(Feature::Note) {
+        let description = self.described().await?;
+        if !description.offers(Feature::Note) {
             return Ok(());
         }
-        let Ok(_turn) = self.note_permit.try_acquire() else {
+        let Ok(_note_permit) = self.note_permit.try_acquire() else {
             return Ok(());
         };
-        for part in items.chunks(described.items_max.clamp(1, ITEMS_MAX)) {
+
+        for part in items.chunks(description.items_max.clamp(1, ITEMS_MAX)) {
             let Ok(_permit) = self.permits.try_acquire() else {
                 return Ok(());
             };
             self.pause.check()?;
             self.note_pause.check()?;
+
             self.client
                 .exchange::<Value>("/orders/note", &body("items", part.to_vec()), &self.note_pause)
                 .await?;
@@ -188,51 +209,59 @@ impl ShopService {
     /// Sends the items to `path` in one or more requests, which run at the same time. `field` names the list in the
     /// body, and `read` converts an item of the response.
     ///
-    /// Returns the service's time, the result per order, and the first fault that may be due to the items. The orders
-    /// of a failed request are `NoVerdict::Unanswered`. Returns an error only if all requests fail.
-    pub(super) async fn in_parts<T: Send>(
+    /// Returns an error only if all requests fail.
+    pub(super) async fn send_batch<T: Send>(
         &self,
         path: &str,
         field: &str,
         items: Vec<Item>,
         read: fn(Value) -> Result<T, String>,
-    ) -> Result<(OffsetDateTime, Verdicts<T>, Option<CallFault>), CallFault> {
+    ) -> Result<BatchResult<T>, CallFault> {
         let items_max = self.described().await?.items_max.clamp(1, ITEMS_MAX);
-        // The 1024 bytes leave room for the JSON around the items.
-        let parts = cut(items, items_max, BODY_BYTES_MAX - 1024);
+        let parts = split_batch(items, items_max, BODY_BYTES_MAX - ENVELOPE_BYTES);
         let calls = parts.into_iter().map(async |part| {
             let ids: Vec<OrderId> = part.iter().map(|item| item.id.clone()).collect();
-            self.part(path, field, part, read).await.map_err(|fault| (ids, fault))
+            self.send_part(path, field, part, read)
+                .await
+                .map_err(|error| (ids, error))
         });
+
         let mut time = None;
-        let (mut all, mut faults) = (Verdicts::new(), Vec::new());
+        let mut all_verdicts = Verdicts::new();
+        let mut errors = Vec::new();
         for part in futures_util::future::join_all(calls).await {
             match part {
                 Ok((now, verdicts)) => {
                     time = time.max(Some(now));
-                    all.extend(verdicts);
+                    all_verdicts.extend(verdicts);
                 }
-                Err((ids, fault)) => {
-                    all.extend(ids.into_iter().map(|id| (id, Err(NoVerdict::Unanswered))));
-                    faults.push(fault);
+                Err((ids, error)) => {
+                    all_verdicts.extend(ids.into_iter().map(|id| (id, Err(NoVerdict::Unanswered))));
+                    errors.push(error);
                 }
             }
         }
+
         // Without a time, no request has succeeded: either all have failed, or there were no items.
-        let Some(time) = time else {
-            let fault = faults.into_iter().next();
-            return fault.map_or_else(|| Ok((self.client.now(), all, None)), Err);
-        };
-        if let Some(fault) = faults.first()
+        if time.is_none() && !errors.is_empty() {
+            return Err(errors.remove(0));
+        }
+
+        if let Some(error) = errors.first()
             && let Some(more) = self.warnings.lets_through("parts")
         {
-            tracing::warn!(%fault, more, "some calls to the shop's service failed, while others succeeded");
+            tracing::warn!(fault = %error, more, "some calls to the shop's service failed, while others succeeded");
         }
-        Ok((time, all, faults.into_iter().find(CallFault::may_be_due_to_items)))
+
+        Ok(BatchResult {
+            now: time.unwrap_or_else(|| self.client.now()),
+            verdicts: all_verdicts,
+            partial_failure: errors.into_iter().find(CallFault::may_be_due_to_items),
+        })
     }
 
     /// Sends one part. It is halved as long as the service rejects it as too large.
-    fn part<'a, T>(
+    fn send_part<'a, T>(
         &'a self,
         path: &'a str,
         field: &'a str,
@@ -244,20 +273,20 @@ impl ShopService {
     {
         Box::pin(async move {
             let request = body(field, items.iter().map(|item| item.json.clone()).collect());
-            match self.call::<Answer>(path, &request, &self.pause).await {
-                Ok(answer) => {
-                    self.check_clock(answer.now)?;
+            match self.call::<BatchResponse>(path, &request, &self.pause).await {
+                Ok(response) => {
+                    self.check_clock(response.now)?;
                     let requested: Vec<OrderId> = items.into_iter().map(|item| item.id).collect();
-                    Ok((answer.now, by_id(&requested, answer.items, read)))
+                    Ok((response.now, verdicts_by_id(&requested, response.items, read)))
                 }
                 Err(CallFault::TooLarge) if items.len() > 1 => {
                     let rest = items.split_off(items.len() / 2);
-                    let (_, mut verdicts) = self.part(path, field, items, read).await?;
-                    let (now, more) = self.part(path, field, rest, read).await?;
+                    let (_, mut verdicts) = self.send_part(path, field, items, read).await?;
+                    let (now, more) = self.send_part(path, field, rest, read).await?;
                     verdicts.extend(more);
                     Ok((now, verdicts))
                 }
-                Err(fault) => Err(fault),
+                Err(error) => Err(error),
             }
         })
     }

@@ -13,8 +13,8 @@ use support::reloadable::{ReloadOptions, Reloadable, Verdict};
 use time::OffsetDateTime;
 use url::Url;
 
-use crate::service::call_fault::CallFault;
 use crate::service::contract::CONTRACT;
+use crate::service::error::CallFault;
 use crate::service::pause::{Pause, retry_after};
 
 /// Client that signs its calls to the shop's service and verifies the responses.
@@ -32,11 +32,12 @@ pub(crate) struct SignedClient {
 /// Function that returns the current secret and, if there is one, the previous secret from their files.
 type Reread = Box<dyn Fn() -> Option<(SecretString, Option<SecretString>)> + Send + Sync>;
 
-/// Secrets, together with the texts from which they were made.
+/// Signing keys, together with the strings from which they were made.
 struct Login {
     secrets: Secrets,
-    /// Current and previous secret as text, by which `changed_login` detects that a file has changed.
-    texts: (SecretString, Option<SecretString>),
+    /// The strings are kept so that `changed_login` can detect that a file has changed.
+    current: SecretString,
+    previous: Option<SecretString>,
 }
 
 impl SignedClient {
@@ -49,22 +50,22 @@ impl SignedClient {
         call_timeout: Duration,
         environment: Environment,
     ) -> Option<Self> {
-        // If a call also fails with the secrets that were read again, the first fault is returned. The second says
-        // little: the service may not have the new secrets yet, or only one of the two files may have been changed.
+        // If a call also fails with the reloaded secrets, the first error is returned. The second is less useful: the
+        // service may not have the new secrets yet, or only one of the two files may have been changed.
         let options = ReloadOptions {
             returns_first_refusal: true,
             ..ReloadOptions::default()
         };
         let login = Reloadable::with_options(Login::new(key_id, secrets)?, options);
-        let (key_id, replays) = (key_id.to_owned(), ReplayGuard::default());
+
         Some(Self {
             base_url,
             login,
             reread: None,
-            key_id,
+            key_id: key_id.to_owned(),
             call_timeout,
             environment,
-            replays,
+            replays: ReplayGuard::default(),
         })
     }
 
@@ -103,8 +104,9 @@ impl SignedClient {
             _ => Verdict::Accepted,
         };
         let exchange = |login| self.exchange_as(login, path, body, pause);
+
         self.login
-            .call(exchange, verdict, |refused| self.changed_login(refused))
+            .call(exchange, verdict, |rejected| self.changed_login(rejected))
             .await
     }
 
@@ -127,51 +129,33 @@ impl SignedClient {
             .header("Request-Timeout", format!("{}ms", self.call_timeout.as_millis()));
         let (request, nonce) = login.secrets.sign(request, &method_and_path, &body, &self.environment);
         let request = request.body(body).map_err(|error| misconfigured(error.to_string()))?;
+
         let response = self
             .environment
             .transport
             .send(request)
             .await
-            .map_err(|fault| match fault.kind {
+            .map_err(|error| match error.kind {
                 NoAnswer::TimedOut => {
                     CallFault::Slow(format!("no response within {} ms", self.call_timeout.as_millis()))
                 }
                 NoAnswer::TooLarge => CallFault::TooLarge,
-                NoAnswer::Lost | NoAnswer::CertificateRejected => CallFault::Away(fault.what),
+                NoAnswer::Lost | NoAnswer::CertificateRejected => CallFault::Away(error.what),
             })?;
-        let status = response.status().as_u16();
-        match status {
-            207 => {}
-            413 => return Err(CallFault::TooLarge),
-            408 | 429 | 501..=599 => {
-                pause.extend(retry_after(response.headers()).unwrap_or_default());
-                let text = format!("it returned HTTP {status}");
-                return Err(if matches!(status, 408 | 504) {
-                    CallFault::Slow(text)
-                } else {
-                    CallFault::Away(text)
-                });
-            }
-            401 => return Err(misconfigured(format!("it returned HTTP {status} for {path}"))),
-            // 404 and 409 do not prove a wrong URL, because some frameworks return them if the row of one order is
-            // missing or has changed.
-            400..=500 => return Err(CallFault::Failed(status, path.to_owned())),
-            _ => {
-                return Err(misconfigured(format!(
-                    "HTTP {status} for {path} instead of 207: another server may have responded"
-                )));
-            }
-        }
+        check_status(&response, path, pause)?;
+
         let now = self.environment.clock.now();
-        let answer_nonce = login
+        let response_nonce = login
             .secrets
             .verify(response.headers(), &format!("207 {nonce}"), response.body(), now)
-            .map_err(|bad| misconfigured(format!("the signature of its response is not valid: {bad}")))?;
-        if !self.replays.is_new(answer_nonce, now) {
+            .map_err(|error| misconfigured(format!("the signature of its response is not valid: {error}")))?;
+        if !self.replays.is_new(response_nonce, now) {
             return Err(misconfigured("its response was sent before".to_owned()));
         }
+
         serde_json::from_slice(response.body()).map_err(|error| {
-            let (line, column) = (error.line(), error.column());
+            let line = error.line();
+            let column = error.column();
             CallFault::Garbled(format!(
                 "its response to {path} is not valid: line {line}, column {column}"
             ))
@@ -179,24 +163,60 @@ impl SignedClient {
     }
 
     /// Reads the secrets again. Returns `None` if they are the same, or invalid.
-    fn changed_login(&self, refused: &Login) -> Option<Login> {
-        Login::new(&self.key_id, self.reread.as_ref()?()?).filter(|login| login.exposed() != refused.exposed())
+    fn changed_login(&self, rejected: &Login) -> Option<Login> {
+        let reread = self.reread.as_ref()?;
+        let login = Login::new(&self.key_id, reread()?)?;
+
+        if login.exposed() == rejected.exposed() {
+            None
+        } else {
+            Some(login)
+        }
+    }
+}
+
+/// Converts any status other than 207 into an error, and extends `pause` if the service requests that.
+fn check_status<B>(response: &http::Response<B>, path: &str, pause: &Pause) -> Result<(), CallFault> {
+    let status = response.status().as_u16();
+
+    match status {
+        207 => Ok(()),
+        413 => Err(CallFault::TooLarge),
+        408 | 429 | 501..=599 => {
+            pause.extend(retry_after(response.headers()).unwrap_or_default());
+
+            let detail = format!("it returned HTTP {status}");
+            match status {
+                408 | 504 => Err(CallFault::Slow(detail)),
+                _ => Err(CallFault::Away(detail)),
+            }
+        }
+        401 => Err(CallFault::Misconfigured(format!(
+            "it returned HTTP {status} for {path}"
+        ))),
+        // 404 and 409 do not prove a wrong URL, because some frameworks return them if the row of one order is
+        // missing or has changed.
+        400..=500 => Err(CallFault::Failed(status, path.to_owned())),
+        _ => Err(CallFault::Misconfigured(format!(
+            "HTTP {status} for {path} instead of 207: another server may have responded"
+        ))),
     }
 }
 
 impl Login {
     /// Returns `None` if a secret is too short.
-    fn new(key_id: &str, texts: (SecretString, Option<SecretString>)) -> Option<Self> {
+    fn new(key_id: &str, (current, previous): (SecretString, Option<SecretString>)) -> Option<Self> {
         Some(Self {
-            secrets: Secrets::new(key_id, &texts.0, texts.1.as_ref())?,
-            texts,
+            secrets: Secrets::new(key_id, &current, previous.as_ref())?,
+            current,
+            previous,
         })
     }
 
     fn exposed(&self) -> (&str, Option<&str>) {
         (
-            self.texts.0.expose_secret(),
-            self.texts.1.as_ref().map(ExposeSecret::expose_secret),
+            self.current.expose_secret(),
+            self.previous.as_ref().map(ExposeSecret::expose_secret),
         )
     }
 }

@@ -4,12 +4,12 @@ use connector::{ConnectorError, ErrorKind};
 use store::StoreError;
 
 pub(crate) fn store_error(error: ConnectorError) -> StoreError {
-    let text = error.to_string();
+    let message = error.to_string();
     match error.kind {
-        ErrorKind::Unreachable => StoreError::Unavailable(text),
-        ErrorKind::Misconfigured => StoreError::Misconfigured(text),
-        ErrorKind::Busy => StoreError::Busy(text),
-        ErrorKind::Slow => StoreError::Slow(text),
-        ErrorKind::Refused => StoreError::Refused(text),
+        ErrorKind::Unreachable => StoreError::Unavailable(message),
+        ErrorKind::Misconfigured => StoreError::Misconfigured(message),
+        ErrorKind::Busy => StoreError::Busy(message),
+        ErrorKind::Slow => StoreError::Slow(message),
+        ErrorKind::Refused => StoreError::Refused(message),
     }
 }

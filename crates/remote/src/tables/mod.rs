@@ -51,6 +51,7 @@ impl TableBackend {
 
     /// Sets the service that records payments which the shop has missed.
     #[must_use]
+    // RENAME: with_payment_service
     pub fn recording_payments_by(self, service: Option<Arc<ShopService>>) -> Self {
         Self {
             payment_service: service,
@@ -64,37 +65,27 @@ impl OrderBackend for TableBackend {
     async fn load(&self, ids: &[OrderId]) -> Result<(OffsetDateTime, Verdicts<LoadResult>), StoreError> {
         let (now, mut orders) = self.connector.load(ids).await.map_err(store_error)?;
         self.deadlines.correct(&mut orders, now).await?;
+
         let gateways = registered_gateways(&self.client).await?;
         let gateways: HashSet<String> = gateways.into_iter().map(|gateway| gateway.name).collect();
+
         // A requested order is unknown unless the database has returned it. The database also returns orders that were
         // not requested but share a trade with a requested one, because they close together.
         let mut verdicts: Verdicts<LoadResult> = ids.iter().map(|id| (id.clone(), Ok(LoadResult::Unknown))).collect();
-        verdicts.extend(orders.drain().map(|(id, order)| {
-            let result = match order {
-                OrderLookup::Order(order) => match self.missing_gateway(&order, &gateways) {
-                    Some(gateway) if order.status == OrderStatus::Pending && order.deadline.is_past(now) => {
-                        LoadResult::Locked(format!(
-                            "its trade at {gateway} cannot be queried: configure this gateway, \
-                             or add it to `unqueried_gateways` in the shop file"
-                        ))
-                    }
-                    _ => LoadResult::Order(reported(order, &gateways)),
-                },
-                OrderLookup::Unusable(mistake) => LoadResult::Unusable(mistake),
-                OrderLookup::Blocked(why) => LoadResult::Locked(why),
-            };
-            (id, Ok(result))
-        }));
+        for (id, lookup) in orders {
+            verdicts.insert(id, Ok(self.load_result(lookup, &gateways, now)));
+        }
         Ok((now, verdicts))
     }
 
-    async fn close(&self, closings: &[CloseRequest], _: &Actor) -> Result<Settled, StoreError> {
+    async fn close(&self, requests: &[CloseRequest], _: &Actor) -> Result<Settled, StoreError> {
         // A request without a revision gets an empty one, which matches no order, so that the result is `Changed`.
-        let revision = |closing: &CloseRequest| closing.revision.as_ref().map(|revision| revision.0.clone());
-        let orders: Vec<(OrderId, String)> = closings
+        let revision = |request: &CloseRequest| request.revision.as_ref().map(|revision| revision.0.clone());
+        let orders: Vec<(OrderId, String)> = requests
             .iter()
-            .map(|closing| (closing.id.clone(), revision(closing).unwrap_or_default()))
+            .map(|request| (request.id.clone(), revision(request).unwrap_or_default()))
             .collect();
+
         let (now, verdicts) = self.connector.close(&orders).await.map_err(store_error)?;
         Ok(Settled {
             now,
@@ -119,17 +110,19 @@ impl OrderBackend for TableBackend {
         self.connector.profile().has_trades
     }
 
-    fn with_groups(&self, closings: &[CloseRequest]) -> Vec<CloseRequest> {
-        let mut all = closings.to_vec();
-        let mut ids: HashSet<OrderId> = closings.iter().map(|closing| closing.id.clone()).collect();
-        for closing in closings {
-            let revision = closing.revision.as_ref().map_or("", |revision| &revision.0);
+    fn with_groups(&self, requests: &[CloseRequest]) -> Vec<CloseRequest> {
+        let mut all = requests.to_vec();
+        let mut ids: HashSet<OrderId> = requests.iter().map(|request| request.id.clone()).collect();
+
+        for request in requests {
+            let revision = request.revision.as_ref().map_or("", |revision| &revision.0);
             for id in self.connector.group(revision) {
                 if ids.insert(id.clone()) {
-                    all.push(CloseRequest { id, ..closing.clone() });
+                    all.push(CloseRequest { id, ..request.clone() });
                 }
             }
         }
+
         all
     }
 
@@ -139,19 +132,20 @@ impl OrderBackend for TableBackend {
     }
 
     async fn pending(&self) -> Result<Option<Vec<PendingOrder>>, StoreError> {
-        let (mut orders, mut previous) = (Vec::new(), None::<TablePart>);
+        let mut orders = Vec::new();
+        let mut previous: Option<TablePart> = None;
+
         while previous.as_ref().is_none_or(|part| !part.is_last()) {
             let part = self
                 .connector
                 .waiting_after(previous.as_ref())
                 .await
                 .map_err(store_error)?;
-            orders.extend(pending_orders(
-                &part.orders,
-                &self.deadlines.preview(&part.orders).await?,
-            ));
+            let checked = self.deadlines.preview(&part.orders).await?;
+            orders.extend(pending_orders(&part.orders, &checked));
             previous = Some(part);
         }
+
         Ok(Some(orders))
     }
 
@@ -161,12 +155,33 @@ impl OrderBackend for TableBackend {
 }
 
 impl TableBackend {
+    /// Converts the connector's result. An overdue order is locked if one of its trades cannot be queried.
+    fn load_result(&self, lookup: OrderLookup, gateways: &HashSet<String>, now: OffsetDateTime) -> LoadResult {
+        let order = match lookup {
+            OrderLookup::Order(order) => order,
+            OrderLookup::Unusable(mistake) => return LoadResult::Unusable(mistake),
+            OrderLookup::Blocked(reason) => return LoadResult::Locked(reason),
+        };
+
+        let is_overdue = order.status == OrderStatus::Pending && order.deadline.is_past(now);
+        if is_overdue && let Some(gateway) = self.missing_gateway(&order, gateways) {
+            return LoadResult::Locked(format!(
+                "its trade at {gateway} cannot be queried: configure this gateway, \
+                 or add it to `unqueried_gateways` in the shop file"
+            ));
+        }
+
+        LoadResult::Order(reported(order, gateways))
+    }
+
     /// Returns the gateway of a trade that may be paid, but that Overdue cannot query because the gateway is not
     /// registered. Gateways that the shop file lists in `unqueried_gateways` do not count.
     fn missing_gateway(&self, order: &TableOrder, gateways: &HashSet<String>) -> Option<String> {
         let unqueried = &self.connector.profile().unqueried_gateways;
-        let mut names = order.trades.iter().map(|trade| &trade.gateway);
-        names
+        order
+            .trades
+            .iter()
+            .map(|trade| &trade.gateway)
             .find(|name| !gateways.contains(*name) && !unqueried.contains(name))
             .cloned()
     }
@@ -180,17 +195,18 @@ fn reported(order: TableOrder, gateways: &HashSet<String>) -> ReportedOrder {
         prepay: Prepay::Attempted,
         begun_at: None,
     };
-    let known = order
+
+    let mut payments: Vec<RemotePayment> = order
         .trades
         .into_iter()
-        .filter(|trade| gateways.contains(&trade.gateway));
-    let mut payments: Vec<RemotePayment> = known
+        .filter(|trade| gateways.contains(&trade.gateway))
         .map(|trade| payment(trade.gateway, Some(trade.trade_no)))
         .collect();
     if payments.is_empty() {
         // The gateway `none` means that no gateway is queried.
         payments.push(payment("none".to_owned(), None));
     }
+
     ReportedOrder {
         status: order.status,
         deadline: order.deadline,
@@ -201,14 +217,15 @@ fn reported(order: TableOrder, gateways: &HashSet<String>) -> ReportedOrder {
     }
 }
 
-/// Returns the pending orders that the search has found. An order whose row is invalid is due at once, so that a worker
-/// loads it and reports the mistake to an operator.
+/// Returns the pending orders that the search has found. An order whose row is invalid is due immediately, so that a
+/// worker loads it and reports the mistake to an operator.
 pub(crate) fn pending_orders(found: &FoundOrders, checked: &CheckedDeadlines) -> Vec<PendingOrder> {
     let deadline = |id| {
         checked
             .get(id)
             .map_or(Deadline::at(found.now), |checked| checked.deadline)
     };
+
     found
         .waiting
         .iter()

@@ -46,6 +46,7 @@ impl TableBackend {
             let outcome = self.observe(payment, orders.get(id), attempts.remove(id), paid_with.get(id));
             verdicts.insert(id.clone(), Ok(outcome));
         }
+
         Ok(Settled {
             now,
             verdicts,
@@ -53,7 +54,8 @@ impl TableBackend {
         })
     }
 
-    /// `attempt` is the result of `record_missed`, and `paid_with` the number that the shop has recorded.
+    /// Returns the shop's view of one payment. `attempt` is the result of `record_missed`, and `paid_with` the number
+    /// that the shop has recorded.
     fn observe(
         &self,
         payment: &Payment,
@@ -63,7 +65,7 @@ impl TableBackend {
     ) -> Outcome {
         let order = match order {
             Some(OrderLookup::Order(order)) => order,
-            Some(OrderLookup::Blocked(why)) => return Outcome::Locked(why.clone()),
+            Some(OrderLookup::Blocked(reason)) => return Outcome::Locked(reason.clone()),
             Some(OrderLookup::Unusable(mistake)) => return Outcome::Refused(mistake.clone()),
             None => return Outcome::Unknown,
         };
@@ -72,9 +74,9 @@ impl TableBackend {
             (OrderStatus::Pending, Some(ShopRecord::Accepted) | None) => {
                 ShopRecord::Failed("it was recorded, but the order still waits".to_owned())
             }
-            (OrderStatus::Pending, Some(obstacle)) => obstacle,
+            (OrderStatus::Pending, Some(failure)) => failure,
             (OrderStatus::Paid, Some(ShopRecord::Accepted)) => ShopRecord::Accepted,
-            (OrderStatus::Paid, _) => identify(
+            (OrderStatus::Paid, _) => identify_payment(
                 paid_with.map(String::as_str),
                 payment,
                 &order.trades,
@@ -82,6 +84,7 @@ impl TableBackend {
             ),
             _ => ShopRecord::Unknown,
         };
+
         Outcome::Observed(ShopView {
             status: order.status,
             record,
@@ -89,7 +92,7 @@ impl TableBackend {
     }
 
     /// Records payments that the shop has missed, in one of the three ways that the header of this file lists. An order
-    /// that has ended meanwhile may have no result.
+    /// that has ended in the meantime may have no result.
     async fn record_missed(
         &self,
         payments: &[&Payment],
@@ -111,26 +114,20 @@ impl TableBackend {
 
     async fn record_by_statements(&self, payments: &[&Payment]) -> HashMap<OrderId, ShopRecord> {
         let mut results = HashMap::new();
-        for Payment {
-            id,
-            gateway,
-            trade_no,
-            receipt,
-            ..
-        } in payments
-        {
-            let payment = MissedPayment {
+        for payment in payments {
+            let Payment { id, receipt, .. } = payment;
+            let missed = MissedPayment {
                 id: id.clone(),
                 trade: Trade {
-                    gateway: gateway.clone(),
-                    trade_no: trade_no.clone(),
+                    gateway: payment.gateway.clone(),
+                    trade_no: payment.trade_no.clone(),
                 },
                 transaction_id: receipt.transaction_id.clone(),
                 paid_at: receipt.paid_at,
                 amount_minor: receipt.amount.minor,
             };
 
-            let result = match self.connector.record_payment(&payment).await {
+            let result = match self.connector.record_payment(&missed).await {
                 Ok(paid) if paid.contains(id) => ShopRecord::Accepted,
                 Ok(_) => continue,
                 Err(error) => ShopRecord::Failed(format!("it cannot be recorded: {error}")),
@@ -141,13 +138,12 @@ impl TableBackend {
     }
 }
 
-/// Returns the payment of a paid order, given its value of `paid_with`. Without a value, a trade that is not queried
-/// may have paid the order.
-fn identify(paid_with: Option<&str>, payment: &Payment, trades: &[Trade], unqueried: &[String]) -> ShopRecord {
-    let internal = trades
+/// Determines which payment has paid an order, given the number that the shop has recorded (`paid_with`). Without a
+/// number, a trade at an unqueried gateway, such as the shop's wallet, may have paid it.
+fn identify_payment(paid_with: Option<&str>, payment: &Payment, trades: &[Trade], unqueried: &[String]) -> ShopRecord {
+    let mut internal = trades
         .iter()
-        .filter(|trade| trade.gateway != payment.gateway && unqueried.contains(&trade.gateway));
-    let mut internal = internal
+        .filter(|trade| trade.gateway != payment.gateway && unqueried.contains(&trade.gateway))
         .map(|trade| &trade.trade_no)
         .filter(|number| **number != payment.trade_no);
 
@@ -166,14 +162,14 @@ async fn record_by_service(service: &ShopService, payments: &[&Payment], by: &Ac
     let settled = service.pay(&payments, &HashSet::new(), by).await;
 
     let result = |id: &OrderId| {
-        let why = match settled.as_ref().map(|settled| settled.verdicts.get(id)) {
+        let reason = match settled.as_ref().map(|settled| settled.verdicts.get(id)) {
             Ok(Some(Ok(Outcome::Done(_)))) => return ShopRecord::Accepted,
-            Ok(Some(Ok(Outcome::Refused(why) | Outcome::Later(why) | Outcome::Locked(why)))) => why.clone(),
-            Ok(Some(Err(NoVerdict::Garbled(why)))) => why.clone(),
+            Ok(Some(Ok(Outcome::Refused(reason) | Outcome::Later(reason) | Outcome::Locked(reason)))) => reason.clone(),
+            Ok(Some(Err(NoVerdict::Garbled(reason)))) => reason.clone(),
             Ok(_) => "it does not accept the payment".to_owned(),
             Err(error) => error.to_string(),
         };
-        ShopRecord::Failed(format!("the shop's service has not recorded it: {why}"))
+        ShopRecord::Failed(format!("the shop's service has not recorded it: {reason}"))
     };
     payments
         .iter()
@@ -204,13 +200,12 @@ mod tests {
             amount,
             combined: false,
         };
-        let (id, refund_no) = (OrderId::new("1").unwrap(), String::new());
         let payment = Payment {
-            id,
+            id: OrderId::new("1").unwrap(),
             gateway: "wechat".into(),
             trade_no: "A".into(),
             receipt,
-            refund_no,
+            refund_no: String::new(),
         };
 
         for (paid_with, (gateway, trade_no), expected) in [
@@ -228,7 +223,7 @@ mod tests {
                 trade_no: trade_no.into(),
             }];
             assert_eq!(
-                identify(paid_with, &payment, &other, &["wallet".into()]),
+                identify_payment(paid_with, &payment, &other, &["wallet".into()]),
                 expected,
                 "{paid_with:?} {other:?}"
             );

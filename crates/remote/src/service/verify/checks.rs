@@ -1,13 +1,5 @@
 //! The checks of `overdue shop verify`. The table in `all` states the rule that each function tests. A probe is an
-//! order that the service creates for a check.
-//!
-//! The checks use these helpers, all but the last from `probes.rs`:
-//!
-//! - `one` creates an overdue order.
-//! - `close` and `pay` build an item for `/orders/settle`, and `keyed` gives it another idempotency key.
-//! - `same` fails if an order has changed.
-//! - `released` fails unless exactly this much stock has moved from reserved to available.
-//! - `is` fails unless a value is among the expected ones.
+//! order that the service creates for a check; `probes.rs` has the helpers.
 
 use std::time::Duration;
 
@@ -18,97 +10,122 @@ use order::Money;
 use serde_json::{Value, json};
 use signed::conformance::{Defect, is};
 
-use super::probes::{AMOUNT_MINOR, CURRENCY, Probe, Probes, close, keyed, one, pay, released, same};
-use super::together::{
+use super::batch_checks::{
     batch, close_and_pay_at_once, closes_at_once, cut_off, duplicate, note, one_bad, overdue, same_close_at_once,
+};
+use super::probes::{
+    AMOUNT_MINOR, CURRENCY, Probe, Probes, Stock, close, expect_released, expect_unchanged, pay, with_other_key,
 };
 use crate::backend::LoadResult;
 
-/// A check: its name, the feature that the service must offer for it (empty for none), the future that runs it, and the
-/// rule that it tests.
-type Entry<'a> = (
-    &'static str,
-    &'static str,
-    BoxFuture<'a, Result<(), String>>,
-    &'static str,
-);
+/// A check that has not run yet.
+pub(super) struct Entry<'a> {
+    pub(super) name: &'static str,
+    /// Feature that the service must offer for the check.
+    pub(super) feature: Option<&'static str>,
+    pub(super) check: BoxFuture<'a, Result<(), String>>,
+    /// Rule of the contract that the check tests.
+    pub(super) rule: &'static str,
+}
 
-/// Returns all checks. None begins before it is awaited.
+fn entry<'a>(
+    name: &'static str,
+    feature: Option<&'static str>,
+    check: impl Future<Output = Result<(), String>> + Send + 'a,
+    rule: &'static str,
+) -> Entry<'a> {
+    Entry {
+        name,
+        feature,
+        check: check.boxed(),
+        rule,
+    }
+}
+
+/// Returns all checks. None starts before it is awaited.
 #[rustfmt::skip]
 pub(super) fn all(probes: &Probes) -> Vec<Entry<'_>> {
     vec![
-        ("malformed", "", malformed(probes).boxed(), "a body that is not JSON is rejected with 400 or 422"),
-        ("unknown_fields", "", unknown_fields(probes).boxed(), "unknown fields are ignored"),
-        ("unknown_order", "", unknown_order(probes).boxed(),
+        entry("malformed", None, malformed(probes),
+            "a body that is not JSON is rejected with 400 or 422"),
+        entry("unknown_fields", None, unknown_fields(probes),
+            "unknown fields are ignored"),
+        entry("unknown_order", None, unknown_order(probes),
             "an order that does not exist is `unknown`, whatever its ID"),
-        ("unknown_close", "", unknown_close(probes).boxed(),
+        entry("unknown_close", None, unknown_close(probes),
             "closing or paying an order that does not exist is `unknown`"),
-        ("load", "probe", load(probes).boxed(),
+        entry("load", Some("probe"), load(probes),
             "a loaded order has the right deadline, amount and currency, and a revision"),
-        ("load_twice", "probe", load_twice(probes).boxed(), "a duplicate ID in a request does no harm"),
-        ("batch", "probe", batch(probes).boxed(), "512 orders are loaded, and closed, each in one response"),
-        ("close", "probe", closes(probes).boxed(), "a pending order closes, and its stock is released"),
-        ("close_again", "probe", close_again(probes).boxed(),
+        entry("load_twice", Some("probe"), load_twice(probes),
+            "a duplicate ID in a request does no harm"),
+        entry("batch", Some("probe"), batch(probes),
+            "512 orders are loaded, and closed, each in one response"),
+        entry("close", Some("probe"), closes(probes),
+            "a pending order closes, and its stock is released"),
+        entry("close_again", Some("probe"), close_again(probes),
             "repeating the same close is `done`, and changes nothing"),
-        ("close_other_key", "probe", close_other_key(probes).boxed(),
+        entry("close_other_key", Some("probe"), close_other_key(probes),
             "closing a closed order with another key is `changed`"),
-        ("old_deadline", "probe", old_deadline(probes).boxed(),
+        entry("old_deadline", Some("probe"), old_deadline(probes),
             "a close with another deadline is `changed`, changes nothing, and leaves its key unused"),
-        ("old_revision", "probe", old_revision(probes).boxed(),
+        entry("old_revision", Some("probe"), old_revision(probes),
             "a close with another revision is `changed`, changes nothing, and leaves its key unused"),
-        ("other_status", "probe", other_status(probes).boxed(),
+        entry("other_status", Some("probe"), other_status(probes),
             "a guard with another status than the order's is `changed`"),
-        ("pay", "probe", pays(probes).boxed(), "a payment makes a pending order paid, and its stock is not released"),
-        ("pay_again", "probe", pay_again(probes).boxed(), "repeating the same payment is `done`, and changes nothing"),
-        ("pay_same_transaction", "probe", pay_same_transaction(probes).boxed(),
+        entry("pay", Some("probe"), pays(probes),
+            "a payment makes a pending order paid, and its stock is not released"),
+        entry("pay_again", Some("probe"), pay_again(probes),
+            "repeating the same payment is `done`, and changes nothing"),
+        entry("pay_same_transaction", Some("probe"), pay_same_transaction(probes),
             "the same transaction under another key is `done`"),
-        ("pay_twice", "probe", pay_twice(probes).boxed(),
+        entry("pay_twice", Some("probe"), pay_twice(probes),
             "another transaction for a paid order is `twice`, however often it is sent"),
-        ("pay_then_close", "probe", pay_then_close(probes).boxed(), "a paid order does not close: `changed`"),
-        ("close_then_pay", "probe", close_then_pay(probes).boxed(),
+        entry("pay_then_close", Some("probe"), pay_then_close(probes),
+            "a paid order does not close: `changed`"),
+        entry("close_then_pay", Some("probe"), close_then_pay(probes),
             "a payment for a closed order is `late`, however often it is sent, and the order stays closed"),
-        ("revive", "revive", revive(probes).boxed(),
+        entry("revive", Some("revive"), revive(probes),
             "a payment with `revive` makes a closed order paid, and takes its stock once"),
-        ("late_stays_late", "revive", late_stays_late(probes).boxed(),
+        entry("late_stays_late", Some("revive"), late_stays_late(probes),
             "a payment that was `late` stays so, also with `revive`"),
-        ("revision", "probe", revision(probes).boxed(), "the revision differs after each change"),
-        ("payment_begun", "probe-payment", payment_begun(probes).boxed(),
+        entry("revision", Some("probe"), revision(probes),
+            "the revision differs after each change"),
+        entry("payment_begun", Some("probe-payment"), payment_begun(probes),
             "an order stays open if the customer has begun to pay since it was loaded: the close is `changed`"),
-        ("one_bad", "probe", one_bad(probes).boxed(), "one bad item in a batch affects no other"),
-        ("duplicate", "probe", duplicate(probes).boxed(), "an order that occurs twice in a batch closes once"),
-        ("closes_at_once", "probe", closes_at_once(probes).boxed(),
+        entry("one_bad", Some("probe"), one_bad(probes),
+            "one bad item in a batch affects no other"),
+        entry("duplicate", Some("probe"), duplicate(probes),
+            "an order that occurs twice in a batch closes once"),
+        entry("closes_at_once", Some("probe"), closes_at_once(probes),
             "one of 50 closes of an order at the same time is `done`"),
-        ("close_and_pay_at_once", "probe", close_and_pay_at_once(probes).boxed(),
+        entry("close_and_pay_at_once", Some("probe"), close_and_pay_at_once(probes),
             "if a close and a payment arrive at the same time, one wins, and the other gets the matching outcome"),
-        ("cut_off", "probe", cut_off(probes).boxed(),
+        entry("cut_off", Some("probe"), cut_off(probes),
             "after an interrupted call each order is either closed with its stock released, or unchanged"),
-        ("overdue", "overdue", overdue(probes).boxed(),
+        entry("overdue", Some("overdue"), overdue(probes),
             "pages of overdue orders are sorted by deadline and ID, and contain each due order once, and no others"),
-        ("same_close_at_once", "probe", same_close_at_once(probes).boxed(),
+        entry("same_close_at_once", Some("probe"), same_close_at_once(probes),
             "20 equal closes at the same time are all `done`, `locked` or `later`"),
-        ("note", "note", note(probes).boxed(), "reports about trades at gateways are accepted"),
+        entry("note", Some("note"), note(probes),
+            "reports about trades at gateways are accepted"),
     ]
 }
 
-/// Seconds until the deadline of the order in `payment_begun`, which are enough to begin a payment.
+/// Seconds until the deadline of the order in `payment_begun`, which are enough to start a payment.
 const DUE_IN_S: i64 = 2;
 
 async fn malformed(probes: &Probes) -> Result<(), String> {
-    let answer = probes
+    let response = probes
         .caller
         .call(&Method::POST, "/orders/load", b"{\"ids\":[", &Defect::None)
         .await?;
-    is("HTTP", &answer.status.to_string(), &["400", "422"])
+    is("HTTP", &response.status.to_string(), &["400", "422"])
 }
 
 async fn unknown_fields(probes: &Probes) -> Result<(), String> {
-    let answer = probes
-        .post(
-            "/orders/load",
-            &json!({ "ids": [], "of_a_later_version": { "a": [1] } }),
-        )
-        .await?;
-    is("items", &answer["items"].to_string(), &["[]"])
+    let request = json!({ "ids": [], "of_a_later_version": { "a": [1] } });
+    let response = probes.post("/orders/load", &request).await?;
+    is("items", &response["items"].to_string(), &["[]"])
 }
 
 async fn unknown_order(probes: &Probes) -> Result<(), String> {
@@ -122,6 +139,7 @@ async fn unknown_order(probes: &Probes) -> Result<(), String> {
         "12345678901234567890",
     ];
     let ids: Vec<String> = names.iter().map(|name| probes.id(name)).collect();
+
     for probe in probes.load(&ids).await? {
         is(&probe.id, &probe.status, &["unknown"])?;
     }
@@ -136,6 +154,7 @@ async fn unknown_close(probes: &Probes) -> Result<(), String> {
         payment_deadline: deadline.clone(),
         revision: json!(1),
     };
+
     let outcomes = probes
         .settle(&[close(&probe("no-close")), pay(&probe("no-pay"), "t")])
         .await?;
@@ -145,21 +164,24 @@ async fn unknown_close(probes: &Probes) -> Result<(), String> {
 }
 
 async fn load(probes: &Probes) -> Result<(), String> {
-    let probe = one(probes, "load").await?;
+    let probe = probes.create_one("load").await?;
     is("status", &probe.status, &["pending"])?;
-    let answer = probes.post("/orders/load", &json!({ "ids": [probe.id] })).await?;
-    let item = &answer["items"][0];
-    let reported = match crate::service::answers::loaded(item.clone())? {
+
+    let response = probes.post("/orders/load", &json!({ "ids": [probe.id] })).await?;
+    let item = &response["items"][0];
+    let reported = match crate::service::responses::parse_loaded(item.clone())? {
         LoadResult::Order(reported) if !item["revision"].is_null() => reported,
-        LoadResult::Unusable(why) => return Err(why),
+        LoadResult::Unusable(reason) => return Err(reason),
         _ => return Err("the order has no revision".to_owned()),
     };
-    // The function `one` has created the order with a deadline a minute ago. A service may store whole seconds.
+
+    // The order was created with a deadline a minute ago. A service may store whole seconds.
     let ago = probes.now() - reported.deadline.instant();
     if !(time::Duration::seconds(55)..time::Duration::seconds(120)).contains(&ago) {
-        let why = "instead of one a minute ago; the reason may be a time zone";
-        return Err(format!("the order has the deadline {} {why}", reported.deadline));
+        let reason = "instead of one a minute ago; the reason may be a time zone";
+        return Err(format!("the order has the deadline {} {reason}", reported.deadline));
     }
+
     let amount = Money {
         minor: AMOUNT_MINOR,
         currency: CURRENCY.to_owned(),
@@ -168,11 +190,12 @@ async fn load(probes: &Probes) -> Result<(), String> {
 }
 
 async fn load_twice(probes: &Probes) -> Result<(), String> {
-    let probe = one(probes, "load-twice").await?;
-    let answer = probes
+    let probe = probes.create_one("load-twice").await?;
+    let response = probes
         .post("/orders/load", &json!({ "ids": [probe.id, probe.id] }))
         .await?;
-    let found = answer["items"].as_array().map_or(0, Vec::len);
+
+    let found = response["items"].as_array().map_or(0, Vec::len);
     if found == 0 {
         Err("the order is missing from the response".to_owned())
     } else {
@@ -181,43 +204,45 @@ async fn load_twice(probes: &Probes) -> Result<(), String> {
 }
 
 async fn closes(probes: &Probes) -> Result<(), String> {
-    let probe = one(probes, "close").await?;
+    let probe = probes.create_one("close").await?;
     let before = probes.stock().await?;
-    is("outcome", &probes.settle(&[close(&probe)]).await?[0], &["done"])?;
-    is("status", &probes.reload(&probe).await?.status, &["closed"])?;
-    released(before, probes.stock().await?, 1)
+
+    probes.expect_outcome(close(&probe), "done").await?;
+    probes.expect_status(&probe, "closed").await?;
+    expect_released(before, probes.stock().await?, 1)
 }
 
 async fn close_again(probes: &Probes) -> Result<(), String> {
-    let probe = one(probes, "close-again").await?;
+    let probe = probes.create_one("close-again").await?;
     probes.settle(&[close(&probe)]).await?;
-    let (before, closed) = (probes.stock().await?, probes.reload(&probe).await?);
-    is("outcome", &probes.settle(&[close(&probe)]).await?[0], &["done"])?;
-    released(before, probes.stock().await?, 0)?;
-    same(&closed, &probes.reload(&probe).await?)
+    let before = probes.stock().await?;
+    let closed = probes.reload(&probe).await?;
+
+    probes.expect_outcome(close(&probe), "done").await?;
+    expect_released(before, probes.stock().await?, 0)?;
+    expect_unchanged(&closed, &probes.reload(&probe).await?)
 }
 
 async fn close_other_key(probes: &Probes) -> Result<(), String> {
-    let probe = one(probes, "close-other-key").await?;
+    let probe = probes.create_one("close-other-key").await?;
     probes.settle(&[close(&probe)]).await?;
     let before = probes.stock().await?;
-    is(
-        "outcome",
-        &probes.settle(&[keyed(close(&probe), "another")]).await?[0],
-        &["changed"],
-    )?;
-    released(before, probes.stock().await?, 0)
+
+    probes
+        .expect_outcome(with_other_key(close(&probe), "another"), "changed")
+        .await?;
+    expect_released(before, probes.stock().await?, 0)
 }
 
 async fn old_deadline(probes: &Probes) -> Result<(), String> {
-    guarded(probes, "old-deadline", |item| {
+    close_with_stale_guard(probes, "old-deadline", |item| {
         item["if"]["payment_deadline"] = json!("2026-01-01T00:00:00Z")
     })
     .await
 }
 
 async fn old_revision(probes: &Probes) -> Result<(), String> {
-    guarded(probes, "old-revision", |item| {
+    close_with_stale_guard(probes, "old-revision", |item| {
         let other = match &item["if"]["revision"] {
             Value::Number(number) => json!(number.as_i64().unwrap_or(0) - 1),
             _ => json!("another"),
@@ -228,147 +253,140 @@ async fn old_revision(probes: &Probes) -> Result<(), String> {
 }
 
 async fn other_status(probes: &Probes) -> Result<(), String> {
-    guarded(probes, "other-status", |item| item["if"]["status"] = json!("paid")).await
+    close_with_stale_guard(probes, "other-status", |item| item["if"]["status"] = json!("paid")).await
 }
 
 /// Makes a close whose guard does not match, then repeats it with the same key and a matching guard.
-async fn guarded(probes: &Probes, name: &str, defect: impl FnOnce(&mut Value)) -> Result<(), String> {
-    let probe = one(probes, name).await?;
+async fn close_with_stale_guard(
+    probes: &Probes,
+    name: &str,
+    change_guard: impl FnOnce(&mut Value),
+) -> Result<(), String> {
+    let probe = probes.create_one(name).await?;
     let before = probes.stock().await?;
+
     let mut item = close(&probe);
-    defect(&mut item);
-    is("outcome", &probes.settle(&[item]).await?[0], &["changed"])?;
-    same(&probe, &probes.reload(&probe).await?)?;
-    released(before, probes.stock().await?, 0)?;
+    change_guard(&mut item);
+    probes.expect_outcome(item, "changed").await?;
+    expect_unchanged(&probe, &probes.reload(&probe).await?)?;
+    expect_released(before, probes.stock().await?, 0)?;
+
     is(
         "outcome of the same key, with a guard that holds",
         &probes.settle(&[close(&probe)]).await?[0],
         &["done"],
     )?;
-    released(before, probes.stock().await?, 1)
+    expect_released(before, probes.stock().await?, 1)
 }
 
 async fn pays(probes: &Probes) -> Result<(), String> {
-    let probe = one(probes, "pay").await?;
-    let (available, reserved) = probes.stock().await?;
-    is(
-        "outcome",
-        &probes.settle(&[pay(&probe, &probe.id)]).await?[0],
-        &["done"],
-    )?;
-    is("status", &probes.reload(&probe).await?.status, &["paid"])?;
+    let probe = probes.create_one("pay").await?;
+    let before = probes.stock().await?;
+
+    probes.expect_outcome(pay(&probe, &probe.id), "done").await?;
+    probes.expect_status(&probe, "paid").await?;
+
     let after = probes.stock().await?;
-    if after == (available, reserved - 1) {
-        Ok(())
-    } else {
-        Err(format!(
-            "stock (available, reserved) was {:?} and is {after:?}",
-            (available, reserved)
-        ))
+    if after.available != before.available || after.reserved != before.reserved - 1 {
+        return Err(format!("stock (available, reserved) was {before} and is {after}"));
     }
+    Ok(())
 }
 
 async fn pay_again(probes: &Probes) -> Result<(), String> {
-    let probe = one(probes, "pay-again").await?;
+    let probe = probes.create_one("pay-again").await?;
     probes.settle(&[pay(&probe, &probe.id)]).await?;
-    let (before, paid) = (probes.stock().await?, probes.reload(&probe).await?);
-    is(
-        "outcome",
-        &probes.settle(&[pay(&probe, &probe.id)]).await?[0],
-        &["done"],
-    )?;
-    same(&paid, &probes.reload(&probe).await?)?;
-    released(before, probes.stock().await?, 0)
+    let before = probes.stock().await?;
+    let paid = probes.reload(&probe).await?;
+
+    probes.expect_outcome(pay(&probe, &probe.id), "done").await?;
+    expect_unchanged(&paid, &probes.reload(&probe).await?)?;
+    expect_released(before, probes.stock().await?, 0)
 }
 
 async fn pay_same_transaction(probes: &Probes) -> Result<(), String> {
-    let probe = one(probes, "pay-same").await?;
+    let probe = probes.create_one("pay-same").await?;
     probes.settle(&[pay(&probe, &probe.id)]).await?;
-    is(
-        "outcome",
-        &probes.settle(&[keyed(pay(&probe, &probe.id), "another")]).await?[0],
-        &["done"],
-    )
+
+    probes
+        .expect_outcome(with_other_key(pay(&probe, &probe.id), "another"), "done")
+        .await
 }
 
 async fn pay_twice(probes: &Probes) -> Result<(), String> {
-    let probe = one(probes, "pay-twice").await?;
+    let probe = probes.create_one("pay-twice").await?;
     probes.settle(&[pay(&probe, &probe.id)]).await?;
+
     for _ in 0..2 {
-        is(
-            "outcome",
-            &probes.settle(&[pay(&probe, "another")]).await?[0],
-            &["twice"],
-        )?;
+        probes.expect_outcome(pay(&probe, "another"), "twice").await?;
     }
     Ok(())
 }
 
 async fn pay_then_close(probes: &Probes) -> Result<(), String> {
-    let probe = one(probes, "pay-then-close").await?;
+    let probe = probes.create_one("pay-then-close").await?;
     probes.settle(&[pay(&probe, &probe.id)]).await?;
     let before = probes.stock().await?;
     let paid = probes.reload(&probe).await?;
+
     // The close must fail because of the status alone, so it is sent with the old revision and with the current one.
-    for item in [close(&probe), keyed(close(&paid), "another")] {
-        is("outcome", &probes.settle(&[item]).await?[0], &["changed"])?;
+    for item in [close(&probe), with_other_key(close(&paid), "another")] {
+        probes.expect_outcome(item, "changed").await?;
     }
-    is("status", &probes.reload(&probe).await?.status, &["paid"])?;
-    released(before, probes.stock().await?, 0)
+
+    probes.expect_status(&probe, "paid").await?;
+    expect_released(before, probes.stock().await?, 0)
 }
 
 async fn close_then_pay(probes: &Probes) -> Result<(), String> {
-    let probe = one(probes, "close-then-pay").await?;
+    let probe = probes.create_one("close-then-pay").await?;
     probes.settle(&[close(&probe)]).await?;
     let before = probes.stock().await?;
+
     for _ in 0..2 {
-        is(
-            "outcome",
-            &probes.settle(&[pay(&probe, &probe.id)]).await?[0],
-            &["late"],
-        )?;
+        probes.expect_outcome(pay(&probe, &probe.id), "late").await?;
     }
-    is("status", &probes.reload(&probe).await?.status, &["closed"])?;
-    released(before, probes.stock().await?, 0)
+
+    probes.expect_status(&probe, "closed").await?;
+    expect_released(before, probes.stock().await?, 0)
 }
 
 async fn revive(probes: &Probes) -> Result<(), String> {
-    let probe = one(probes, "revive").await?;
+    let probe = probes.create_one("revive").await?;
     probes.settle(&[close(&probe)]).await?;
-    let (available, reserved) = probes.stock().await?;
+    let before = probes.stock().await?;
+
     for _ in 0..2 {
-        is(
-            "outcome",
-            &probes.settle(&[reviving(pay(&probe, &probe.id))]).await?[0],
-            &["done"],
-        )?;
+        probes.expect_outcome(reviving(pay(&probe, &probe.id)), "done").await?;
     }
     is(
         "outcome of another payment",
         &probes.settle(&[reviving(pay(&probe, "another"))]).await?[0],
         &["twice"],
     )?;
-    is("status", &probes.reload(&probe).await?.status, &["paid"])?;
+
+    probes.expect_status(&probe, "paid").await?;
     // The revived order has taken one piece from the available stock, and has reserved none.
-    released((available - 1, reserved), probes.stock().await?, 0)
+    let expected = Stock {
+        available: before.available - 1,
+        ..before
+    };
+    expect_released(expected, probes.stock().await?, 0)
 }
 
 /// Overdue refunds a payment after the first `late`. Another process of Overdue may still send the same payment with
 /// `revive`, and if the service accepted it, the order would be paid with refunded money.
 async fn late_stays_late(probes: &Probes) -> Result<(), String> {
-    let probe = one(probes, "late-stays-late").await?;
+    let probe = probes.create_one("late-stays-late").await?;
     probes.settle(&[close(&probe)]).await?;
-    is(
-        "outcome",
-        &probes.settle(&[pay(&probe, &probe.id)]).await?[0],
-        &["late"],
-    )?;
+
+    probes.expect_outcome(pay(&probe, &probe.id), "late").await?;
     is(
         "outcome with `revive`",
         &probes.settle(&[reviving(pay(&probe, &probe.id))]).await?[0],
         &["late"],
     )?;
-    is("status", &probes.reload(&probe).await?.status, &["closed"])
+    probes.expect_status(&probe, "closed").await
 }
 
 fn reviving(mut payment: Value) -> Value {
@@ -376,34 +394,32 @@ fn reviving(mut payment: Value) -> Value {
     payment
 }
 
-/// Many shops store a payment in a row of its own. If they do not change the order's revision along with it, a close
+/// Many shops store a payment in a separate row. If they do not change the order's revision along with it, a close
 /// succeeds although the customer is paying.
 async fn payment_begun(probes: &Probes) -> Result<(), String> {
-    // The order is created shortly before its deadline, because the payment must begin before the deadline and the
+    // The order is created shortly before its deadline, because the payment must start before the deadline and the
     // close must come after it.
     let probe = probes.create("payment-begun", 1, DUE_IN_S).await?.remove(0);
     let before = probes.stock().await?;
-    let begun = probes
-        .post(
-            "/probe",
-            &json!({ "items": [{ "id": probe.id, "begin_payment": true }] }),
-        )
-        .await?;
-    is(
-        "outcome of /probe",
-        begun["items"][0]["outcome"].as_str().unwrap_or_default(),
-        &["done"],
-    )?;
+
+    let request = json!({ "items": [{ "id": probe.id, "begin_payment": true }] });
+    let response = probes.post("/probe", &request).await?;
+    let outcome = response["items"][0]["outcome"].as_str().unwrap_or_default();
+    is("outcome of /probe", outcome, &["done"])?;
+
     tokio::time::sleep(Duration::from_secs(DUE_IN_S.unsigned_abs())).await;
-    is("outcome", &probes.settle(&[close(&probe)]).await?[0], &["changed"])?;
-    is("status", &probes.reload(&probe).await?.status, &["pending"])?;
-    released(before, probes.stock().await?, 0)
+    probes.expect_outcome(close(&probe), "changed").await?;
+    probes.expect_status(&probe, "pending").await?;
+    expect_released(before, probes.stock().await?, 0)
 }
 
 async fn revision(probes: &Probes) -> Result<(), String> {
-    let all = probes.overdue("revision", 2).await?;
-    probes.settle(&[close(&all[0]), pay(&all[1], &all[1].id)]).await?;
-    for before in &all {
+    let orders = probes.create_overdue("revision", 2).await?;
+    probes
+        .settle(&[close(&orders[0]), pay(&orders[1], &orders[1].id)])
+        .await?;
+
+    for before in &orders {
         let after = probes.reload(before).await?;
         if after.revision == before.revision {
             return Err(format!(

@@ -3,11 +3,11 @@
 
 use http::Method;
 use serde_json::{Value, json};
-use signed::conformance::{Answer, Caller, Defect};
+use signed::conformance::{Answer, Caller, Defect, is};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-use crate::service::requests::text;
+use crate::service::requests::rfc3339;
 
 /// Amount of each order. A service that stores 19.99 as a floating-point number, multiplies it by 100 and truncates the
 /// result returns 1998, which the check `load` detects.
@@ -36,6 +36,19 @@ pub(super) struct Probe {
     pub(super) revision: Value,
 }
 
+/// Stock from which the probes reserve their items.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct Stock {
+    pub(super) available: i64,
+    pub(super) reserved: i64,
+}
+
+impl std::fmt::Display for Stock {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "({}, {})", self.available, self.reserved)
+    }
+}
+
 impl Probes {
     /// Returns the service's current time.
     pub(super) fn now(&self) -> OffsetDateTime {
@@ -47,59 +60,68 @@ impl Probes {
         format!("overdue-probe-{}-{name}", self.run)
     }
 
+    /// Creates one order that was due a minute ago.
+    pub(super) async fn create_one(&self, name: &str) -> Result<Probe, String> {
+        Ok(self.create_overdue(name, 1).await?.remove(0))
+    }
+
     /// Creates orders that were due a minute ago, each with one reserved item of stock.
-    pub(super) async fn overdue(&self, name: &str, count: usize) -> Result<Vec<Probe>, String> {
+    pub(super) async fn create_overdue(&self, name: &str, count: usize) -> Result<Vec<Probe>, String> {
         self.create(name, count, -60).await
     }
 
     /// Creates orders that are due in `due_in_s` seconds, and returns them as the service loads them.
     pub(super) async fn create(&self, name: &str, count: usize, due_in_s: i64) -> Result<Vec<Probe>, String> {
-        let deadline = text(self.now() + time::Duration::seconds(due_in_s));
+        let deadline = rfc3339(self.now() + time::Duration::seconds(due_in_s));
         let ids: Vec<String> = (0..count).map(|number| self.id(&format!("{name}-{number}"))).collect();
         let item =
             |id| json!({ "id": id, "payment_deadline": deadline, "amount_minor": AMOUNT_MINOR, "currency": CURRENCY });
         let items: Vec<Value> = ids.iter().map(item).collect();
+
         let mut done = 0;
         for part in items.chunks(self.items_max) {
-            let answer = self.post("/probe", &json!({ "items": part })).await?;
-            done += answer["items"]
+            let response = self.post("/probe", &json!({ "items": part })).await?;
+            done += response["items"]
                 .as_array()
                 .into_iter()
                 .flatten()
                 .filter(|item| item["outcome"] == "done")
                 .count();
         }
+
         if done != count {
             return Err(format!("/probe made {done} of {count} orders"));
         }
+
         self.load(&ids).await
     }
 
-    /// Returns the available and the reserved stock.
-    pub(super) async fn stock(&self) -> Result<(i64, i64), String> {
-        let answer = self.post("/probe", &json!({ "items": [] })).await?;
-        let number = |field: &str| answer["stock"][field].as_i64();
-        number("available")
-            .zip(number("reserved"))
-            .ok_or_else(|| "/probe does not return the stock: `available` and `reserved` must be integers".to_owned())
+    pub(super) async fn stock(&self) -> Result<Stock, String> {
+        let response = self.post("/probe", &json!({ "items": [] })).await?;
+        let stock = &response["stock"];
+
+        match (stock["available"].as_i64(), stock["reserved"].as_i64()) {
+            (Some(available), Some(reserved)) => Ok(Stock { available, reserved }),
+            _ => Err("/probe does not return the stock: `available` and `reserved` must be integers".to_owned()),
+        }
     }
 
     pub(super) async fn load(&self, ids: &[String]) -> Result<Vec<Probe>, String> {
         let mut items = Vec::new();
         for part in ids.chunks(self.items_max) {
-            items.extend(items_of(self.post("/orders/load", &json!({ "ids": part })).await?)?);
+            let response = self.post("/orders/load", &json!({ "ids": part })).await?;
+            items.extend(items_of(response)?);
         }
+
         let probe = |id: &String| {
             let mut found = items.iter().filter(|item| item["id"] == id.as_str());
-            let (item, more) = (
-                found
-                    .next()
-                    .ok_or_else(|| format!("{id} is missing from the response"))?,
-                found.next(),
-            );
-            if more.is_some() {
+            let item = found
+                .next()
+                .ok_or_else(|| format!("{id} is missing from the response"))?;
+            if found.next().is_some() {
                 return Err(format!("{id} occurs twice in the response"));
             }
+
             Ok(Probe {
                 id: id.clone(),
                 status: item["status"].as_str().unwrap_or_default().to_owned(),
@@ -107,6 +129,7 @@ impl Probes {
                 revision: item["revision"].clone(),
             })
         };
+
         ids.iter().map(probe).collect()
     }
 
@@ -115,53 +138,69 @@ impl Probes {
     }
 
     /// Settles orders and returns the outcomes in the same order.
-    pub(super) async fn settle(&self, wanted: &[Value]) -> Result<Vec<String>, String> {
+    pub(super) async fn settle(&self, requests: &[Value]) -> Result<Vec<String>, String> {
         let mut items = Vec::new();
-        for part in wanted.chunks(self.items_max) {
-            items.extend(items_of(self.post("/orders/settle", &json!({ "items": part })).await?)?);
+        for part in requests.chunks(self.items_max) {
+            let response = self.post("/orders/settle", &json!({ "items": part })).await?;
+            items.extend(items_of(response)?);
         }
+
         let outcome = |item: &Value| {
-            let mut found = items.iter().filter(|found| found["id"] == item["id"]);
-            let found = found
-                .next()
+            let found = items
+                .iter()
+                .find(|found| found["id"] == item["id"])
                 .ok_or_else(|| format!("{} is missing from the response", item["id"]))?;
             found["outcome"]
                 .as_str()
                 .map(str::to_owned)
                 .ok_or_else(|| format!("{} has no outcome", item["id"]))
         };
-        wanted.iter().map(outcome).collect()
+
+        requests.iter().map(outcome).collect()
+    }
+
+    /// Sends one item to `/orders/settle`, and checks its outcome.
+    pub(super) async fn expect_outcome(&self, item: Value, expected: &str) -> Result<(), String> {
+        let outcomes = self.settle(&[item]).await?;
+        is("outcome", &outcomes[0], &[expected])
+    }
+
+    /// Reloads an order, and checks its status.
+    pub(super) async fn expect_status(&self, probe: &Probe, expected: &str) -> Result<(), String> {
+        let current = self.reload(probe).await?;
+        is("status", &current.status, &[expected])
     }
 
     pub(super) async fn post(&self, path: &str, body: &Value) -> Result<Value, String> {
-        let answer = self
+        let response = self
             .caller
             .call(&Method::POST, path, body.to_string().as_bytes(), &Defect::None)
             .await?;
-        accepted(path, &answer)
+        verified_body(path, &response)
     }
 }
 
 /// Returns the body of a valid response.
-pub(super) fn accepted(path: &str, answer: &Answer) -> Result<Value, String> {
-    if answer.status != 207 {
+pub(super) fn verified_body(path: &str, response: &Answer) -> Result<Value, String> {
+    if response.status != 207 {
         return Err(format!(
             "{path} returned HTTP {}{}",
-            answer.status,
-            beginning(&answer.body)
+            response.status,
+            excerpt(&response.body)
         ));
     }
-    let body = || beginning(&answer.body);
-    answer
-        .signed
-        .clone()
-        .map_err(|why| format!("the response to {path} is not valid: {why}{}", body()))?;
-    serde_json::from_slice(&answer.body)
+
+    let body = || excerpt(&response.body);
+    if let Err(reason) = &response.signed {
+        return Err(format!("the response to {path} is not valid: {reason}{}", body()));
+    }
+
+    serde_json::from_slice(&response.body)
         .map_err(|error| format!("the response to {path} is not JSON: {error}{}", body()))
 }
 
 /// Returns the beginning of an unexpected response, because it often describes the mistake.
-fn beginning(body: &[u8]) -> String {
+fn excerpt(body: &[u8]) -> String {
     let text: String = String::from_utf8_lossy(body).trim().chars().take(200).collect();
     if text.is_empty() {
         text
@@ -171,12 +210,13 @@ fn beginning(body: &[u8]) -> String {
 }
 
 /// Returns the list `items` of a response. Also checks that the response has the service's time.
-fn items_of(mut answer: Value) -> Result<Vec<Value>, String> {
-    let now = answer["now"]
+fn items_of(mut response: Value) -> Result<Vec<Value>, String> {
+    let now = response["now"]
         .as_str()
         .and_then(|now| OffsetDateTime::parse(now, &Rfc3339).ok());
     now.ok_or("the response has no `now` in RFC 3339 form")?;
-    match answer["items"].take() {
+
+    match response["items"].take() {
         Value::Array(items) => Ok(items),
         _ => Err("the response has no list `items`".to_owned()),
     }
@@ -204,19 +244,14 @@ pub(super) fn pay(probe: &Probe, transaction_id: &str) -> Value {
     })
 }
 
-/// Creates one order that was due a minute ago.
-pub(super) async fn one(probes: &Probes, name: &str) -> Result<Probe, String> {
-    Ok(probes.overdue(name, 1).await?.remove(0))
-}
-
 /// Returns the same item with another idempotency key, to which `key` is appended.
-pub(super) fn keyed(mut item: Value, key: &str) -> Value {
+pub(super) fn with_other_key(mut item: Value, key: &str) -> Value {
     item["key"] = json!(format!("{}:{key}", item["key"].as_str().unwrap_or_default()));
     item
 }
 
 /// Checks that an order has not changed.
-pub(super) fn same(before: &Probe, after: &Probe) -> Result<(), String> {
+pub(super) fn expect_unchanged(before: &Probe, after: &Probe) -> Result<(), String> {
     if before == after {
         Ok(())
     } else {
@@ -224,15 +259,18 @@ pub(super) fn same(before: &Probe, after: &Probe) -> Result<(), String> {
     }
 }
 
-/// Checks that this number of items has moved from the reserved to the available stock. `before` and `after` are pairs
-/// of available and reserved stock.
-pub(super) fn released(before: (i64, i64), after: (i64, i64), count: i64) -> Result<(), String> {
-    let expected = (before.0 + count, before.1 - count);
+/// Checks that this number of items has moved from the reserved to the available stock.
+pub(super) fn expect_released(before: Stock, after: Stock, count: i64) -> Result<(), String> {
+    let expected = Stock {
+        available: before.available + count,
+        reserved: before.reserved - count,
+    };
+
     if after == expected {
         Ok(())
     } else {
         Err(format!(
-            "the stock (available, reserved) is {after:?} instead of {expected:?}"
+            "the stock (available, reserved) is {after} instead of {expected}"
         ))
     }
 }

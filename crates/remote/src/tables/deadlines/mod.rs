@@ -1,6 +1,6 @@
-//! Deadlines of orders in the shop's tables. A row's time may be in another zone than the shop file states, so every
-//! row that the search or a worker reads passes through here, and is compared with the time when Overdue first saw it.
-//! `rules` has the decisions.
+//! Deadlines of orders in the shop's tables. A row's time may be in another zone than the shop file states, which could
+//! close the order hours early. So the time that a row *claims* is compared with its *sighting*: the time when Overdue
+//! first saw the row. This file loads and stores the sightings, and `rules` derives a safe deadline from both times.
 
 mod rules;
 
@@ -40,12 +40,12 @@ pub(crate) struct CheckedDeadline {
 /// Deadlines by order. Orders whose row is invalid are missing.
 pub(crate) type CheckedDeadlines = HashMap<OrderId, CheckedDeadline>;
 
-/// Row of the shop.
+/// Times of an order according to the shop's row.
 struct Claim<'a> {
     id: &'a OrderId,
     times: OrderTimes,
     /// True if a new or changed sighting is to be stored.
-    is_recorded: bool,
+    should_record: bool,
 }
 
 impl Deadlines {
@@ -62,10 +62,10 @@ impl Deadlines {
         self.check(claims(found).collect(), source, found.now).await
     }
 
-    /// Returns the same without storing anything, for reports by users who may only read.
+    /// As [`Self::of_found`], but stores nothing. Reports use it, because their users may have read-only access.
     pub(crate) async fn preview(&self, found: &FoundOrders) -> Result<CheckedDeadlines, StoreError> {
         let claims = claims(found).map(|claim| Claim {
-            is_recorded: false,
+            should_record: false,
             ..claim
         });
         self.check(claims.collect(), Source::FirstReading, found.now).await
@@ -77,18 +77,21 @@ impl Deadlines {
         orders: &mut HashMap<OrderId, OrderLookup>,
         now: OffsetDateTime,
     ) -> Result<(), StoreError> {
-        let usable = orders.iter_mut().filter_map(|(id, loaded)| match loaded {
-            OrderLookup::Order(order) => Some((id, order)),
-            OrderLookup::Unusable(_) | OrderLookup::Blocked(_) => None,
-        });
-        let orders: Vec<_> = usable.collect();
+        let orders: Vec<_> = orders
+            .iter_mut()
+            .filter_map(|(id, loaded)| match loaded {
+                OrderLookup::Order(order) => Some((id, order)),
+                OrderLookup::Unusable(_) | OrderLookup::Blocked(_) => None,
+            })
+            .collect();
         let claims = orders.iter().map(|(id, order)| Claim {
             id,
             times: order.times,
-            is_recorded: order.status == OrderStatus::Pending,
+            should_record: order.status == OrderStatus::Pending,
         });
         let checked = self.check(claims.collect(), Source::Other, now).await?;
 
+        // Orders that close together have the same revision.
         let mut latest: HashMap<String, Deadline> = HashMap::new();
         for (id, order) in orders.iter().filter(|(_, order)| order.status == OrderStatus::Pending) {
             let deadline = latest.entry(order.revision.clone()).or_insert(order.deadline);
@@ -104,7 +107,7 @@ impl Deadlines {
         Ok(())
     }
 
-    /// Fails if the newest orders are from the future. The first search must not begin then, because old orders would
+    /// Fails if the newest orders are from the future. The first search must not start then, because old orders would
     /// count as new. `lag` is that of the newest order.
     pub(crate) async fn reject_future_orders(&self, lag: Duration) -> Result<(), StoreError> {
         let zone = self
@@ -117,14 +120,12 @@ impl Deadlines {
             .record_clock(&clock, &self.connector.profile().clock_settings)
             .await?;
 
-        clock.finding().map_or(Ok(()), |finding| {
-            Err(StoreError::Misconfigured(format!(
-                "{} {}: {}",
-                finding.object, finding.problem, finding.advice
-            )))
-        })
+        let Some(finding) = clock.finding() else { return Ok(()) };
+        let message = format!("{} {}: {}", finding.object, finding.problem, finding.advice);
+        Err(StoreError::Misconfigured(message))
     }
 
+    /// Compares each claim with its sighting, stores new sightings, and returns the safe deadlines.
     async fn check(
         &self,
         claims: Vec<Claim<'_>>,
@@ -141,34 +142,48 @@ impl Deadlines {
         let ids: Vec<&OrderId> = claims.iter().map(|claim| claim.id).collect();
         let stored = self.sightings.of(&ids, now).await?;
 
-        let (mut all, mut changed) = (Vec::new(), Vec::new());
-        for Claim { id, times, is_recorded } in claims {
+        let mut changed = Vec::new();
+        let mut to_verify = Vec::new();
+        let mut checked = HashMap::with_capacity(claims.len());
+        for Claim {
+            id,
+            times,
+            should_record,
+        } in claims
+        {
             let stored = stored.get(id).copied();
             let evidence = Evidence::of(times, stored, source, &context, now);
+
             // An inherited sighting is equal to `stored` even before it is written.
             let is_changed = stored != Some(evidence.sighting) || evidence.sighting.seen_at == now;
-            if is_changed && is_recorded {
+            if is_changed && should_record {
                 changed.push((id, evidence));
             }
-            // A sighting that is not stored would move the deadline with every query.
-            all.push((id, evidence, is_changed && !is_recorded));
-        }
-        self.record(&changed, &mut context).await?;
 
-        let checked = all.into_iter().map(|(id, evidence, lacks_sighting)| {
-            let checked = match lacks_sighting || self.connector.profile().backdates {
-                true => CheckedDeadline {
+            // A sighting that is not stored would move the deadline with every query.
+            let lacks_sighting = is_changed && !should_record;
+            if lacks_sighting || self.connector.profile().backdates {
+                let claimed = CheckedDeadline {
                     deadline: evidence.claimed_deadline(),
                     is_backdated: false,
-                },
-                false => CheckedDeadline {
-                    deadline: evidence.deadline(&context),
-                    is_backdated: evidence.is_backdated(),
-                },
+                };
+                checked.insert(id.clone(), claimed);
+            } else {
+                to_verify.push((id, evidence));
+            }
+        }
+
+        // This comes first, because it updates the estimate of the shop's clock in `context`.
+        self.record(&changed, &mut context).await?;
+
+        for (id, evidence) in to_verify {
+            let verified = CheckedDeadline {
+                deadline: evidence.deadline(&context),
+                is_backdated: evidence.is_backdated(),
             };
-            (id.clone(), checked)
-        });
-        Ok(checked.collect())
+            checked.insert(id.clone(), verified);
+        }
+        Ok(checked)
     }
 
     /// Stores sightings, and what they show about the shop's clock.
@@ -178,14 +193,12 @@ impl Deadlines {
         }
 
         let is_intended = |evidence: &Evidence| self.connector.profile().backdates && evidence.is_backdated();
-        let new = rows
+        let samples = rows
             .iter()
-            .filter(|(_, evidence)| evidence.is_new && !is_intended(evidence));
-        self.measure(
-            new.filter_map(|(_, evidence)| evidence.sample()).collect(),
-            &mut context.clock,
-        )
-        .await?;
+            .filter(|(_, evidence)| evidence.is_new && !is_intended(evidence))
+            .filter_map(|(_, evidence)| evidence.sample())
+            .collect();
+        self.update_clock(samples, &mut context.clock).await?;
 
         let sightings: Vec<_> = rows.iter().map(|(id, evidence)| (*id, evidence.sighting)).collect();
         self.sightings.record(&sightings).await?;
@@ -209,8 +222,10 @@ impl Deadlines {
         Ok(())
     }
 
-    async fn measure(&self, mut samples: Vec<Sample>, clock: &mut ShopClock) -> Result<(), StoreError> {
+    /// Adds samples to the estimate of the shop's clock, and stores it if it has changed.
+    async fn update_clock(&self, mut samples: Vec<Sample>, clock: &mut ShopClock) -> Result<(), StoreError> {
         let before = clock.clone();
+
         // The greatest lags are added last, so that rows which fit do not push them out.
         samples.sort_unstable();
         for sample in samples {
@@ -234,12 +249,11 @@ impl Deadlines {
 }
 
 fn claims(found: &FoundOrders) -> impl Iterator<Item = Claim<'_>> {
-    let orders = found.waiting.iter();
-    orders.filter_map(|order| {
+    found.waiting.iter().filter_map(|order| {
         Some(Claim {
             id: &order.id,
             times: order.terms.as_ref()?.times,
-            is_recorded: true,
+            should_record: true,
         })
     })
 }

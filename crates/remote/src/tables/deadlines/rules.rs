@@ -1,5 +1,9 @@
 //! Decides when an order's time to pay starts: at the time that its row claims, or when Overdue first saw it. The
 //! result is never earlier than the claim. `docs/shop-file.md` has the same rules as a table.
+//!
+//! A [`Sighting`] brackets the real creation time: the row was not yet there at `absent_at`, and was there at
+//! `seen_at`. A claim before that window is *backdated*, which usually means a wrong time zone. An *inherited* sighting
+//! belongs to an order that Overdue had copied without recording one.
 
 use connector::OrderTimes;
 use order::Deadline;
@@ -11,7 +15,7 @@ use crate::zone_shift::{ZONE_SPAN, ZONE_STEP, is_zone_shift};
 /// Time by which a row may be older than its appearance: it is stamped before the commit, by another clock.
 const TOLERANCE: Duration = Duration::seconds(30);
 
-/// Longest time between two looks at the table for which a new row measures the shop's clock.
+/// Longest time between two queries of the table for which a new row measures the shop's clock.
 pub(super) const PRECISION: Duration = Duration::minutes(5);
 
 /// Greatest error that is assumed for a zone which no order has confirmed or contradicted.
@@ -71,6 +75,7 @@ impl Evidence {
             is_inherited: false,
         };
 
+        // The row is seen for the first time.
         let Some(stored) = stored.filter(|stored| !stored.is_inherited || stored.created_at == created_at) else {
             return Self {
                 times,
@@ -79,6 +84,7 @@ impl Evidence {
             };
         };
 
+        // The row's time is unchanged.
         if stored.created_at == created_at {
             // Another query may have seen the row just before the poll, without knowing that it is new.
             let is_new = matches!(source, Source::NewIds(_))
@@ -98,6 +104,7 @@ impl Evidence {
             };
         }
 
+        // The row has an unrelated time, so the earlier sighting does not apply.
         if !is_zone_shift(stored.created_at, created_at) {
             return Self {
                 times,
@@ -106,7 +113,8 @@ impl Evidence {
             };
         }
 
-        // A later time may also belong to a renewed order, unless it matches the first sighting.
+        // The time has moved by a zone offset, so the sighting still applies. But a later time may also belong to a
+        // renewed order, unless it matches the first sighting.
         let may_be_renewed = created_at > stored.created_at && (created_at - stored.seen_at).abs() > PRECISION;
         let seen_at = if may_be_renewed { now } else { stored.seen_at };
         Self {
@@ -127,17 +135,19 @@ impl Evidence {
 
     /// Returns the deadline before which the order must not close.
     pub(super) fn deadline(&self, context: &SightingContext) -> Deadline {
-        let (claimed, seen_at) = (self.claimed_start(), self.sighting.seen_at);
+        let claimed = self.claimed_start();
+        let seen_at = self.sighting.seen_at;
         let age = seen_at - claimed;
-        // A held order cannot close, and a later deadline would release it.
-        let is_held = context.held_before.is_some_and(|at| self.times.deadline.instant() < at);
-        // No wrong zone explains a row that is this young, or saves one that is this long overdue.
+        // An order on hold cannot close, and a later deadline would release it.
+        let is_on_hold = context.held_before.is_some_and(|at| self.times.deadline.instant() < at);
+
+        // A wrong zone cannot explain a row that is this young, and makes no difference to one this long overdue.
         let is_zone_irrelevant =
             age < ZONE_STEP - PRECISION || self.times.deadline.is_past(seen_at - UNCONFIRMED_ERROR_MAX);
 
         let start = if self.is_backdated() {
             seen_at
-        } else if age <= TOLERANCE || is_held {
+        } else if age <= TOLERANCE || is_on_hold {
             claimed
         } else if context.clock.is_behind() {
             seen_at
@@ -164,6 +174,7 @@ impl Evidence {
         if !is_precise(&self.sighting) && age.abs() > TOLERANCE {
             return self.is_backdated().then_some(Sample::TooOld);
         }
+
         let fits = !self.is_backdated() && age >= -PRECISION;
         Some(Sample::Lag(if fits { Duration::ZERO } else { age }))
     }
@@ -178,15 +189,12 @@ impl Evidence {
     }
 
     fn deadline_from(&self, start: OffsetDateTime) -> Deadline {
-        Deadline::at(
-            self.times
-                .deadline
-                .instant()
-                .saturating_add(start - self.times.created_at),
-        )
+        let shift = start - self.times.created_at;
+        Deadline::at(self.times.deadline.instant().saturating_add(shift))
     }
 }
 
+/// Returns true if the time at which the row appeared is known to within `PRECISION`.
 fn is_precise(sighting: &Sighting) -> bool {
     sighting
         .absent_at

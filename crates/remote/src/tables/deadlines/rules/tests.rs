@@ -4,6 +4,7 @@ use store::ShopClock;
 
 use super::*;
 
+/// Minutes that a customer has to pay.
 const TIMEOUT: i64 = 120;
 
 fn at(minute: i64) -> OffsetDateTime {
@@ -18,7 +19,7 @@ fn row(created: i64) -> OrderTimes {
     }
 }
 
-/// Returns the context of a search that last looked at `seen_until`, and whose last orders had this lag.
+/// Returns the context of a search that last queried the table at `seen_until`, and whose last orders had this lag.
 fn context(seen_until: Option<i64>, lag: Option<i64>) -> SightingContext {
     let clock = lag
         .map(|lag| ShopClock::off_by(Duration::minutes(lag), None))
@@ -34,12 +35,15 @@ fn first_seen(times: OrderTimes, context: &SightingContext) -> Evidence {
     Evidence::of(times, None, Source::Other, context, at(0))
 }
 
+/// Returns the minute at which the order's time to pay starts.
 fn start(evidence: Evidence, context: &SightingContext) -> i64 {
     (evidence.deadline(context).instant() - at(TIMEOUT)).whole_minutes()
 }
 
 #[test]
 fn the_time_to_pay_starts_at_the_claim_only_if_that_is_credible() {
+    // The columns are: name, claimed creation time, last query without the row, measured lag of the shop's clock, and
+    // the expected start of the time to pay.
     for (case, created, seen_until, lag, expected) in [
         ("eight hours wrong", -480, Some(0), None, 0),
         (
@@ -67,7 +71,7 @@ fn the_time_to_pay_starts_at_the_claim_only_if_that_is_credible() {
 }
 
 #[test]
-fn no_zone_and_no_outage_shortens_the_time_to_pay() {
+fn wrong_zones_and_outages_never_shorten_the_time_to_pay() {
     for lag in (-24 * 60..=24 * 60).step_by(15) {
         for outage in [0, 4, 20, 90, 3000] {
             let contexts = [
@@ -75,6 +79,7 @@ fn no_zone_and_no_outage_shortens_the_time_to_pay() {
                 context(Some(-outage), None),
                 context(Some(-outage), Some(lag)),
             ];
+
             for (context, placed) in contexts
                 .iter()
                 .flat_map(|context| [0, -outage / 2, -outage].map(|at| (context, at)))
@@ -105,7 +110,7 @@ fn an_ambiguous_time_means_its_last_occurrence_before_the_sighting() {
 }
 
 #[test]
-fn a_sighting_lasts_until_the_row_gets_another_time() {
+fn sighting_is_kept_until_the_creation_time_changes() {
     let stored = first_seen(row(-480), &context(Some(0), None)).sighting;
     let later = context(Some(45), None);
 
@@ -140,18 +145,24 @@ fn the_poll_marks_a_row_as_new_that_another_query_saw_first() {
 }
 
 #[test]
-fn old_and_held_orders_are_not_taken_for_new_ones() {
+fn old_orders_do_not_count_as_backdated() {
     let restarted = SightingContext {
         old_before: Some(at(-10)),
         ..context(Some(-1), None)
     };
     let found = |created| Evidence::of(row(created), None, Source::FirstReading, &restarted, at(0));
-    assert!(!found(-9000).is_backdated() && found(-480).is_backdated());
 
+    assert!(!found(-9000).is_backdated());
+    assert!(found(-480).is_backdated());
+}
+
+#[test]
+fn orders_on_hold_keep_their_claimed_deadline() {
     let switched = SightingContext {
         held_before: Some(at(-60)),
         ..context(None, None)
     };
+
     assert_eq!(start(first_seen(row(-480), &switched), &switched), -480);
 }
 
@@ -179,5 +190,6 @@ fn only_a_row_whose_appearance_is_known_measures_the_clock() {
     assert_eq!(sample(-60, Some(0)), Some(Sample::Lag(Duration::HOUR)));
     assert_eq!(sample(60, Some(0)), Some(Sample::Lag(-Duration::HOUR)));
     assert_eq!(sample(-60, Some(-30)), Some(Sample::TooOld));
-    assert_eq!((sample(-60, Some(-90)), sample(-60, None)), (None, None));
+    assert_eq!(sample(-60, Some(-90)), None);
+    assert_eq!(sample(-60, None), None);
 }

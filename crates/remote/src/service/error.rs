@@ -5,9 +5,11 @@ use store::StoreError;
 
 /// Failure of an HTTP call to the shop's order service.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+// RENAME: ServiceError
 pub enum CallFault {
     /// The service is not available now. The call may or may not have taken effect.
     #[error("the shop's service cannot be used now: {0}")]
+    // RENAME: Unavailable
     Away(String),
     /// The service did not respond in time. The call may or may not have taken effect, and fewer items may be faster.
     #[error("the shop's service is too slow: {0}")]
@@ -15,12 +17,13 @@ pub enum CallFault {
     /// The request is larger than the service accepts, or the response is larger than Overdue reads.
     #[error("a request to the shop's service, or its response, is too large")]
     TooLarge,
-    /// The service returned this error status for this path. One of the items may be at fault, and some may have been
+    /// The service returned this error status for this path. One of the items may be the cause, and some may have been
     /// handled.
     #[error("the shop's service returned HTTP {0} for {1}")]
     Failed(u16, String),
-    /// The signed response does not follow the contract. One of the items may be at fault.
+    /// The signed response does not follow the contract. One of the items may be the cause.
     #[error("the shop's service does not follow the contract: {0}")]
+    // RENAME: InvalidResponse
     Garbled(String),
     /// The responding server does not implement this contract with this secret.
     #[error("the settings of the shop's service are wrong: {0}")]
@@ -35,15 +38,15 @@ impl CallFault {
 }
 
 impl From<CallFault> for StoreError {
-    fn from(fault: CallFault) -> Self {
-        let text = fault.to_string();
-        match fault {
-            CallFault::Away(_) => Self::Unavailable(text),
-            CallFault::Failed(400 | 422, _) | CallFault::TooLarge => Self::Refused(text),
+    fn from(error: CallFault) -> Self {
+        let message = error.to_string();
+        match error {
+            CallFault::Away(_) => Self::Unavailable(message),
+            CallFault::Failed(400 | 422, _) | CallFault::TooLarge => Self::Refused(message),
             // `StoreError::Slow` makes the caller repeat the request with fewer orders, which shows whether a single
-            // order is at fault. It therefore also stands for faults that have nothing to do with time.
-            CallFault::Failed(..) | CallFault::Garbled(_) | CallFault::Slow(_) => Self::Slow(text),
-            CallFault::Misconfigured(_) => Self::Misconfigured(text),
+            // order is the cause. It is therefore also used for errors that have nothing to do with time.
+            CallFault::Failed(..) | CallFault::Garbled(_) | CallFault::Slow(_) => Self::Slow(message),
+            CallFault::Misconfigured(_) => Self::Misconfigured(message),
         }
     }
 }

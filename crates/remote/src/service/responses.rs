@@ -1,5 +1,5 @@
-//! Converts the items in a response of the shop's service into one result per order. `by_id` divides the response, and
-//! calls `loaded` for an item of `/orders/load` or `settled` for an item of `/orders/settle`.
+//! Converts the items in a response of the shop's service into one result per order. `verdicts_by_id` divides the
+//! response, and calls `parse_loaded` for an item of `/orders/load` or `parse_settled` for an item of `/orders/settle`.
 
 use std::collections::HashMap;
 
@@ -22,9 +22,14 @@ pub(crate) struct Guard {
 
 /// Converts each item of a response separately with `read`, so that an invalid or duplicate item affects no other.
 /// Items about orders that were not requested are ignored.
-pub(crate) fn by_id<T>(requested: &[OrderId], items: Vec<Value>, read: fn(Value) -> Result<T, String>) -> Verdicts<T> {
+pub(crate) fn verdicts_by_id<T>(
+    requested: &[OrderId],
+    items: Vec<Value>,
+    read: fn(Value) -> Result<T, String>,
+) -> Verdicts<T> {
     let mut verdicts: Verdicts<T> = HashMap::with_capacity(items.len());
     let requested: std::collections::HashSet<&str> = requested.iter().map(OrderId::as_str).collect();
+
     for item in items {
         let id = item
             .get("id")
@@ -33,14 +38,16 @@ pub(crate) fn by_id<T>(requested: &[OrderId], items: Vec<Value>, read: fn(Value)
         let Some(id) = id.and_then(|id| OrderId::new(id).ok()) else {
             continue;
         };
-        let twice = verdicts.contains_key(&id);
-        let verdict = if twice {
+
+        let is_duplicate = verdicts.contains_key(&id);
+        let verdict = if is_duplicate {
             Err("the response contains the order twice".to_owned())
         } else {
             read(item)
         };
         verdicts.insert(id, verdict.map_err(NoVerdict::Garbled));
     }
+
     verdicts
 }
 
@@ -51,15 +58,16 @@ fn parse<T: DeserializeOwned>(item: Value) -> Result<T, String> {
 
 /// Reads an item of `/orders/load`. An error means that the item does not follow the contract. A well-formed item with
 /// a missing or invalid value is `LoadResult::Unusable` instead, because an operator must correct the order.
-pub(crate) fn loaded(item: Value) -> Result<LoadResult, String> {
+pub(crate) fn parse_loaded(item: Value) -> Result<LoadResult, String> {
     let item: LoadedItem = parse(item)?;
     let status = match item.status.as_str() {
         "unknown" => return Ok(LoadResult::Unknown),
         "error" => return Ok(LoadResult::Later(item.detail.unwrap_or_default())),
-        word => word
+        other => other
             .parse::<OrderStatus>()
-            .map_err(|_| format!("the contract has no status {word:?}"))?,
+            .map_err(|_| format!("the contract has no status {other:?}"))?,
     };
+
     Ok(reported_order(status, item).map_or_else(LoadResult::Unusable, LoadResult::Order))
 }
 
@@ -72,12 +80,16 @@ fn reported_order(status: OrderStatus, item: LoadedItem) -> Result<ReportedOrder
     let deadline = payment_deadline
         .parse()
         .map_err(|error: order::BadDeadline| error.to_string())?;
+
     let minor = item
         .amount_minor
         .filter(|amount| *amount >= 0)
         .ok_or("the order has no amount_minor, or a negative one")?;
-    let currency = item.currency.filter(|currency| is_currency(currency));
-    let currency = currency.ok_or("the order's currency is not three capital letters (ISO 4217)")?;
+    let currency = item
+        .currency
+        .filter(|currency| is_currency(currency))
+        .ok_or("the order's currency is not three capital letters (ISO 4217)")?;
+
     let others = item.payments.unwrap_or_default();
     if others.len() > PAYMENTS_MAX {
         return Err(format!(
@@ -90,14 +102,16 @@ fn reported_order(status: OrderStatus, item: LoadedItem) -> Result<ReportedOrder
         .payment
         .into_iter()
         .chain(others)
-        .map(trade)
+        .map(parse_payment)
         .collect::<Result<_, _>>()?;
+
     let guard = Guard {
         payment_deadline,
         revision: item.revision,
     };
-    // Serialising cannot fail, because a guard has only texts and integers.
+    // Serialising cannot fail, because a guard has only strings and integers.
     let revision = store::Revision(serde_json::to_string(&guard).unwrap_or_default());
+
     Ok(ReportedOrder {
         status,
         deadline,
@@ -108,21 +122,23 @@ fn reported_order(status: OrderStatus, item: LoadedItem) -> Result<ReportedOrder
     })
 }
 
-fn trade(payment: LoadedPayment) -> Result<RemotePayment, String> {
+fn parse_payment(payment: LoadedPayment) -> Result<RemotePayment, String> {
     let prepay = match payment.prepay.as_deref() {
         Some("none") => Prepay::None,
         Some("created") => Prepay::Created,
         // Without a value, the shop may have called the gateway, so the gateway must be queried.
         Some("attempted") | None => Prepay::Attempted,
-        Some(word) => {
+        Some(other) => {
             return Err(format!(
-                "a payment's prepay is {word:?} instead of none, attempted or created"
+                "a payment's prepay is {other:?} instead of none, attempted or created"
             ));
         }
     };
+
     if payment.gateway.is_empty() || payment.trade_no.as_deref() == Some("") {
         return Err("a payment has an empty gateway or trade_no".to_owned());
     }
+
     Ok(RemotePayment {
         gateway: payment.gateway,
         trade_no: payment.trade_no,
@@ -132,9 +148,10 @@ fn trade(payment: LoadedPayment) -> Result<RemotePayment, String> {
 }
 
 /// Reads an item of `/orders/settle`. An error means that the item does not follow the contract.
-pub(crate) fn settled(item: Value) -> Result<Outcome, String> {
+pub(crate) fn parse_settled(item: Value) -> Result<Outcome, String> {
     let item: SettledItem = parse(item)?;
     let detail = item.detail.unwrap_or_default();
+
     Ok(match item.outcome.as_str() {
         "done" => Outcome::Done(item.at),
         "changed" => Outcome::Changed,
@@ -144,7 +161,7 @@ pub(crate) fn settled(item: Value) -> Result<Outcome, String> {
         "refused" => Outcome::Refused(detail),
         "unknown" => Outcome::Unknown,
         "later" => Outcome::Later(detail),
-        word => return Err(format!("the contract has no outcome {word:?}")),
+        other => return Err(format!("the contract has no outcome {other:?}")),
     })
 }
 
@@ -159,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn missing_duplicate_and_unknown_answers_are_no_verdicts() {
+    fn missing_duplicate_and_invalid_items_get_no_verdict() {
         let requested = ids(&["a", "b", "c", "d", "e"]);
         let items = vec![
             json!({ "id": "a", "outcome": "done", "at": "2026-11-22T08:30:00Z", "more": 1 }),
@@ -171,35 +188,48 @@ mod tests {
             json!({ "id": 7, "outcome": "done" }),
             json!("done"),
         ];
-        let verdicts = by_id(&requested, items, settled);
+
+        let verdicts = verdicts_by_id(&requested, items, parse_settled);
+
         assert!(matches!(verdicts[&requested[0]], Ok(Outcome::Done(Some(_)))));
         for id in &requested[1..4] {
             assert!(verdicts[id].is_err(), "{id}");
         }
-        assert!(!verdicts.contains_key(&requested[4]) && verdicts.len() == 4);
+        assert!(!verdicts.contains_key(&requested[4]));
+        assert_eq!(verdicts.len(), 4);
+    }
+
+    fn valid_item() -> Value {
+        json!({
+            "id": "a", "status": "pending", "payment_deadline": "2026-11-22T16:30:00.123456789+08:00", "revision": 7,
+            "amount_minor": 1999, "currency": "CNY", "payment": { "gateway": "wechat" },
+        })
+    }
+
+    /// Parses a valid item in which one field is replaced.
+    fn parse_with(field: &str, value: Value) -> Result<LoadResult, String> {
+        let mut item = valid_item();
+        item[field] = value;
+        parse_loaded(item)
     }
 
     #[test]
-    fn an_order_is_read_or_its_mistake_is_named() {
-        let whole = json!({
-            "id": "a", "status": "pending", "payment_deadline": "2026-11-22T16:30:00.123456789+08:00", "revision": 7,
-            "amount_minor": 1999, "currency": "CNY", "payment": { "gateway": "wechat" },
-        });
-        let Ok(LoadResult::Order(reported)) = loaded(whole.clone()) else {
-            panic!()
+    fn valid_order_is_parsed() {
+        let Ok(LoadResult::Order(reported)) = parse_loaded(valid_item()) else {
+            panic!("expected an order")
         };
+
         assert_eq!(reported.deadline.to_string(), "2026-11-22T08:30:00.123456Z");
         let guard: Guard = serde_json::from_str(&reported.revision.0).unwrap();
         assert_eq!(
             guard.payment_deadline, "2026-11-22T16:30:00.123456789+08:00",
-            "it goes back as it came"
+            "the guard keeps the service's exact format"
         );
         assert_eq!(reported.payments[0].prepay, Prepay::Attempted);
-        let with = |field: &str, value: Value| {
-            let mut item = whole.clone();
-            item[field] = value;
-            loaded(item)
-        };
+    }
+
+    #[test]
+    fn invalid_value_makes_the_order_unusable() {
         for (field, value) in [
             ("payment_deadline", Value::Null),
             ("payment_deadline", json!("2026-11-22 08:30:00")),
@@ -209,18 +239,29 @@ mod tests {
             ("payment", json!({ "gateway": "wechat", "prepay": "maybe" })),
         ] {
             assert!(
-                matches!(with(field, value.clone()), Ok(LoadResult::Unusable(_))),
+                matches!(parse_with(field, value.clone()), Ok(LoadResult::Unusable(_))),
                 "{field} {value}"
             );
         }
-        assert_eq!(with("status", json!("unknown")), Ok(LoadResult::Unknown));
-        assert_eq!(with("status", json!("error")), Ok(LoadResult::Later(String::new())));
+    }
+
+    #[test]
+    fn unknown_and_error_are_valid_statuses() {
+        assert_eq!(parse_with("status", json!("unknown")), Ok(LoadResult::Unknown));
+        assert_eq!(
+            parse_with("status", json!("error")),
+            Ok(LoadResult::Later(String::new()))
+        );
+    }
+
+    #[test]
+    fn item_that_violates_the_contract_is_an_error() {
         for (field, value) in [
             ("status", json!("PENDING")),
             ("status", json!(1)),
             ("amount_minor", json!("1999")),
         ] {
-            assert!(with(field, value.clone()).is_err(), "{field} {value}");
+            assert!(parse_with(field, value.clone()).is_err(), "{field} {value}");
         }
     }
 }
