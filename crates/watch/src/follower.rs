@@ -13,7 +13,7 @@ use trace::Throttle;
 use crate::{OrderReader, WatchingStore};
 
 /// `Follower` is a background task that runs while its process leads the sweep. During a watch it lists the pending
-/// orders, and reads overdue ones again until the shop has ended them. When a watch begins, and when it ends with the
+/// orders, and reads overdue ones again until the shop has ended them. When a watch starts, and when it ends with the
 /// switch to closing, the follower gives the pending orders timeouts, so that they are handled on time even if the shop
 /// has sent no message.
 pub struct Follower {
@@ -26,8 +26,14 @@ pub struct Follower {
     warnings: Throttle,
 }
 
-/// Time between two polls for orders that are to be read, which is also the base of the other pauses.
+/// Time between two polls for orders that are to be read.
 const POLL_EVERY: Duration = Duration::from_millis(500);
+
+/// Time between two checks whether this process has become the leader.
+const LEADER_CHECK_EVERY: Duration = Duration::from_millis(100);
+
+/// Pause after an error.
+const RETRY_DELAY: Duration = Duration::from_secs(2);
 
 /// Number of orders that are read at a time.
 const READ_MAX: usize = 256;
@@ -36,11 +42,11 @@ const READ_MAX: usize = 256;
 const LIST_EVERY: Duration = Duration::from_secs(5);
 
 /// Pause after a list, as a multiple of the time that it took. It limits the load on the shop.
-const REST_FACTOR: u32 = 50;
+const PAUSE_FACTOR: u32 = 50;
 
 impl Follower {
     /// Returns a follower that starts with [`Follower::run`], and works while `is_leader` returns true. `has_search` is
-    /// true if [`remote::OrderSearch`] runs beside it.
+    /// true if [`remote::OrderSearch`] runs alongside it.
     #[must_use]
     pub fn new(reader: OrderReader, has_search: bool, is_leader: impl Fn() -> bool + Send + Sync + 'static) -> Self {
         let log = WatchLog::new(reader.client().clone());
@@ -60,42 +66,46 @@ impl Follower {
                 self.wait_until_leader().await;
                 match self.arm(&period).await {
                     Ok(()) => return,
-                    Err(error) => self.wait_after(&error).await,
+                    Err(error) => self.log_and_back_off(&error).await,
                 }
             }
         }
+
         tokio::join!(self.list_repeatedly(period), self.read_repeatedly());
     }
 
     /// Gives timeouts to the orders that were pending at the switch to closing, unless another leader has done so.
     async fn arm(&self, period: &WatchPeriod) -> Result<(), StoreError> {
-        if watch_period(self.reader.client())
-            .await?
-            .is_some_and(|period| !period.is_armed)
-        {
-            match self.reader.pending().await? {
-                Some(pending) => self.log.arm(&pending, period.first_deadline()).await?,
-                // If the shop lists no orders, nothing else would find its old ones, so all that the watch has recorded
-                // get a timeout. Those that were long overdue at the switch stay open nevertheless.
-                None => {
-                    self.log
-                        .arm(&self.log.pending().await?, OffsetDateTime::UNIX_EPOCH)
-                        .await?
-                }
-            }
-            self.log.record_armed(period).await?;
+        let stored = watch_period(self.reader.client()).await?;
+        if stored.is_none_or(|period| period.is_armed) {
+            return Ok(());
         }
-        Ok(())
+
+        match self.reader.pending().await? {
+            Some(pending) => self.log.arm(&pending, period.first_deadline()).await?,
+            // If the shop lists no orders, nothing else would find its old ones, so all that the watch has recorded
+            // get a timeout. Those that were long overdue at the switch stay open nevertheless.
+            None => {
+                let recorded = self.log.pending().await?;
+                self.log.arm(&recorded, OffsetDateTime::UNIX_EPOCH).await?;
+            }
+        }
+
+        self.log.record_armed(period).await
     }
 
     async fn list_repeatedly(&self, period: WatchPeriod) -> Infallible {
         let mut known = HashMap::new();
         loop {
             self.wait_until_leader().await;
-            let begun = Instant::now();
+
+            let started = Instant::now();
             match self.list(&period, &mut known).await {
-                Ok(()) => tokio::time::sleep(begun.elapsed().saturating_mul(REST_FACTOR).max(LIST_EVERY)).await,
-                Err(error) => self.wait_after(&error).await,
+                Ok(()) => {
+                    let pause = started.elapsed().saturating_mul(PAUSE_FACTOR).max(LIST_EVERY);
+                    tokio::time::sleep(pause).await;
+                }
+                Err(error) => self.log_and_back_off(&error).await,
             }
         }
     }
@@ -105,22 +115,25 @@ impl Follower {
         let client = self.reader.client();
         let problem = PostgresStore::new(client.clone()).closing_problem().await?;
         self.log.record_closing_problem(problem.as_deref()).await?;
+
         if self.has_search {
             return Ok(());
         }
         let Some(pending) = self.reader.pending().await? else {
             return Ok(());
         };
+
         let is_new = |order: &&PendingOrder| known.get(&order.id) != Some(&order.deadline);
         let new: Vec<PendingOrder> = pending.iter().filter(is_new).cloned().collect();
+
         // Only the orders of the first list get timeouts here. Later orders must get theirs from the shop, so that the
         // report shows whether the shop creates them.
         let is_first = watch_period(client).await?.is_some_and(|period| !period.is_armed);
-        self.log
-            .record_found(&new, &[], is_first.then(|| period.first_deadline()))
-            .await?;
+        let arm_from = is_first.then(|| period.first_deadline());
+        self.log.record_found(&new, &[], arm_from).await?;
         self.log.record_armed(period).await?;
         self.log.record_listed().await?;
+
         *known = pending.into_iter().map(|order| (order.id, order.deadline)).collect();
         Ok(())
     }
@@ -129,53 +142,56 @@ impl Follower {
         let store = WatchingStore::new(self.reader.clone());
         loop {
             self.wait_until_leader().await;
-            let begun = Instant::now();
+
+            let started = Instant::now();
             match self.read(&store).await {
                 // More orders may wait. The pause is as long as the reading, to limit the load on the shop.
-                Ok(READ_MAX) => tokio::time::sleep(begun.elapsed()).await,
+                Ok(READ_MAX) => tokio::time::sleep(started.elapsed()).await,
                 Ok(_) => tokio::time::sleep(POLL_EVERY).await,
-                Err(error) => self.wait_after(&error).await,
+                Err(error) => self.log_and_back_off(&error).await,
             }
         }
     }
 
-    /// Reads the orders whose turn has come, which records their state. Returns their number. A batch that is refused
-    /// or too slow is halved. A single order that is refused is recorded as an obstacle.
+    /// Reads the orders whose turn has come, which records their state. Returns their number. A batch that is rejected
+    /// or too slow is halved. A single order that is rejected is recorded as a blocker.
     async fn read(&self, store: &WatchingStore) -> Result<usize, StoreError> {
         let ids = self.log.claim_readings(READ_MAX).await?;
         let mut parts: Vec<&[OrderId]> = ids.chunks(READ_MAX).collect();
+
         while let Some(part) = parts.pop() {
-            match (store.load(part, None).await, part) {
-                (Ok(_), _) => {}
-                (Err(StoreError::Refused(detail)), [id]) => {
-                    let obstacle = Obstacle {
-                        id: id.clone(),
+            match store.load(part, None).await {
+                Ok(_) => {}
+                Err(StoreError::Refused(detail)) if part.len() == 1 => {
+                    let blocker = Obstacle {
+                        id: part[0].clone(),
                         kind: ObstacleKind::Order,
                         detail,
                     };
-                    self.log.record_obstacles(&[obstacle]).await?;
+                    self.log.record_obstacles(&[blocker]).await?;
                 }
-                (Err(StoreError::Refused(_) | StoreError::Slow(_)), [_, _, ..]) => {
-                    parts.extend(<[_; 2]>::from(part.split_at(part.len() / 2)));
+                Err(StoreError::Refused(_) | StoreError::Slow(_)) if part.len() > 1 => {
+                    let (first_half, second_half) = part.split_at(part.len() / 2);
+                    parts.extend([first_half, second_half]);
                 }
-                (Err(error), _) => return Err(error),
+                Err(error) => return Err(error),
             }
         }
+
         Ok(ids.len())
     }
 
-    /// Waits until this process leads.
     async fn wait_until_leader(&self) {
         while !(self.is_leader)() {
-            tokio::time::sleep(POLL_EVERY / 5).await;
+            tokio::time::sleep(LEADER_CHECK_EVERY).await;
         }
     }
 
     /// Reports a failure, and waits before the next attempt.
-    async fn wait_after(&self, error: &StoreError) {
+    async fn log_and_back_off(&self, error: &StoreError) {
         if let Some(more) = self.warnings.lets_through(&error.to_string()) {
             tracing::warn!(%error, more, "pending orders cannot be listed or read");
         }
-        tokio::time::sleep(4 * POLL_EVERY).await;
+        tokio::time::sleep(RETRY_DELAY).await;
     }
 }

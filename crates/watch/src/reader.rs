@@ -14,11 +14,11 @@ use time::OffsetDateTime;
 #[derive(Clone)]
 pub struct OrderReader {
     client: Client,
-    place: Place,
+    location: Location,
 }
 
 #[derive(Clone)]
-enum Place {
+enum Location {
     /// Overdue's tables, or views.
     Postgres(PostgresStore),
     /// Service or database of the shop.
@@ -36,10 +36,14 @@ impl OrderReader {
     /// Returns a reader of this shop's orders, or, without one, of those in the database of `client`.
     #[must_use]
     pub fn new(client: &Client, shop: Option<Arc<dyn OrderBackend>>) -> Self {
-        let place = shop.map_or_else(|| Place::Postgres(PostgresStore::new(client.clone())), Place::Shop);
+        let location = match shop {
+            Some(shop) => Location::Shop(shop),
+            None => Location::Postgres(PostgresStore::new(client.clone())),
+        };
+
         Self {
             client: client.clone(),
-            place,
+            location,
         }
     }
 
@@ -50,23 +54,27 @@ impl OrderReader {
 
     /// Returns true if the orders are in PostgreSQL.
     pub(crate) fn is_local(&self) -> bool {
-        matches!(self.place, Place::Postgres(_))
+        matches!(self.location, Location::Postgres(_))
     }
 
     /// Returns true if a payment that the shop has missed could be recorded.
     pub(crate) fn records_payments(&self) -> bool {
-        let shop_cannot_record = matches!(&self.place, Place::Shop(shop) if !shop.records_payments());
-        !shop_cannot_record
+        match &self.location {
+            Location::Postgres(_) => true,
+            Location::Shop(shop) => shop.records_payments(),
+        }
     }
 
     /// Reads orders as an order store loads them, but writes no row about them.
     pub(crate) async fn read(&self, ids: &[OrderId], gateway: Option<&str>) -> StoreResult<LoadedOrder> {
-        let shop = match &self.place {
-            Place::Postgres(store) => return store.load(ids, gateway).await,
-            Place::Shop(shop) => shop,
+        let shop = match &self.location {
+            Location::Postgres(store) => return store.load(ids, gateway).await,
+            Location::Shop(shop) => shop,
         };
+
         let (now, mut results) = shop.load(ids).await?;
         let time = ServerTime::from(now);
+
         let lacks_payments =
             |id: &&OrderId| matches!(results.get(*id), Some(Ok(LoadResult::Order(order))) if order.payments.is_empty());
         let without_payments: Vec<&OrderId> = ids.iter().filter(lacks_payments).collect();
@@ -78,7 +86,7 @@ impl OrderReader {
         let mut orders = HashMap::with_capacity(results.len());
         for (id, result) in &results {
             if let Ok(LoadResult::Order(order)) = result {
-                orders.insert(id.clone(), loaded(id, order.clone(), &defaults));
+                orders.insert(id.clone(), to_loaded_order(id, order.clone(), &defaults));
             }
         }
         add_up_joint_trades(&mut orders);
@@ -96,22 +104,26 @@ impl OrderReader {
     /// Returns an ID as the table of orders spells it. The spelling differs only for a UUID in PostgreSQL, and is known
     /// only after the order was read.
     pub(crate) fn stored_id(&self, id: &OrderId) -> OrderId {
-        match &self.place {
-            Place::Postgres(store) => store.stored_id(id),
-            Place::Shop(_) => id.clone(),
+        match &self.location {
+            Location::Postgres(store) => store.stored_id(id),
+            Location::Shop(_) => id.clone(),
         }
     }
 
     /// Returns the pending orders, or `None` if the shop cannot list them. In PostgreSQL, orders without a deadline are
     /// left out.
     pub(crate) async fn pending(&self) -> Result<Option<Vec<PendingOrder>>, StoreError> {
-        if let Place::Shop(shop) = &self.place {
+        if let Location::Shop(shop) = &self.location {
             return shop.pending().await;
         }
-        let (search, mut orders, mut after) = (ShopSearch::new(self.client.clone()), Vec::new(), None);
+
+        let search = ShopSearch::new(self.client.clone());
+        let mut orders = Vec::new();
+        let mut after = None;
         loop {
             let (page, next) = search.pending(after.as_ref(), PAGE_ORDERS).await?;
             orders.extend(page.into_iter().filter(|order| !order.deadline.is_never()));
+
             after = next;
             if after.is_none() {
                 return Ok(Some(orders));
@@ -119,27 +131,28 @@ impl OrderReader {
         }
     }
 
-    /// As [`store::OrderStore::is_paid_after_close`], for refunds that began before the watch.
+    /// As [`store::OrderStore::is_paid_after_close`], for refunds that started before the watch.
     pub(crate) async fn is_paid_after_close(&self, id: &OrderId) -> Result<bool, StoreError> {
-        let shop_forgets_closes = matches!(&self.place, Place::Shop(shop) if !shop.remembers_closes());
+        let shop_forgets_closes = matches!(&self.location, Location::Shop(shop) if !shop.remembers_closes());
         if !shop_forgets_closes {
             return Ok(false);
         }
+
         let order = self.read(std::slice::from_ref(id), None).await?.items.remove(id);
         Ok(matches!(order, Some(ItemReply::Done(order)) if order.facts.status == OrderStatus::Paid))
     }
 
     /// Checks that orders can be read, and returns the time of the database or shop that has them.
     pub(crate) async fn ready(&self) -> Result<ServerTime, StoreError> {
-        match &self.place {
-            Place::Postgres(store) => store.ready_to_load().await,
-            Place::Shop(shop) => shop.ready().await.map(ServerTime::from),
+        match &self.location {
+            Location::Postgres(store) => store.ready_to_load().await,
+            Location::Shop(shop) => shop.ready().await.map(ServerTime::from),
         }
     }
 }
 
 /// Returns an order of the shop with its trades. `defaults` has the gateways of orders without a reported payment.
-fn loaded(id: &OrderId, order: ReportedOrder, defaults: &HashMap<String, String>) -> LoadedOrder {
+fn to_loaded_order(id: &OrderId, order: ReportedOrder, defaults: &HashMap<String, String>) -> LoadedOrder {
     let creation = order.creation();
     let ReportedOrder {
         status,
@@ -159,6 +172,7 @@ fn loaded(id: &OrderId, order: ReportedOrder, defaults: &HashMap<String, String>
         payable_until: None,
         state: PaymentState::Open,
     };
+
     let mut trades: Vec<PaymentFacts> = Vec::new();
     // The gateway `none` means that no gateway is queried.
     for payment in payments.into_iter().filter(|payment| payment.gateway != "none") {
@@ -167,11 +181,10 @@ fn loaded(id: &OrderId, order: ReportedOrder, defaults: &HashMap<String, String>
             trades.push(payment);
         }
     }
-    trades.extend(
-        defaults
-            .get(id.as_str())
-            .map(|gateway| trade(gateway.clone(), None, Prepay::Attempted, None)),
-    );
+    if let Some(gateway) = defaults.get(id.as_str()) {
+        trades.push(trade(gateway.clone(), None, Prepay::Attempted, None));
+    }
+
     let facts = OrderFacts {
         status,
         deadline,
@@ -186,7 +199,7 @@ fn loaded(id: &OrderId, order: ReportedOrder, defaults: &HashMap<String, String>
     }
 }
 
-/// Makes a trade of several orders expect their sum, as Overdue's copy of the orders does.
+/// Sets the amount of a trade that several orders share to their sum, as in Overdue's copy of the orders.
 fn add_up_joint_trades(orders: &mut HashMap<OrderId, LoadedOrder>) {
     let key = |trade: &PaymentFacts| {
         (

@@ -1,9 +1,9 @@
 use std::collections::{HashMap, HashSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use async_trait::async_trait;
 use order::{OrderId, OrderStatus, Prepay};
+use parking_lot::Mutex;
 use store::{
     Actor, CloseRequest, ClosedOrder, EarlyTimeout, ItemReply, LoadedOrder, Mismatch, Obstacle, ObstacleKind,
     OrderReading, OrderStore, OverduePage, PageRequest, Payment, PaymentOutcome, PostgresStore, ReceivedPayment,
@@ -31,10 +31,9 @@ impl WatchingStore {
     /// Returns the store for the sweep and for requests.
     #[must_use]
     pub fn new(reader: OrderReader) -> Self {
-        let (log, clock) = (
-            WatchLog::new(reader.client().clone()),
-            ServerTime::from(OffsetDateTime::now_utc()),
-        );
+        let log = WatchLog::new(reader.client().clone());
+        let clock = ServerTime::from(OffsetDateTime::now_utc());
+
         Self {
             reader,
             log,
@@ -53,12 +52,8 @@ impl WatchingStore {
         }
     }
 
-    fn clock(&self) -> MutexGuard<'_, ServerTime> {
-        self.clock.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn time(&self) -> ServerTime {
-        *self.clock()
+        *self.clock.lock()
     }
 }
 
@@ -66,18 +61,17 @@ impl WatchingStore {
 impl OrderStore for WatchingStore {
     async fn load(&self, ids: &[OrderId], gateway: Option<&str>) -> StoreResult<LoadedOrder> {
         let mut reply = self.reader.read(ids, gateway).await?;
-        *self.clock() = reply.time;
+        *self.clock.lock() = reply.time;
 
         // The process follows the end of the watch with a short delay. Until then, it must leave messages to the
         // workers that close, and must not record their closes as the shop's.
-        if store::watch_period(self.reader.client())
-            .await?
-            .is_some_and(|period| period.ended_at.is_some())
-        {
+        let period = store::watch_period(self.reader.client()).await?;
+        if period.is_some_and(|period| period.ended_at.is_some()) {
             return Err(StoreError::Unavailable("the watch has ended".to_owned()));
         }
 
-        let (mut readings, mut obstacles) = (HashMap::with_capacity(ids.len()), Vec::new());
+        let mut readings = HashMap::with_capacity(ids.len());
+        let mut blockers = Vec::new();
         for (id, item) in &reply.items {
             let id = self.reader.stored_id(id);
             let (state, has_trades) = match item {
@@ -85,10 +79,10 @@ impl OrderStore for WatchingStore {
                     (Some((facts.status, facts.deadline)), facts.payable().next().is_some())
                 }
                 ItemReply::Unknown => (None, false),
-                // A locked order is recorded as an obstacle at once. A worker would retry it for long, and the shop's
+                // A locked order is recorded as a blocker immediately. A worker would retry it for long, and the shop's
                 // own timeout would end it before it is parked.
                 ItemReply::Locked(detail) | ItemReply::Refused(detail) => {
-                    obstacles.push(Obstacle {
+                    blockers.push(Obstacle {
                         id,
                         kind: ObstacleKind::Order,
                         detail: detail.clone(),
@@ -99,42 +93,44 @@ impl OrderStore for WatchingStore {
             };
             readings.insert(id.clone(), OrderReading { id, state, has_trades });
         }
-        self.log.record_obstacles(&obstacles).await?;
+
+        self.log.record_obstacles(&blockers).await?;
         let readings: Vec<OrderReading> = readings.into_values().collect();
         let states = self
             .log
             .record_readings(&readings, reply.time.now(), self.is_for_messages)
             .await?;
+
         for (id, item) in &mut reply.items {
             if let (ItemReply::Done(order), Some(state)) = (item, states.get(&self.reader.stored_id(id))) {
-                apply(state, order);
+                apply_recorded_state(state, order);
             }
         }
         Ok(reply)
     }
 
     async fn settle(&self, requests: &[CloseRequest], _: &Actor, _: Option<&TraceParent>) -> StoreResult<ClosedOrder> {
-        let (time, now) = (self.time(), self.time().now());
+        let time = self.time();
+        let now = self.time().now();
         let ids: Vec<OrderId> = requests
             .iter()
             .map(|request| self.reader.stored_id(&request.id))
             .collect();
         let closed: HashSet<OrderId> = self.log.record_closes(&ids, now).await?.into_iter().collect();
-        let item = |(request, id): (&CloseRequest, &OrderId)| {
-            let lateness = Duration::try_from(now - request.deadline.instant()).unwrap_or_default();
-            let reply = match closed.contains(id) {
-                true => ItemReply::Done(ClosedOrder {
-                    lateness,
+
+        let mut items = HashMap::with_capacity(requests.len());
+        for (request, stored_id) in requests.iter().zip(&ids) {
+            let reply = if closed.contains(stored_id) {
+                ItemReply::Done(ClosedOrder {
+                    lateness: Duration::try_from(now - request.deadline.instant()).unwrap_or_default(),
                     without_stock: None,
-                }),
-                false => ItemReply::Changed,
+                })
+            } else {
+                ItemReply::Changed
             };
-            (request.id.clone(), reply)
-        };
-        Ok(Reply {
-            time,
-            items: requests.iter().zip(&ids).map(item).collect(),
-        })
+            items.insert(request.id.clone(), reply);
+        }
+        Ok(Reply { time, items })
     }
 
     async fn receive_payments(&self, payments: &[ReceivedPayment], _: Duration) -> Result<(), StoreError> {
@@ -149,22 +145,27 @@ impl OrderStore for WatchingStore {
     }
 
     async fn pay(&self, payments: &[Payment], _: &Actor, _: Option<&TraceParent>) -> StoreResult<PaymentOutcome> {
-        let (time, mut items) = (self.time(), HashMap::with_capacity(payments.len()));
+        let time = self.time();
+        let mut items = HashMap::with_capacity(payments.len());
+
         for payment in payments {
             let stored = Payment {
                 id: self.reader.stored_id(&payment.id),
                 ..payment.clone()
             };
-            let outcome = match self
+            let is_new = self
                 .log
                 .record_payment(&stored, time.now(), self.reader.records_payments())
-                .await?
-            {
-                true => PaymentOutcome::Paid,
-                false => PaymentOutcome::AlreadyRecorded,
+                .await?;
+
+            let outcome = if is_new {
+                PaymentOutcome::Paid
+            } else {
+                PaymentOutcome::AlreadyRecorded
             };
             items.insert(payment.id.clone(), ItemReply::Done(outcome));
         }
+
         Ok(Reply { time, items })
     }
 
@@ -196,13 +197,13 @@ impl OrderStore for WatchingStore {
         Ok(true)
     }
 
-    async fn record_obstacles(&self, obstacles: &[Obstacle]) -> Result<(), StoreError> {
-        let stored = |obstacle: &Obstacle| Obstacle {
-            id: self.reader.stored_id(&obstacle.id),
-            ..obstacle.clone()
+    async fn record_obstacles(&self, blockers: &[Obstacle]) -> Result<(), StoreError> {
+        let stored = |blocker: &Obstacle| Obstacle {
+            id: self.reader.stored_id(&blocker.id),
+            ..blocker.clone()
         };
         self.log
-            .record_obstacles(&obstacles.iter().map(stored).collect::<Vec<_>>())
+            .record_obstacles(&blockers.iter().map(stored).collect::<Vec<_>>())
             .await
     }
 
@@ -212,6 +213,7 @@ impl OrderStore for WatchingStore {
 
     async fn ready(&self) -> Result<ServerTime, StoreError> {
         let time = self.reader.ready().await?;
+
         // An empty write tests whether the record of the watch can be written.
         match self.log.record_readings(&[], time.now(), false).await {
             Err(StoreError::Refused(text)) => Err(StoreError::Misconfigured(text)),
@@ -239,11 +241,12 @@ impl OrderStore for WatchingStore {
 }
 
 /// Changes a loaded order, in memory only, to the state that it would have if Overdue had carried out its recorded
-/// decision and stored the answers of the gateways.
-fn apply(state: &WatchedState, order: &mut LoadedOrder) {
+/// decision and stored the responses of the gateways.
+fn apply_recorded_state(state: &WatchedState, order: &mut LoadedOrder) {
     // During a watch the order store puts a hold on every order, so that no process closes it. The watch ignores the
     // hold, because it only records.
     order.hold = None;
+
     let facts = &mut order.facts;
     if facts.status == OrderStatus::Pending {
         facts.status = state.decision.unwrap_or(OrderStatus::Pending);
@@ -251,23 +254,24 @@ fn apply(state: &WatchedState, order: &mut LoadedOrder) {
     if facts.status != OrderStatus::Pending && !state.needs_query {
         facts.payments.clear();
     }
+
     for payment in &mut facts.payments {
         if payment.created_at == UNKNOWN_START {
             payment.created_at = state.seen_at;
         }
-        let mut trades = state.trades.iter();
-        let Some(trade) =
-            trades.find(|trade| (&trade.gateway, &trade.trade_no) == (&payment.gateway, &payment.trade_no))
-        else {
-            continue;
-        };
+
+        let trade = state
+            .trades
+            .iter()
+            .find(|trade| trade.gateway == payment.gateway && trade.trade_no == payment.trade_no);
+        let Some(trade) = trade else { continue };
+
         payment.not_found_at = trade.not_found_at;
         if trade.is_seen {
             payment.prepay = Prepay::Created;
-            let (gateway, trade_no) = (trade.gateway.clone(), trade.trade_no.clone());
             order.trades.push(RecordedTrade {
-                gateway,
-                trade_no,
+                gateway: trade.gateway.clone(),
+                trade_no: trade.trade_no.clone(),
                 is_seen: true,
                 is_under_way: state.is_under_way,
                 ..RecordedTrade::default()

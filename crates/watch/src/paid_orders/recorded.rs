@@ -29,16 +29,22 @@ pub async fn recorded_payments(
     let mut tally = PaymentTally::default();
     let mut unconfirmed = Vec::new();
     for order in store::recent_paid_orders(client, mode, since, ORDERS_MAX).await? {
-        match (&order.confirmed_by, tables) {
-            (Some(gateway), _) => tally.add(&order.id, PaymentLookup::Found(gateway.clone())),
-            (None, Some(_)) => unconfirmed.extend(OrderId::new(&order.id).map(|id| (id, order))),
-            (None, None) if order.denied_by.is_empty() => {}
-            (None, None) => tally.add(&order.id, missing(&order)),
+        if let Some(gateway) = &order.confirmed_by {
+            tally.add(&order.id, PaymentLookup::Found(gateway.clone()));
+        } else if tables.is_some() {
+            if let Ok(id) = OrderId::new(&order.id) {
+                unconfirmed.push((id, order));
+            }
+        } else if !order.denied_by.is_empty() {
+            tally.add(&order.id, missing(&order));
         }
     }
 
     // The current shop file decides about the others, so that a correction applies to earlier orders too.
-    if let Some(tables) = tables.filter(|tables| tables.profile().has_trades && !unconfirmed.is_empty()) {
+    if let Some(tables) = tables
+        && tables.profile().has_trades
+        && !unconfirmed.is_empty()
+    {
         let ids: Vec<_> = unconfirmed.iter().map(|(id, _)| id.clone()).collect();
         let (_, current) = tables
             .load(&ids)
@@ -53,6 +59,7 @@ pub async fn recorded_payments(
             }
         }
     }
+
     Ok(tally)
 }
 
@@ -70,12 +77,7 @@ fn reassess(recorded: &PaidOrder, order: &TableOrder, profile: &Profile) -> Paym
 }
 
 fn missing(order: &PaidOrder) -> PaymentLookup {
-    PaymentLookup::Missing(
-        order
-            .denied_by
-            .iter()
-            .cloned()
-            .zip(order.denied_trades.iter().cloned())
-            .collect(),
-    )
+    let gateways = order.denied_by.iter().cloned();
+    let trade_nos = order.denied_trades.iter().cloned();
+    PaymentLookup::Missing(gateways.zip(trade_nos).collect())
 }

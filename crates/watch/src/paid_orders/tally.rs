@@ -120,6 +120,7 @@ impl PaymentTally {
                 evidence.failed.extend(finding);
                 continue;
             }
+
             evidence.not_verified.extend(finding);
             if missing < orders {
                 evidence.verified.push(format!(
@@ -130,9 +131,10 @@ impl PaymentTally {
         }
 
         let finding = self.without_trade.finding("`trades`".to_owned(), "returns nothing");
-        match self.without_trade.exceeds(WITHOUT_TRADE_RATIO_MAX) {
-            true => evidence.failed.extend(finding),
-            false => evidence.not_verified.extend(finding),
+        if self.without_trade.exceeds(WITHOUT_TRADE_RATIO_MAX) {
+            evidence.failed.extend(finding);
+        } else {
+            evidence.not_verified.extend(finding);
         }
 
         evidence.not_verified.extend(self.gaps(expected, command));
@@ -183,16 +185,12 @@ impl Share {
         self.example.get_or_insert(example);
     }
 
+    /// Describes the orders without a payment, or returns `None` if there are none.
     fn finding(&self, object: String, verb: &str) -> Option<Finding> {
-        let Self {
-            orders,
-            missing,
-            example,
-        } = self;
-        let problem = format!(
-            "{verb} for {missing} of {orders} paid orders, such as {}",
-            example.as_ref()?
-        );
+        let example = self.example.as_ref()?;
+        let Self { orders, missing, .. } = self;
+
+        let problem = format!("{verb} for {missing} of {orders} paid orders, such as {example}");
         Some(Finding::new(object, problem, CAUSES))
     }
 }
@@ -209,6 +207,7 @@ mod tests {
         vec![PaymentLookup::Missing([(gateway.to_owned(), "T1".to_owned())].into()); count]
     }
 
+    /// Returns the kind of each conclusion that these lookups lead to. `open` means not verified.
     fn verdicts(lookups: &[Vec<PaymentLookup>]) -> Vec<&'static str> {
         let mut tally = PaymentTally::default();
         lookups.concat().into_iter().for_each(|lookup| tally.add("1", lookup));

@@ -5,7 +5,7 @@ use database::Client;
 use store::StoreError;
 use support::finding::{Evidence, Finding};
 
-use super::answers::Report;
+use super::model::Report;
 use super::stock_sample::StockSample;
 use crate::recorded_payments;
 
@@ -30,17 +30,18 @@ pub(super) fn of_orders(report: &Report, has_shop_file: bool) -> Evidence {
         _ => {}
     }
 
-    match (report.comparison.also_closed.count, report.comparison.would_close.count) {
-        (0, _) => {
-            let advice = "let the shop's job close an overdue order, then run overdue watch";
-            let problem = "the shop has closed none of those that Overdue would have";
-            evidence
-                .not_verified
-                .push(Finding::new("the choice of orders", problem, advice));
-        }
-        (both, all) => evidence.verified.push(format!(
-            "the shop also closed {both} of the {all} orders that Overdue would have"
-        )),
+    let would_close = report.comparison.would_close.count;
+    let also_closed = report.comparison.also_closed.count;
+    if also_closed == 0 {
+        let problem = "the shop has closed none of those that Overdue would have";
+        let advice = "let the shop's job close an overdue order, then run overdue watch";
+        evidence
+            .not_verified
+            .push(Finding::new("the choice of orders", problem, advice));
+    } else {
+        evidence.verified.push(format!(
+            "the shop also closed {also_closed} of the {would_close} orders that Overdue would have"
+        ));
     }
 
     let advice = match report.stock {

@@ -1,9 +1,9 @@
-//! Report of the watch: what it has recorded, the pending orders as they are now, a sample of the stock, and all that
-//! speaks against switching over.
+//! Report of the watch: its records, the currently pending orders, a sample of the stock, and the blockers for going
+//! live.
 
-mod answers;
+mod blockers;
 mod coverage;
-mod obstacles;
+mod model;
 mod pending_orders;
 mod stock_sample;
 
@@ -14,12 +14,12 @@ use store::{Mode, StoreError, WatchPeriod, WatchRecords};
 use support::finding::Finding;
 use time::OffsetDateTime;
 
-pub use self::answers::Report;
+pub use self::model::Report;
 pub use self::pending_orders::PendingOrders;
 pub use self::stock_sample::{SampledChange, StockSample};
 use crate::OrderReader;
 
-/// Extent of a report.
+/// Sources and scope of a report.
 #[derive(Clone, Copy)]
 pub struct ReportRequest<'a> {
     /// Access to the orders.
@@ -36,7 +36,7 @@ pub struct ReportRequest<'a> {
 }
 
 /// Makes the report about this watch. It changes nothing; closes in the shop's tables are tried and rolled back. A shop
-/// that cannot be reached is an obstacle, not an error.
+/// that cannot be reached is a blocker, not an error.
 pub async fn report(period: WatchPeriod, request: ReportRequest<'_>) -> Result<Report, StoreError> {
     let ReportRequest {
         reader,
@@ -45,11 +45,13 @@ pub async fn report(period: WatchPeriod, request: ReportRequest<'_>) -> Result<R
         within,
         orders_max,
     } = request;
+
     let end = period.ended_at.unwrap_or_else(OffsetDateTime::now_utc);
-    // A period that reaches back beyond 1970 stands for the whole watch, so that the subtraction cannot overflow.
+    // A period that reaches back beyond 1970 means the whole watch, so that the subtraction cannot overflow.
     let since = within
         .filter(|within| *within < end - OffsetDateTime::UNIX_EPOCH)
         .map(|within| end - within);
+
     let comparison = store::compare(reader.client(), records, since, orders_max).await?;
     let own_timeout = tables.and_then(|tables| tables.profile().own_timeout.clone());
     let mut report = Report {
@@ -74,10 +76,10 @@ pub async fn report(period: WatchPeriod, request: ReportRequest<'_>) -> Result<R
     }
 
     let has_pending = report.pending.as_ref().is_some_and(|pending| pending.in_shop > Some(0));
-    let (stock, findings) = stock_sample::take(reader, tables, has_pending).await;
+    let (stock, stock_blockers) = stock_sample::take(reader, tables, has_pending).await;
     report.stock = Some(stock);
-    let found = obstacles::find(&report);
-    report.obstacles.extend(found.into_iter().chain(findings));
+    report.obstacles.extend(blockers::find(&report));
+    report.obstacles.extend(stock_blockers);
 
     report.merge(coverage::of_orders(&report, tables.is_some()));
     if let Err(error) = coverage::add_payments(&mut report, reader.client(), tables).await {
@@ -86,5 +88,6 @@ pub async fn report(period: WatchPeriod, request: ReportRequest<'_>) -> Result<R
             .obstacles
             .push(Finding::new("paid orders", format!("cannot be read: {error}"), advice));
     }
+
     Ok(report)
 }

@@ -20,15 +20,15 @@ pub struct PendingOrders {
     pub with_timeout: u64,
     /// Number of pending orders that the watch has not seen although they have been overdue for minutes.
     pub missed: u64,
-    /// Number of pending orders that would close at once if Overdue switched from watching to closing now, because they
-    /// were due within the last hour.
+    /// Number of pending orders that would close immediately if Overdue switched from watching to closing now, because
+    /// they were due within the last hour.
     pub close_at_once: u64,
     /// IDs of the first of those orders.
     pub closing_ids: Vec<String>,
     /// Number of further orders of the last hour, which are paid at a gateway or need an operator, and would not close.
     pub not_closing: u64,
-    /// Number of pending orders that were due more than an hour ago, and would be held: they would wait for `overdue
-    /// order close-old`.
+    /// Number of pending orders that were due more than an hour ago, and would be on hold until an operator runs
+    /// `overdue order close-old`.
     pub held: u64,
 }
 
@@ -47,6 +47,7 @@ pub(super) async fn count(reader: &OrderReader, ids_max: u32) -> Result<PendingO
         Some(orders) => orders,
         None => WatchLog::new(reader.client().clone()).pending().await?,
     };
+
     let mut counts = PendingOrders {
         in_shop,
         ..PendingOrders::default()
@@ -58,9 +59,14 @@ pub(super) async fn count(reader: &OrderReader, ids_max: u32) -> Result<PendingO
 
         for PendingOrder { id, deadline, .. } in part {
             let record = seen.get(id.as_str());
-            counts.seen += u64::from(record.is_some());
-            counts.with_timeout += u64::from(record.is_some_and(|record| record.has_timeout));
-            counts.missed += u64::from(record.is_none() && deadline.is_past(now - SEEN_WITHIN));
+            if let Some(record) = record {
+                counts.seen += 1;
+                if record.has_timeout {
+                    counts.with_timeout += 1;
+                }
+            } else if deadline.is_past(now - SEEN_WITHIN) {
+                counts.missed += 1;
+            }
 
             if !deadline.is_past(now) {
                 continue;
@@ -71,11 +77,12 @@ pub(super) async fn count(reader: &OrderReader, ids_max: u32) -> Result<PendingO
                 counts.not_closing += 1;
             } else {
                 counts.close_at_once += 1;
-                counts
-                    .closing_ids
-                    .extend((counts.close_at_once <= ids_max.into()).then(|| id.to_string()));
+                if counts.close_at_once <= ids_max.into() {
+                    counts.closing_ids.push(id.to_string());
+                }
             }
         }
     }
+
     Ok(counts)
 }

@@ -18,7 +18,7 @@ pub enum StockSample {
     NoOrders,
     /// The shop's service changes the stock, so Overdue cannot see it.
     InService,
-    /// No close could be tried, and the obstacles give the reason.
+    /// No close could be tried, and the blockers give the reason.
     Failed,
 }
 
@@ -38,36 +38,36 @@ pub struct SampledChange {
 /// Number of orders in PostgreSQL that are sampled.
 const ORDERS_MAX: u32 = 5;
 
-/// Returns the sample, and the faults that it has shown. `tables` is the shop's database, if that has the orders.
+/// Returns the sample, and the problems that it has revealed. `tables` is the shop's database, if that has the orders.
 pub(super) async fn take(
     reader: &OrderReader,
     tables: Option<&dyn Connector>,
     has_pending: bool,
 ) -> (StockSample, Vec<Finding>) {
-    let taken = match tables {
-        Some(tables) if has_pending => of_shop_tables(reader.client(), tables).await,
-        None if reader.is_local() => of_postgres(reader.client(), has_pending)
+    let result = match tables {
+        Some(tables) if has_pending => sample_shop_tables(reader.client(), tables).await,
+        None if reader.is_local() => sample_postgres(reader.client(), has_pending)
             .await
             .map_err(|error| error.to_string()),
         Some(_) => Ok((StockSample::NoOrders, Vec::new())),
         None => Ok((StockSample::InService, Vec::new())),
     };
-    taken.unwrap_or_else(|error| {
+
+    result.unwrap_or_else(|error| {
         let advice = "run this command as a user who may read the items and the stock";
-        (
-            StockSample::Failed,
-            vec![Finding::new("stock", format!("cannot be sampled: {error}"), advice)],
-        )
+        let finding = Finding::new("stock", format!("cannot be sampled: {error}"), advice);
+        (StockSample::Failed, vec![finding])
     })
 }
 
 /// Computes the changes for orders in PostgreSQL from their items and stock, without closing any.
-async fn of_postgres(client: &Client, has_pending: bool) -> Result<(StockSample, Vec<Finding>), StoreError> {
-    let (mut changes, mut findings) = (Vec::new(), Vec::new());
+async fn sample_postgres(client: &Client, has_pending: bool) -> Result<(StockSample, Vec<Finding>), StoreError> {
     let items = store::stock_sample(client, ORDERS_MAX).await?;
     if items.is_empty() && !has_pending {
-        return Ok((StockSample::NoOrders, findings));
+        return Ok((StockSample::NoOrders, Vec::new()));
     }
+
+    let mut findings = Vec::new();
     if items.is_empty() && store::has_reserved_stock_without_items(client).await? {
         let problem = "is reserved, but no pending order has items, so closes would return none";
         findings.push(Finding::new(
@@ -76,39 +76,45 @@ async fn of_postgres(client: &Client, has_pending: bool) -> Result<(StockSample,
             "fill order_items, or correct its view (docs/own-tables.md)",
         ));
     }
-    for SampledItem {
-        order,
-        sku,
-        quantity,
-        stock,
-        problem,
-    } in items
-    {
-        let (available, reserved) = match stock {
-            Some([available, available_after, reserved, reserved_after]) => (
-                format!("{available} -> {available_after}"),
-                format!("{reserved} -> {reserved_after}"),
-            ),
-            None => (format!("+{quantity}"), format!("-{quantity}")),
-        };
-        for (column, change) in [("available", available), ("reserved", reserved)] {
-            let (order, row, column) = (order.clone(), format!("inventory {sku}"), column.to_owned());
-            changes.push(SampledChange {
-                order,
-                row,
-                column,
-                change,
-            });
+
+    let mut changes = Vec::new();
+    for item in items {
+        changes.extend(changes_of_item(&item));
+
+        if let Some(problem) = item.problem {
+            let object = format!("SKU {} of order {}", item.sku, item.order);
+            let advice =
+                "have the shop reserve the items of each pending order, or correct the views (docs/own-tables.md)";
+            findings.push(Finding::new(object, problem, advice));
         }
-        let advice = "have the shop reserve the items of each pending order, or correct the views (docs/own-tables.md)";
-        findings.extend(problem.map(|problem| Finding::new(format!("SKU {sku} of order {order}"), problem, advice)));
     }
+
     findings.dedup_by(|one, other| one.problem == other.problem);
     Ok((StockSample::Changes(changes), findings))
 }
 
+fn changes_of_item(item: &SampledItem) -> [SampledChange; 2] {
+    let change = |column: &str, change: String| SampledChange {
+        order: item.order.clone(),
+        row: format!("inventory {}", item.sku),
+        column: column.to_owned(),
+        change,
+    };
+
+    match &item.stock {
+        Some([available, available_after, reserved, reserved_after]) => [
+            change("available", format!("{available} -> {available_after}")),
+            change("reserved", format!("{reserved} -> {reserved_after}")),
+        ],
+        None => [
+            change("available", format!("+{}", item.quantity)),
+            change("reserved", format!("-{}", item.quantity)),
+        ],
+    }
+}
+
 /// Closes some orders as `overdue shop check` does, in transactions that are rolled back.
-async fn of_shop_tables(client: &Client, tables: &dyn Connector) -> Result<(StockSample, Vec<Finding>), String> {
+async fn sample_shop_tables(client: &Client, tables: &dyn Connector) -> Result<(StockSample, Vec<Finding>), String> {
     let gateways = store::registered_gateways(client)
         .await
         .map_err(|error| error.to_string())?;
@@ -117,12 +123,11 @@ async fn of_shop_tables(client: &Client, tables: &dyn Connector) -> Result<(Stoc
 
     let mut changes = Vec::new();
     for trial in report.trials.iter().filter(|trial| !trial.is_payment) {
-        let seen = store::watched_among(client, &trial.ids.iter().collect::<Vec<_>>()).await;
-        if seen
-            .map_err(|error| error.to_string())?
-            .iter()
-            .any(|order| order.stays_open)
-        {
+        let ids: Vec<_> = trial.ids.iter().collect();
+        let watched = store::watched_among(client, &ids)
+            .await
+            .map_err(|error| error.to_string())?;
+        if watched.iter().any(|order| order.stays_open) {
             continue;
         }
 
@@ -130,10 +135,12 @@ async fn of_shop_tables(client: &Client, tables: &dyn Connector) -> Result<(Stoc
         changes.extend(trial.changes.iter().flat_map(|row| changes_of_row(&order, row)));
     }
 
-    let sample = match changes.is_empty() {
-        true if report.has_faults() => StockSample::Failed,
-        true => StockSample::NoOrders,
-        false => StockSample::Changes(changes),
+    let sample = if !changes.is_empty() {
+        StockSample::Changes(changes)
+    } else if report.has_faults() {
+        StockSample::Failed
+    } else {
+        StockSample::NoOrders
     };
     Ok((sample, report.faults().cloned().collect()))
 }

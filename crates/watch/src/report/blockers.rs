@@ -1,17 +1,18 @@
-//! Facts of the watch's report that speak against switching over, that is, against letting Overdue close orders.
+//! Finds blockers in the watch's report: problems to fix before Overdue is allowed to close orders.
 
 use store::{Comparison, OrderGroup};
 use support::finding::Finding;
 
-use super::answers::Report;
+use super::model::Report;
 
-/// Limit in seconds for the 99th percentile of the time from deadline to close. A longer delay is an obstacle.
+/// Limit in seconds for the 99th percentile of the time from deadline to close. A longer delay is a blocker.
 const SLOW_S: f64 = 10.0;
 
-/// Returns the obstacles that the figures of a report show.
+/// Returns the blockers that the figures of a report show.
 pub(super) fn find(report: &Report) -> Vec<Finding> {
-    let mut found = of_search(report);
-    found.extend(of_groups(&report.comparison));
+    let mut blockers = search_blockers(report);
+    blockers.extend(group_blockers(&report.comparison));
+
     let Comparison {
         would_close,
         direct_delays,
@@ -19,33 +20,37 @@ pub(super) fn find(report: &Report) -> Vec<Finding> {
     } = &report.comparison;
     if would_close.count == 0 {
         let advice = "let it watch longer. If the shop's own job always comes first, make that later than the deadline";
-        found.push(Finding::new(
+        blockers.push(Finding::new(
             "the watch",
             "has not seen an order that it would close",
             advice,
         ));
     }
+
     if let Some(delays) = direct_delays.filter(|delays| delays.p99_s > SLOW_S) {
         let problem = format!(
             "would be slow: one in a hundred comes {:.0} s or more after its deadline",
             delays.p99_s
         );
         let advice = "look for slow statements and outages in the log of the worker";
-        found.push(Finding::new("closes", problem, advice));
+        blockers.push(Finding::new("closes", problem, advice));
     }
+
     if let Some(problem) = &report.period.closing_problem {
-        let advice = "grant the rights of docs/database-roles.sql, and make the views updatable (docs/own-tables.md)";
-        found.push(Finding::new(
+        let advice =
+            "grant the privileges of docs/database-roles.sql, and make the views updatable (docs/own-tables.md)";
+        blockers.push(Finding::new(
             "the database user of the sweep",
             format!("cannot close orders: {problem}"),
             advice,
         ));
     }
-    found
+
+    blockers
 }
 
-/// Returns an obstacle if the watch has not found all pending orders of the shop.
-fn of_search(report: &Report) -> Vec<Finding> {
+/// Returns a blocker if the watch has not found all pending orders of the shop.
+fn search_blockers(report: &Report) -> Vec<Finding> {
     let advice = "start a process with the role sweep; if one runs, its log has the cause";
     match &report.pending {
         Some(pending) if pending.missed > 0 => {
@@ -66,52 +71,51 @@ fn of_search(report: &Report) -> Vec<Finding> {
     }
 }
 
-/// Returns an obstacle for each group of orders that should be empty and is not, with one order as an example.
-fn of_groups(comparison: &Comparison) -> Vec<Finding> {
-    let groups = [
-        (
+/// Returns a blocker for each group of orders that should be empty and is not, with one order as an example.
+fn group_blockers(comparison: &Comparison) -> Vec<Finding> {
+    let blockers = [
+        group_blocker(
             &comparison.paid_afterwards,
             "would have been closed, and were paid afterwards",
             "give customers more time, or exclude such orders from those that count as pending; \
              or accept these lost sales",
         ),
-        (
+        group_blocker(
             &comparison.without_timeout,
             "came due without a message, so only the sweep would close them, a minute or two late",
             "create a timeout with each order (docs/contract.md)",
         ),
-        (
+        group_blocker(
             &comparison.would_park,
             "would need an operator",
             "correct the cause; docs/runbook.md explains the reasons",
         ),
-        (
+        group_blocker(
             &comparison.unanswered,
-            "got no usable answer from their payment gateway",
+            "got no usable response from their payment gateway",
             "check the gateway's settings, and that this machine reaches it",
         ),
-        (
+        group_blocker(
             &comparison.undecided,
             "have no decision ten minutes after their deadline",
             "start worker and sweep; if they run, their logs name the orders that they cannot settle",
         ),
     ];
-    let finding = |(group, problem, advice): (&OrderGroup, &str, &str)| {
-        let example = group.orders.first().map(|order| match &order.problem {
-            Some(problem) => format!(" (order {}: {problem})", order.id),
-            None => format!(" (such as order {})", order.id),
-        });
-        Finding::new(
-            "orders",
-            format!("{} {problem}{}", group.count, example.unwrap_or_default()),
-            advice,
-        )
-    };
-    groups
-        .into_iter()
-        .filter(|(group, ..)| group.count > 0)
-        .map(finding)
-        .collect()
+
+    blockers.into_iter().flatten().collect()
+}
+
+fn group_blocker(group: &OrderGroup, problem: &str, advice: &str) -> Option<Finding> {
+    if group.count == 0 {
+        return None;
+    }
+
+    let example = group.orders.first().map(|order| match &order.problem {
+        Some(problem) => format!(" (order {}: {problem})", order.id),
+        None => format!(" (such as order {})", order.id),
+    });
+    let description = format!("{} {problem}{}", group.count, example.unwrap_or_default());
+    Some(Finding::new("orders", description, advice))
 }
 
 #[cfg(test)]
@@ -122,8 +126,8 @@ mod tests {
     use super::*;
     use crate::PendingOrders;
 
-    /// Returns the report of a shop whose own job has faults, and with which Overdue has none.
-    fn good() -> Report {
+    /// Returns a report in which only the shop's own job has made mistakes.
+    fn report_without_blockers() -> Report {
         let some = || OrderGroup {
             count: 3,
             orders: Vec::new(),
@@ -158,6 +162,7 @@ mod tests {
             held: 2,
             ..PendingOrders::default()
         });
+
         Report {
             pending,
             ..Report::new(period, comparison)
@@ -165,8 +170,12 @@ mod tests {
     }
 
     #[test]
-    fn each_obstacle_is_named_and_faults_of_the_shops_job_are_none() {
-        assert_eq!(find(&good()), []);
+    fn mistakes_of_the_shops_own_job_are_not_blockers() {
+        assert_eq!(find(&report_without_blockers()), []);
+    }
+
+    #[test]
+    fn each_blocker_is_reported() {
         type Change = fn(&mut Report);
         let cases: [(&str, Change); 10] = [
             ("has not seen an order", |report| {
@@ -177,7 +186,7 @@ mod tests {
                 report.comparison.without_timeout.count = 1
             }),
             ("need an operator", |report| report.comparison.would_park.count = 1),
-            ("no usable answer", |report| report.comparison.unanswered.count = 1),
+            ("no usable response", |report| report.comparison.unanswered.count = 1),
             ("no decision", |report| report.comparison.undecided.count = 1),
             ("slow", |report| {
                 report.comparison.direct_delays.as_mut().unwrap().p99_s = 11.0
@@ -190,14 +199,14 @@ mod tests {
             }),
             ("not listed", |report| report.period.is_listed = false),
         ];
-        for (words, change) in cases {
-            let mut report = good();
+
+        for (fragment, change) in cases {
+            let mut report = report_without_blockers();
             change(&mut report);
-            let found = find(&report);
-            assert!(
-                found.len() == 1 && found[0].problem.contains(words),
-                "{words}: {found:?}"
-            );
+
+            let blockers = find(&report);
+            assert_eq!(blockers.len(), 1, "{fragment}: {blockers:?}");
+            assert!(blockers[0].problem.contains(fragment), "{fragment}: {blockers:?}");
         }
     }
 }

@@ -18,7 +18,7 @@ pub struct Report {
     pub since: Option<OffsetDateTime>,
     /// Orders that are pending now. `None` if the watch has ended, or the shop cannot be reached.
     pub pending: Option<PendingOrders>,
-    /// Decisions of the watch beside what the shop did.
+    /// Decisions of the watch, compared with what the shop did.
     #[serde(flatten)]
     pub comparison: Comparison,
     /// Changes that closes would make. `None` if the watch has ended.
@@ -29,7 +29,9 @@ pub struct Report {
     pub verified: Vec<String>,
     /// Points that it could not test.
     pub not_verified: Vec<Finding>,
-    /// Everything that speaks against switching over. Empty if the watch has ended.
+    /// Problems that block the switch. Empty if the watch has ended.
+    #[serde(rename = "obstacles")]
+    // RENAME: blockers
     pub obstacles: Vec<Finding>,
     /// Advice of the shop file on how to turn off the shop's own timeout.
     pub own_timeout: Option<String>,
