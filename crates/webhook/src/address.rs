@@ -15,39 +15,44 @@ impl Resolve for CheckedResolver {
     fn resolve(&self, name: Name) -> Resolving {
         let allows_private = self.allows_private;
         Box::pin(async move {
-            let found: Vec<SocketAddr> = tokio::net::lookup_host((name.as_str(), 0)).await?.collect();
-            check_resolved(name.as_str(), &found, allows_private)?;
-            Ok(Box::new(found.into_iter()) as Addrs)
+            let addresses: Vec<SocketAddr> = tokio::net::lookup_host((name.as_str(), 0)).await?.collect();
+            check_resolved(name.as_str(), &addresses, allows_private)?;
+            Ok(Box::new(addresses.into_iter()) as Addrs)
         })
     }
 }
 
 /// Fails if a name resolves to an address to which nothing may be sent. A single one is enough, because the client may
 /// connect to any of them.
-fn check_resolved(name: &str, found: &[SocketAddr], allows_private: bool) -> io::Result<()> {
-    match found.iter().find_map(|address| refusal(address.ip(), allows_private)) {
-        Some(why) => Err(io::Error::new(
+fn check_resolved(name: &str, addresses: &[SocketAddr], allows_private: bool) -> io::Result<()> {
+    match addresses
+        .iter()
+        .find_map(|address| rejection_reason(address.ip(), allows_private))
+    {
+        Some(reason) => Err(io::Error::new(
             io::ErrorKind::PermissionDenied,
-            format!("{name} resolves to {why}"),
+            format!("{name} resolves to {reason}"),
         )),
         None => Ok(()),
     }
 }
 
 /// End of the error message for a private address that the settings do not allow. It follows the address.
-pub(crate) const PRIVATE: &str = "which is not a public address: Overdue does not send requests there, unless the endpoint has the setting allow_private = true";
+pub(crate) const PRIVATE: &str = "which is not a public address: Overdue does not send requests there, unless the \
+    endpoint has the setting allow_private = true";
 
 /// Returns the reason why Overdue does not connect to an address, or `None` if it does. Link-local addresses are always
-/// refused, because clouds serve the credentials of their machines there.
-pub(crate) fn refusal(address: IpAddr, allows_private: bool) -> Option<String> {
-    let why = if is_link_local(address) {
+/// rejected, because clouds serve the credentials of their machines there.
+pub(crate) fn rejection_reason(address: IpAddr, allows_private: bool) -> Option<String> {
+    let reason = if is_link_local(address) {
         "which is link-local: Overdue never sends requests there"
     } else if !allows_private && !is_public(address) {
         PRIVATE
     } else {
         return None;
     };
-    Some(format!("{address}, {why}"))
+
+    Some(format!("{address}, {reason}"))
 }
 
 fn is_link_local(address: IpAddr) -> bool {
@@ -55,7 +60,7 @@ fn is_link_local(address: IpAddr) -> bool {
         IpAddr::V4(address) => address.is_link_local(),
         // `AWS_METADATA` is not link-local, but counts as such, because AWS serves credentials there.
         IpAddr::V6(address) => {
-            embedded(address).is_some_and(|address| address.is_link_local())
+            embedded_ipv4(address).is_some_and(|address| address.is_link_local())
                 || address.is_unicast_link_local()
                 || address == AWS_METADATA
         }
@@ -77,26 +82,21 @@ pub fn is_public(address: IpAddr) -> bool {
 }
 
 fn is_public_v4(address: Ipv4Addr) -> bool {
-    let [a, b, c, _] = address.octets();
-    // Private, loopback, shared, link-local, documentation, benchmark, multicast and reserved ranges.
-    let special = a == 0
-        || a == 10
-        || a == 127
-        || (a == 100 && (64..128).contains(&b))
-        || (a == 169 && b == 254)
-        || (a == 172 && (16..32).contains(&b))
-        || (a == 192 && b == 0 && (c == 0 || c == 2))
-        || (a == 192 && b == 88 && c == 99)
-        || (a == 192 && b == 168)
-        || (a == 198 && (b == 18 || b == 19))
-        || (a == 198 && b == 51 && c == 100)
-        || (a == 203 && b == 0 && c == 113)
-        || a >= 224;
-    !special
+    match address.octets() {
+        [0 | 127, ..] => false,                                         // this network, loopback
+        [10, ..] | [172, 16..=31, ..] | [192, 168, ..] => false,        // private
+        [100, 64..=127, ..] => false,                                   // carrier-grade NAT
+        [169, 254, ..] => false,                                        // link-local
+        [192, 0, 0, _] | [192, 88, 99, _] => false,                     // protocol assignments, 6to4 relays
+        [192, 0, 2, _] | [198, 51, 100, _] | [203, 0, 113, _] => false, // documentation
+        [198, 18 | 19, ..] => false,                                    // benchmarks
+        [224..=255, ..] => false,                                       // multicast, reserved
+        _ => true,
+    }
 }
 
 /// Returns the IPv4 address within an IPv6 address: mapped, compatible, translated or 6to4.
-fn embedded(address: Ipv6Addr) -> Option<Ipv4Addr> {
+fn embedded_ipv4(address: Ipv6Addr) -> Option<Ipv4Addr> {
     let (high, low) = match address.segments() {
         [0, 0, 0, 0, 0, 0xffff, high, low] | [0, 0, 0, 0, 0, 0, high, low] | [0x64, 0xff9b, 0, 0, 0, 0, high, low] => {
             (high, low)
@@ -104,20 +104,23 @@ fn embedded(address: Ipv6Addr) -> Option<Ipv4Addr> {
         [0x2002, high, low, ..] => (high, low),
         _ => return None,
     };
-    let [[a, b], [c, d]] = [high.to_be_bytes(), low.to_be_bytes()];
+
+    let [a, b] = high.to_be_bytes();
+    let [c, d] = low.to_be_bytes();
     Some(Ipv4Addr::new(a, b, c, d))
 }
 
 fn is_public_v6(address: Ipv6Addr) -> bool {
-    if let Some(address) = embedded(address) {
+    if let Some(address) = embedded_ipv4(address) {
         return is_public_v4(address);
     }
-    let segments = address.segments();
-    // Only global unicast addresses are public, except those for documentation, benchmarks and tunnels.
-    let is_global = segments[0] & 0xe000 == 0x2000;
-    let is_special = segments[0] == 0x2001 && (segments[1] < 0x0200 || segments[1] == 0x0db8)
-        || segments[0] == 0x3fff && segments[1] < 0x1000;
-    is_global && !is_special
+
+    match address.segments() {
+        [0x2001, 0..=0x01ff, ..] => false,                        // tunnels, benchmarks
+        [0x2001, 0x0db8, ..] | [0x3fff, 0..=0x0fff, ..] => false, // documentation
+        [0x2000..=0x3fff, ..] => true,                            // global unicast
+        _ => false,
+    }
 }
 
 #[cfg(test)]
@@ -125,8 +128,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_on_the_link_is_refused_always_and_what_is_private_unless_it_is_meant() {
-        let refused = |text: &str, allows_private| refusal(text.parse().unwrap(), allows_private).is_some();
+    fn link_local_addresses_are_always_rejected_and_private_ones_unless_allowed() {
+        let is_rejected =
+            |text: &str, allows_private| rejection_reason(text.parse().unwrap(), allows_private).is_some();
+
         for text in [
             "169.254.169.254",
             "fe80::1",
@@ -135,27 +140,31 @@ mod tests {
             "2002:a9fe:a9fe::1",
             "fd00:ec2::254",
         ] {
-            assert!(refused(text, true) && refused(text, false), "{text}");
+            assert!(is_rejected(text, true) && is_rejected(text, false), "{text}");
         }
+
         for text in ["127.0.0.1", "10.1.2.3", "::1", "fd12::1"] {
-            assert!(refused(text, false) && !refused(text, true), "{text}");
+            assert!(is_rejected(text, false) && !is_rejected(text, true), "{text}");
         }
-        assert!(!refused("8.8.8.8", false));
+
+        assert!(!is_rejected("8.8.8.8", false));
     }
 
     #[test]
-    fn a_name_is_refused_for_any_of_its_addresses() {
-        let check = |found: [&str; 2], allows_private| {
-            let found = found.map(|address| SocketAddr::new(address.parse().unwrap(), 0));
-            check_resolved("shop.example", &found, allows_private).map_err(|error| error.to_string())
+    fn name_is_rejected_if_any_of_its_addresses_is() {
+        let check = |addresses: [&str; 2], allows_private| {
+            let addresses = addresses.map(|address| SocketAddr::new(address.parse().unwrap(), 0));
+            check_resolved("shop.example", &addresses, allows_private).map_err(|error| error.to_string())
         };
+
         assert_eq!(check(["8.8.8.8", "93.184.216.34"], false), Ok(()));
         assert_eq!(check(["8.8.8.8", "10.1.2.3"], true), Ok(()));
-        for (found, allows_private) in [(["8.8.8.8", "10.1.2.3"], false), (["8.8.8.8", "169.254.169.254"], true)] {
-            let why = check(found, allows_private).unwrap_err();
+
+        for (addresses, allows_private) in [(["8.8.8.8", "10.1.2.3"], false), (["8.8.8.8", "169.254.169.254"], true)] {
+            let reason = check(addresses, allows_private).unwrap_err();
             assert!(
-                why.starts_with(&format!("shop.example resolves to {}, which is ", found[1])),
-                "{why}"
+                reason.starts_with(&format!("shop.example resolves to {}, which is ", addresses[1])),
+                "{reason}"
             );
         }
     }
@@ -172,6 +181,7 @@ mod tests {
         ] {
             assert!(is_public(text.parse().unwrap()), "{text}");
         }
+
         for text in [
             "0.0.0.0",
             "10.1.2.3",
@@ -213,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_that_differs_from_a_special_range_in_one_number_is_public() {
+    fn neighbours_of_special_ranges_are_public() {
         for (special, neighbours) in [
             ("100.64.0.1", &["101.64.0.1", "100.63.0.1", "100.128.0.1"][..]),
             ("169.254.0.1", &["168.254.0.1", "169.253.0.1"]),

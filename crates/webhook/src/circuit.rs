@@ -3,7 +3,7 @@ use std::time::{Duration, Instant};
 use time::OffsetDateTime;
 
 /// Circuit breaker of an endpoint. After many failures in a row it opens: only one event at a time is sent, as a probe,
-/// until one succeeds. Probes do not count as attempts of their event. Each process has a circuit breaker of its own.
+/// until one succeeds. Probes do not count as attempts of their event. Each process has its own circuit breaker.
 #[derive(Debug, Default)]
 pub(crate) struct Circuit {
     /// Number of failed deliveries in a row.
@@ -22,20 +22,21 @@ pub(crate) const PROBE_EVERY: Duration = Duration::from_mins(1);
 
 impl Circuit {
     /// Records a successful delivery. Returns true if the circuit was open.
-    pub(crate) fn succeeded(&mut self) -> bool {
+    pub(crate) fn record_success(&mut self) -> bool {
         self.succeeded_at = Some(OffsetDateTime::now_utc());
         self.failures = 0;
         self.probe_at.take().is_some()
     }
 
-    /// Records that the endpoint rejected an event for good, which proves that the endpoint works.
-    pub(crate) fn refused(&mut self) {
+    /// Records that the endpoint rejected an event permanently, which proves that the endpoint works.
+    pub(crate) fn record_rejection(&mut self) {
         self.failures = 0;
     }
 
     /// Records a failed delivery. Returns true if that has opened the circuit.
-    pub(crate) fn failed(&mut self, now: Instant, probe_every: Duration) -> bool {
+    pub(crate) fn record_failure(&mut self, now: Instant, probe_every: Duration) -> bool {
         self.failures = self.failures.saturating_add(1);
+
         let was_open = self.probe_at.is_some();
         if was_open || self.failures >= FAILURES_MAX {
             self.probe_at = Some(now + probe_every);
@@ -43,7 +44,7 @@ impl Circuit {
         !was_open && self.probe_at.is_some()
     }
 
-    /// Returns true if a delivery has succeeded since `instant`. If none has, the endpoint may be at fault for a
+    /// Returns true if a delivery has succeeded since `instant`. If none has, the endpoint may be the cause of a
     /// failure, and not the event.
     pub(crate) fn has_succeeded_since(&self, instant: OffsetDateTime) -> bool {
         self.succeeded_at.is_some_and(|at| at > instant)
@@ -59,7 +60,7 @@ impl Circuit {
     }
 
     /// Returns the time until the next probe, or zero if the circuit is closed or a probe is due.
-    pub(crate) fn wait(&self, now: Instant) -> Duration {
+    pub(crate) fn time_until_probe(&self, now: Instant) -> Duration {
         self.probe_at
             .map_or(Duration::ZERO, |at| at.saturating_duration_since(now))
     }
@@ -70,44 +71,59 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_opens_after_many_failures_in_a_row_and_one_success_closes_it() {
-        let (mut circuit, now) = (Circuit::default(), Instant::now());
+    fn consecutive_failures_open_the_circuit_and_one_success_closes_it() {
+        let mut circuit = Circuit::default();
+        let now = Instant::now();
+
+        // A success resets the count.
         for _ in 0..3 {
-            assert!((1..FAILURES_MAX).all(|_| !circuit.failed(now, PROBE_EVERY)));
-            assert!(!circuit.succeeded());
+            assert!((1..FAILURES_MAX).all(|_| !circuit.record_failure(now, PROBE_EVERY)));
+            assert!(!circuit.record_success());
         }
-        assert!((1..FAILURES_MAX).all(|_| !circuit.failed(now, PROBE_EVERY)));
-        assert!(circuit.failed(now, PROBE_EVERY), "it has opened");
-        assert_eq!((circuit.is_open(), circuit.wait(now)), (true, PROBE_EVERY));
-        assert!(!circuit.failed(now + PROBE_EVERY, PROBE_EVERY), "it was open");
+
+        assert!((1..FAILURES_MAX).all(|_| !circuit.record_failure(now, PROBE_EVERY)));
+        assert!(circuit.record_failure(now, PROBE_EVERY), "it has opened");
+        assert!(circuit.is_open());
+        assert_eq!(circuit.time_until_probe(now), PROBE_EVERY);
+
+        assert!(!circuit.record_failure(now + PROBE_EVERY, PROBE_EVERY), "it was open");
         assert_eq!(
-            circuit.wait(now + PROBE_EVERY),
+            circuit.time_until_probe(now + PROBE_EVERY),
             PROBE_EVERY,
             "a probe that fails waits for the next"
         );
+
         circuit.probe_now(now);
-        assert!(
-            circuit.is_open() && circuit.wait(now).is_zero(),
-            "an operator wants to know"
-        );
-        assert!(circuit.succeeded() && !circuit.is_open() && circuit.wait(now).is_zero());
+        assert!(circuit.is_open());
+        assert!(circuit.time_until_probe(now).is_zero(), "the probe is due immediately");
+
+        assert!(circuit.record_success());
+        assert!(!circuit.is_open());
+        assert!(circuit.time_until_probe(now).is_zero());
     }
 
     #[test]
     fn a_failed_probe_postpones_the_next_although_the_count_of_failures_was_reset() {
-        let (mut circuit, now) = (Circuit::default(), Instant::now());
-        assert!((0..FAILURES_MAX).any(|_| circuit.failed(now, PROBE_EVERY)));
-        circuit.refused();
-        circuit.failed(now + PROBE_EVERY, PROBE_EVERY);
-        assert_eq!(circuit.wait(now + PROBE_EVERY), PROBE_EVERY);
+        let mut circuit = Circuit::default();
+        let now = Instant::now();
+        assert!((0..FAILURES_MAX).any(|_| circuit.record_failure(now, PROBE_EVERY)));
+
+        circuit.record_rejection();
+        circuit.record_failure(now + PROBE_EVERY, PROBE_EVERY);
+
+        assert_eq!(circuit.time_until_probe(now + PROBE_EVERY), PROBE_EVERY);
     }
 
     #[test]
     fn a_success_counts_only_for_instants_before_it() {
-        let (mut circuit, now) = (Circuit::default(), OffsetDateTime::now_utc());
-        let (before, after) = (now - Duration::from_hours(1), now + Duration::from_hours(1));
+        let mut circuit = Circuit::default();
+        let now = OffsetDateTime::now_utc();
+        let before = now - Duration::from_hours(1);
+        let after = now + Duration::from_hours(1);
         assert!(!circuit.has_succeeded_since(before));
-        circuit.succeeded();
-        assert!(circuit.has_succeeded_since(before) && !circuit.has_succeeded_since(after));
+
+        circuit.record_success();
+        assert!(circuit.has_succeeded_since(before));
+        assert!(!circuit.has_succeeded_since(after));
     }
 }

@@ -46,14 +46,15 @@ pub struct Failure {
     pub is_final: bool,
 }
 
-/// Maximum number of bytes that are read of a response. Its body is read only so that the connection can be reused.
-const ANSWER_BYTES_MAX: usize = 16 * 1024;
+/// Maximum number of bytes that are read of a response.
+const RESPONSE_BYTES_MAX: usize = 16 * 1024;
 
 impl EndpointClient {
     /// Creates a client. It sends nothing yet. It follows no redirects, uses no proxy, and connects only to public
     /// addresses, unless the endpoint's settings allow private ones.
     pub fn new(mut endpoint: Endpoint) -> Result<Self, String> {
         ca::check_url(&endpoint.url).map_err(|error| error.to_string())?;
+
         let build = || {
             Client::builder()
                 .timeout(endpoint.timeout)
@@ -67,6 +68,7 @@ impl EndpointClient {
                 .user_agent(concat!("overdue/", env!("CARGO_PKG_VERSION")))
         };
         let client = ca::http_client(build).map_err(|error| format!("cannot create an HTTP client: {error}"))?;
+
         let signer = Signer::new(std::mem::take(&mut endpoint.keys));
         Ok(Self {
             client,
@@ -90,16 +92,16 @@ impl EndpointClient {
         let id = message_id(&message.event_id(), source);
         let timestamp = OffsetDateTime::now_utc().unix_timestamp();
         let signature = self.signer.signature(&id, timestamp, message.body());
+
+        let content_type = self
+            .endpoint
+            .content_type
+            .as_deref()
+            .unwrap_or_else(|| message.content_type());
         let mut request = self
             .client
             .post(self.endpoint.url.clone())
-            .header(
-                CONTENT_TYPE,
-                self.endpoint
-                    .content_type
-                    .as_deref()
-                    .unwrap_or_else(|| message.content_type()),
-            )
+            .header(CONTENT_TYPE, content_type)
             .header("webhook-id", id)
             .header("webhook-timestamp", timestamp)
             .header("webhook-signature", signature)
@@ -107,19 +109,14 @@ impl EndpointClient {
         if let Some(traceparent) = message.traceparent() {
             request = request.header("traceparent", traceparent.as_str());
         }
-        let mut response = match request.send().await {
+
+        let response = match request.send().await {
             Ok(response) => response,
             Err(error) => return Attempt::Failed(Failure::transient(causes(&error.without_url()), None)),
         };
-        let attempt = judge(response.status(), response.headers());
-        let mut left = ANSWER_BYTES_MAX;
-        while let Ok(Some(chunk)) = response.chunk().await {
-            left = left.saturating_sub(chunk.len());
-            if left == 0 {
-                // The connection is closed, because the rest of the response is not read.
-                break;
-            }
-        }
+
+        let attempt = classify(response.status(), response.headers());
+        drain(response).await;
         attempt
     }
 }
@@ -134,13 +131,23 @@ impl Failure {
     }
 }
 
+/// Reads and discards the body, so that the connection can be reused. If the body is too long, the connection closes.
+async fn drain(mut response: reqwest::Response) {
+    let mut remaining = RESPONSE_BYTES_MAX;
+    while remaining > 0
+        && let Ok(Some(chunk)) = response.chunk().await
+    {
+        remaining = remaining.saturating_sub(chunk.len());
+    }
+}
+
 /// Interprets a response: only 2xx is a success, a redirect is a failure, and 410 stops all deliveries.
-fn judge(status: StatusCode, headers: &HeaderMap) -> Attempt {
+fn classify(status: StatusCode, headers: &HeaderMap) -> Attempt {
     let why = format!("HTTP {}", status.as_u16());
     match status.as_u16() {
         200..=299 => Attempt::Delivered,
         410 => Attempt::Gone,
-        // Statuses that find fault with the event itself (its size, media type, content or headers) are final, because
+        // Statuses that reject the event itself (its size, media type, content or headers) are final, because
         // a retry would fail as well. All others may describe a mistake at the receiver that can be corrected: many
         // return 400 if they cannot verify the signature, as the examples of Standard Webhooks do.
         413 | 415 | 422 | 431 => Attempt::Failed(Failure {
@@ -156,9 +163,11 @@ fn judge(status: StatusCode, headers: &HeaderMap) -> Attempt {
 /// (<https://www.rfc-editor.org/rfc/rfc9110#section-10.2.3>).
 fn retry_after(headers: &HeaderMap, now: OffsetDateTime) -> Option<Duration> {
     let text = headers.get(RETRY_AFTER)?.to_str().ok()?.trim();
+
     if let Ok(seconds) = text.parse() {
         return Some(Duration::from_secs(seconds)).filter(|pause| !pause.is_zero());
     }
+
     let date = OffsetDateTime::parse(&text.replace("GMT", "+0000"), &Rfc2822).ok()?;
     Duration::try_from(date - now).ok().filter(|pause| !pause.is_zero())
 }
@@ -172,15 +181,17 @@ mod tests {
     }
 
     #[test]
-    fn two_hundreds_are_delivered_and_the_rest_is_not() {
-        let judged = |status: u16| judge(StatusCode::from_u16(status).unwrap(), &HeaderMap::new());
+    fn only_2xx_counts_as_delivered() {
+        let outcome = |status: u16| classify(StatusCode::from_u16(status).unwrap(), &HeaderMap::new());
+
         assert!(
             [200, 201, 204, 299]
                 .into_iter()
-                .all(|status| judged(status) == Attempt::Delivered)
+                .all(|status| outcome(status) == Attempt::Delivered)
         );
-        assert_eq!(judged(410), Attempt::Gone);
-        let is_final = |status| matches!(judged(status), Attempt::Failed(Failure { is_final: true, .. }));
+        assert_eq!(outcome(410), Attempt::Gone);
+
+        let is_final = |status| matches!(outcome(status), Attempt::Failed(Failure { is_final: true, .. }));
         assert!([413, 415, 422].into_iter().all(is_final));
         assert!(
             ![301, 302, 307, 400, 401, 403, 404, 408, 409, 429, 500, 502, 503, 504]
@@ -190,18 +201,19 @@ mod tests {
     }
 
     #[test]
-    fn a_wish_to_be_left_alone_is_read_in_both_forms() {
+    fn retry_after_is_parsed_as_seconds_or_date() {
         let now = OffsetDateTime::parse("Wed, 21 Oct 2015 07:27:00 +0000", &Rfc2822).unwrap();
         assert_eq!(retry_after(&headers("120"), now), Some(Duration::from_secs(120)));
         let date = "Wed, 21 Oct 2015 07:28:00 GMT";
         assert_eq!(retry_after(&headers(date), now), Some(Duration::from_secs(60)));
-        for nonsense in ["soon", "-1", ""] {
-            assert_eq!(retry_after(&headers(nonsense), now), None, "{nonsense}");
+
+        for invalid in ["soon", "-1", ""] {
+            assert_eq!(retry_after(&headers(invalid), now), None, "{invalid}");
         }
         assert_eq!(
             retry_after(&headers("Wed, 21 Oct 2015 07:26:00 GMT"), now),
             None,
-            "it is over"
+            "the date is in the past"
         );
     }
 }

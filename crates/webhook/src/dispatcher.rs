@@ -28,7 +28,7 @@ pub(crate) struct Dispatcher {
     pub(crate) store: StoppedEndpoints,
     /// Latest state of the endpoint that was read from that table.
     pub(crate) stored_state: watch::Receiver<StoredState>,
-    /// Time at which this dispatcher last stored a stop. A query that began earlier may have missed it.
+    /// Time at which this dispatcher last stored a stop. A query that started earlier may have missed it.
     pub(crate) stopped_at: Option<Instant>,
     pub(crate) circuit: Circuit,
     /// State of the endpoint for the console.
@@ -51,14 +51,14 @@ pub(crate) enum StoredState {
     /// The database has not been read yet.
     Unknown,
     Stopped,
-    /// A query that began at `as_of` found no stop.
+    /// A query that started at `as_of` found no stop.
     Active {
         as_of: Instant,
     },
 }
 
 impl StoredState {
-    /// Returns true if the endpoint is active according to a query that began after `stopped_at`.
+    /// Returns true if the endpoint is active according to a query that started after `stopped_at`.
     fn is_active_after(self, stopped_at: Option<Instant>) -> bool {
         matches!(self, Self::Active { as_of } if stopped_at.is_none_or(|stopped_at| as_of > stopped_at))
     }
@@ -69,6 +69,15 @@ pub(crate) struct Delivery {
     pub(crate) message: WebhookMessage,
     pub(crate) attempt: Attempt,
     pub(crate) duration: Duration,
+}
+
+/// Effect of a settled delivery on the current session.
+#[derive(Clone, Copy)]
+pub(crate) enum SessionFlow {
+    /// Further events may be received.
+    Continue,
+    /// The endpoint's state has changed, so the session must end.
+    End,
 }
 
 /// The reason for the end of a session, which is one subscription to the endpoint's queue.
@@ -90,12 +99,13 @@ impl Dispatcher {
         let mut delays = Policy::RECONNECT.delays();
         while self.wait_for_endpoint().await {
             let endpoint = self.client.endpoint();
-            // The broker sends more events than are delivered at once, so that the next one has already arrived.
+            // The broker sends more events than are delivered concurrently, so that the next one has already arrived.
             let prefetch = if self.circuit.is_open() {
                 1
             } else {
                 endpoint.concurrency.saturating_mul(2)
             };
+
             let end = match WebhookQueue::open(&self.broker, &endpoint.name, prefetch).await {
                 Ok(mut queue) => {
                     let end = self.deliver_events(&mut queue, || delays.reset()).await;
@@ -104,13 +114,16 @@ impl Dispatcher {
                 }
                 Err(error) => SessionEnd::Failed(QUEUE_FAILURE, error.to_string()),
             };
+
             match end {
                 SessionEnd::Shutdown => break,
                 SessionEnd::Changed => delays.reset(),
                 SessionEnd::Failed(failure, error) => {
                     let delay = delays.next_delay();
-                    let (endpoint, retry_in_ms) = (&self.client.endpoint().name, delay.as_millis());
+                    let endpoint = &self.client.endpoint().name;
+                    let retry_in_ms = delay.as_millis();
                     tracing::warn!(endpoint, error, retry_in_ms, "{failure}");
+
                     tokio::select! {
                         () = tokio::time::sleep(delay) => {}
                         () = self.shutdown.cancelled() => {}
@@ -118,34 +131,33 @@ impl Dispatcher {
                 }
             }
         }
+
         self.publisher.close().await;
     }
 
     /// Waits until events may be sent to the endpoint. Returns false at shutdown.
     async fn wait_for_endpoint(&mut self) -> bool {
         loop {
-            let active = async {
-                drop(
-                    self.stored_state
-                        .wait_for(|state| state.is_active_after(self.stopped_at))
-                        .await,
-                )
-            };
+            let active = self
+                .stored_state
+                .wait_for(|state| state.is_active_after(self.stopped_at));
             tokio::select! {
-                () = active => {}
+                _ = active => {}
                 () = self.shutdown.cancelled() => return false,
             }
+
             let now = Instant::now();
             let pause = self
                 .paused_until
                 .map_or(Duration::ZERO, |until| until.saturating_duration_since(now));
-            let wait = pause.max(self.circuit.wait(now));
+            let wait = pause.max(self.circuit.time_until_probe(now));
             if wait.is_zero() {
                 return !self.shutdown.is_cancelled();
             }
+
             tokio::select! {
                 () = tokio::time::sleep(wait) => {}
-                () = self.state.probe_wanted() => {
+                () = self.state.wait_for_probe_request() => {
                     self.paused_until = None;
                     self.circuit.probe_now(Instant::now());
                 }
@@ -163,15 +175,22 @@ impl Dispatcher {
         } else {
             self.client.endpoint().concurrency.into()
         };
-        // Each delivery is a task of its own, so that none waits until another is settled.
-        let (mut deliveries, mut watched) = (JoinSet::<Delivery>::new(), self.stored_state.clone());
-        let stopped = async move { drop(watched.wait_for(|state| *state == StoredState::Stopped).await) };
+
+        let mut stored_state = self.stored_state.clone();
+        let stopped = async move {
+            let _ = stored_state.wait_for(|state| *state == StoredState::Stopped).await;
+        };
         tokio::pin!(stopped);
+
+        // Each delivery is a separate task, so that none waits until another is settled.
+        let mut deliveries = JoinSet::<Delivery>::new();
         let mut end = None;
         let mut has_settling_failed = false;
+
         while end.is_none() || !deliveries.is_empty() {
             self.state.set_in_flight(deliveries.len());
-            let receives = end.is_none() && deliveries.len() < concurrency;
+            let can_receive = end.is_none() && deliveries.len() < concurrency;
+
             tokio::select! {
                 biased;
                 Some(delivery) = deliveries.join_next(), if !deliveries.is_empty() => {
@@ -182,10 +201,12 @@ impl Dispatcher {
                         // again.
                         continue;
                     }
+
                     match self.settle(queue, delivery).await {
-                        // `settle` returns whether this session may receive further events.
-                        Ok(true) => {}
-                        Ok(false) => drop(end.get_or_insert(SessionEnd::Changed)),
+                        Ok(SessionFlow::Continue) => {}
+                        Ok(SessionFlow::End) => {
+                            end.get_or_insert(SessionEnd::Changed);
+                        }
                         Err(error) => {
                             has_settling_failed = true;
                             end.get_or_insert(SessionEnd::Failed(SETTLE_FAILURE, error));
@@ -194,7 +215,7 @@ impl Dispatcher {
                 }
                 () = self.shutdown.cancelled(), if end.is_none() => end = Some(SessionEnd::Shutdown),
                 () = &mut stopped, if end.is_none() => end = Some(SessionEnd::Changed),
-                received = receive_at(queue, self.next_at), if receives => match received {
+                received = receive_at(queue, self.next_at), if can_receive => match received {
                     Some(message) => {
                         on_event();
                         deliveries.spawn(self.delivery(message));
@@ -203,16 +224,19 @@ impl Dispatcher {
                 },
             }
         }
+
         self.state.set_in_flight(0);
         end.unwrap_or(SessionEnd::Changed)
     }
 
     /// Returns the task that delivers one event, and moves the start of the next one according to the rate limit.
     fn delivery(&mut self, message: WebhookMessage) -> impl Future<Output = Delivery> + use<> {
-        let (client, per_second) = (Arc::clone(&self.client), self.client.endpoint().per_second);
+        let client = Arc::clone(&self.client);
+        let per_second = self.client.endpoint().per_second;
         if per_second > 0 {
             self.next_at = self.next_at.max(Instant::now()) + Duration::from_secs(1) / per_second;
         }
+
         async move {
             let started = Instant::now();
             let attempt = client.deliver(&message).await;

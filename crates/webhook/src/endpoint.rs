@@ -4,7 +4,7 @@ use std::time::Duration;
 use order::EventKind;
 use url::{Host, Url};
 
-use crate::address::{PRIVATE, refusal};
+use crate::address::{PRIVATE, rejection_reason};
 use crate::signing::Key;
 
 /// Endpoint to which events are delivered, with its settings.
@@ -44,7 +44,8 @@ pub enum BadEndpoint {
     BadUrl(String),
     /// An event type is not valid.
     #[error(
-        "{0:?} is not a valid event type: write words separated by dots, such as order.closed; * matches any word, # any number of words"
+        "{0:?} is not a valid event type: write words separated by dots, such as order.closed; * matches any word, # \
+         any number of words"
     )]
     BadType(String),
     /// No event can match a type.
@@ -75,6 +76,7 @@ impl Endpoint {
     pub fn check(&self) -> Result<(), BadEndpoint> {
         check_name(&self.name)?;
         check_url(&self.url, self.allows_private)?;
+
         if self.types.is_empty() {
             return Err(BadEndpoint::NoTypes);
         }
@@ -87,10 +89,13 @@ impl Endpoint {
                 EventKind::ALL.map(EventKind::as_str).join(", "),
             ));
         }
+
         let shared = self.keys.iter().filter(|key| matches!(key, Key::Shared(_))).count();
-        if self.keys.is_empty() || shared > 2 || self.keys.len() - shared > 2 {
+        let private = self.keys.len() - shared;
+        if self.keys.is_empty() || shared > 2 || private > 2 {
             return Err(BadEndpoint::KeyCount(self.keys.len()));
         }
+
         if self.timeout < Duration::from_secs(1) || self.timeout > Self::TIMEOUT_MAX {
             return Err(BadEndpoint::BadLimit("timeout must be 1s to 30s"));
         }
@@ -102,14 +107,17 @@ impl Endpoint {
                 "content_type must be a media type, such as application/json",
             ));
         }
+
         Ok(())
     }
 }
 
 fn check_name(name: &str) -> Result<(), BadEndpoint> {
     let allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || matches!(byte, b'-' | b'_');
-    let fits = (1..=32).contains(&name.len()) && name.bytes().all(allowed) && name.as_bytes()[0].is_ascii_lowercase();
-    if fits {
+    let is_valid =
+        (1..=32).contains(&name.len()) && name.bytes().all(allowed) && name.as_bytes()[0].is_ascii_lowercase();
+
+    if is_valid {
         Ok(())
     } else {
         Err(BadEndpoint::BadName(name.chars().take(40).collect()))
@@ -126,6 +134,7 @@ fn check_url(url: &Url, allows_private: bool) -> Result<(), BadEndpoint> {
         Some(Host::Ipv4(address)) => Some(IpAddr::V4(address)),
         Some(Host::Ipv6(address)) => Some(IpAddr::V6(address)),
     };
+
     let is_local = address.is_some_and(|address| address.is_loopback()) || url.host_str() == Some("localhost");
     match url.scheme() {
         "https" => {}
@@ -136,13 +145,15 @@ fn check_url(url: &Url, allows_private: bool) -> Result<(), BadEndpoint> {
         "http" => return bad("http only for this machine (127.0.0.1, localhost); https for all others"),
         _ => return bad("the URL begins with neither https:// nor http://"),
     }
+
     if !url.username().is_empty() || url.password().is_some() {
         return bad("it contains a user name or password; receivers verify the signature instead");
     }
     if url.fragment().is_some() {
         return bad("it contains a fragment (#…), which is never sent");
     }
-    match address.and_then(|address| refusal(address, allows_private)) {
+
+    match address.and_then(|address| rejection_reason(address, allows_private)) {
         Some(why) => Err(BadEndpoint::BadUrl(format!("it points to {why}"))),
         None => Ok(()),
     }
@@ -158,13 +169,9 @@ fn is_media_type(text: &str) -> bool {
 
 /// Returns true if the text is a valid pattern of event types: words, `*` or `#`, separated by dots.
 fn is_pattern(text: &str) -> bool {
-    let is_word = |word: &str| {
-        matches!(word, "*" | "#")
-            || (!word.is_empty()
-                && word
-                    .bytes()
-                    .all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_'))
-    };
+    let is_word_byte = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_';
+    let is_word = |word: &str| matches!(word, "*" | "#") || (!word.is_empty() && word.bytes().all(is_word_byte));
+
     text.len() <= 100 && text.split('.').all(is_word)
 }
 

@@ -1,8 +1,9 @@
 //! Current state of the endpoints, for the console and metrics, and requests to probe one.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use store::{CircuitState, CircuitTarget};
 use time::OffsetDateTime;
 use tokio::sync::Notify;
@@ -25,7 +26,7 @@ struct Status {
     open_since: Option<OffsetDateTime>,
     next_probe: Option<Instant>,
     /// Time and description of the last failed delivery.
-    fault: Option<(OffsetDateTime, String)>,
+    last_error: Option<(OffsetDateTime, String)>,
     /// Number of deliveries that are under way.
     in_flight: u64,
 }
@@ -65,30 +66,36 @@ impl EndpointState {
         }
     }
 
-    pub(crate) fn failed(&self, why: &str) {
-        self.status().fault = Some((OffsetDateTime::now_utc(), why.to_owned()));
+    pub(crate) fn record_failure(&self, why: &str) {
+        self.status.lock().last_error = Some((OffsetDateTime::now_utc(), why.to_owned()));
     }
 
     /// Records that the circuit is open, with the time until the next probe. `None` means that it is closed.
     pub(crate) fn set_open(&self, wait: Option<Duration>) {
-        let mut status = self.status();
+        let mut status = self.status.lock();
         status.next_probe = wait.map(|wait| Instant::now() + wait);
-        status.open_since = wait.and_then(|_| status.open_since.or_else(|| Some(OffsetDateTime::now_utc())));
+
+        if wait.is_some() {
+            status.open_since.get_or_insert_with(OffsetDateTime::now_utc);
+        } else {
+            status.open_since = None;
+        }
     }
 
     pub(crate) fn set_in_flight(&self, count: usize) {
-        self.status().in_flight = count as u64;
+        self.status.lock().in_flight = count as u64;
     }
 
     /// Waits until an operator requests a probe.
-    pub(crate) async fn probe_wanted(&self) {
+    pub(crate) async fn wait_for_probe_request(&self) {
         self.probe.notified().await;
     }
 
     fn circuit(&self) -> CircuitState {
-        let status = self.status();
-        let (fault_at, fault) = status.fault.clone().unzip();
+        let status = self.status.lock();
+        let (fault_at, fault) = status.last_error.clone().unzip();
         let wall_time = |at: Instant| OffsetDateTime::now_utc() + at.saturating_duration_since(Instant::now());
+
         CircuitState {
             failures: 0,
             answered_at: None,
@@ -102,10 +109,6 @@ impl EndpointState {
             in_flight: status.in_flight,
         }
     }
-
-    fn status(&self) -> MutexGuard<'_, Status> {
-        self.status.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 #[cfg(test)]
@@ -113,25 +116,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_is_status_since_when_an_endpoint_is_given_up_and_why() {
+    fn open_circuit_reports_when_it_opened_and_the_last_error() {
         let states = EndpointStates::of(["shop".to_owned()].into_iter());
         let endpoint = states.get("shop").unwrap();
         assert_eq!(states.circuits()[0].open_since, None);
-        endpoint.failed("HTTP 503");
+
+        endpoint.record_failure("HTTP 503");
         endpoint.set_open(Some(Duration::from_secs(60)));
         let first = states.circuits().remove(0);
         endpoint.set_open(Some(Duration::from_secs(60)));
-        let then = states.circuits().remove(0);
-        assert!(
-            first.open_since.is_some() && first.open_since == then.open_since,
-            "since it was opened"
-        );
+        let second = states.circuits().remove(0);
+
+        assert!(first.open_since.is_some());
+        assert_eq!(first.open_since, second.open_since, "the time of opening is kept");
         assert_eq!(first.fault.as_deref(), Some("HTTP 503"));
+
         endpoint.set_open(None);
-        assert_eq!(
-            (states.circuits()[0].open_since, states.circuits()[0].next_probe),
-            (None, None)
-        );
+        assert_eq!(states.circuits()[0].open_since, None);
+        assert_eq!(states.circuits()[0].next_probe, None);
     }
 
     #[test]
@@ -142,8 +144,10 @@ mod tests {
             .iter()
             .map(|endpoint| Box::pin(endpoint.probe.notified()))
             .collect();
+
         states.probe_now("crm");
         states.probe_now("unknown");
+
         let requested: Vec<bool> = probes.iter_mut().map(|probe| probe.as_mut().enable()).collect();
         assert_eq!(requested, [false, true]);
     }

@@ -1,4 +1,4 @@
-//! Configuration file of the endpoints. They are not stored in the database, because everybody who can write a URL
+//! Configuration file of the endpoints. They are not stored in the database, because any user who can write a URL
 //! there could have requests sent from inside the network.
 
 use std::collections::HashSet;
@@ -50,18 +50,8 @@ struct Entry {
 /// `content_type` are optional.
 pub fn read_endpoints(path: &Path) -> Result<Vec<Endpoint>, BadFile> {
     let text = text::read(path).map_err(|error| BadFile(format!("cannot read {}: {error}", path.display())))?;
-    let malformed = |error: toml::de::Error| {
-        // The error's own text quotes the line, which may contain a key.
-        let line = error.span().map_or(1, |span| text::line_at(&text, span.start));
-        let message = match error.message() {
-            message if message.contains("map, expected a sequence") => {
-                "write [[endpoint]] with two brackets".to_owned()
-            }
-            message => without_quoted_text(message),
-        };
-        BadFile(format!("{} is not valid: line {line}: {message}", path.display()))
-    };
-    let document: Document = toml::from_str(&text).map_err(malformed)?;
+    let document: Document = toml::from_str(&text).map_err(|error| syntax_error(path, &text, &error))?;
+
     let mut names = HashSet::new();
     let mut endpoints = Vec::with_capacity(document.endpoint.len());
     for entry in document.endpoint {
@@ -69,20 +59,35 @@ pub fn read_endpoints(path: &Path) -> Result<Vec<Endpoint>, BadFile> {
         if !names.insert(name.clone()) {
             return Err(BadFile(format!("two endpoints have the name {name}")));
         }
+
         let invalid = |mistake| BadFile(without_keys(&format!("endpoint {name}: {mistake}")));
-        endpoints.push(endpoint(entry).map_err(invalid)?);
+        endpoints.push(to_endpoint(entry).map_err(invalid)?);
     }
+
     Ok(endpoints)
 }
 
-fn endpoint(entry: Entry) -> Result<Endpoint, String> {
-    let mut texts: Vec<SecretString> = entry.keys.into_iter().map(SecretString::from).collect();
+/// Describes a TOML error. Its own `Display` is not used, because it quotes the line, which may contain a key.
+fn syntax_error(path: &Path, content: &str, error: &toml::de::Error) -> BadFile {
+    let line = error.span().map_or(1, |span| text::line_at(content, span.start));
+    let message = if error.message().contains("map, expected a sequence") {
+        "write [[endpoint]] with two brackets".to_owned()
+    } else {
+        without_quoted_text(error.message())
+    };
+
+    BadFile(format!("{} is not valid: line {line}: {message}", path.display()))
+}
+
+fn to_endpoint(entry: Entry) -> Result<Endpoint, String> {
+    let mut secrets: Vec<SecretString> = entry.keys.into_iter().map(SecretString::from).collect();
     for path in entry.key_files {
         let text = text::read(&path).map_err(|error| format!("cannot read the key in {}: {error}", path.display()))?;
-        texts.push(text.into());
+        secrets.push(text.into());
     }
     let key = |(number, text)| Key::parse(text).map_err(|error| format!("key {number}: {error}"));
-    let keys = (1..).zip(&texts).map(key).collect::<Result<_, _>>()?;
+    let keys = (1..).zip(&secrets).map(key).collect::<Result<_, _>>()?;
+
     let url = Url::parse(&entry.url).map_err(|error| BadEndpoint::BadUrl(error.to_string()).to_string())?;
     let endpoint = Endpoint {
         name: entry.name,
@@ -96,6 +101,7 @@ fn endpoint(entry: Entry) -> Result<Endpoint, String> {
         ids_by_source: entry.ids_by_source,
         content_type: entry.content_type,
     };
+
     endpoint.check().map_err(|error| error.to_string())?;
     Ok(endpoint)
 }
@@ -109,10 +115,16 @@ fn without_keys(message: &str) -> String {
 fn shorten_after(prefix: &str, message: &str) -> String {
     let mut parts = message.split(prefix);
     let mut shortened = parts.next().unwrap_or_default().to_owned();
+
     for part in parts {
         let rest = part.trim_start_matches(|c: char| c.is_ascii_alphanumeric() || matches!(c, '+' | '/' | '='));
-        shortened.extend([prefix, if rest.len() < part.len() { "…" } else { "" }, rest]);
+        shortened.push_str(prefix);
+        if rest.len() < part.len() {
+            shortened.push('…');
+        }
+        shortened.push_str(rest);
     }
+
     shortened
 }
 
@@ -138,84 +150,91 @@ mod tests {
 
     const KEY: &str = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
 
+    /// Returns a file with one endpoint, which has these lines in addition to its name, URL and types.
+    fn file_with(lines: &str) -> String {
+        format!("[[endpoint]]\nname = \"crm\"\nurl = \"https://crm.example/hooks\"\ntypes = [\"order.*\"]\n{lines}\n")
+    }
+
     #[test]
-    fn endpoints_are_read_with_their_usual_limits() {
-        let text = format!(
-            "[[endpoint]]\nname = \"crm\"\nurl = \"https://crm.example/hooks\"\ntypes = [\"order.*\"]\nkeys = [\"{KEY}\"]\n"
-        );
-        let read = endpoints(&text).unwrap();
-        assert_eq!((read.len(), read[0].name.as_str(), read[0].concurrency), (1, "crm", 16));
+    fn endpoints_get_default_limits() {
+        let parsed = endpoints(&file_with(&format!("keys = [\"{KEY}\"]"))).unwrap();
+
+        assert_eq!(parsed.len(), 1);
+        assert_eq!(parsed[0].name, "crm");
+        assert_eq!(parsed[0].concurrency, 16);
+    }
+
+    #[test]
+    fn empty_file_has_no_endpoints() {
         assert_eq!(endpoints("").unwrap().len(), 0);
     }
 
     #[test]
-    fn a_mistake_is_named_and_no_key_is_shown() {
-        let with = |more: &str| {
-            format!(
-                "[[endpoint]]\nname = \"crm\"\nurl = \"https://crm.example/hooks\"\ntypes = [\"order.*\"]\n{more}\n"
-            )
-        };
-        for (text, words) in [
-            (with(""), "the endpoint has 0 keys"),
-            (with("keys = [\"hunter2\"]"), "key 1: a key begins with whsec_"),
+    fn errors_name_the_mistake_without_revealing_keys() {
+        for (text, fragment) in [
+            (file_with(""), "the endpoint has 0 keys"),
+            (file_with("keys = [\"hunter2\"]"), "key 1: a key begins with whsec_"),
             (
-                with(&format!("keys = [\"{KEY}\", \"{KEY}\", \"{KEY}\"]")),
+                file_with(&format!("keys = [\"{KEY}\", \"{KEY}\", \"{KEY}\"]")),
                 "the endpoint has 3 keys",
             ),
             (
-                with(&format!("keys = [\"{KEY}\"]\nurls = 1")),
+                file_with(&format!("keys = [\"{KEY}\"]\nurls = 1")),
                 "line 6: unknown field `urls`",
             ),
             (
-                with("keys = \"hunter2\""),
+                file_with("keys = \"hunter2\""),
                 "line 5: invalid type: string \"…\", expected a sequence",
             ),
             (
-                with(&format!("keys = [\"{KEY}\"]\ntimeout_s = \"{KEY}\"")),
+                file_with(&format!("keys = [\"{KEY}\"]\ntimeout_s = \"{KEY}\"")),
                 "line 6: invalid type: string \"…\", expected u64",
             ),
             (
-                with(&format!("key_files = [\"{KEY}\"]")),
+                file_with(&format!("key_files = [\"{KEY}\"]")),
                 "endpoint crm: cannot read the key in whsec_…: ",
             ),
             (
-                with(&format!("keys = [\"{KEY}\"]")).replace("order.*", KEY),
+                file_with(&format!("keys = [\"{KEY}\"]")).replace("order.*", KEY),
                 "\"whsec_…\" is not a valid event type",
             ),
             (
-                with("key_files = [\"whsk_hunter2\"]"),
+                file_with("key_files = [\"whsk_hunter2\"]"),
                 "endpoint crm: cannot read the key in whsk_…: ",
             ),
             (
-                with("key_files = [\"/nowhere/key\"]"),
+                file_with("key_files = [\"/nowhere/key\"]"),
                 "endpoint crm: cannot read the key in /nowhere/key",
             ),
-            (with(&format!("keys = [\"{KEY}\"]\ntimeout_s = 31")), "timeout must be"),
             (
-                with(&format!("keys = [\"{KEY}\"]\ncontent_type = \"json\"")),
+                file_with(&format!("keys = [\"{KEY}\"]\ntimeout_s = 31")),
+                "timeout must be",
+            ),
+            (
+                file_with(&format!("keys = [\"{KEY}\"]\ncontent_type = \"json\"")),
                 "content_type must be",
             ),
             (
-                format!("{0}{0}", with(&format!("keys = [\"{KEY}\"]"))),
+                format!("{0}{0}", file_with(&format!("keys = [\"{KEY}\"]"))),
                 "two endpoints have the name crm",
             ),
             ("endpoint = 1".to_owned(), "line 1"),
             (
-                with("").replace("[[endpoint]]", "[endpoint]"),
+                file_with("").replace("[[endpoint]]", "[endpoint]"),
                 "write [[endpoint]] with two brackets",
             ),
             (
-                with("key_files = [\"whsec_a+b/hunter2=\"]"),
+                file_with("key_files = [\"whsec_a+b/hunter2=\"]"),
                 "cannot read the key in whsec_…: ",
             ),
-            (with("keys = [\"a\"]"), "a key begins with whsec_ (shared"),
-            (with("'a\"b' = 1"), "unknown field `a\"b`"),
+            (file_with("keys = [\"a\"]"), "a key begins with whsec_ (shared"),
+            (file_with("'a\"b' = 1"), "unknown field `a\"b`"),
         ] {
             let Err(message) = endpoints(&text) else {
                 panic!("{text} was read")
             };
             assert!(
-                message.contains(words) && !message.contains("hunter2") && !message.contains(KEY),
+                message.contains(fragment) && !message.contains("hunter2") && !message.contains(KEY),
                 "{text}: {message}"
             );
         }

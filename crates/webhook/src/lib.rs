@@ -1,6 +1,6 @@
-//! Delivers events from RabbitMQ to HTTP endpoints. Each endpoint has a queue of its own, and its requests are signed
+//! Delivers events from RabbitMQ to HTTP endpoints. Each endpoint has a dedicated queue, and its requests are signed
 //! as in Standard Webhooks 1.0
-//! (<https://github.com/standard-webhooks/standard-webhooks/blob/main/spec/standard-webhooks.md>). Begin with
+//! (<https://github.com/standard-webhooks/standard-webhooks/blob/main/spec/standard-webhooks.md>). Start with
 //! [`Webhooks`], which runs a dispatcher per endpoint; [`EndpointClient`] makes the requests, and [`read_endpoints`]
 //! reads the settings.
 //!

@@ -6,17 +6,17 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::{Registry, Unit};
 
-type Labels = [(&'static str, String); 2];
-type Label = [(&'static str, String); 1];
+type OutcomeLabels = [(&'static str, String); 2];
+type EndpointLabel = [(&'static str, String); 1];
 
 /// Metrics of the role `webhooks`. Clones share them.
 #[derive(Debug, Clone)]
 pub struct WebhookMetrics {
-    deliveries: Family<Labels, Counter>,
-    circuits: Family<Label, Gauge>,
-    stopped: Family<Label, Gauge>,
+    deliveries: Family<OutcomeLabels, Counter>,
+    circuits: Family<EndpointLabel, Gauge>,
+    stopped: Family<EndpointLabel, Gauge>,
     /// Duration of attempts in seconds.
-    took: Family<Label, Histogram, fn() -> Histogram>,
+    durations: Family<EndpointLabel, Histogram, fn() -> Histogram>,
 }
 
 /// Result of a delivery, for the label `outcome`.
@@ -30,8 +30,8 @@ pub(crate) enum DeliveryOutcome {
     Probed,
     /// The last attempt failed, so the event was parked.
     Exhausted,
-    /// The endpoint rejected the event for good, so the event was parked.
-    Refused,
+    /// The endpoint rejected the event permanently, so the event was parked.
+    Rejected,
     /// The endpoint accepts no further events.
     Gone,
 }
@@ -42,7 +42,7 @@ impl DeliveryOutcome {
         Self::Retried,
         Self::Probed,
         Self::Exhausted,
-        Self::Refused,
+        Self::Rejected,
         Self::Gone,
     ];
 
@@ -52,7 +52,7 @@ impl DeliveryOutcome {
             Self::Retried => "retried",
             Self::Probed => "probed",
             Self::Exhausted => "exhausted",
-            Self::Refused => "refused",
+            Self::Rejected => "refused",
             Self::Gone => "gone",
         }
     }
@@ -65,7 +65,7 @@ impl Default for WebhookMetrics {
             deliveries: Family::default(),
             circuits: Family::default(),
             stopped: Family::default(),
-            took: Family::new_with_constructor(|| Histogram::new(BUCKETS_S)),
+            durations: Family::new_with_constructor(|| Histogram::new(BUCKETS_S)),
         }
     }
 }
@@ -75,45 +75,55 @@ impl WebhookMetrics {
     pub fn register(&self, registry: &mut Registry) {
         let help = "Deliveries to endpoints, by their outcome";
         registry.register("webhook_deliveries", help, self.deliveries.clone());
+
         let help = "1 if the endpoint's circuit is open, so that it only receives periodic probes, else 0";
         registry.register("webhook_circuit_open", help, self.circuits.clone());
+
         let help = "1 if the endpoint is stopped until an operator resumes it, else 0";
         registry.register("webhook_endpoint_stopped", help, self.stopped.clone());
+
         let help = "Duration of attempts to deliver an event";
-        registry.register_with_unit("webhook_attempt_duration", help, Unit::Seconds, self.took.clone());
+        registry.register_with_unit("webhook_attempt_duration", help, Unit::Seconds, self.durations.clone());
     }
 
     /// Creates all metrics of an endpoint with the value 0.
-    pub(crate) fn show(&self, endpoint: &str) {
+    pub(crate) fn init_endpoint(&self, endpoint: &str) {
         for outcome in DeliveryOutcome::ALL {
-            drop(self.deliveries.get_or_create(&labels(endpoint, outcome)));
+            drop(self.deliveries.get_or_create(&outcome_labels(endpoint, outcome)));
         }
-        self.circuit(endpoint, false);
-        self.stopped(endpoint, false);
+
+        self.set_circuit_open(endpoint, false);
+        self.set_stopped(endpoint, false);
     }
 
-    pub(crate) fn count(&self, endpoint: &str, outcome: DeliveryOutcome) {
-        self.deliveries.get_or_create(&labels(endpoint, outcome)).inc();
+    pub(crate) fn count_delivery(&self, endpoint: &str, outcome: DeliveryOutcome) {
+        self.deliveries.get_or_create(&outcome_labels(endpoint, outcome)).inc();
     }
 
-    pub(crate) fn took(&self, endpoint: &str, took: Duration) {
-        self.took.get_or_create(&label(endpoint)).observe(took.as_secs_f64());
+    pub(crate) fn observe_duration(&self, endpoint: &str, duration: Duration) {
+        self.durations
+            .get_or_create(&endpoint_label(endpoint))
+            .observe(duration.as_secs_f64());
     }
 
-    pub(crate) fn circuit(&self, endpoint: &str, is_open: bool) {
-        self.circuits.get_or_create(&label(endpoint)).set(i64::from(is_open));
+    pub(crate) fn set_circuit_open(&self, endpoint: &str, is_open: bool) {
+        self.circuits
+            .get_or_create(&endpoint_label(endpoint))
+            .set(i64::from(is_open));
     }
 
-    pub(crate) fn stopped(&self, endpoint: &str, is_stopped: bool) {
-        self.stopped.get_or_create(&label(endpoint)).set(i64::from(is_stopped));
+    pub(crate) fn set_stopped(&self, endpoint: &str, is_stopped: bool) {
+        self.stopped
+            .get_or_create(&endpoint_label(endpoint))
+            .set(i64::from(is_stopped));
     }
 }
 
-fn label(endpoint: &str) -> Label {
+fn endpoint_label(endpoint: &str) -> EndpointLabel {
     [("endpoint", endpoint.to_owned())]
 }
 
-fn labels(endpoint: &str, outcome: DeliveryOutcome) -> Labels {
+fn outcome_labels(endpoint: &str, outcome: DeliveryOutcome) -> OutcomeLabels {
     [
         ("endpoint", endpoint.to_owned()),
         ("outcome", outcome.as_str().to_owned()),

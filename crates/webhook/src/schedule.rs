@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use support::retry::varied_by;
 
-/// Delays recommended by Standard Webhooks 1.0: ten attempts within 75 hours
-/// (<https://github.com/standard-webhooks/standard-webhooks/blob/main/spec/standard-webhooks.md#deliverability-and-reliability>).
+/// Delays recommended by Standard Webhooks 1.0, section "Deliverability and reliability": ten attempts within 75 hours.
 const DELAYS: [Duration; 9] = [
     Duration::from_secs(5),
     Duration::from_mins(5),
@@ -21,8 +20,8 @@ const DELAYS: [Duration; 9] = [
 /// Maximum number of attempts per event.
 pub const ATTEMPTS_MAX: u32 = DELAYS.len() as u32 + 1;
 
-/// Part by which delays vary at random, so that events that failed together are not all retried at the same moment.
-const VARIATION: f64 = 0.2;
+/// Fraction by which delays vary at random, so that events that failed together are not retried at the same moment.
+const JITTER: f64 = 0.2;
 
 /// Maximum pause that a receiver can request.
 pub(crate) const RETRY_AFTER_MAX: Duration = Duration::from_hours(24);
@@ -32,8 +31,10 @@ pub(crate) const RETRY_AFTER_MAX: Duration = Duration::from_hours(24);
 #[must_use]
 pub fn delay_after(attempts: u32, retry_after: Option<Duration>) -> Option<Duration> {
     let index = usize::try_from(attempts.checked_sub(1)?).ok()?;
-    let delay = varied_by(*DELAYS.get(index)?, VARIATION);
-    Some(delay.max(retry_after.unwrap_or_default().min(RETRY_AFTER_MAX)))
+    let delay = varied_by(*DELAYS.get(index)?, JITTER);
+
+    let requested = retry_after.unwrap_or_default().min(RETRY_AFTER_MAX);
+    Some(delay.max(requested))
 }
 
 #[cfg(test)]
@@ -41,7 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ten_attempts_in_three_days_and_a_receiver_may_ask_for_more_time() {
+    fn delays_follow_the_schedule_with_jitter() {
         let delays: Vec<Duration> = (1..ATTEMPTS_MAX)
             .map(|attempts| delay_after(attempts, None).unwrap())
             .collect();
@@ -51,7 +52,13 @@ mod tests {
                 "{delay:?} for {nominal:?}"
             );
         }
-        assert_eq!((delay_after(ATTEMPTS_MAX, None), delay_after(0, None)), (None, None));
+
+        assert_eq!(delay_after(ATTEMPTS_MAX, None), None);
+        assert_eq!(delay_after(0, None), None);
+    }
+
+    #[test]
+    fn retry_after_extends_the_delay_up_to_a_limit() {
         assert_eq!(
             delay_after(1, Some(Duration::from_mins(1))),
             Some(Duration::from_mins(1))

@@ -8,7 +8,7 @@ use store::OrderStep;
 use time::OffsetDateTime;
 
 use crate::client::{Attempt, Failure};
-use crate::dispatcher::{Delivery, Dispatcher};
+use crate::dispatcher::{Delivery, Dispatcher, SessionFlow};
 use crate::metrics::DeliveryOutcome;
 use crate::schedule::{RETRY_AFTER_MAX, delay_after};
 
@@ -17,63 +17,67 @@ struct Consequence {
     outcome: DeliveryOutcome,
     /// Message to be published before the event is acknowledged.
     follow_up: Option<OutgoingMessage>,
-    /// False if no more events are to be received for now.
-    goes_on: bool,
+    flow: SessionFlow,
 }
 
-/// Time until the next probe if the circuit is open and the endpoint has refused an event for good. After any other
+/// Time until the next probe if the circuit is open and the endpoint has rejected an event permanently. After any other
 /// failure, the next probe waits for the whole `probe_interval`.
-const REFUSAL_PAUSE: Duration = Duration::from_secs(1);
+const REJECTION_PAUSE: Duration = Duration::from_secs(1);
 
 impl Dispatcher {
-    /// Publishes the follow-up of a delivery, and then acknowledges the event. Returns false if no more events are to
-    /// be received for now.
-    pub(crate) async fn settle(&mut self, queue: &WebhookQueue, delivery: Delivery) -> Result<bool, String> {
+    /// Publishes the follow-up of a delivery, and then acknowledges the event.
+    pub(crate) async fn settle(&mut self, queue: &WebhookQueue, delivery: Delivery) -> Result<SessionFlow, String> {
         let Delivery {
             message,
             attempt,
             duration,
         } = delivery;
         let endpoint = self.client.endpoint().name.clone();
-        self.metrics.took(&endpoint, duration);
+        self.metrics.observe_duration(&endpoint, duration);
         self.record(&message, &attempt, duration);
-        let Consequence {
-            outcome,
-            follow_up,
-            goes_on,
-        } = match attempt {
+
+        let consequence = match attempt {
             Attempt::Delivered => {
-                let goes_on = !self.close_circuit();
+                // A session of probes must end, so that the next one runs with the full concurrency.
+                let was_open = self.close_circuit();
+                let flow = if was_open {
+                    SessionFlow::End
+                } else {
+                    SessionFlow::Continue
+                };
                 Consequence {
                     outcome: DeliveryOutcome::Delivered,
                     follow_up: None,
-                    goes_on,
+                    flow,
                 }
             }
             Attempt::Gone => self.stop_endpoint(&message).await?,
-            // A refused event is parked only if the endpoint has accepted others since its last attempt. Otherwise the
-            // endpoint may be at fault.
+            // A rejected event is parked only if the endpoint has accepted others since its last attempt. Otherwise the
+            // endpoint may be the cause.
             Attempt::Failed(Failure {
                 why, is_final: true, ..
             }) if !self.circuit.is_open() && self.accepted_others(&message, Attempts::last_at) => {
-                self.park_refused(&message, &why)
+                self.park_rejected(&message, &why)
             }
             Attempt::Failed(failure) => self.retry_or_park(&message, &failure),
         };
-        if let Some(follow_up) = follow_up {
+
+        if let Some(follow_up) = consequence.follow_up {
             self.publisher
                 .publish_all(&[follow_up])
                 .await
                 .map_err(|error| error.to_string())?;
         }
         queue.ack(&message).await.map_err(|error| error.to_string())?;
-        self.metrics.count(&endpoint, outcome);
-        Ok(goes_on)
+
+        self.metrics.count_delivery(&endpoint, consequence.outcome);
+        Ok(consequence.flow)
     }
 
     /// Records the delivery in the step log, for the history of the event's order.
     fn record(&self, message: &WebhookMessage, attempt: &Attempt, duration: Duration) {
         let Some(subject) = message.subject() else { return };
+
         let event = message.event_type().unwrap_or("event");
         let (step, detail) = match attempt {
             Attempt::Delivered => (OrderStep::Delivered, format!("{event}, in {} ms", duration.as_millis())),
@@ -89,11 +93,12 @@ impl Dispatcher {
                 )
             }
         };
-        // The step is the start of the call, because the endpoint may change the order before it answers.
-        let begun = Instant::now().checked_sub(duration).unwrap_or_else(Instant::now);
+
+        // The step is the start of the call, because the endpoint may change the order before it responds.
+        let started = Instant::now().checked_sub(duration).unwrap_or_else(Instant::now);
         self.step_log.record(
             step,
-            begun,
+            started,
             &self.client.endpoint().name,
             std::iter::once(subject),
             &detail,
@@ -102,17 +107,17 @@ impl Dispatcher {
 
     /// Closes the circuit breaker after a success. Returns true if it was open.
     fn close_circuit(&mut self) -> bool {
-        let was_open = self.circuit.succeeded();
+        let was_open = self.circuit.record_success();
         if was_open {
             let endpoint = &self.client.endpoint().name;
-            tracing::info!(endpoint, "an endpoint answers again");
-            self.metrics.circuit(endpoint, false);
+            tracing::info!(endpoint, "an endpoint responds again");
+            self.metrics.set_circuit_open(endpoint, false);
             self.state.set_open(None);
         }
         was_open
     }
 
-    /// Stops the endpoint, which has answered with 410, for all processes.
+    /// Stops the endpoint, which has responded with 410, for all processes.
     async fn stop_endpoint(&mut self, message: &WebhookMessage) -> Result<Consequence, String> {
         let endpoint = &self.client.endpoint().name;
         let reason = "the endpoint has answered with 410: it accepts no more events";
@@ -132,10 +137,11 @@ impl Dispatcher {
                 "an endpoint accepts no more events (410); it is stopped until `overdue webhook resume`"
             );
         }
+
         Ok(Consequence {
             outcome: DeliveryOutcome::Gone,
             follow_up: Some(message.requeued()),
-            goes_on: false,
+            flow: SessionFlow::End,
         })
     }
 
@@ -143,68 +149,58 @@ impl Dispatcher {
     /// selects that attempt: the first or the last.
     fn accepted_others(&self, message: &WebhookMessage, since: fn(&Attempts) -> Option<OffsetDateTime>) -> bool {
         let attempts = message.attempts();
-        attempts.made > 0
-            && self
-                .circuit
-                .has_succeeded_since(since(attempts).unwrap_or(OffsetDateTime::UNIX_EPOCH))
+        let attempted_at = since(attempts).unwrap_or(OffsetDateTime::UNIX_EPOCH);
+        attempts.made > 0 && self.circuit.has_succeeded_since(attempted_at)
     }
 
-    /// Parks an event that the endpoint refuses while it accepts others.
-    fn park_refused(&mut self, message: &WebhookMessage, why: &str) -> Consequence {
-        self.circuit.refused();
+    /// Parks an event that the endpoint rejects while it accepts others.
+    fn park_rejected(&mut self, message: &WebhookMessage, why: &str) -> Consequence {
+        self.circuit.record_rejection();
         let attempts = message
             .attempts()
             .clone()
             .plus_exactly(OffsetDateTime::now_utc(), &retry_reason(why));
         let parked = message.parked(ParkReason::WebhookRefused, why, &attempts);
-        self.state.failed(why);
+
+        self.state.record_failure(why);
         if let Some(more) = self.warnings.lets_through(why) {
-            let (endpoint, event) = (&self.client.endpoint().name, message.event_id());
-            tracing::warn!(endpoint, event, why, more, "an endpoint refuses an event; it is parked");
+            let endpoint = &self.client.endpoint().name;
+            let event = message.event_id();
+            tracing::warn!(endpoint, event, why, more, "an endpoint rejects an event; it is parked");
         }
+
         Consequence {
-            outcome: DeliveryOutcome::Refused,
+            outcome: DeliveryOutcome::Rejected,
             follow_up: Some(parked),
-            goes_on: true,
+            flow: SessionFlow::Continue,
         }
     }
 
-    /// Handles a failed delivery. The attempt counts against the event unless the endpoint is at fault. An event that
+    /// Handles a failed delivery. The attempt counts against the event unless the endpoint is the cause. An event that
     /// has no attempts left is parked.
     fn retry_or_park(&mut self, message: &WebhookMessage, failure: &Failure) -> Consequence {
-        let Failure {
-            why,
-            retry_after,
-            is_final,
-        } = failure;
+        let Failure { why, retry_after, .. } = failure;
         let is_last = delay_after(message.attempts().made + 1, *retry_after).is_none();
+
         // Failures while the circuit is open, such as those of probes, are blamed on the endpoint. The last attempt
         // counts only if the endpoint has accepted other events, so that an outage alone parks no event.
         let is_counted = !self.circuit.is_open() && (!is_last || self.accepted_others(message, Attempts::first_at));
-        let goes_on = self.count_failure(failure);
+        let flow = self.count_failure(failure);
+
         let now = OffsetDateTime::now_utc();
         if !is_counted {
-            let delayed = |pause: Duration| {
-                let hop = self.lanes.at_least(pause.min(RETRY_AFTER_MAX));
-                message.delayed(hop, message.attempts(), now + hop.wait())
-            };
-            // An event that was refused for good or has only one attempt left may itself be at fault. It waits in a
-            // lane for five probe intervals, so that other events serve as probes meanwhile.
-            let suspect_pause = (*is_final || is_last).then_some(self.probe_interval * 5);
-            let pause = retry_after
-                .filter(|pause| *pause > self.probe_interval)
-                .or(suspect_pause);
-            let follow_up = Some(pause.map_or_else(|| message.requeued(), delayed));
             return Consequence {
                 outcome: DeliveryOutcome::Probed,
-                follow_up,
-                goes_on,
+                follow_up: Some(self.retry_uncounted(message, failure, is_last, now)),
+                flow,
             };
         }
+
         let attempts: Attempts = message.attempts().clone().plus_exactly(now, &retry_reason(why));
         let endpoint = &self.client.endpoint().name;
         let Some(delay) = delay_after(attempts.made, *retry_after) else {
-            let (made, event) = (attempts.made, message.event_id());
+            let made = attempts.made;
+            let event = message.event_id();
             tracing::error!(
                 endpoint,
                 event,
@@ -216,9 +212,10 @@ impl Dispatcher {
             return Consequence {
                 outcome: DeliveryOutcome::Exhausted,
                 follow_up,
-                goes_on,
+                flow,
             };
         };
+
         if let Some(more) = self.warnings.lets_through(why) {
             let retry_in_s = delay.as_secs();
             tracing::warn!(
@@ -229,45 +226,74 @@ impl Dispatcher {
                 "an event was not delivered; it is sent again later"
             );
         }
+
         let hop = self.lanes.at_least(delay);
         let follow_up = Some(message.delayed(hop, &attempts, now + hop.wait()));
         Consequence {
             outcome: DeliveryOutcome::Retried,
             follow_up,
-            goes_on,
+            flow,
         }
     }
 
-    /// Counts a failure in the circuit breaker, and pauses the endpoint if it requests that. Returns false if no more
-    /// events are to be received for now.
-    fn count_failure(&mut self, failure: &Failure) -> bool {
+    /// Returns the message that retries an event without using up one of its attempts.
+    fn retry_uncounted(
+        &self,
+        message: &WebhookMessage,
+        failure: &Failure,
+        is_last_attempt: bool,
+        now: OffsetDateTime,
+    ) -> OutgoingMessage {
+        let pause = match failure.retry_after {
+            Some(requested) if requested > self.probe_interval => requested,
+            // An event that was rejected permanently or has only one attempt left may itself be the cause. It waits in
+            // a lane for five probe intervals, so that other events serve as probes during that time.
+            _ if failure.is_final || is_last_attempt => self.probe_interval * 5,
+            _ => return message.requeued(),
+        };
+
+        let hop = self.lanes.at_least(pause.min(RETRY_AFTER_MAX));
+        message.delayed(hop, message.attempts(), now + hop.wait())
+    }
+
+    /// Counts a failure in the circuit breaker, and pauses the endpoint if it requests that.
+    fn count_failure(&mut self, failure: &Failure) -> SessionFlow {
         let Failure {
             why,
             retry_after,
             is_final,
         } = failure;
-        let (endpoint, now) = (&self.client.endpoint().name, Instant::now());
-        // An endpoint that refuses an event answers, and may accept the next one.
+        let endpoint = &self.client.endpoint().name;
+        let now = Instant::now();
+
+        // An endpoint that rejects an event is up, and may accept the next one.
         let probe_in = if *is_final {
-            self.probe_interval.min(REFUSAL_PAUSE)
+            self.probe_interval.min(REJECTION_PAUSE)
         } else {
             self.probe_interval
         };
-        if self.circuit.failed(now, probe_in) {
+        if self.circuit.record_failure(now, probe_in) {
             tracing::error!(
                 endpoint,
                 why,
                 "deliveries to an endpoint are paused; its events wait in its queue"
             );
-            self.metrics.circuit(endpoint, true);
+            self.metrics.set_circuit_open(endpoint, true);
         }
-        self.state.failed(why);
-        self.state
-            .set_open(self.circuit.is_open().then(|| self.circuit.wait(now)));
+
+        self.state.record_failure(why);
+        let next_probe_in = self.circuit.is_open().then(|| self.circuit.time_until_probe(now));
+        self.state.set_open(next_probe_in);
+
         if let Some(pause) = retry_after {
             self.paused_until = Some(now + (*pause).min(self.probe_interval));
         }
-        !self.circuit.is_open() && retry_after.is_none()
+
+        if self.circuit.is_open() || retry_after.is_some() {
+            SessionFlow::End
+        } else {
+            SessionFlow::Continue
+        }
     }
 }
 

@@ -14,7 +14,7 @@ pub enum Key {
     Private(Box<Ed25519KeyPair>),
 }
 
-/// Reason why a text is not a key. The messages contain nothing of the key.
+/// Reason why a string is not a key. The messages contain nothing of the key.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BadKey {
     /// The prefix is missing.
@@ -44,24 +44,26 @@ const ID_BYTES: usize = 16;
 /// deployments have different IDs for events with the same ID.
 #[must_use]
 pub fn message_id(event_id: &str, source: Option<&str>) -> String {
-    // A source contains no line end, so the texts are unambiguous.
-    let named = source.map_or_else(|| event_id.to_owned(), |source| format!("{source}\n{event_id}"));
-    format!("evt_{}", HEXLOWER.encode(&Sha256::digest(named.as_bytes())[..ID_BYTES]))
+    // A source contains no line end, so the strings are unambiguous.
+    let input = source.map_or_else(|| event_id.to_owned(), |source| format!("{source}\n{event_id}"));
+    format!("evt_{}", HEXLOWER.encode(&Sha256::digest(input.as_bytes())[..ID_BYTES]))
 }
 
 impl Key {
     /// Parses a key.
     pub fn parse(text: &SecretString) -> Result<Self, BadKey> {
         let text = text.expose_secret().trim();
-        let decoded = |base64: &str| BASE64.decode(base64.as_bytes()).map_err(|_| BadKey::NotBase64);
+        let decode = |base64: &str| BASE64.decode(base64.as_bytes()).map_err(|_| BadKey::NotBase64);
+
         if let Some(base64) = text.strip_prefix("whsec_") {
-            let bytes = decoded(base64)?;
+            let bytes = decode(base64)?;
             if !(24..=64).contains(&bytes.len()) {
                 return Err(BadKey::WrongLength(bytes.len()));
             }
             return Ok(Self::Shared(hmac::Key::new(hmac::HMAC_SHA256, &bytes)));
         }
-        let bytes = decoded(text.strip_prefix("whsk_").ok_or(BadKey::NoPrefix)?)?;
+
+        let bytes = decode(text.strip_prefix("whsk_").ok_or(BadKey::NoPrefix)?)?;
         let pair = match bytes.len() {
             32 => Ed25519KeyPair::from_seed_unchecked(&bytes),
             64 => Ed25519KeyPair::from_seed_and_public_key(&bytes[..32], &bytes[32..]),
@@ -91,6 +93,7 @@ impl Signer {
     pub fn signature(&self, id: &str, timestamp: i64, body: &[u8]) -> String {
         let mut content = format!("{id}.{timestamp}.").into_bytes();
         content.extend_from_slice(body);
+
         self.keys
             .iter()
             .map(|key| key.sign(&content))
@@ -108,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn a_signature_is_that_of_the_specification() {
+    fn signature_matches_the_specification() {
         // The expected value comes from the specification's libraries.
         let signer = Signer::new(vec![key("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw").unwrap()]);
         let signature = signer.signature(
@@ -116,22 +119,24 @@ mod tests {
             1_614_265_330,
             br#"{"test": 2432232314}"#,
         );
+
         assert_eq!(signature, "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=");
     }
 
     #[test]
     fn each_key_signs() {
-        let two = Signer::new(vec![
+        let signer = Signer::new(vec![
             key("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw").unwrap(),
             key(&format!("whsk_{}", BASE64.encode(&[7; 32]))).unwrap(),
         ]);
-        let signature = two.signature("evt_1", 1, b"{}");
+
+        let signature = signer.signature("evt_1", 1, b"{}");
         let versions: Vec<&str> = signature.split(' ').map(|one| one.split(',').next().unwrap()).collect();
         assert_eq!(versions, ["v1", "v1a"]);
     }
 
     #[test]
-    fn what_is_no_key_says_why_and_does_not_show_it() {
+    fn invalid_keys_are_rejected_with_the_reason() {
         for (text, expected) in [
             ("secret", BadKey::NoPrefix),
             ("whsec_???", BadKey::NotBase64),
@@ -143,11 +148,17 @@ mod tests {
     }
 
     #[test]
-    fn an_id_has_no_dots_and_stays_the_same() {
+    fn message_id_is_stable_per_source_and_has_no_dots() {
         let id = message_id("timer:sms:a.b:1", None);
         assert_eq!(id, message_id("timer:sms:a.b:1", None));
+
         let [one, other] = ["/shop/one", "/shop/two"].map(|source| message_id("timer:sms:a.b:1", Some(source)));
-        assert!(one != other && one != id && one == message_id("timer:sms:a.b:1", Some("/shop/one")));
-        assert!(id.starts_with("evt_") && id.len() == 36 && !id.contains('.'));
+        assert_ne!(one, other);
+        assert_ne!(one, id);
+        assert_eq!(one, message_id("timer:sms:a.b:1", Some("/shop/one")));
+
+        assert!(id.starts_with("evt_"));
+        assert_eq!(id.len(), 36);
+        assert!(!id.contains('.'));
     }
 }

@@ -44,14 +44,16 @@ impl Webhooks {
         confirm_timeout: Duration,
     ) -> Result<Self, String> {
         let metrics = WebhookMetrics::default();
-        let clients = endpoints
+        let clients: Vec<_> = endpoints
             .into_iter()
-            .map(|endpoint| EndpointClient::new(endpoint).map(Arc::new));
-        let clients: Vec<_> = clients.collect::<Result<_, _>>()?;
+            .map(|endpoint| EndpointClient::new(endpoint).map(Arc::new))
+            .collect::<Result<_, _>>()?;
+
         for client in &clients {
-            metrics.show(&client.endpoint().name);
+            metrics.init_endpoint(&client.endpoint().name);
         }
         let states = EndpointStates::of(clients.iter().map(|client| client.endpoint().name.clone()));
+
         Ok(Self {
             broker,
             clients,
@@ -98,6 +100,7 @@ impl Webhooks {
             senders.push((client.endpoint().name.clone(), sender));
             tasks.spawn(self.dispatcher(client, state, stored_state, shutdown.clone()).run());
         }
+
         let watch_stopped = async {
             loop {
                 self.update_stopped(&senders).await;
@@ -105,8 +108,8 @@ impl Webhooks {
             }
         };
         let dispatch = async {
-            while let Some(ended) = tasks.join_next().await {
-                if let Err(error) = ended
+            while let Some(result) = tasks.join_next().await {
+                if let Err(error) = result
                     && let Ok(panic) = error.try_into_panic()
                 {
                     // A panic of a role must end the process.
@@ -114,6 +117,7 @@ impl Webhooks {
                 }
             }
         };
+
         tokio::select! {
             () = watch_stopped => {}
             () = dispatch => {}
@@ -162,7 +166,7 @@ impl Webhooks {
         let names: HashSet<&str> = stopped.iter().map(|endpoint| endpoint.name.as_str()).collect();
         for (name, sender) in senders {
             let is_stopped = names.contains(name.as_str());
-            self.metrics.stopped(name, is_stopped);
+            self.metrics.set_stopped(name, is_stopped);
 
             let state = if is_stopped {
                 StoredState::Stopped

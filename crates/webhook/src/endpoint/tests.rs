@@ -2,6 +2,7 @@
 
 use super::*;
 
+const URL: &str = "https://shop.example/hooks";
 const SHARED: &str = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
 const SEED: &str = "whsk_nWGxne/9WmC6hEr0kuwsxERJxWl7MmkZcDusAxyuf2A=";
 
@@ -9,12 +10,12 @@ fn key(text: &str) -> Key {
     Key::parse(&text.into()).unwrap()
 }
 
-fn endpoint(name: &str, url: &str, types: &[&str]) -> Result<(), BadEndpoint> {
+fn check_endpoint(name: &str, url: &str, types: &[&str]) -> Result<(), BadEndpoint> {
     with_defaults(name, url, types).check()
 }
 
 fn valid() -> Endpoint {
-    with_defaults("shop", "https://shop.example/hooks", &["#"])
+    with_defaults("shop", URL, &["#"])
 }
 
 fn with_defaults(name: &str, url: &str, types: &[&str]) -> Endpoint {
@@ -33,17 +34,24 @@ fn with_defaults(name: &str, url: &str, types: &[&str]) -> Endpoint {
 }
 
 #[test]
-fn each_rule_has_its_own_error() {
-    let url = "https://shop.example/hooks";
-    assert_eq!(endpoint("shop", url, &["order.closed", "timer.*", "#"]), Ok(()));
-    assert_eq!(endpoint("shop-2_eu", url, &["timer.sms_2"]), Ok(()));
+fn valid_settings_are_accepted() {
+    assert_eq!(check_endpoint("shop", URL, &["order.closed", "timer.*", "#"]), Ok(()));
+    assert_eq!(check_endpoint("shop-2_eu", URL, &["timer.sms_2"]), Ok(()));
+}
+
+#[test]
+fn invalid_names_are_rejected() {
     for name in ["", "Shop", "1", "a.b", &"a".repeat(33)] {
         assert!(
-            matches!(endpoint(name, url, &["#"]), Err(BadEndpoint::BadName(_))),
+            matches!(check_endpoint(name, URL, &["#"]), Err(BadEndpoint::BadName(_))),
             "{name}"
         );
     }
-    for (url, words) in [
+}
+
+#[test]
+fn invalid_urls_are_rejected_without_revealing_the_password() {
+    for (url, fragment) in [
         ("http://shop.example/", "http only for this machine"),
         ("ftp://shop.example/", "neither https"),
         ("https://user:secret@shop.example/", "a user name or password"),
@@ -56,12 +64,17 @@ fn each_rule_has_its_own_error() {
         ("https://[::1]/", "not a public address"),
         ("http://127.0.0.1:8080/", "not a public address"),
     ] {
-        let Err(BadEndpoint::BadUrl(text)) = endpoint("shop", url, &["#"]) else {
+        let Err(BadEndpoint::BadUrl(text)) = check_endpoint("shop", url, &["#"]) else {
             panic!("{url}")
         };
-        assert!(text.contains(words) && !text.contains("secret"), "{url}: {text}");
+        assert!(text.contains(fragment) && !text.contains("secret"), "{url}: {text}");
     }
-    assert_eq!(endpoint("shop", url, &[]), Err(BadEndpoint::NoTypes));
+}
+
+#[test]
+fn missing_or_malformed_types_are_rejected() {
+    assert_eq!(check_endpoint("shop", URL, &[]), Err(BadEndpoint::NoTypes));
+
     for text in [
         "",
         "order..closed",
@@ -70,10 +83,14 @@ fn each_rule_has_its_own_error() {
         &format!("timer.{}", "a".repeat(95)),
     ] {
         assert!(
-            matches!(endpoint("shop", url, &[text]), Err(BadEndpoint::BadType(_))),
+            matches!(check_endpoint("shop", URL, &[text]), Err(BadEndpoint::BadType(_))),
             "{text}"
         );
     }
+}
+
+#[test]
+fn patterns_that_match_an_event_are_accepted() {
     for text in [
         "#",
         "*.*",
@@ -84,8 +101,12 @@ fn each_rule_has_its_own_error() {
         "#.refunded",
         "endpoint.stopped",
     ] {
-        assert_eq!(endpoint("shop", url, &[text]), Ok(()), "{text}");
+        assert_eq!(check_endpoint("shop", URL, &[text]), Ok(()), "{text}");
     }
+}
+
+#[test]
+fn patterns_that_match_no_event_are_rejected() {
     for text in [
         "order.closd",
         "orders.*",
@@ -96,7 +117,7 @@ fn each_rule_has_its_own_error() {
         "order.closed.now",
     ] {
         assert!(
-            matches!(endpoint("shop", url, &[text]), Err(BadEndpoint::UnknownType(..))),
+            matches!(check_endpoint("shop", URL, &[text]), Err(BadEndpoint::UnknownType(..))),
             "{text}"
         );
     }
@@ -122,6 +143,7 @@ fn an_endpoint_has_up_to_two_keys_of_each_kind() {
         }
         .check()
     };
+
     assert_eq!(check(&[SHARED, SHARED, SEED, SEED]), Ok(()));
     assert_eq!(check(&[SHARED; 3]), Err(BadEndpoint::KeyCount(3)));
     assert_eq!(check(&[SEED; 3]), Err(BadEndpoint::KeyCount(3)));
@@ -136,6 +158,7 @@ fn limits_are_accepted_within_their_ranges_only() {
         };
         assert_eq!(endpoint.check().is_ok(), is_valid, "{seconds} s");
     }
+
     for (concurrency, is_valid) in [(0, false), (1, true), (256, true), (257, false)] {
         assert_eq!(
             Endpoint { concurrency, ..valid() }.check().is_ok(),
@@ -154,6 +177,7 @@ fn a_content_type_has_two_parts_and_fits_into_a_header() {
         }
         .check()
     };
+
     assert_eq!(check("application/json; charset=utf-8"), Ok(()));
     for kind in ["json", "/json", "application/ ", "application/json\n"] {
         assert!(matches!(check(kind), Err(BadEndpoint::BadLimit(_))), "{kind:?}");
