@@ -5,7 +5,7 @@ use time::macros::{format_description, offset};
 use time::{OffsetDateTime, PrimitiveDateTime, UtcOffset};
 
 use crate::GatewayFault;
-use crate::gateway::invalid;
+use crate::gateway::parse::invalid;
 
 const BEIJING: UtcOffset = offset!(+8);
 const READABLE: StaticFormatDescription = format_description!("[year]-[month]-[day] [hour]:[minute]:[second]");

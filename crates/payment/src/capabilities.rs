@@ -1,3 +1,5 @@
+//! Differences between gateways that the worker must take into account.
+
 use std::num::NonZeroU32;
 use std::time::Duration;
 

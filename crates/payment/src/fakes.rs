@@ -1,12 +1,13 @@
 //! Gateway in memory, keys and sample data, for unit tests.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use async_trait::async_trait;
 use http::{Request, Response};
 use order::Money;
+use parking_lot::Mutex;
 use serde_json::Value;
 use signed::{Clock, Environment, Nonce, RandomNonce, Transport, TransportFault, hmac_signature};
 use time::OffsetDateTime;
@@ -57,11 +58,12 @@ impl FakeGateway {
         Self::new(move |_| response.clone())
     }
 
-    /// Returns a payment service that signs these statuses and bodies in their order, and then repeats the last one.
+    /// Returns a payment service that sends these signed responses in order, and then repeats the last one.
     pub(crate) fn service(responses: Vec<(u16, Value)>) -> Arc<Self> {
         let calls = AtomicUsize::new(0);
         Self::new(move |request| {
-            let (status, body) = &responses[calls.fetch_add(1, Ordering::Relaxed).min(responses.len() - 1)];
+            let index = calls.fetch_add(1, Ordering::Relaxed).min(responses.len() - 1);
+            let (status, body) = &responses[index];
             service_response(request, *status, &nonce(), body)
         })
     }
@@ -78,14 +80,14 @@ impl FakeGateway {
 #[async_trait]
 impl Transport for FakeGateway {
     async fn send(&self, request: Request<Vec<u8>>) -> Result<Response<Vec<u8>>, TransportFault> {
-        self.paths.lock().unwrap().push(request.uri().path().to_owned());
+        self.paths.lock().push(request.uri().path().to_owned());
         Ok((self.respond)(&request))
     }
 }
 
 impl Clock for FakeGateway {
     fn now(&self) -> OffsetDateTime {
-        *self.now.lock().unwrap()
+        *self.now.lock()
     }
 }
 
@@ -104,6 +106,7 @@ pub(crate) fn wechat_client(
         min_close_age: Duration::ZERO,
         refund_language: Language::English,
     };
+
     WeChatPay::new(settings, gateway.environment()).unwrap()
 }
 
@@ -129,12 +132,13 @@ pub(crate) fn service_response(
 
 /// Returns a message that a payment service has signed.
 pub(crate) fn service_message(first_line: &str, status: u16, nonce: &str, body: &Value) -> Response<Vec<u8>> {
-    let (timestamp, body) = (NOW.unix_timestamp().to_string(), body.to_string().into_bytes());
+    let timestamp = NOW.unix_timestamp().to_string();
+    let body = body.to_string().into_bytes();
     let signature = hmac_signature(SECRET.as_bytes(), first_line, &timestamp, nonce, &body);
-    let response = Response::builder()
+
+    Response::builder()
         .status(status)
-        .header("overdue-timestamp", timestamp);
-    response
+        .header("overdue-timestamp", timestamp)
         .header("overdue-nonce", nonce)
         .header("overdue-signature", signature)
         .body(body)
@@ -174,7 +178,7 @@ pub(crate) fn refund_request() -> RefundRequest {
     }
 }
 
-/// Replaces the fault of a result by its kind.
-pub(crate) fn or_kind<T>(result: Result<T, GatewayFault>) -> Result<T, &'static str> {
-    result.map_err(|fault| fault.kind())
+/// Replaces the error of a result by its kind.
+pub(crate) fn map_err_kind<T>(result: Result<T, GatewayFault>) -> Result<T, &'static str> {
+    result.map_err(|error| error.kind())
 }

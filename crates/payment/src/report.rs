@@ -1,4 +1,4 @@
-//! The part of the close protocol for payments that take days, and for authorizations (holds on a card). It runs
+//! The part of the close protocol for payments that take days, and for card authorizations. It runs
 //! before `order::next_step`, and does no I/O, so that the worker and the model checker share it.
 
 use order::Trade;
@@ -10,11 +10,11 @@ pub struct TradeReport {
     pub trade: Trade,
     /// IDs that a shop may store for the payment instead of its transaction ID.
     pub other_ids: Vec<String>,
-    /// Phase of a payment that the customer has begun, and that has brought no money.
+    /// Phase of a payment that the customer has started, but whose funds have not arrived.
     pub phase: Option<Phase>,
 }
 
-/// Phase of a payment that has brought no money.
+/// Phase of a payment whose funds have not arrived.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Phase {
     /// The payment cannot be stopped, and may take weeks, like a bank debit or a voucher.
@@ -46,7 +46,7 @@ pub enum PhaseAction {
     Wait,
     /// Release the authorization, then query again.
     Release,
-    /// Tell an operator that a close has cancelled an authorization, which the shop may count as a payment.
+    /// Alert an operator that a close has cancelled an authorization, which the shop may count as a payment.
     ReportCancelledAuthorization,
 }
 

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
-use http::{HeaderMap, Method, StatusCode};
+use http::{HeaderMap, Method, Response, StatusCode};
 use order::{CloseOutcome, Money, Trade, TradeState};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use secrecy::SecretString;
@@ -14,7 +14,7 @@ use signed::{Environment, ReplayGuard, Secrets, json_request};
 use time::OffsetDateTime;
 use url::Url;
 
-use crate::gateway::{check_number, invalid, optional_minor_units, parse_json as parse, shortened};
+use crate::gateway::parse::{check_number, invalid, optional_minor_units, parse_json, truncate};
 use crate::{GatewayFault, Notification, PaymentGateway, Refund, RefundRequest, RefundState};
 
 /// Settings of a payment service.
@@ -45,6 +45,7 @@ impl SignedHttp {
     /// Creates a client. It sends nothing yet. Fails if a secret is too short.
     pub fn new(settings: &SignedHttpSettings, environment: Environment) -> Result<Self, String> {
         let secrets = Secrets::new(&settings.key_id, &settings.secret, settings.old_secret.as_ref());
+
         Ok(Self {
             base_url: settings.base_url.clone(),
             secrets: secrets.ok_or("the secret of the payment service must have 32 bytes or more")?,
@@ -64,50 +65,43 @@ impl SignedHttp {
         idempotency_key: Option<&str>,
     ) -> Result<(StatusCode, Vec<u8>), GatewayFault> {
         let body = body.map_or_else(Vec::new, |body| body.to_string().into_bytes());
-        let misconfigured = |what: String| GatewayFault::Misconfigured(format!("the request is not valid: {what}"));
-        let unsigned = json_request(&self.base_url, &method, path);
-        let (request, first_line) = unsigned.map_err(|error| misconfigured(error.to_string()))?;
+        let misconfigured = |reason: String| GatewayFault::Misconfigured(format!("the request is not valid: {reason}"));
+
+        let (request, first_line) =
+            json_request(&self.base_url, &method, path).map_err(|error| misconfigured(error.to_string()))?;
         let (mut request, nonce) = self.secrets.sign(request, &first_line, &body, &self.environment);
         if let Some(key) = idempotency_key {
             request = request.header("Idempotency-Key", key);
         }
         let request = request.body(body).map_err(|error| misconfigured(error.to_string()))?;
+
         let response = self.environment.transport.send(request).await?;
         let status = response.status();
-        let verified = self.verify(
-            response.headers(),
-            &format!("{} {nonce}", status.as_str()),
-            response.body(),
-            true,
-        );
+        let verification = self.verify_response(&response, &nonce);
+
         match status.as_u16() {
-            // A status that only becomes a fault needs no signature, because a fault never closes or pays an order.
-            429 => return Err(GatewayFault::RateLimited("HTTP 429".to_owned())),
-            status @ (408 | 500..=599) => return Err(GatewayFault::Transient(format!("HTTP {status}"))),
-            status @ (401 | 403) => return Err(GatewayFault::Unauthenticated(format!("HTTP {status}"))),
-            status @ (400 | 405 | 422) => return Err(GatewayFault::Misconfigured(format!("HTTP {status}"))),
-            _ => {}
+            // These statuses need no signature, because an error never closes or pays an order.
+            429 => Err(GatewayFault::RateLimited("HTTP 429".to_owned())),
+            status @ (408 | 500..=599) => Err(GatewayFault::Transient(format!("HTTP {status}"))),
+            status @ (401 | 403) => Err(GatewayFault::Unauthenticated(format!("HTTP {status}"))),
+            status @ (400 | 405 | 422) => Err(GatewayFault::Misconfigured(format!("HTTP {status}"))),
+            _ => {
+                verification?;
+                Ok((status, response.into_body()))
+            }
         }
-        verified?;
-        Ok((status, response.into_body()))
     }
 
-    /// Verifies the signature of a message. `first_line` begins the signed text and ties the signature to its purpose:
-    /// it is the status and the request's nonce for a response, and `NOTIFICATION` for a notification.
-    /// `refuses_replays` is false for notifications, because the service may repeat them.
-    fn verify(
-        &self,
-        headers: &HeaderMap,
-        first_line: &str,
-        body: &[u8],
-        refuses_replays: bool,
-    ) -> Result<(), GatewayFault> {
+    /// Verifies that a response is signed for the request with this nonce, and is not a replay.
+    fn verify_response(&self, response: &Response<Vec<u8>>, request_nonce: &str) -> Result<(), GatewayFault> {
         let now = self.environment.clock.now();
+        let first_line = format!("{} {request_nonce}", response.status().as_str());
         let nonce = self
             .secrets
-            .verify(headers, first_line, body, now)
-            .map_err(|bad| GatewayFault::Protocol(bad.to_string()))?;
-        if refuses_replays && !self.replays.is_new(nonce, now) {
+            .verify(response.headers(), &first_line, response.body(), now)
+            .map_err(|error| invalid(&error.to_string()))?;
+
+        if !self.replays.is_new(nonce, now) {
             return Err(invalid("the response was sent before"));
         }
         Ok(())
@@ -160,7 +154,7 @@ enum NotificationBody {
 }
 
 impl TradeBody {
-    fn trade(self, signed_body: &[u8]) -> Trade {
+    fn into_trade(self, signed_body: &[u8]) -> Trade {
         let amount = self.amount_minor.zip(self.currency);
         Trade {
             transaction_id: self.transaction_id.filter(|id| !id.is_empty()),
@@ -184,7 +178,7 @@ fn trade_state(name: &str) -> TradeState {
         "failed" => TradeState::Failed,
         "revoked" => TradeState::Revoked,
         "authorized" => TradeState::Authorized,
-        other => TradeState::Unrecognized(shortened(other)),
+        other => TradeState::Unrecognized(truncate(other)),
     }
 }
 
@@ -194,7 +188,7 @@ fn refund(body: RefundBody) -> Refund {
         "succeeded" => RefundState::Succeeded,
         "closed" => RefundState::Closed,
         "abnormal" => RefundState::Abnormal,
-        other => RefundState::Unrecognized(shortened(other)),
+        other => RefundState::Unrecognized(truncate(other)),
     };
     Refund {
         state,
@@ -215,31 +209,33 @@ impl PaymentGateway for SignedHttp {
         if is_local {
             let _ = url.set_port(None);
         }
+
         url.as_str().trim_end_matches('/').to_owned()
     }
 
     async fn query(&self, trade_no: &str) -> Result<Trade, GatewayFault> {
-        let (status, body) = self
-            .call(Method::GET, &format!("/trades/{}", escape(trade_no)), None, None)
-            .await?;
+        let path = format!("/trades/{}", escape(trade_no));
+        let (status, body) = self.call(Method::GET, &path, None, None).await?;
+
         match status {
             StatusCode::OK => {
-                let trade: TradeBody = parse(&body)?;
+                let trade: TradeBody = parse_json(&body)?;
                 check_number(&trade.trade_no, trade_no, "trade")?;
-                Ok(trade.trade(&body))
+                Ok(trade.into_trade(&body))
             }
             _ if has_code(&body, "trade_not_found") => Ok(Trade::in_state(TradeState::NotFound)),
-            status => Err(unexpected(status, &body)),
+            status => Err(unexpected_response(status, &body)),
         }
     }
 
     async fn close(&self, trade_no: &str) -> Result<CloseOutcome, GatewayFault> {
         let path = format!("/trades/{}/close", escape(trade_no));
-        // Each attempt has its own key, so that a temporary outcome such as `too_early` is not replayed for ever.
+        // Each attempt has its own key, so that a temporary outcome such as `too_early` is not replayed forever.
         let key = format!("close-{}-{}", escape(trade_no), self.environment.nonce.next());
         let (status, body) = self.call(Method::POST, &path, Some(&json!({})), Some(&key)).await?;
+
         match status {
-            StatusCode::OK => match parse::<CloseBody>(&body)?.outcome.as_str() {
+            StatusCode::OK => match parse_json::<CloseBody>(&body)?.outcome.as_str() {
                 "accepted" => Ok(CloseOutcome::Accepted),
                 "already_closed" => Ok(CloseOutcome::AlreadyClosed),
                 "already_paid" => Ok(CloseOutcome::AlreadyPaid),
@@ -251,12 +247,12 @@ impl PaymentGateway for SignedHttp {
             _ if has_code(&body, "trade_not_found") => Ok(CloseOutcome::NotFound),
             // Another request is closing the trade at this moment.
             StatusCode::CONFLICT => Ok(CloseOutcome::InProgress),
-            status => Err(unexpected(status, &body)),
+            status => Err(unexpected_response(status, &body)),
         }
     }
 
     async fn refund(&self, request: &RefundRequest) -> Result<Refund, GatewayFault> {
-        let wanted = json!({
+        let payload = json!({
             "refund_no": request.refund_no,
             "trade_no": request.trade_no,
             "transaction_id": request.transaction_id,
@@ -264,45 +260,45 @@ impl PaymentGateway for SignedHttp {
             "currency": request.amount.currency,
             "reason": request.reason,
         });
+
         let (status, body) = self
-            .call(Method::POST, "/refunds", Some(&wanted), Some(&request.refund_no))
+            .call(Method::POST, "/refunds", Some(&payload), Some(&request.refund_no))
             .await?;
+
         match status {
             StatusCode::OK | StatusCode::CREATED | StatusCode::ACCEPTED => {
-                requested_refund(parse(&body)?, &request.refund_no)
+                requested_refund(parse_json(&body)?, &request.refund_no)
             }
             StatusCode::CONFLICT if !has_code(&body, "refund_refused") => Err(GatewayFault::Transient(
                 "the same refund is still in progress".to_owned(),
             )),
-            status => Err(unexpected(status, &body)),
+            status => Err(unexpected_response(status, &body)),
         }
     }
 
     async fn query_refund(&self, request: &RefundRequest) -> Result<Refund, GatewayFault> {
         let refund_no = &request.refund_no;
-        let (status, body) = self
-            .call(Method::GET, &format!("/refunds/{}", escape(refund_no)), None, None)
-            .await?;
+        let path = format!("/refunds/{}", escape(refund_no));
+        let (status, body) = self.call(Method::GET, &path, None, None).await?;
+
         match status {
-            StatusCode::OK => requested_refund(parse(&body)?, refund_no),
-            _ if has_code(&body, "refund_not_found") => Ok(Refund {
-                state: RefundState::NotFound,
-                succeeded_at: None,
-            }),
-            status => Err(unexpected(status, &body)),
+            StatusCode::OK => requested_refund(parse_json(&body)?, refund_no),
+            _ if has_code(&body, "refund_not_found") => Ok(Refund::in_state(RefundState::NotFound)),
+            status => Err(unexpected_response(status, &body)),
         }
     }
 
     async fn parse_notification(&self, headers: &HeaderMap, body: &[u8]) -> Result<Notification, GatewayFault> {
-        self.verify(headers, "NOTIFICATION", body, false)?;
-        Ok(match parse(body)? {
-            NotificationBody::Trade(trade) => {
-                let trade_no = trade.trade_no.clone();
-                Notification::Trade {
-                    trade_no,
-                    trade: trade.trade(body),
-                }
-            }
+        // There is no replay check, because the service may repeat a notification.
+        self.secrets
+            .verify(headers, "NOTIFICATION", body, self.environment.clock.now())
+            .map_err(|error| invalid(&error.to_string()))?;
+
+        Ok(match parse_json(body)? {
+            NotificationBody::Trade(trade) => Notification::Trade {
+                trade_no: trade.trade_no.clone(),
+                trade: trade.into_trade(body),
+            },
             NotificationBody::Refund(body) => Notification::Refund {
                 refund_no: body.refund_no.clone(),
                 refund: refund(body),
@@ -316,29 +312,31 @@ fn requested_refund(body: RefundBody, refund_no: &str) -> Result<Refund, Gateway
     Ok(refund(body))
 }
 
-fn has_code(body: &[u8], wanted: &str) -> bool {
-    error_body(body).is_some_and(|error| error.code == wanted)
+fn has_code(body: &[u8], code: &str) -> bool {
+    error_body(body).is_some_and(|error| error.code == code)
 }
 
 fn error_body(body: &[u8]) -> Option<ErrorBody> {
     serde_json::from_slice(body).ok()
 }
 
-fn unexpected(status: StatusCode, body: &[u8]) -> GatewayFault {
+fn unexpected_response(status: StatusCode, body: &[u8]) -> GatewayFault {
     if status == StatusCode::NOT_FOUND {
         return GatewayFault::Misconfigured(
             "HTTP 404 without the code of a missing trade or refund: the URL may be wrong".to_owned(),
         );
     }
+
     match error_body(body) {
         Some(error) => GatewayFault::Rejected {
-            code: shortened(&error.code),
-            detail: shortened(&error.message.unwrap_or_default()),
+            code: truncate(&error.code),
+            detail: truncate(&error.message.unwrap_or_default()),
         },
         None => GatewayFault::Protocol(format!("HTTP {status} without a code")),
     }
 }
 
+/// Escapes a segment of a URL path.
 pub(crate) fn escape(part: &str) -> String {
     /// Characters that RFC 3986 calls unreserved are not escaped.
     const PATH: AsciiSet = NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');

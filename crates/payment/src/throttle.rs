@@ -1,4 +1,4 @@
-//! Limit for downloads of certificates, which anybody can trigger with a forged notification.
+//! Rate limit for certificate downloads, which any client can trigger with a forged notification.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use tokio::sync::{Mutex, MutexGuard};
 
 const INTERVAL: Duration = Duration::from_secs(10);
 
-/// `Throttle` admits one action per interval. It holds the start time of the last one.
+/// `Throttle` admits one action per interval. It stores the start time of the last one.
 #[derive(Default)]
 pub(crate) struct Throttle(Mutex<Option<OffsetDateTime>>);
 

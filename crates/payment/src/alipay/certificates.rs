@@ -21,12 +21,13 @@ pub struct AlipayCertificates {
 }
 
 impl AlipayCertificates {
-    /// Combines the contents of the three files. `alipay` begins with Alipay's certificate; its issuers and further
+    /// Combines the contents of the three files. `alipay` starts with Alipay's certificate; its issuers and further
     /// certificates of Alipay may follow.
     #[must_use]
     pub fn new(application: &Certificate, alipay: &[Certificate], roots: &[Certificate]) -> Self {
-        let further = alipay.iter().skip(1).filter(|certificate| !certificate.is_authority);
-        let signers = alipay.iter().take(1).chain(further).cloned().collect();
+        let first = alipay.iter().take(1);
+        let others = alipay.iter().skip(1).filter(|certificate| !certificate.is_ca);
+        let signers = first.chain(others).cloned().collect();
 
         // The root file also has SM2 and ECDSA certificates, which do not count with RSA2.
         let roots: Vec<Certificate> = roots.iter().filter(|root| root.has_rsa_signature).cloned().collect();
@@ -58,7 +59,7 @@ impl AlipayCertificates {
     }
 
     /// Verifies a downloaded certificate chain and returns its key. The name must equal that of a configured
-    /// certificate, because the same roots also vouch for the applications of all merchants.
+    /// certificate, because the same roots also certify the applications of all merchants.
     pub(super) fn verify_renewal(&self, chain: &[u8], now: OffsetDateTime) -> Result<PublicKey, BadKey> {
         let file = KeyFile::parse(chain, "")?;
         let chain = file.certificates()?;
@@ -109,11 +110,10 @@ impl AlipayCertificates {
     }
 }
 
+/// Returns a certificate's SN: the MD5 hash of its issuer and its decimal serial number.
 fn sn(certificate: &Certificate) -> String {
-    HEXLOWER.encode(&Md5::digest(format!(
-        "{}{}",
-        certificate.issuer, certificate.serial_decimal
-    )))
+    let input = format!("{}{}", certificate.issuer, certificate.serial_decimal);
+    HEXLOWER.encode(&Md5::digest(input))
 }
 
 #[cfg(test)]
@@ -129,22 +129,23 @@ mod tests {
         .unwrap()
     }
 
+    fn parse(name: &str) -> Vec<Certificate> {
+        let file = KeyFile::parse(&read(name), "").unwrap();
+        file.certificates().unwrap().to_vec()
+    }
+
+    fn certificates() -> AlipayCertificates {
+        AlipayCertificates::new(&parse("alipay-app")[0], &parse("alipay"), &parse("alipay-root"))
+    }
+
+    #[test]
+    fn the_key_of_the_issuer_is_not_used_for_responses() {
+        assert_eq!(certificates().public_keys().count(), 1);
+    }
+
     #[test]
     fn a_renewed_certificate_needs_the_same_name_and_a_valid_chain() {
-        let parse = |name| {
-            KeyFile::parse(&read(name), "")
-                .unwrap()
-                .certificates()
-                .unwrap()
-                .to_vec()
-        };
-        let [application, alipay, roots] = ["alipay-app", "alipay", "alipay-root"].map(parse);
-        let certificates = AlipayCertificates::new(&application[0], &alipay, &roots);
-        assert_eq!(
-            certificates.public_keys().count(),
-            1,
-            "the key of the issuer signs no responses"
-        );
+        let certificates = certificates();
         assert!(certificates.verify_renewal(&read("alipay-renewed"), NOW).is_ok());
 
         for (name, year, reason) in [

@@ -1,11 +1,11 @@
 //! Calls to Alipay's gateway: signed requests, verified responses, and the download of a renewed certificate.
 
 use std::collections::BTreeMap;
-use std::sync::{PoisonError, RwLock};
 
 use data_encoding::BASE64;
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, Request, StatusCode};
+use parking_lot::RwLock;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
@@ -13,9 +13,9 @@ use signed::Environment;
 use url::Url;
 
 use super::certificates::AlipayCertificates;
-use super::codes::{Refusal, refusal};
-use super::form::{encoded, text_to_sign};
-use crate::gateway::{invalid, parse_json, shortened, unsigned};
+use super::codes::{Rejection, classify};
+use super::form::{encode_form, text_to_sign};
+use crate::gateway::parse::{invalid, parse_json, truncate, unsigned};
 use crate::throttle::Throttle;
 use crate::{GatewayFault, PrivateKey, PublicKey, beijing_time};
 
@@ -51,12 +51,12 @@ pub(super) struct Client {
     probes: Throttle,
 }
 
-/// Verified response: the signed node with the result, or the error.
-type Answer = Result<Vec<u8>, Refusal>;
+/// Verified response: the signed JSON of the result, or the reason why Alipay rejected the call.
+type Reply = Result<Vec<u8>, Rejection>;
 
 /// Response before its verification.
 struct Envelope {
-    /// Member that is named after the method and holds the result. The signature covers its exact bytes.
+    /// JSON of the result, from the member that is named after the method. The signature covers its exact bytes.
     node: String,
     signature: Option<String>,
     /// ID of the certificate that has signed, in certificate mode.
@@ -66,7 +66,7 @@ struct Envelope {
 
 /// Fields of every result, which show whether the call has succeeded.
 #[derive(Deserialize)]
-struct Head {
+struct ResultStatus {
     code: String,
     msg: Option<String>,
     sub_code: Option<String>,
@@ -74,7 +74,7 @@ struct Head {
 }
 
 #[derive(Deserialize)]
-struct Download {
+struct CertificateDownload {
     alipay_cert_content: String,
 }
 
@@ -102,7 +102,7 @@ impl Client {
     }
 
     /// Makes a call. A response about a trade is accepted only if it is signed.
-    pub(super) async fn call(&self, method: &str, content: &Value) -> Result<Answer, GatewayFault> {
+    pub(super) async fn call(&self, method: &str, content: &Value) -> Result<Reply, GatewayFault> {
         let response = self.send(method, content).await?;
         if let Some(signature) = &response.signature {
             self.verify_response(&response, signature).await?;
@@ -110,18 +110,24 @@ impl Client {
 
         // An unsigned error about the state of a trade may come from a proxy, so it is not accepted. Other errors
         // change no order, and Alipay does not sign all of them.
-        match (response.refusal()?, &response.signature) {
-            (Some(Refusal::Fault(fault)), _) => Err(fault.with_clock(&response.headers, self.environment.clock.now())),
-            (Some(refusal), Some(_)) => Ok(Err(refusal)),
-            (Some(refusal), None) => Err(unsigned(&refusal)),
+        match (response.rejection()?, &response.signature) {
+            (Some(Rejection::Error(error)), _) => {
+                Err(error.with_clock_hint(&response.headers, self.environment.clock.now()))
+            }
+            (Some(rejection), Some(_)) => Ok(Err(rejection)),
+            (Some(rejection), None) => Err(unsigned(&rejection)),
             (None, Some(_)) => Ok(Ok(response.node.into_bytes())),
             (None, None) => Err(invalid("the signature is missing")),
         }
     }
 
-    /// Checks that Alipay has signed one of the texts of a notification.
-    pub(super) async fn verify_notification(&self, texts: &[Vec<u8>], signature: &str) -> Result<(), GatewayFault> {
-        let verified = self.verify(texts, signature);
+    /// Checks that Alipay has signed one of the candidate forms of a notification.
+    pub(super) async fn verify_notification(
+        &self,
+        candidates: &[Vec<u8>],
+        signature: &str,
+    ) -> Result<(), GatewayFault> {
+        let verified = self.verify(candidates, signature);
         if verified.is_ok() || self.certificates.is_none() {
             return verified;
         }
@@ -131,20 +137,19 @@ impl Client {
             let content = json!({ "out_trade_no": self.environment.nonce.next() });
             let _ = self.call("alipay.trade.query", &content).await;
         }
-        self.verify(texts, signature)
+
+        self.verify(candidates, signature)
     }
 
     pub(super) fn has_several_keys(&self) -> bool {
-        let keys = self.public_keys.read().unwrap_or_else(PoisonError::into_inner);
+        let keys = self.public_keys.read();
         keys.iter().any(|key| *key != keys[0])
     }
 
     async fn send(&self, method: &str, content: &Value) -> Result<Envelope, GatewayFault> {
-        let response = self
-            .environment
-            .transport
-            .send(self.request(method, &content.to_string())?)
-            .await?;
+        let request = self.request(method, &content.to_string())?;
+        let response = self.environment.transport.send(request).await?;
+
         let (parts, body) = response.into_parts();
         if parts.status != StatusCode::OK {
             return Err(GatewayFault::from_status(parts.status));
@@ -152,15 +157,13 @@ impl Client {
 
         let nodes: BTreeMap<String, Box<RawValue>> = parse_json(&body)?;
         let name = format!("{}_response", method.replace('.', "_"));
-        let node = nodes.get(&name).or_else(|| nodes.get("error_response"));
-        let node = node
-            .ok_or_else(|| invalid(&format!("{name} is missing")))?
-            .get()
-            .to_owned();
+        let Some(node) = nodes.get(&name).or_else(|| nodes.get("error_response")) else {
+            return Err(invalid(&format!("{name} is missing")));
+        };
 
         let text = |name: &str| serde_json::from_str(nodes.get(name)?.get()).ok();
         Ok(Envelope {
-            node,
+            node: node.get().to_owned(),
             signature: text("sign"),
             certificate_sn: text("alipay_cert_sn"),
             headers: parts.headers,
@@ -186,24 +189,27 @@ impl Client {
         parameters.remove("biz_content");
         parameters.insert("sign", &signature);
         let mut url = self.base_url.clone();
-        url.set_query(Some(&encoded(&parameters)));
+        url.set_query(Some(&encode_form(&parameters)));
 
-        let request =
-            Request::post(url.as_str()).header(CONTENT_TYPE, "application/x-www-form-urlencoded;charset=utf-8");
-        Ok(request.body(encoded(&BTreeMap::from([("biz_content", content)])).into_bytes())?)
+        let body = encode_form(&BTreeMap::from([("biz_content", content)]));
+        let request = Request::post(url.as_str())
+            .header(CONTENT_TYPE, "application/x-www-form-urlencoded;charset=utf-8")
+            .body(body.into_bytes())?;
+        Ok(request)
     }
 
     /// Verifies a response. A renewed certificate usually keeps its key, so it is downloaded only if no key fits.
     async fn verify_response(&self, response: &Envelope, signature: &str) -> Result<(), GatewayFault> {
         // Alipay's own SDKs also accept a signature of the text without escaped slashes.
-        let texts = [response.node.clone(), response.node.replace("\\/", "/")].map(String::into_bytes);
-        let Err(fault) = self.verify(&texts, signature) else {
+        let candidates = [response.node.clone(), response.node.replace("\\/", "/")].map(String::into_bytes);
+        let Err(error) = self.verify(&candidates, signature) else {
             return Ok(());
         };
 
         let (Some(certificates), Some(sn)) = (&self.certificates, &response.certificate_sn) else {
-            return Err(fault);
+            return Err(error);
         };
+
         if !certificates.contains(sn)
             && let Some(_download) = self.downloads.admit(self.environment.clock.now()).await
         {
@@ -211,27 +217,29 @@ impl Client {
                 invalid(&format!(
                     "it is signed with the unknown certificate {}, whose download failed ({cause}); put Alipay's \
                      current certificate into OVERDUE_ALIPAY_CERTIFICATE_FILE",
-                    shortened(sn)
+                    truncate(sn)
                 ))
             })?;
         }
-        self.verify(&texts, signature)
+
+        self.verify(&candidates, signature)
     }
 
-    /// Adds the key of a renewed certificate. The chain vouches for it, because no known key signs the download.
+    /// Adds the key of a renewed certificate. No known key signs the download, so its chain is verified instead.
     async fn download(&self, certificates: &AlipayCertificates, sn: &str) -> Result<(), GatewayFault> {
         let response = self
             .send("alipay.open.app.alipaycert.download", &json!({ "alipay_cert_sn": sn }))
             .await?;
-        if let Some(refusal) = response.refusal()? {
-            return Err(refusal.into_fault());
+        if let Some(rejection) = response.rejection()? {
+            return Err(rejection.into_error());
         }
 
-        let Download { alipay_cert_content } = parse_json(response.node.as_bytes())?;
-        let key = certificates.verify_renewal(alipay_cert_content.as_bytes(), self.environment.clock.now());
-        let key = key.map_err(|error| invalid(&error.0))?;
+        let CertificateDownload { alipay_cert_content } = parse_json(response.node.as_bytes())?;
+        let key = certificates
+            .verify_renewal(alipay_cert_content.as_bytes(), self.environment.clock.now())
+            .map_err(|error| invalid(&error.0))?;
 
-        let mut keys = self.public_keys.write().unwrap_or_else(PoisonError::into_inner);
+        let mut keys = self.public_keys.write();
         if !keys.contains(&key) {
             tracing::info!(sn, "Alipay's renewed certificate is in use");
             keys.push(key);
@@ -239,17 +247,17 @@ impl Client {
         Ok(())
     }
 
-    /// Checks that one of these texts was signed with one of the gateway's keys.
-    fn verify(&self, texts: &[Vec<u8>], signature: &str) -> Result<(), GatewayFault> {
+    /// Checks that one of the candidates was signed with one of the gateway's keys.
+    fn verify(&self, candidates: &[Vec<u8>], signature: &str) -> Result<(), GatewayFault> {
         let signature = BASE64
             .decode(signature.as_bytes())
             .map_err(|_| invalid("the signature is not base64"))?;
-        let keys = self.public_keys.read().unwrap_or_else(PoisonError::into_inner);
-        if texts
-            .iter()
-            .any(|text| keys.iter().any(|key| key.verify(text, &signature).is_ok()))
-        {
-            return Ok(());
+
+        let keys = self.public_keys.read();
+        for message in candidates {
+            if keys.iter().any(|key| key.verify(message, &signature).is_ok()) {
+                return Ok(());
+            }
         }
 
         let variable = match self.certificates {
@@ -264,14 +272,18 @@ impl Client {
 
 impl Envelope {
     /// Returns the error, or `None` if the call has succeeded.
-    fn refusal(&self) -> Result<Option<Refusal>, GatewayFault> {
-        let Head {
+    fn rejection(&self) -> Result<Option<Rejection>, GatewayFault> {
+        let ResultStatus {
             code,
             msg,
             sub_code,
             sub_msg,
         } = parse_json(self.node.as_bytes())?;
+        if code == SUCCESS {
+            return Ok(None);
+        }
+
         let detail = sub_msg.or(msg).unwrap_or_default();
-        Ok((code != SUCCESS).then(|| refusal(&code, &sub_code.unwrap_or_default(), &detail)))
+        Ok(Some(classify(&code, &sub_code.unwrap_or_default(), &detail)))
     }
 }

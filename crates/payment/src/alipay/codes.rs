@@ -4,7 +4,7 @@
 use order::{CloseOutcome, TradeState};
 
 use crate::GatewayFault;
-use crate::gateway::shortened;
+use crate::gateway::parse::truncate;
 
 pub(super) fn trade_state(name: &str) -> TradeState {
     match name {
@@ -12,39 +12,50 @@ pub(super) fn trade_state(name: &str) -> TradeState {
         // `TRADE_FINISHED` is a paid trade whose period for refunds has ended.
         "TRADE_SUCCESS" | "TRADE_FINISHED" => TradeState::Paid,
         "TRADE_CLOSED" => TradeState::Closed,
-        other => TradeState::Unrecognized(shortened(other)),
+        other => TradeState::Unrecognized(truncate(other)),
     }
 }
 
 /// Meaning of an error code, independent of the call.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Refusal {
+pub(super) enum Rejection {
     /// The trade does not exist.
     NotFound,
     /// The trade is closed.
     Closed,
     /// The state of the trade does not allow the call.
     State(String),
-    Fault(GatewayFault),
+    /// The call failed, and the state of the trade is unknown.
+    Error(GatewayFault),
 }
 
-pub(super) fn refusal(code: &str, sub_code: &str, message: &str) -> Refusal {
-    let (code, sub_code) = (shortened(code), shortened(sub_code));
-    let detail = format!("{sub_code} ({code}): {}", shortened(message));
-    Refusal::Fault(match sub_code.as_str() {
-        "ACQ.TRADE_NOT_EXIST" => return Refusal::NotFound,
-        "ACQ.TRADE_HAS_CLOSE" => return Refusal::Closed,
+/// Returns the meaning of an error response.
+pub(super) fn classify(code: &str, sub_code: &str, message: &str) -> Rejection {
+    match sub_code {
+        "ACQ.TRADE_NOT_EXIST" => Rejection::NotFound,
+        "ACQ.TRADE_HAS_CLOSE" => Rejection::Closed,
         "ACQ.REASON_TRADE_STATUS_INVALID"
         | "ACQ.REASON_ILLEGAL_STATUS"
         | "ACQ.TRADE_STATUS_ERROR"
         | "ACQ.TRADE_HAS_SUCCESS"
-        | "ACQ.TRADE_HAS_FINISHED" => return Refusal::State(sub_code),
+        | "ACQ.TRADE_HAS_FINISHED" => Rejection::State(sub_code.to_owned()),
+        _ => Rejection::Error(gateway_error(code, sub_code, message)),
+    }
+}
+
+fn gateway_error(code: &str, sub_code: &str, message: &str) -> GatewayFault {
+    let code = truncate(code);
+    let sub_code = truncate(sub_code);
+    let detail = format!("{sub_code} ({code}): {}", truncate(message));
+
+    match sub_code.as_str() {
         "ACQ.SYSTEM_ERROR" | "isp.unknow-error" | "isp.unknown-error" => GatewayFault::Transient(detail),
         "isv.missing-app-cert-sn" => GatewayFault::Misconfigured(detail)
             .with_note("the application is in certificate mode: set its three certificates, see docs/alipay.md"),
         sub if sub.contains("call-limited") => GatewayFault::RateLimited(detail),
         sub if is_authentication_error(sub) => GatewayFault::Unauthenticated(detail),
         sub if sub.starts_with("isv.") || sub == "ACQ.INVALID_PARAMETER" => GatewayFault::Misconfigured(detail),
+        // For an unknown `sub_code`, the category decides.
         _ => match code.as_str() {
             "20000" => GatewayFault::Transient(detail),
             "20001" | "40006" => GatewayFault::Unauthenticated(detail),
@@ -52,10 +63,10 @@ pub(super) fn refusal(code: &str, sub_code: &str, message: &str) -> Refusal {
             "40005" => GatewayFault::RateLimited(detail),
             _ => GatewayFault::Rejected {
                 code: sub_code,
-                detail: shortened(message),
+                detail: truncate(message),
             },
         },
-    })
+    }
 }
 
 fn is_authentication_error(sub_code: &str) -> bool {
@@ -73,23 +84,23 @@ fn is_authentication_error(sub_code: &str) -> bool {
     )
 }
 
-impl Refusal {
+impl Rejection {
     /// Converts the error of a close into an outcome. A wrong guess does no harm, because the worker queries the trade
     /// again after every close.
-    pub(super) fn of_close(self) -> Result<CloseOutcome, GatewayFault> {
+    pub(super) fn into_close_result(self) -> Result<CloseOutcome, GatewayFault> {
         match self {
             Self::NotFound => Ok(CloseOutcome::NotFound),
             Self::Closed => Ok(CloseOutcome::AlreadyClosed),
             // The usual reason is that the trade was paid.
             Self::State(_) => Ok(CloseOutcome::AlreadyPaid),
-            Self::Fault(fault) => Err(fault),
+            Self::Error(error) => Err(error),
         }
     }
 
-    /// Converts an error that the caller does not handle itself. All but `Fault` become `Rejected`.
-    pub(super) fn into_fault(self) -> GatewayFault {
+    /// Converts an error that the caller does not handle itself. All but `Error` become `Rejected`.
+    pub(super) fn into_error(self) -> GatewayFault {
         match self {
-            Self::Fault(fault) => fault,
+            Self::Error(error) => error,
             Self::State(code) => GatewayFault::Rejected {
                 code,
                 detail: "the state of the trade does not allow it".to_owned(),
@@ -107,8 +118,8 @@ mod tests {
     use super::*;
 
     fn kind(code: &str, sub_code: &str) -> String {
-        match refusal(code, sub_code, "") {
-            Refusal::Fault(fault) => fault.kind().to_owned(),
+        match classify(code, sub_code, "") {
+            Rejection::Error(error) => error.kind().to_owned(),
             other => format!("{other:?}").split('(').next().unwrap_or_default().to_owned(),
         }
     }
@@ -140,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn only_known_names_are_states() {
+    fn unknown_state_names_are_unrecognized() {
         assert_eq!(trade_state("TRADE_FINISHED"), TradeState::Paid);
         assert_eq!(
             trade_state("trade_closed"),

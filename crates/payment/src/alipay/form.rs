@@ -1,39 +1,41 @@
-//! Alipay's formats: text to be signed, and amounts in yuan.
+//! Alipay's formats: the string to sign, form encoding, and amounts in yuan.
 
 use std::collections::BTreeMap;
 
 use url::form_urlencoded::Serializer;
 
 use crate::GatewayFault;
-use crate::gateway::invalid;
+use crate::gateway::parse::invalid;
 
-/// Returns the text that is signed: pairs `name=value` without empty values, sorted by name and joined by `&`.
+/// Returns the string to sign: pairs `name=value` without empty values, sorted by name and joined by `&`.
 pub(super) fn text_to_sign(parameters: &BTreeMap<&str, &str>) -> String {
-    let pairs = parameters
+    parameters
         .iter()
         .filter(|(_, value)| !value.is_empty())
-        .map(|(name, value)| format!("{name}={value}"));
-    pairs.collect::<Vec<_>>().join("&")
+        .map(|(name, value)| format!("{name}={value}"))
+        .collect::<Vec<_>>()
+        .join("&")
 }
 
 /// Encodes parameters as `application/x-www-form-urlencoded`.
-pub(super) fn encoded(parameters: &BTreeMap<&str, &str>) -> String {
+pub(super) fn encode_form(parameters: &BTreeMap<&str, &str>) -> String {
     Serializer::new(String::new()).extend_pairs(parameters).finish()
 }
 
 /// Formats an amount: 1999 becomes `19.99`.
-pub(super) fn yuan(minor: i64) -> String {
+pub(super) fn format_yuan(minor: i64) -> String {
     format!("{}.{:02}", minor / 100, minor % 100)
 }
 
 /// Parses an amount without floating-point numbers: `19.99` becomes 1999.
-pub(super) fn minor(yuan: &str) -> Result<i64, GatewayFault> {
+pub(super) fn parse_yuan(yuan: &str) -> Result<i64, GatewayFault> {
     let malformed = || invalid("an amount does not have the form 19.99");
     let (whole, cents) = yuan.split_once('.').unwrap_or((yuan, ""));
     // `parse` accepts a leading sign, but only digits after that.
     if whole.is_empty() || cents.len() > 2 || !whole.bytes().all(|byte| byte.is_ascii_digit()) {
         return Err(malformed());
     }
+
     format!("{whole}{cents:0<2}").parse().map_err(|_| malformed())
 }
 
@@ -42,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn amounts_are_exact_both_ways() {
+    fn amounts_are_converted_exactly() {
         for (text, amount) in [
             ("0.01", 1),
             ("19.99", 1999),
@@ -50,11 +52,16 @@ mod tests {
             ("7", 700),
             ("90071992547409.93", 9_007_199_254_740_993),
         ] {
-            assert_eq!(minor(text).unwrap(), amount, "{text}");
+            assert_eq!(parse_yuan(text).unwrap(), amount, "{text}");
         }
+
         for amount in [0, 1, 99, 100, 1999, 9_007_199_254_740_993] {
-            assert_eq!(minor(&yuan(amount)).unwrap(), amount);
+            assert_eq!(parse_yuan(&format_yuan(amount)).unwrap(), amount);
         }
+    }
+
+    #[test]
+    fn malformed_amounts_are_rejected() {
         for wrong in [
             "",
             ".5",
@@ -66,10 +73,11 @@ mod tests {
             "\u{661}.00",
             "99999999999999999999",
         ] {
-            assert!(minor(wrong).is_err(), "{wrong:?}");
+            assert!(parse_yuan(wrong).is_err(), "{wrong:?}");
         }
+
         for cents in ["-5", "+5", " 5", "5.", "x"] {
-            assert!(minor(&format!("1.{cents}")).is_err(), "{cents:?}");
+            assert!(parse_yuan(&format!("1.{cents}")).is_err(), "{cents:?}");
         }
     }
 

@@ -9,7 +9,7 @@ mod certificates;
 mod client;
 mod codes;
 mod form;
-mod notice;
+mod notification;
 
 use std::time::Duration;
 
@@ -22,10 +22,10 @@ use signed::Environment;
 use support::finding::{Evidence, Finding};
 
 use self::client::Client;
-use self::codes::{Refusal, trade_state};
-use self::form::{minor, yuan};
-use self::notice::Notice;
-use crate::gateway::{check_number, foreign_application, invalid, listed, parse_json};
+use self::codes::{Rejection, trade_state};
+use self::form::{format_yuan, parse_yuan};
+use self::notification::NotificationForm;
+use crate::gateway::parse::{check_number, invalid, parse_json, split_list, truncate, unlisted_application};
 use crate::{
     Acknowledgement, GatewayFault, Language, Notification, PaymentGateway, Refund, RefundRequest, RefundState,
     beijing_time,
@@ -43,11 +43,9 @@ pub struct Alipay {
 /// Only currency of Alipay, in yuan with two decimals.
 const CURRENCY: &str = "CNY";
 
-/// Pattern for trade numbers and its description (`out_trade_no` in <https://opendocs.alipay.com/open/02ekfp>).
-const TRADE_NUMBERS: (&str, &str) = (
-    "^[A-Za-z0-9_]{1,64}$",
-    "Alipay's trade numbers have 1 to 64 characters of A-Z a-z 0-9 _",
-);
+/// Valid trade numbers (`out_trade_no` in <https://opendocs.alipay.com/open/02ekfp>).
+const TRADE_NO_PATTERN: &str = "^[A-Za-z0-9_]{1,64}$";
+const TRADE_NO_RULE: &str = "Alipay's trade numbers have 1 to 64 characters of A-Z a-z 0-9 _";
 
 /// Maximum time for which a trade can be paid (`timeout_express`), and its default.
 const PAYABLE_FOR: Duration = Duration::from_hours(15 * 24);
@@ -59,21 +57,23 @@ impl Alipay {
     /// Creates a client. It sends nothing yet.
     #[must_use]
     pub fn new(settings: &AlipaySettings, environment: Environment) -> Self {
-        let app_ids = listed(&settings.app_id);
+        let app_ids = split_list(&settings.app_id);
         let signing_app_id = app_ids.first().cloned().unwrap_or_default();
+
         Self {
             client: Client::new(signing_app_id, settings, environment),
             app_ids,
         }
     }
 
-    /// Checks that a text can be a trade number at Alipay. The error describes valid numbers.
+    /// Checks that a string can be a trade number at Alipay. The error describes valid numbers.
     pub fn check_trade_no(trade_no: &str) -> Result<(), String> {
-        let legal = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
-        if (1..=64).contains(&trade_no.len()) && trade_no.bytes().all(legal) {
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
+        if (1..=64).contains(&trade_no.len()) && trade_no.bytes().all(is_allowed) {
             return Ok(());
         }
-        Err(TRADE_NUMBERS.1.to_owned())
+
+        Err(TRADE_NO_RULE.to_owned())
     }
 
     fn refund_content(request: &RefundRequest) -> Value {
@@ -108,7 +108,7 @@ struct RefundQueryBody {
 
 /// Builds a trade from the fields of a response or notification. Alipay reports a fully refunded trade as closed, so a
 /// closed trade with a time of payment counts as refunded.
-fn trade(
+fn build_trade(
     status: &str,
     transaction_id: Option<&str>,
     amount: Option<&str>,
@@ -116,11 +116,12 @@ fn trade(
     signed_body: &[u8],
 ) -> Result<Trade, GatewayFault> {
     let paid_at = beijing_time::parse(paid_at)?;
-    let amount = amount.map(minor).transpose()?;
+    let amount = amount.map(parse_yuan).transpose()?;
     let (state, refunded_minor) = match trade_state(status) {
         TradeState::Closed if paid_at.is_some() => (TradeState::Refunded, amount.unwrap_or(0)),
         state => (state, 0),
     };
+
     Ok(Trade {
         transaction_id: transaction_id.filter(|id| !id.is_empty()).map(str::to_owned),
         paid_at,
@@ -161,7 +162,7 @@ impl PaymentGateway for Alipay {
     }
 
     fn trade_numbers(&self) -> Option<(&'static str, &'static str)> {
-        Some(TRADE_NUMBERS)
+        Some((TRADE_NO_PATTERN, TRADE_NO_RULE))
     }
 
     fn check_trade_no(&self, trade_no: &str) -> Result<(), String> {
@@ -169,102 +170,97 @@ impl PaymentGateway for Alipay {
     }
 
     async fn query(&self, trade_no: &str) -> Result<Trade, GatewayFault> {
-        match self
-            .client
-            .call("alipay.trade.query", &json!({ "out_trade_no": trade_no }))
-            .await?
-        {
-            Ok(node) => {
-                let body: TradeBody = parse_json(&node)?;
-                check_number(&body.out_trade_no, trade_no, "trade")?;
-                let (id, amount) = (body.trade_no.as_deref(), body.total_amount.as_deref());
-                trade(&body.trade_status, id, amount, body.send_pay_date.as_deref(), &node)
-            }
-            Err(Refusal::NotFound) => Ok(Trade::in_state(TradeState::NotFound)),
-            Err(refusal) => Err(refusal.into_fault()),
-        }
+        let content = json!({ "out_trade_no": trade_no });
+        let node = match self.client.call("alipay.trade.query", &content).await? {
+            Ok(node) => node,
+            Err(Rejection::NotFound) => return Ok(Trade::in_state(TradeState::NotFound)),
+            Err(rejection) => return Err(rejection.into_error()),
+        };
+
+        let body: TradeBody = parse_json(&node)?;
+        check_number(&body.out_trade_no, trade_no, "trade")?;
+
+        build_trade(
+            &body.trade_status,
+            body.trade_no.as_deref(),
+            body.total_amount.as_deref(),
+            body.send_pay_date.as_deref(),
+            &node,
+        )
     }
 
     /// Closes the trade with `alipay.trade.close`. The call `alipay.trade.cancel` must never be used, because it
     /// refunds a paid trade.
     async fn close(&self, trade_no: &str) -> Result<CloseOutcome, GatewayFault> {
-        let answer = self
-            .client
-            .call("alipay.trade.close", &json!({ "out_trade_no": trade_no }))
-            .await?;
-        answer.map_or_else(Refusal::of_close, |_| Ok(CloseOutcome::Accepted))
+        let content = json!({ "out_trade_no": trade_no });
+
+        match self.client.call("alipay.trade.close", &content).await? {
+            Ok(_) => Ok(CloseOutcome::Accepted),
+            Err(rejection) => rejection.into_close_result(),
+        }
     }
 
     async fn refund(&self, request: &RefundRequest) -> Result<Refund, GatewayFault> {
         if request.amount.currency != CURRENCY {
-            let (code, detail) = ("currency".to_owned(), format!("Alipay only supports {CURRENCY}"));
-            return Err(GatewayFault::Rejected { code, detail });
+            return Err(GatewayFault::Rejected {
+                code: "currency".to_owned(),
+                detail: format!("Alipay only supports {CURRENCY}"),
+            });
         }
+
         let mut content = Self::refund_content(request);
-        content["refund_amount"] = json!(yuan(request.amount.minor));
+        content["refund_amount"] = json!(format_yuan(request.amount.minor));
         content["refund_reason"] = json!(request.reason);
+
         let node = self
             .client
             .call("alipay.trade.refund", &content)
             .await?
-            .map_err(Refusal::into_fault)?;
+            .map_err(Rejection::into_error)?;
         let body: RefundBody = parse_json(&node)?;
+
         // `N` means that this call moved no money: the refund may have been made before, or may be in progress.
-        let moved = body.fund_change.as_deref() == Some("Y");
-        let state = if moved {
+        let state = if body.fund_change.as_deref() == Some("Y") {
             RefundState::Succeeded
         } else {
             RefundState::Processing
         };
-        Ok(Refund {
-            state,
-            succeeded_at: None,
-        })
+        Ok(Refund::in_state(state))
     }
 
     async fn query_refund(&self, request: &RefundRequest) -> Result<Refund, GatewayFault> {
-        match self
-            .client
-            .call("alipay.trade.fastpay.refund.query", &Self::refund_content(request))
-            .await?
-        {
-            Ok(node) => {
-                let body: RefundQueryBody = parse_json(&node)?;
-                if let Some(reported) = &body.out_request_no {
-                    check_number(reported, &request.refund_no, "refund")?;
-                }
-                let state = match body.refund_status.as_deref() {
-                    Some("REFUND_SUCCESS") => RefundState::Succeeded,
-                    // The refund was not received, or it failed. It is requested again under the same number.
-                    None | Some("") => RefundState::NotFound,
-                    Some(other) => RefundState::Unrecognized(crate::gateway::shortened(other)),
-                };
-                Ok(Refund {
-                    state,
-                    succeeded_at: None,
-                })
-            }
-            Err(Refusal::NotFound) => Ok(Refund {
-                state: RefundState::NotFound,
-                succeeded_at: None,
-            }),
-            Err(refusal) => Err(refusal.into_fault()),
+        let content = Self::refund_content(request);
+        let node = match self.client.call("alipay.trade.fastpay.refund.query", &content).await? {
+            Ok(node) => node,
+            Err(Rejection::NotFound) => return Ok(Refund::in_state(RefundState::NotFound)),
+            Err(rejection) => return Err(rejection.into_error()),
+        };
+
+        let body: RefundQueryBody = parse_json(&node)?;
+        if let Some(reported) = &body.out_request_no {
+            check_number(reported, &request.refund_no, "refund")?;
         }
+
+        let state = match body.refund_status.as_deref() {
+            Some("REFUND_SUCCESS") => RefundState::Succeeded,
+            // The refund was not received, or it failed. It is requested again under the same number.
+            None | Some("") => RefundState::NotFound,
+            Some(other) => RefundState::Unrecognized(truncate(other)),
+        };
+        Ok(Refund::in_state(state))
     }
 
     async fn check_other_credentials(&self) -> Evidence {
-        let untested = self.client.has_several_keys().then(|| {
-            let advice = "compare the others with the open platform";
-            Finding::new(
+        let mut evidence = Evidence::default();
+
+        if self.client.has_several_keys() {
+            evidence.not_verified.push(Finding::new(
                 "Alipay's public keys",
                 "a query tests only the one that signs its response",
-                advice,
-            )
-        });
-        Evidence {
-            not_verified: untested.into_iter().collect(),
-            ..Evidence::default()
+                "compare the others with the open platform",
+            ));
         }
+        evidence
     }
 
     /// Returns the exact body that Alipay expects; after any other one, it repeats the notification.
@@ -276,30 +272,35 @@ impl PaymentGateway for Alipay {
     }
 
     async fn parse_notification(&self, _: &HeaderMap, body: &[u8]) -> Result<Notification, GatewayFault> {
-        let notice = Notice::read(body)?;
-        let parameters = notice.texts()?;
+        let form = NotificationForm::parse(body)?;
+        let parameters = form.decode()?;
         let get = |name: &str| parameters.get(name).map(String::as_str);
         let missing = |name: &str| GatewayFault::Protocol(format!("{name} is missing"));
+
         let signature = get("sign").ok_or_else(|| invalid("the signature is missing"))?;
         self.client
-            .verify_notification(&notice.texts_to_sign(), signature)
+            .verify_notification(&form.signing_candidates(), signature)
             .await?;
+
         let Some(status) = get("trade_status") else {
             return Ok(Notification::Other(get("notify_type").unwrap_or("unknown").to_owned()));
         };
+
         let trade_no = get("out_trade_no").ok_or_else(|| missing("out_trade_no"))?.to_owned();
-        let mut trade = trade(status, get("trade_no"), get("total_amount"), get("gmt_payment"), body)?;
-        trade.refunded_minor = get("refund_fee")
-            .map(minor)
-            .transpose()?
-            .unwrap_or(trade.refunded_minor);
+        let mut trade = build_trade(status, get("trade_no"), get("total_amount"), get("gmt_payment"), body)?;
+
+        if let Some(refund_fee) = get("refund_fee") {
+            trade.refunded_minor = parse_yuan(refund_fee)?;
+        }
         if trade.state == TradeState::Paid && trade.refunded_minor > 0 {
             trade.state = TradeState::Refunded;
         }
+
         let app_id = get("app_id").ok_or_else(|| missing("app_id"))?;
         if !self.app_ids.iter().any(|own| own == app_id) {
-            trade.discrepancy = Some(foreign_application(app_id, &self.app_ids));
+            trade.discrepancy = Some(unlisted_application(app_id, &self.app_ids));
         }
+
         Ok(Notification::Trade { trade_no, trade })
     }
 }

@@ -5,38 +5,45 @@ use std::collections::BTreeMap;
 use http::Response;
 use time::OffsetDateTime;
 
-use super::form::{encoded, text_to_sign};
+use super::form::{encode_form, text_to_sign};
 use super::*;
-use crate::fakes::{FakeGateway, or_kind, private_key, public_key, refund_request, rsa_signature};
+use crate::fakes::{FakeGateway, map_err_kind, private_key, public_key, refund_request, rsa_signature};
 
 #[test]
-fn only_numbers_that_alipay_takes_are_asked_about() {
+fn trade_numbers_are_validated() {
     for good in ["a", "842317", "A_1", &"9".repeat(64)] {
         assert!(Alipay::check_trade_no(good).is_ok(), "{good}");
     }
+
     for bad in ["", "a-b", "a.b", "a b", "\u{e9}", &"9".repeat(65)] {
         assert!(Alipay::check_trade_no(bad).is_err(), "{bad}");
     }
 }
 
 #[test]
-fn a_closed_trade_that_was_paid_has_gone_back() {
-    let state = |status, paid_at| trade(status, Some("2013"), Some("19.99"), paid_at, b"").unwrap().state;
+fn a_closed_trade_with_a_payment_time_counts_as_refunded() {
+    let state = |status, paid_at| {
+        build_trade(status, Some("2013"), Some("19.99"), paid_at, b"")
+            .unwrap()
+            .state
+    };
+
     assert_eq!(state("TRADE_CLOSED", None), TradeState::Closed);
     assert_eq!(state("TRADE_CLOSED", Some("2014-11-27 15:45:57")), TradeState::Refunded);
     assert_eq!(state("WAIT_BUYER_PAY", None), TradeState::NotPaid);
-    let paid_at = |text| trade("TRADE_SUCCESS", None, None, Some(text), b"").map(|trade| trade.paid_at);
+}
+
+#[test]
+fn payment_times_are_parsed_as_beijing_time() {
+    let paid_at = |text| build_trade("TRADE_SUCCESS", None, None, Some(text), b"").map(|trade| trade.paid_at);
     let expected = OffsetDateTime::from_unix_timestamp(1_417_074_357).unwrap();
-    assert_eq!(
-        paid_at("2014-11-27 15:45:57").unwrap(),
-        Some(expected),
-        "Beijing's time"
-    );
+
+    assert_eq!(paid_at("2014-11-27 15:45:57").unwrap(), Some(expected),);
     assert!(paid_at("yesterday").is_err());
 }
 
 /// Returns a client whose gateway responds to every call with this body.
-fn client(body: &Value) -> Alipay {
+fn client_returning(body: &Value) -> Alipay {
     let settings = AlipaySettings {
         base_url: "http://localhost".parse().unwrap(),
         app_id: "own,second".to_owned(),
@@ -44,6 +51,7 @@ fn client(body: &Value) -> Alipay {
         public_keys: vec![public_key()],
         certificates: None,
     };
+
     Alipay::new(
         &settings,
         FakeGateway::returning(Response::new(body.to_string().into_bytes())).environment(),
@@ -58,6 +66,7 @@ fn signed(name: &str, node: &Value) -> Value {
 async fn an_error_about_a_trade_counts_only_with_a_signature() {
     let name = "alipay_trade_query_response";
     let missing = json!({ "code": "40004", "sub_code": "ACQ.TRADE_NOT_EXIST" });
+
     for (case, body, expected) in [
         ("signed", signed(name, &missing), Ok(TradeState::NotFound)),
         ("unsigned", json!({ name: missing }), Err("protocol")),
@@ -68,7 +77,7 @@ async fn an_error_about_a_trade_counts_only_with_a_signature() {
         ),
     ] {
         assert_eq!(
-            or_kind(client(&body).query("842317").await).map(|trade| trade.state),
+            map_err_kind(client_returning(&body).query("842317").await).map(|trade| trade.state),
             expected,
             "{case}"
         );
@@ -93,12 +102,14 @@ async fn a_refund_succeeds_only_in_yuan_and_if_money_has_moved() {
             },
             ..refund_request()
         };
-        let state = or_kind(client(&body).refund(&request).await).map(|refund| refund.state);
+
+        let state = map_err_kind(client_returning(&body).refund(&request).await).map(|refund| refund.state);
         assert_eq!(state, expected, "{currency} {fund_change}");
     }
 }
 
-async fn notified(app_id: &str, status: &str, refund_fee: &str) -> Trade {
+/// Signs a notification with these fields, and returns the trade that the client parses from it.
+async fn notified_trade(app_id: &str, status: &str, refund_fee: &str) -> Trade {
     let mut form = BTreeMap::from([
         ("app_id", app_id),
         ("out_trade_no", "842317"),
@@ -107,8 +118,9 @@ async fn notified(app_id: &str, status: &str, refund_fee: &str) -> Trade {
     ]);
     let signature = rsa_signature(&text_to_sign(&form));
     form.insert("sign", &signature);
-    let parsed = client(&Value::Null)
-        .parse_notification(&HeaderMap::new(), encoded(&form).as_bytes())
+
+    let parsed = client_returning(&Value::Null)
+        .parse_notification(&HeaderMap::new(), encode_form(&form).as_bytes())
         .await;
     let Ok(Notification::Trade { trade, .. }) = parsed else {
         panic!("{parsed:?}")
@@ -118,13 +130,16 @@ async fn notified(app_id: &str, status: &str, refund_fee: &str) -> Trade {
 
 #[tokio::test]
 async fn a_notified_refund_changes_only_the_state_of_a_paid_trade() {
-    assert_eq!(notified("own", "TRADE_SUCCESS", "0.00").await.state, TradeState::Paid);
     assert_eq!(
-        notified("own", "TRADE_SUCCESS", "0.01").await.state,
+        notified_trade("own", "TRADE_SUCCESS", "0.00").await.state,
+        TradeState::Paid
+    );
+    assert_eq!(
+        notified_trade("own", "TRADE_SUCCESS", "0.01").await.state,
         TradeState::Refunded
     );
     assert_eq!(
-        notified("own", "TRADE_NEW", "0.01").await.state,
+        notified_trade("own", "TRADE_NEW", "0.01").await.state,
         TradeState::Unrecognized("TRADE_NEW".to_owned())
     );
 }
@@ -133,7 +148,7 @@ async fn a_notified_refund_changes_only_the_state_of_a_paid_trade() {
 async fn a_notification_for_a_foreign_application_has_a_discrepancy() {
     for (app_id, is_foreign) in [("own", false), ("second", false), ("foreign", true)] {
         assert_eq!(
-            notified(app_id, "TRADE_SUCCESS", "").await.discrepancy.is_some(),
+            notified_trade(app_id, "TRADE_SUCCESS", "").await.discrepancy.is_some(),
             is_foreign,
             "{app_id}"
         );

@@ -14,12 +14,12 @@ use super::rsa::{PrivateKey, PublicKey, pem};
 /// Prefix of the object identifiers of all RSA signature algorithms.
 const RSA_ALGORITHMS: &str = "1.2.840.113549.1.1.";
 
-/// Certificate of a merchant, a gateway or an authority.
+/// Certificate of a merchant, a gateway or a CA.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Certificate {
     /// Key of the subject.
     pub public_key: PublicKey,
-    /// Common name of the subject, or an empty text.
+    /// Common name of the subject, or an empty string.
     pub common_name: String,
     /// Serial number in upper-case hexadecimal digits.
     pub serial_hex: String,
@@ -27,7 +27,7 @@ pub struct Certificate {
     pub validity: RangeInclusive<OffsetDateTime>,
     /// True if subject and issuer are the same.
     pub is_root: bool,
-    pub(crate) is_authority: bool,
+    pub(crate) is_ca: bool,
     pub(crate) has_rsa_signature: bool,
     pub(crate) serial_decimal: String,
     /// Name of the issuer with the last attribute first: `CN=…,OU=…,O=…,C=CN`.
@@ -52,7 +52,7 @@ impl Certificate {
             serial_hex: HEXUPPER.encode(&parsed.serial.to_bytes_be()),
             validity: parsed.validity().not_before.to_datetime()..=parsed.validity().not_after.to_datetime(),
             is_root: parsed.subject() == parsed.issuer(),
-            is_authority: parsed.is_ca(),
+            is_ca: parsed.is_ca(),
             has_rsa_signature: parsed
                 .signature_algorithm
                 .algorithm

@@ -25,12 +25,11 @@ pub struct KeyFile {
 
 impl KeyFile {
     /// Parses PEM, DER or PKCS#12, or the base64 of one of them. `password` opens a PKCS#12 archive. Lines of PEM
-    /// that begin with `#` are comments.
+    /// that start with `#` are comments.
     pub fn parse(bytes: &[u8], password: &str) -> Result<Self, BadKey> {
         let decoded = decode_base64(&String::from_utf8_lossy(bytes));
         let bytes = decoded.as_deref().unwrap_or(bytes);
-        let text = String::from_utf8_lossy(bytes);
-        let text: String = text
+        let text: String = String::from_utf8_lossy(bytes)
             .split_inclusive('\n')
             .filter(|line| !line.starts_with('#'))
             .collect();
@@ -43,6 +42,7 @@ impl KeyFile {
         } else {
             file.add_der(bytes)?;
         }
+
         Ok(file)
     }
 
@@ -50,13 +50,13 @@ impl KeyFile {
     pub fn private_key(&self) -> Result<&PrivateKey, BadKey> {
         self.private_keys
             .first()
-            .ok_or_else(|| self.lacks("a private key (PKCS#8, PKCS#1 or PKCS#12)"))
+            .ok_or_else(|| self.missing_item_error("a private key (PKCS#8, PKCS#1 or PKCS#12)"))
     }
 
     /// Returns the public keys, at least one.
     pub fn public_keys(&self) -> Result<&[PublicKey], BadKey> {
         if self.public_keys.is_empty() {
-            Err(self.lacks("a PUBLIC KEY"))
+            Err(self.missing_item_error("a PUBLIC KEY"))
         } else {
             Ok(&self.public_keys)
         }
@@ -65,13 +65,13 @@ impl KeyFile {
     /// Returns the certificates, at least one.
     pub fn certificates(&self) -> Result<&[Certificate], BadKey> {
         if self.certificates.is_empty() {
-            Err(self.lacks("a CERTIFICATE"))
+            Err(self.missing_item_error("a CERTIFICATE"))
         } else {
             Ok(&self.certificates)
         }
     }
 
-    /// Adds a PEM block, whose text begins with its label.
+    /// Adds a PEM block, whose text starts with its label.
     fn add_pem(&mut self, block: &str) -> Result<(), BadKey> {
         let (label, rest) = block.split_once("-----").unwrap_or_default();
         if !label.ends_with("KEY") && !label.ends_with("CERTIFICATE") {
@@ -84,8 +84,9 @@ impl KeyFile {
 
         let der = rest
             .split_once("-----END ")
-            .and_then(|(content, _)| decode_base64(content));
-        self.add_der(&der.ok_or_else(|| BadKey("a PEM block of the file is damaged or incomplete".to_owned()))?)
+            .and_then(|(content, _)| decode_base64(content))
+            .ok_or_else(|| BadKey("a PEM block of the file is damaged or incomplete".to_owned()))?;
+        self.add_der(&der)
     }
 
     fn add_pkcs12(&mut self, der: &[u8], password: &str) -> Result<(), BadKey> {
@@ -115,20 +116,21 @@ impl KeyFile {
                 "expected a complete key or certificate as PEM, base64, DER or PKCS#12".to_owned(),
             ));
         }
+
         Ok(())
     }
 
     /// Returns the error for a missing item. The message names the actual content, because files are easily swapped.
-    fn lacks(&self, expected: &str) -> BadKey {
-        let counts = [
-            (self.private_keys.len(), "a private key"),
-            (self.certificates.len(), "a certificate"),
-            (self.public_keys.len(), "a public key"),
-        ];
-        let found = counts
-            .into_iter()
-            .find(|(count, _)| *count > 0)
-            .map_or("something else", |(_, name)| name);
+    fn missing_item_error(&self, expected: &str) -> BadKey {
+        let found = if !self.private_keys.is_empty() {
+            "a private key"
+        } else if !self.certificates.is_empty() {
+            "a certificate"
+        } else if !self.public_keys.is_empty() {
+            "a public key"
+        } else {
+            "something else"
+        };
 
         BadKey(format!("expected {expected}, but the file contains {found}"))
     }

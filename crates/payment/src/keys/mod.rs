@@ -8,7 +8,7 @@ pub use self::certificate::Certificate;
 pub use self::file::KeyFile;
 pub use self::rsa::{PrivateKey, PublicKey};
 
-/// Error for a key that cannot be used; the text gives the reason.
+/// Error for a key that cannot be used, with the reason.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct BadKey(pub String);

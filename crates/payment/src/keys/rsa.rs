@@ -10,7 +10,7 @@ use secrecy::SecretString;
 
 use super::BadKey;
 use crate::GatewayFault;
-use crate::gateway::invalid;
+use crate::gateway::parse::invalid;
 
 /// Private key of a merchant.
 #[derive(Clone)]
@@ -49,6 +49,7 @@ impl PrivateKey {
         self.pair
             .sign(&RSA_PKCS1_SHA256, &SystemRandom::new(), message, &mut signature)
             .map_err(|_| GatewayFault::Unauthenticated("the private key cannot sign".to_owned()))?;
+
         Ok(BASE64.encode(&signature))
     }
 }

@@ -1,17 +1,17 @@
 //! The client for payment services against a service in memory.
 
 use super::*;
-use crate::fakes::{FakeGateway, or_kind, refund_request, service_message, service_response, service_settings};
+use crate::fakes::{FakeGateway, map_err_kind, refund_request, service_message, service_response, service_settings};
 
 /// Returns a client whose service responds to every call with this error.
-fn failing(status: u16, code: &str) -> SignedHttp {
+fn failing_client(status: u16, code: &str) -> SignedHttp {
     let service = FakeGateway::service(vec![(status, json!({ "code": code }))]);
     SignedHttp::new(&service_settings(), service.environment()).unwrap()
 }
 
 #[tokio::test]
-async fn a_trade_is_missing_only_if_the_code_of_the_error_reports_that() {
-    for (status, code, queried, closed) in [
+async fn a_missing_trade_requires_the_code_trade_not_found() {
+    for (status, code, expected_query, expected_close) in [
         (
             404,
             "trade_not_found",
@@ -21,32 +21,33 @@ async fn a_trade_is_missing_only_if_the_code_of_the_error_reports_that() {
         (404, "no_route", Err("misconfigured"), Err("misconfigured")),
         (409, "busy", Err("rejected"), Ok(CloseOutcome::InProgress)),
     ] {
-        let client = failing(status, code);
+        let client = failing_client(status, code);
+
         assert_eq!(
-            or_kind(client.query("842317").await).map(|trade| trade.state),
-            queried,
+            map_err_kind(client.query("842317").await).map(|trade| trade.state),
+            expected_query,
             "{code}"
         );
-        assert_eq!(or_kind(client.close("842317").await), closed, "{code}");
+        assert_eq!(map_err_kind(client.close("842317").await), expected_close, "{code}");
     }
 }
 
 #[tokio::test]
-async fn a_refund_is_missing_only_if_the_code_of_the_error_reports_that() {
+async fn a_missing_refund_requires_the_code_refund_not_found() {
     for (code, expected) in [
         ("refund_not_found", Ok(RefundState::NotFound)),
         ("no_route", Err("misconfigured")),
     ] {
-        let refund = failing(404, code).query_refund(&refund_request()).await;
-        assert_eq!(or_kind(refund).map(|refund| refund.state), expected, "{code}");
+        let refund = failing_client(404, code).query_refund(&refund_request()).await;
+        assert_eq!(map_err_kind(refund).map(|refund| refund.state), expected, "{code}");
     }
 }
 
 #[tokio::test]
-async fn a_refund_in_conflict_is_retried_unless_it_is_refused() {
+async fn a_conflicting_refund_is_retried_unless_it_is_rejected() {
     for (code, kind) in [("in_progress", "transient"), ("refund_refused", "rejected")] {
         assert_eq!(
-            or_kind(failing(409, code).refund(&refund_request()).await),
+            map_err_kind(failing_client(409, code).refund(&refund_request()).await),
             Err(kind),
             "{code}"
         );
@@ -64,12 +65,16 @@ async fn notifications_may_be_repeated_but_responses_may_not() {
     );
     let service = FakeGateway::new(move |request| service_response(request, 200, "second", &trade));
     let client = SignedHttp::new(&service_settings(), service.environment()).unwrap();
+
     for expected in [Ok(TradeState::Closed), Err("protocol")] {
         client
             .parse_notification(notification.headers(), notification.body())
             .await
             .unwrap();
-        assert_eq!(or_kind(client.query("842317").await).map(|trade| trade.state), expected);
+        assert_eq!(
+            map_err_kind(client.query("842317").await).map(|trade| trade.state),
+            expected
+        );
     }
 }
 
@@ -77,5 +82,6 @@ async fn notifications_may_be_repeated_but_responses_may_not() {
 async fn a_response_about_another_trade_is_rejected() {
     let service = FakeGateway::service(vec![(200, json!({ "trade_no": "842318", "state": "closed" }))]);
     let client = SignedHttp::new(&service_settings(), service.environment()).unwrap();
-    assert_eq!(or_kind(client.query("842317").await), Err("protocol"));
+
+    assert_eq!(map_err_kind(client.query("842317").await), Err("protocol"));
 }

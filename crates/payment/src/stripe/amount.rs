@@ -21,7 +21,7 @@ pub(super) fn to_stripe(money: &Money) -> Option<i64> {
     scale(money.minor, stripe, iso)
 }
 
-/// Numbers of units that have the same value.
+/// Conversion rate: `iso` minor units of ISO 4217 are worth `stripe` of Stripe's units.
 struct Ratio {
     iso: i64,
     stripe: i64,
@@ -37,6 +37,7 @@ fn ratio(currency: &str) -> Option<Ratio> {
     }
 }
 
+/// Returns `amount * factor / divisor`, or `None` if that overflows or leaves a remainder.
 fn scale(amount: i64, factor: i64, divisor: i64) -> Option<i64> {
     let product = amount.checked_mul(factor)?;
     (product % divisor == 0).then_some(product / divisor)

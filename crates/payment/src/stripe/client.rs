@@ -8,7 +8,8 @@ use serde::de::DeserializeOwned;
 use signed::Environment;
 use url::{Url, form_urlencoded};
 
-use crate::gateway::{GatewayFault, parse_json, shortened};
+use crate::gateway::GatewayFault;
+use crate::gateway::parse::{parse_json, truncate};
 
 pub(super) const API_VERSION: &str = "2026-12-16.endive";
 
@@ -39,6 +40,7 @@ pub(super) struct Page<T> {
 }
 
 impl Client {
+    /// Returns true for a live key (`sk_live_…`, `rk_live_…`), and false for a test key.
     pub(super) fn is_live(&self) -> bool {
         self.key.expose_secret().split('_').nth(1) == Some("live")
     }
@@ -80,8 +82,8 @@ impl Client {
     }
 
     async fn send<T: DeserializeOwned>(&self, request: http::request::Builder, body: Vec<u8>) -> Reply<T> {
-        let bearer = format!("Bearer {}", self.key.expose_secret());
-        let mut bearer = HeaderValue::try_from(bearer).map_err(http::Error::from)?;
+        let mut bearer =
+            HeaderValue::try_from(format!("Bearer {}", self.key.expose_secret())).map_err(http::Error::from)?;
         bearer.set_sensitive(true);
 
         let request = request
@@ -93,9 +95,11 @@ impl Client {
         if response.status().is_success() {
             return parse_json(response.body()).map(Ok);
         }
-        ApiError::parse(&response)
-            .map(Err)
-            .ok_or_else(|| GatewayFault::from_status(response.status()))
+
+        match ApiError::parse(&response) {
+            Some(error) => Ok(Err(error)),
+            None => Err(GatewayFault::from_status(response.status())),
+        }
     }
 }
 
@@ -116,7 +120,7 @@ impl ApiError {
         let Body { error } = serde_json::from_slice(response.body()).ok()?;
         Some(Self {
             status: response.status(),
-            code: shortened(&error.code.unwrap_or(error.r#type)),
+            code: truncate(&error.code.unwrap_or(error.r#type)),
             message: redacted(&error.message.unwrap_or_default()),
             is_replayed: response
                 .headers()
@@ -127,11 +131,10 @@ impl ApiError {
 }
 
 impl From<ApiError> for GatewayFault {
-    fn from(
-        ApiError {
+    fn from(error: ApiError) -> Self {
+        let ApiError {
             status, code, message, ..
-        }: ApiError,
-    ) -> Self {
+        } = error;
         let detail = format!("HTTP {}: {message}", status.as_u16());
 
         match status.as_u16() {

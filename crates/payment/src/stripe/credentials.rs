@@ -1,4 +1,4 @@
-//! Tests of an API key. A key of another account or mode is valid, and merely finds none of the shop's trades.
+//! Checks of an API key. A key of another account or mode is valid, but finds none of the shop's trades.
 
 use http::StatusCode;
 use serde::Deserialize;
@@ -6,14 +6,15 @@ use serde::de::IgnoredAny;
 use support::finding::{Evidence, Finding};
 
 use super::client::{ApiError, Client, Reply};
-use crate::gateway::{GatewayFault, shortened};
+use crate::gateway::GatewayFault;
+use crate::gateway::parse::truncate;
 
 #[derive(Deserialize)]
 struct Account {
     id: String,
 }
 
-/// Returns a fault if the key is the reason why Stripe has not found a trade.
+/// Returns an error if the key is the reason why Stripe has not found a trade.
 pub(super) async fn explain_missing(
     client: &Client,
     account: &str,
@@ -48,38 +49,40 @@ pub(super) async fn check(client: &Client, account: &str) -> Evidence {
     }
 
     let nonce = client.environment.nonce.next();
-    let (intent, session) = (format!("pi_{nonce}"), format!("cs_{nonce}"));
+    let intent = format!("pi_{nonce}");
+    let session = format!("cs_{nonce}");
 
     let expire = client
         .post(&["checkout", "sessions", &session, "expire"], &[], None)
         .await;
-    judge_permission("expire Checkout Sessions", expire, &mut evidence);
-    // A shop without Checkout does not need that permission.
+    record_permission("expire Checkout Sessions", expire, &mut evidence);
+    // A shop without Checkout does not need that permission, so a failure only counts as "not verified".
     evidence.not_verified.append(&mut evidence.failed);
 
     let cancel = client.post(&["payment_intents", &intent, "cancel"], &[], None).await;
-    judge_permission("cancel PaymentIntents", cancel, &mut evidence);
+    record_permission("cancel PaymentIntents", cancel, &mut evidence);
 
     let refund = client.post(&["refunds"], &[("payment_intent", &intent)], None).await;
-    judge_permission("create refunds", refund, &mut evidence);
+    record_permission("create refunds", refund, &mut evidence);
 
     evidence
 }
 
-/// Returns the key's account, if Stripe tells it.
+/// Returns the key's account, if Stripe reports it.
 async fn owner_of_key(client: &Client) -> Option<String> {
     match client.get::<Account>(&["account"], &[]).await.ok()? {
-        Ok(account) => Some(shortened(&account.id)),
+        Ok(account) => Some(truncate(&account.id)),
         // A restricted key usually lacks this permission, but the rejection quotes its account.
         Err(error) => error
             .message
             .split('\'')
             .find(|part| part.starts_with("acct_"))
-            .map(shortened),
+            .map(truncate),
     }
 }
 
-fn judge_permission(action: &str, reply: Reply<IgnoredAny>, evidence: &mut Evidence) {
+/// Records the result of a test request. "No such object" means that the key passed the permission check.
+fn record_permission(action: &str, reply: Reply<IgnoredAny>, evidence: &mut Evidence) {
     let subject = format!("permission to {action}");
 
     match reply {

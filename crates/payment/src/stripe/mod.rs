@@ -1,5 +1,5 @@
 //! Client for Stripe. A trade is a payment intent or a Checkout Session, and its transaction ID is always that of the
-//! intent. Begin with `objects`, which maps Stripe's statuses to the states of a trade.
+//! intent. Start with `objects`, which maps Stripe's statuses to the states of a trade.
 
 mod amount;
 mod client;
@@ -24,7 +24,8 @@ use url::Url;
 
 use self::client::Client;
 use crate::capabilities::Capabilities;
-use crate::gateway::{GatewayFault, Notification, PaymentGateway, Refund, RefundRequest, invalid};
+use crate::gateway::parse::invalid;
+use crate::gateway::{GatewayFault, Notification, PaymentGateway, Refund, RefundRequest};
 use crate::report::{LastRequest, TradeReport};
 
 const TRADE_NO_PATTERN: &str = "^(?!.*_secret_)(pi|cs)_[A-Za-z0-9_]{1,252}$";
@@ -90,7 +91,7 @@ impl Stripe {
         }
     }
 
-    /// Checks that a text can be a trade number. The error describes valid numbers.
+    /// Checks that a string can be a trade number. The error describes valid numbers.
     pub fn check_trade_no(trade_no: &str) -> Result<(), String> {
         let rest = trade_no
             .strip_prefix("pi_")
@@ -116,11 +117,8 @@ impl PaymentGateway for Stripe {
 
     /// The name includes the mode, because each mode has its own trades.
     fn account(&self) -> String {
-        format!(
-            "{} in {} mode",
-            self.account,
-            if self.client.is_live() { "live" } else { "test" }
-        )
+        let mode = if self.client.is_live() { "live" } else { "test" };
+        format!("{} in {mode} mode", self.account)
     }
 
     fn capabilities(&self) -> Capabilities {
@@ -145,12 +143,13 @@ impl PaymentGateway for Stripe {
 
     async fn report(&self, trade_no: &str, last: LastRequest) -> Result<TradeReport, GatewayFault> {
         let error = match trades::query(&self.client, trade_no, last).await? {
+            Ok(report) => return Ok(report),
             Err(error) if error.status == StatusCode::NOT_FOUND => error,
-            reply => return Ok(reply?),
+            Err(error) => return Err(error.into()),
         };
 
         match credentials::explain_missing(&self.client, &self.account, trade_no, &error).await {
-            Some(fault) => Err(fault),
+            Some(error) => Err(error),
             None => Ok(Trade::in_state(TradeState::NotFound).into()),
         }
     }
@@ -191,12 +190,9 @@ impl PaymentGateway for Stripe {
             .as_ref()
             .ok_or_else(|| invalid("OVERDUE_STRIPE_WEBHOOK_SECRET is not set"))?;
 
-        webhook::verify(
-            secret.expose_secret(),
-            headers,
-            body,
-            self.client.environment.clock.now(),
-        )?;
+        let now = self.client.environment.clock.now();
+        webhook::verify(secret.expose_secret(), headers, body, now)?;
+
         webhook::parse(body)
     }
 }

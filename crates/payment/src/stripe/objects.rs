@@ -8,7 +8,7 @@ use serde_json::json;
 use time::OffsetDateTime;
 
 use super::amount::from_stripe;
-use crate::gateway::shortened;
+use crate::gateway::parse::truncate;
 use crate::report::{Phase, TradeReport};
 
 /// `cancellation_reason` of a close. It identifies the close even if the worker dies before it reads the response.
@@ -98,15 +98,16 @@ impl PaymentIntent {
     }
 
     /// Returns the reason why only an operator may refund this payment, if there is one.
-    pub(super) fn refund_obstacle(&self) -> Option<&'static str> {
+    pub(super) fn refund_blocker(&self) -> Option<&'static str> {
         let charge = self.latest_charge.as_ref();
 
         if self.connect.is_set() || charge.is_some_and(|charge| charge.connect.is_set()) {
             return Some("it is a Connect payment: refund it at Stripe, and decide there about transfers and fees");
         }
-        charge?
-            .disputed
-            .then_some("the payment is disputed, so a refund could pay the customer twice")
+        if charge.is_some_and(|charge| charge.disputed) {
+            return Some("the payment is disputed, so a refund could pay the customer twice");
+        }
+        None
     }
 
     fn state(&self) -> (TradeState, Option<Phase>) {
@@ -136,7 +137,7 @@ impl PaymentIntent {
                     was_authorized.then_some(Phase::AuthorizationCancelled { by_close }),
                 )
             }
-            other => (TradeState::Unrecognized(shortened(other)), None),
+            other => (TradeState::Unrecognized(truncate(other)), None),
         }
     }
 
@@ -145,6 +146,11 @@ impl PaymentIntent {
         let received = self.amount_received.unwrap_or(self.amount);
         let refunded = charge.map_or(0, |charge| charge.amount_refunded);
         let is_disputed = charge.is_some_and(|charge| charge.disputed);
+        let state = if refunded > 0 {
+            TradeState::Refunded
+        } else {
+            TradeState::Paid
+        };
 
         let evidence = json!({
             "id": self.id, "status": self.status, "currency": self.currency,
@@ -156,11 +162,7 @@ impl PaymentIntent {
             paid_at: charge.map(|charge| charge.created),
             discrepancy: is_disputed.then(|| "the customer disputes the payment".to_owned()),
             said: evidence.to_string().into_bytes(),
-            ..Trade::in_state(if refunded > 0 {
-                TradeState::Refunded
-            } else {
-                TradeState::Paid
-            })
+            ..Trade::in_state(state)
         };
 
         match (
@@ -173,6 +175,7 @@ impl PaymentIntent {
             }
             (Err(problem), _) | (_, Err(problem)) => trade.discrepancy = Some(problem),
         }
+
         trade
     }
 }
@@ -192,17 +195,20 @@ impl ConnectFields {
 impl Session<PaymentIntent> {
     pub(super) fn report(&self) -> TradeReport {
         if self.mode != "payment" {
-            return for_operator(format!(
+            return unsupported_session(format!(
                 "the session has the unsupported mode {:?}",
-                shortened(&self.mode)
+                truncate(&self.mode)
             ));
         }
 
         let intent = self.payment_intent.as_ref();
-        let mut report = intent.map_or_else(|| Trade::in_state(TradeState::NotPaid).into(), PaymentIntent::report);
+        let mut report = match intent {
+            Some(intent) => intent.report(),
+            None => Trade::in_state(TradeState::NotPaid).into(),
+        };
         report.other_ids.push(self.id.clone());
 
-        // Money, or the prospect of it, counts whatever the status of the session is.
+        // A completed or pending payment takes precedence over the status of the session.
         if !matches!(report.trade.state, TradeState::NotPaid | TradeState::Closed) {
             return report;
         }
@@ -220,15 +226,18 @@ impl Session<PaymentIntent> {
                 TradeState::UserPaying
             }
             ("complete", "no_payment_required" | "paid", None) => {
-                return for_operator("the session is complete without a payment, as with a full discount".to_owned());
+                return unsupported_session(
+                    "the session is complete without a payment, as with a full discount".to_owned(),
+                );
             }
-            (status, payment_status, _) => TradeState::Unrecognized(shortened(&format!("{status}, {payment_status}"))),
+            (status, payment_status, _) => TradeState::Unrecognized(truncate(&format!("{status}, {payment_status}"))),
         };
         report
     }
 }
 
-fn for_operator(problem: String) -> TradeReport {
+/// Returns a report with a discrepancy, so that an operator reviews the trade.
+fn unsupported_session(problem: String) -> TradeReport {
     let state = TradeState::Unrecognized("unsupported session".to_owned());
     Trade {
         discrepancy: Some(problem),

@@ -6,7 +6,8 @@ use serde::Deserialize;
 use super::amount::to_stripe;
 use super::client::{Client, Page};
 use super::trades;
-use crate::gateway::{GatewayFault, Refund, RefundRequest, RefundState, invalid, shortened};
+use crate::gateway::parse::{invalid, truncate};
+use crate::gateway::{GatewayFault, Refund, RefundRequest, RefundState};
 
 /// Limit for the pages of one payment's refunds, with 100 each.
 const PAGES_MAX: usize = 10;
@@ -27,18 +28,18 @@ pub(super) struct Metadata {
     pub(super) overdue_refund_no: Option<String>,
 }
 
+/// Creates the refund, unless it exists or needs an operator.
 pub(super) async fn request(client: &Client, request: &RefundRequest) -> Result<Refund, GatewayFault> {
     let existing = query(client, request).await?;
     if existing.state != RefundState::NotFound {
         return Ok(existing);
     }
 
-    if let Some(obstacle) = trades::intent(client, &request.transaction_id)
-        .await??
-        .refund_obstacle()
-    {
-        return Ok(blocked(obstacle));
+    let intent = trades::intent(client, &request.transaction_id).await??;
+    if let Some(reason) = intent.refund_blocker() {
+        return Ok(blocked(reason));
     }
+
     let Some(amount) = to_stripe(&request.amount) else {
         return Ok(blocked(
             "its amount has no certain value in Stripe's unit: refund it at Stripe",
@@ -48,24 +49,30 @@ pub(super) async fn request(client: &Client, request: &RefundRequest) -> Result<
     create(client, request, amount).await
 }
 
+/// Returns the state of the refund that has the request's number in its metadata.
 pub(super) async fn query(client: &Client, request: &RefundRequest) -> Result<Refund, GatewayFault> {
     let refunds = list(client, &request.transaction_id).await?;
     let Some(own) = refunds
         .iter()
         .find(|refund| refund.number() == Some(&request.refund_no))
     else {
-        return Ok(in_state(RefundState::NotFound));
+        return Ok(Refund::in_state(RefundState::NotFound));
     };
 
-    // After a failure, an operator may have refunded the payment at Stripe, and must not be told to pay again.
-    // The list begins with the newest refund.
-    let later = refunds.iter().take_while(|refund| refund.id != own.id);
-    let returned = later.filter(|refund| refund.refund().state == RefundState::Succeeded);
-    let returned = returned.map(|refund| refund.amount).fold(0, i64::saturating_add);
-    if returned >= own.amount && matches!(own.refund().state, RefundState::Abnormal | RefundState::Closed) {
-        return Ok(in_state(RefundState::Succeeded));
+    // After a failure, an operator may have refunded the payment at Stripe, and must not be prompted to pay again.
+    // The list starts with the newest refund.
+    let has_failed = matches!(own.state(), RefundState::Abnormal | RefundState::Closed);
+    let refunded_later = refunds
+        .iter()
+        .take_while(|refund| refund.id != own.id)
+        .filter(|refund| refund.state() == RefundState::Succeeded)
+        .map(|refund| refund.amount)
+        .fold(0, i64::saturating_add);
+    if has_failed && refunded_later >= own.amount {
+        return Ok(Refund::in_state(RefundState::Succeeded));
     }
-    Ok(own.refund())
+
+    Ok(Refund::in_state(own.state()))
 }
 
 async fn list(client: &Client, intent_id: &str) -> Result<Vec<RefundObject>, GatewayFault> {
@@ -73,7 +80,9 @@ async fn list(client: &Client, intent_id: &str) -> Result<Vec<RefundObject>, Gat
 
     for _ in 0..PAGES_MAX {
         let mut parameters = vec![("payment_intent", intent_id), ("limit", "100")];
-        parameters.extend(refunds.last().map(|last| ("starting_after", last.id.as_str())));
+        if let Some(last) = refunds.last() {
+            parameters.push(("starting_after", &last.id));
+        }
         let page: Page<RefundObject> = client.get(&["refunds"], &parameters).await??;
 
         refunds.extend(page.data);
@@ -81,6 +90,7 @@ async fn list(client: &Client, intent_id: &str) -> Result<Vec<RefundObject>, Gat
             return Ok(refunds);
         }
     }
+
     Err(invalid("the payment has too many refunds to search"))
 }
 
@@ -103,7 +113,7 @@ async fn create(client: &Client, request: &RefundRequest, amount: i64) -> Result
     }
 
     match reply {
-        Ok(refund) => Ok(refund.refund()),
+        Ok(refund) => Ok(Refund::in_state(refund.state())),
         Err(error) if FINAL_ERRORS.contains(&error.code.as_str()) => {
             Ok(blocked(&format!("Stripe rejects the refund: {}", error.code)))
         }
@@ -116,25 +126,20 @@ impl RefundObject {
         self.metadata.as_ref()?.overdue_refund_no.as_ref()
     }
 
-    fn refund(&self) -> Refund {
+    fn state(&self) -> RefundState {
         match self.status.as_deref().unwrap_or_default() {
-            "pending" => in_state(RefundState::Processing),
-            "succeeded" => in_state(RefundState::Succeeded),
-            "failed" => in_state(RefundState::Abnormal),
-            "canceled" => in_state(RefundState::Closed),
-            "requires_action" => blocked("Stripe waits for the customer's bank details: do not refund it another way"),
-            other => in_state(RefundState::Unrecognized(shortened(other))),
+            "pending" => RefundState::Processing,
+            "succeeded" => RefundState::Succeeded,
+            "failed" => RefundState::Abnormal,
+            "canceled" => RefundState::Closed,
+            "requires_action" => RefundState::Blocked(
+                "Stripe waits for the customer's bank details: do not refund it another way".to_owned(),
+            ),
+            other => RefundState::Unrecognized(truncate(other)),
         }
     }
 }
 
 fn blocked(reason: &str) -> Refund {
-    in_state(RefundState::Blocked(reason.to_owned()))
-}
-
-fn in_state(state: RefundState) -> Refund {
-    Refund {
-        state,
-        succeeded_at: None,
-    }
+    Refund::in_state(RefundState::Blocked(reason.to_owned()))
 }

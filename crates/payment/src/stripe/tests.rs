@@ -1,3 +1,5 @@
+//! Stripe's client against a gateway in memory.
+
 use std::sync::Arc;
 
 use http::{HeaderMap, Response};
@@ -7,7 +9,7 @@ use time::OffsetDateTime;
 
 use super::amount::{from_stripe, to_stripe};
 use super::{Stripe, StripeSettings, webhook};
-use crate::fakes::{FakeGateway, or_kind, refund_request};
+use crate::fakes::{FakeGateway, map_err_kind, refund_request};
 use crate::{LastRequest, Notification, PaymentGateway, Phase, RefundState, TradeReport};
 
 fn client(gateway: &Arc<FakeGateway>) -> Stripe {
@@ -28,7 +30,7 @@ fn response(status: u16, body: &Value) -> Response<Vec<u8>> {
         .unwrap()
 }
 
-fn error(status: u16, code: &str, message: &str) -> Response<Vec<u8>> {
+fn error_response(status: u16, code: &str, message: &str) -> Response<Vec<u8>> {
     response(
         status,
         &json!({ "error": { "type": "invalid_request_error", "code": code, "message": message } }),
@@ -39,7 +41,7 @@ fn intent(status: &str) -> Value {
     json!({ "id": "pi_1", "status": status, "amount": 1999, "currency": "usd", "transfer_data": null })
 }
 
-fn charged(status: &str) -> Value {
+fn charged_intent(status: &str) -> Value {
     let mut intent = intent(status);
     intent["latest_charge"] = json!({ "id": "ch_1", "status": "succeeded", "created": 1, "amount_refunded": 0 });
     intent
@@ -65,12 +67,12 @@ async fn a_session_is_closed_only_if_its_payment_cannot_succeed() {
         ("open", "unpaid", Value::Null, TradeState::NotPaid),
         ("open", "unpaid", intent("requires_action"), TradeState::NotPaid),
         ("open", "unpaid", intent("canceled"), TradeState::NotPaid),
-        ("open", "unpaid", charged("succeeded"), TradeState::Paid),
+        ("open", "unpaid", charged_intent("succeeded"), TradeState::Paid),
         ("complete", "unpaid", intent("requires_action"), TradeState::UserPaying),
         (
             "complete",
             "unpaid",
-            charged("requires_capture"),
+            charged_intent("requires_capture"),
             TradeState::Authorized,
         ),
         (
@@ -121,9 +123,11 @@ async fn a_voucher_is_under_way_and_an_abandoned_authentication_is_not() {
 async fn subscriptions_free_sessions_disputes_and_ugx_need_an_operator() {
     let mut subscription = session("open", "unpaid", &Value::Null);
     subscription["mode"] = json!("subscription");
-    let mut disputed = charged("succeeded");
+
+    let mut disputed = charged_intent("succeeded");
     disputed["latest_charge"]["disputed"] = json!(true);
-    let mut ugx = charged("succeeded");
+
+    let mut ugx = charged_intent("succeeded");
     ugx["currency"] = json!("ugx");
 
     for object in [
@@ -138,13 +142,13 @@ async fn subscriptions_free_sessions_disputes_and_ugx_need_an_operator() {
 
 #[tokio::test]
 async fn a_partial_capture_counts_with_the_captured_amount() {
-    let mut intent = charged("succeeded");
+    let mut intent = charged_intent("succeeded");
     intent["amount_received"] = json!(500);
     assert_eq!(report(&intent).await.trade.amount.unwrap().readable(), "5.00 USD");
 }
 
 #[test]
-fn amounts_are_converted_exactly_or_not_at_all() {
+fn amounts_are_converted_exactly() {
     for (currency, readable) in [
         ("usd", "15.00 USD"),
         ("jpy", "1500 JPY"),
@@ -153,10 +157,14 @@ fn amounts_are_converted_exactly_or_not_at_all() {
         ("kwd", "1.500 KWD"),
     ] {
         let money = from_stripe(1500, currency).unwrap();
+
         assert_eq!(money.readable(), readable);
         assert_eq!(to_stripe(&money), Some(1500));
     }
+}
 
+#[test]
+fn inexact_and_overflowing_amounts_are_rejected() {
     assert!(from_stripe(1550, "isk").is_err());
     assert!(from_stripe(i64::MAX, "mga").is_err());
     assert_eq!(
@@ -172,44 +180,45 @@ fn amounts_are_converted_exactly_or_not_at_all() {
 async fn errors_are_classified() {
     for (response, expected) in [
         (
-            error(404, "resource_missing", "No such payment_intent"),
+            error_response(404, "resource_missing", "No such payment_intent"),
             Ok(TradeState::NotFound),
         ),
         (
-            error(404, "resource_missing", "a similar object exists in live mode"),
+            error_response(404, "resource_missing", "a similar object exists in live mode"),
             Err("misconfigured"),
         ),
         (response(404, &json!("a proxy's page")), Err("protocol")),
+        // The response describes `pi_1` instead of `pi_2`.
         (response(200, &intent("canceled")), Err("protocol")),
-        (error(403, "", ""), Err("unauthenticated")),
-        (error(429, "rate_limit", ""), Err("rate_limited")),
-        (error(429, "lock_timeout", ""), Err("transient")),
+        (error_response(403, "", ""), Err("unauthenticated")),
+        (error_response(429, "rate_limit", ""), Err("rate_limited")),
+        (error_response(429, "lock_timeout", ""), Err("transient")),
     ] {
         let trade = client(&FakeGateway::returning(response)).query("pi_2").await;
-        assert_eq!(or_kind(trade).map(|trade| trade.state), expected);
+        assert_eq!(map_err_kind(trade).map(|trade| trade.state), expected);
     }
 }
 
 #[tokio::test]
-async fn a_restricted_key_of_another_account_is_named() {
+async fn the_error_for_a_key_of_another_account_names_that_account() {
     let gateway = FakeGateway::new(|request| match request.uri().path() {
-        "/v1/account" => error(
+        "/v1/account" => error_response(
             403,
             "",
             "The provided key 'rk_test_1' lacks permissions on account 'acct_2'.",
         ),
-        _ => error(404, "resource_missing", ""),
+        _ => error_response(404, "resource_missing", ""),
     });
 
-    let fault = client(&gateway).query("pi_1").await.unwrap_err().to_string();
-    assert!(fault.contains("belongs to the account acct_2"), "{fault}");
+    let error = client(&gateway).query("pi_1").await.unwrap_err().to_string();
+    assert!(error.contains("belongs to the account acct_2"), "{error}");
 }
 
 #[tokio::test]
 async fn secrets_are_removed_from_error_messages() {
-    let gateway = FakeGateway::returning(error(401, "", "Invalid: rk_test_1 'pi_1_secret_2'"));
-    let fault = client(&gateway).query("pi_1").await.unwrap_err().to_string();
-    assert!(fault.ends_with("Invalid: … …"), "{fault}");
+    let gateway = FakeGateway::returning(error_response(401, "", "Invalid: rk_test_1 'pi_1_secret_2'"));
+    let error = client(&gateway).query("pi_1").await.unwrap_err().to_string();
+    assert!(error.ends_with("Invalid: … …"), "{error}");
 }
 
 #[tokio::test]
@@ -221,6 +230,7 @@ async fn a_refund_on_a_later_page_is_not_sent_again() {
         } else {
             refund_request().refund_no
         };
+
         let metadata = json!({ "overdue_refund_no": number });
         let refund = json!({ "id": "re_1", "amount": 1999, "status": "pending", "metadata": metadata });
         response(200, &json!({ "data": [refund], "has_more": is_first }))
@@ -230,7 +240,7 @@ async fn a_refund_on_a_later_page_is_not_sent_again() {
         client(&gateway).refund(&refund_request()).await.unwrap().state,
         RefundState::Processing
     );
-    assert_eq!(*gateway.paths.lock().unwrap(), ["/v1/refunds"; 2]);
+    assert_eq!(*gateway.paths.lock(), ["/v1/refunds"; 2]);
 }
 
 #[tokio::test]
@@ -251,12 +261,11 @@ async fn a_failed_refund_counts_as_done_if_a_manual_one_covers_it() {
 }
 
 #[test]
-fn only_ids_are_trade_numbers() {
-    assert!(
-        ["pi_3Mtw", "cs_test_a1"]
-            .iter()
-            .all(|id| Stripe::check_trade_no(id).is_ok())
-    );
+fn only_intent_and_session_ids_are_trade_numbers() {
+    for id in ["pi_3Mtw", "cs_test_a1"] {
+        assert!(Stripe::check_trade_no(id).is_ok(), "{id}");
+    }
+
     for wrong in ["842317", "pi_", "ch_1", "pi_1_secret_2", "pi_1/cancel", "pi_1?a=b"] {
         assert!(Stripe::check_trade_no(wrong).is_err(), "{wrong}");
     }
@@ -271,6 +280,7 @@ fn an_event_needs_one_fresh_v1_signature() {
             "stripe-signature",
             header.replace("SIGNATURE", SIGNATURE).parse().unwrap(),
         );
+
         let now = OffsetDateTime::from_unix_timestamp(1_700_000_000 + age_s).unwrap();
         webhook::verify("whsec_example", &headers, br#"{"id":"evt_1","object":"event"}"#, now).is_ok()
     };

@@ -6,7 +6,8 @@ use serde::de::IgnoredAny;
 
 use super::client::{ApiError, Client, Page, Reply};
 use super::objects::{CLOSE_REASON, PaymentIntent, Session};
-use crate::gateway::{GatewayFault, check_number};
+use crate::gateway::GatewayFault;
+use crate::gateway::parse::check_number;
 use crate::report::{LastRequest, TradeReport};
 
 pub(super) async fn query(client: &Client, id: &str, last: LastRequest) -> Reply<TradeReport> {
@@ -16,7 +17,7 @@ pub(super) async fn query(client: &Client, id: &str, last: LastRequest) -> Reply
 
     let report = intent(client, id).await?.map(|intent| intent.report());
 
-    // The intent of a session may keep its status although the session has ended, and nobody can pay it.
+    // The intent of a session may keep its status although the session has ended, and it cannot be paid.
     let is_unpaid = report
         .as_ref()
         .is_ok_and(|report| report.trade.state == TradeState::NotPaid);
@@ -26,6 +27,7 @@ pub(super) async fn query(client: &Client, id: &str, last: LastRequest) -> Reply
     {
         return query_session(client, &session).await;
     }
+
     Ok(report)
 }
 
@@ -36,6 +38,7 @@ pub(super) async fn intent(client: &Client, id: &str) -> Reply<PaymentIntent> {
     if let Ok(intent) = &reply {
         check_number(&intent.id, id, "PaymentIntent")?;
     }
+
     Ok(reply)
 }
 
@@ -55,11 +58,13 @@ pub(super) async fn close(client: &Client, id: &str) -> Result<CloseOutcome, Gat
         reply = cancel(client, id, &[]).await?;
     }
 
+    // Stripe rejects cancelling the intent of a session, which must be expired instead.
     if reply.as_ref().is_err_and(is_wrong_state)
         && let Some(session) = session_of(client, id).await?
     {
         return expire(client, &session).await;
     }
+
     outcome(reply)
 }
 
@@ -91,12 +96,11 @@ async fn session_of(client: &Client, intent_id: &str) -> Result<Option<String>, 
         .get::<Page<Session<String>>>(&["checkout", "sessions"], &[("payment_intent", intent_id)])
         .await;
     let sessions = match reply {
-        Ok(Err(ApiError {
-            status: StatusCode::FORBIDDEN,
-            ..
-        }))
-        | Err(GatewayFault::Protocol(_)) => return Ok(None),
-        reply => reply??.data,
+        Ok(Ok(page)) => page.data,
+        Ok(Err(error)) if error.status == StatusCode::FORBIDDEN => return Ok(None),
+        Ok(Err(error)) => return Err(error.into()),
+        Err(GatewayFault::Protocol(_)) => return Ok(None),
+        Err(error) => return Err(error),
     };
 
     let owner = sessions
@@ -116,7 +120,7 @@ async fn expire(client: &Client, id: &str) -> Result<CloseOutcome, GatewayFault>
 fn outcome(reply: Result<IgnoredAny, ApiError>) -> Result<CloseOutcome, GatewayFault> {
     match reply {
         Ok(_) => Ok(CloseOutcome::Accepted),
-        // The trade may be closed, paid or under way. The query that follows this outcome tells which.
+        // The trade may be closed, paid or under way. The query after every close finds out which.
         Err(error) if is_wrong_state(&error) => Ok(CloseOutcome::AlreadyClosed),
         Err(error) => Err(error.into()),
     }

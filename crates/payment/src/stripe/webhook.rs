@@ -9,7 +9,8 @@ use subtle::ConstantTimeEq as _;
 use time::OffsetDateTime;
 
 use super::refunds::Metadata;
-use crate::gateway::{GatewayFault, Notification, invalid, parse_json, shortened};
+use crate::gateway::parse::{invalid, parse_json, truncate};
+use crate::gateway::{GatewayFault, Notification};
 
 #[derive(Deserialize)]
 struct Envelope {
@@ -54,6 +55,7 @@ pub(super) fn verify(secret: &str, headers: &HeaderMap, body: &[u8], now: Offset
     if !signed::is_fresh(timestamp, now) {
         return Err(invalid("its time differs from this machine's by five minutes or more"));
     }
+
     Ok(())
 }
 
@@ -61,7 +63,7 @@ pub(super) fn verify(secret: &str, headers: &HeaderMap, body: &[u8], now: Offset
 pub(super) fn parse(body: &[u8]) -> Result<Notification, GatewayFault> {
     let Envelope { r#type: kind } = parse_json(body)?;
     let object = || parse_json::<Event>(body).map(|event| event.data.object);
-    let other = Notification::Other(shortened(&kind));
+    let other = Notification::Other(truncate(&kind));
 
     let may_be_paid = match kind.as_str() {
         "payment_intent.succeeded"

@@ -6,7 +6,7 @@ use order::{CloseOutcome, Trade, TradeState};
 use time::OffsetDateTime;
 
 use super::route::Lookup;
-use crate::gateway::shortened;
+use crate::gateway::parse::truncate;
 use crate::{GatewayFault, Refund, RefundState};
 
 pub(super) fn trade_state(name: &str) -> TradeState {
@@ -18,7 +18,7 @@ pub(super) fn trade_state(name: &str) -> TradeState {
         "USERPAYING" | "ACCEPT" => TradeState::UserPaying,
         "PAYERROR" => TradeState::Failed,
         "REVOKED" => TradeState::Revoked,
-        other => TradeState::Unrecognized(shortened(other)),
+        other => TradeState::Unrecognized(truncate(other)),
     }
 }
 
@@ -28,49 +28,47 @@ pub(super) fn refund_state(name: &str) -> RefundState {
         "SUCCESS" => RefundState::Succeeded,
         "CLOSED" | "REFUNDCLOSE" => RefundState::Closed,
         "ABNORMAL" | "CHANGE" => RefundState::Abnormal,
-        other => RefundState::Unrecognized(shortened(other)),
+        other => RefundState::Unrecognized(truncate(other)),
     }
 }
 
 /// Meaning of an error code, independent of the call.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Refusal {
+pub(super) enum Rejection {
     /// The trade does not exist.
     NotFound,
     /// The refund does not exist.
     NoSuchResource,
+    /// The trade is already paid.
     Paid,
+    /// The trade is already closed.
     Closed,
+    /// The customer is paying at this moment.
     UserPaying,
-    Fault(GatewayFault),
+    /// The call failed, and the state of the trade is unknown.
+    Error(GatewayFault),
 }
 
 /// Returns the meaning of an error. `code` is that of the body, if there is one.
-pub(super) fn refusal(status: u16, code: Option<&str>, message: &str) -> Refusal {
-    let detail = match code {
-        Some(code) if status == 200 => format!("{code}: {message}"),
-        Some(code) => format!("{code} (HTTP {status}): {message}"),
-        None => format!("HTTP {status} without a code"),
-    };
+pub(super) fn classify(status: u16, code: Option<&str>, message: &str) -> Rejection {
     let Some(code) = code else {
-        return Refusal::Fault(match status {
-            429 => GatewayFault::RateLimited(detail),
-            202 => return Refusal::UserPaying,
-            // A 404 without a code does not mean that the trade is missing: the URL is wrong, or a proxy has responded.
-            // The fault is not `Misconfigured`, because the settings may be right in the second case.
-            404 => GatewayFault::Protocol(detail),
-            500..=599 | 408 => GatewayFault::Transient(detail),
-            _ => GatewayFault::Protocol(detail),
-        });
+        return classify_without_code(status);
     };
+
+    let detail = if status == 200 {
+        format!("{code}: {message}")
+    } else {
+        format!("{code} (HTTP {status}): {message}")
+    };
+
     // WeChat Pay spells the same code with and without underscores: `ORDER_PAID`, `ORDERPAID`.
-    let folded: String = code.chars().filter(|c| *c != '_').collect();
-    Refusal::Fault(match folded.to_ascii_uppercase().as_str() {
-        "ORDERNOTEXIST" => return Refusal::NotFound,
-        "RESOURCENOTEXISTS" | "REFUNDNOTEXIST" => return Refusal::NoSuchResource,
-        "ORDERPAID" => return Refusal::Paid,
-        "ORDERCLOSED" => return Refusal::Closed,
-        "USERPAYING" => return Refusal::UserPaying,
+    let normalized = code.replace('_', "").to_ascii_uppercase();
+    let error = match normalized.as_str() {
+        "ORDERNOTEXIST" => return Rejection::NotFound,
+        "RESOURCENOTEXISTS" | "REFUNDNOTEXIST" => return Rejection::NoSuchResource,
+        "ORDERPAID" => return Rejection::Paid,
+        "ORDERCLOSED" => return Rejection::Closed,
+        "USERPAYING" => return Rejection::UserPaying,
         "FREQUENCYLIMITED" | "RATELIMITEXCEEDED" | "RATELIMITED" | "FREQUENCYLIMITEXCEED" | "INVALIDREQTOOMUCH" => {
             GatewayFault::RateLimited(detail)
         }
@@ -79,7 +77,7 @@ pub(super) fn refusal(status: u16, code: Option<&str>, message: &str) -> Refusal
         "PARAMERROR" | "INVALIDREQUEST" | "MCHNOTEXISTS" | "MCHIDNOTEXIST" | "APPIDNOTEXIST" | "APPIDMCHIDNOTMATCH" => {
             GatewayFault::Misconfigured(detail)
         }
-        _ if status == 202 => return Refusal::UserPaying,
+        _ if status == 202 => return Rejection::UserPaying,
         _ if status == 401 => GatewayFault::Unauthenticated(detail),
         _ if status == 429 => GatewayFault::RateLimited(detail),
         _ if status >= 500 => GatewayFault::Transient(detail),
@@ -87,50 +85,65 @@ pub(super) fn refusal(status: u16, code: Option<&str>, message: &str) -> Refusal
             code: code.to_owned(),
             detail: message.to_owned(),
         },
-    })
+    };
+
+    Rejection::Error(error)
 }
 
-impl Refusal {
-    /// Adds a hint to an authentication fault if this machine's clock differs from the gateway's.
-    pub(super) fn with_clock(self, headers: &HeaderMap, now: OffsetDateTime) -> Self {
+fn classify_without_code(status: u16) -> Rejection {
+    let detail = format!("HTTP {status} without a code");
+
+    match status {
+        202 => Rejection::UserPaying,
+        429 => Rejection::Error(GatewayFault::RateLimited(detail)),
+        408 | 500..=599 => Rejection::Error(GatewayFault::Transient(detail)),
+        // A 404 without a code does not mean that the trade is missing: the URL is wrong, or a proxy has responded.
+        // The error is not `Misconfigured`, because the settings may be right in the second case.
+        _ => Rejection::Error(GatewayFault::Protocol(detail)),
+    }
+}
+
+impl Rejection {
+    /// Adds a hint to an authentication error if this machine's clock differs from the gateway's.
+    pub(super) fn with_clock_hint(self, headers: &HeaderMap, now: OffsetDateTime) -> Self {
         match self {
-            Self::Fault(fault) => Self::Fault(fault.with_clock(headers, now)),
+            Self::Error(error) => Self::Error(error.with_clock_hint(headers, now)),
             other => other,
         }
     }
 
     /// Converts the error of a query.
-    pub(super) fn of_query(self) -> Lookup<Trade> {
+    pub(super) fn into_query_result(self) -> Lookup<Trade> {
         match self {
             Self::NotFound => Ok(None),
             Self::UserPaying => Ok(Some(Trade::in_state(TradeState::UserPaying))),
-            _ => Err(self.into_fault()),
+            _ => Err(self.into_error()),
         }
     }
 
     /// Converts the error of a close.
-    pub(super) fn of_close(self) -> Lookup<CloseOutcome> {
+    pub(super) fn into_close_result(self) -> Lookup<CloseOutcome> {
         match self {
             Self::NotFound => Ok(None),
             Self::Paid => Ok(Some(CloseOutcome::AlreadyPaid)),
             Self::Closed => Ok(Some(CloseOutcome::AlreadyClosed)),
             Self::UserPaying => Ok(Some(CloseOutcome::InProgress)),
-            Self::NoSuchResource | Self::Fault(_) => Err(self.into_fault()),
+            Self::NoSuchResource | Self::Error(_) => Err(self.into_error()),
         }
     }
 
     /// Converts the error of a refund, or of its query.
-    pub(super) fn of_refund(self) -> Lookup<Refund> {
+    pub(super) fn into_refund_result(self) -> Lookup<Refund> {
         match self {
             Self::NotFound | Self::NoSuchResource => Ok(None),
-            _ => Err(self.into_fault()),
+            _ => Err(self.into_error()),
         }
     }
 
-    /// Converts an error that the caller does not handle itself. All but `Fault` become `Rejected`.
-    pub(super) fn into_fault(self) -> GatewayFault {
+    /// Converts an error that the caller does not handle itself. All but `Error` become `Rejected`.
+    pub(super) fn into_error(self) -> GatewayFault {
         match self {
-            Self::Fault(fault) => fault,
+            Self::Error(error) => error,
             other => GatewayFault::Rejected {
                 code: format!("{other:?}"),
                 detail: "unexpected for this call".to_owned(),
@@ -144,14 +157,14 @@ mod tests {
     use super::*;
 
     fn kind(status: u16, code: &str) -> String {
-        match refusal(status, Some(code), "") {
-            Refusal::Fault(fault) => fault.kind().to_owned(),
+        match classify(status, Some(code), "") {
+            Rejection::Error(error) => error.kind().to_owned(),
             other => format!("{other:?}"),
         }
     }
 
     #[test]
-    fn every_spelling_of_a_code_means_the_same_whatever_the_status() {
+    fn known_codes_are_classified_regardless_of_spelling_and_status() {
         for status in [400, 403, 404, 500] {
             for (code, meaning) in [
                 ("ORDERPAID", "Paid"),
@@ -176,6 +189,10 @@ mod tests {
                 assert_eq!(kind(status, code), meaning, "{code} with {status}");
             }
         }
+    }
+
+    #[test]
+    fn unknown_codes_are_classified_by_status() {
         assert_eq!(kind(400, "RULE_LIMIT"), "rejected");
         assert_eq!(kind(400, "TRADE_ERROR"), "rejected");
         assert_eq!(kind(202, "ACCEPTED"), "UserPaying");
@@ -185,16 +202,16 @@ mod tests {
     }
 
     #[test]
-    fn without_a_code_nothing_is_known_of_the_trade() {
-        let fault = |status| refusal(status, None, "");
-        assert!(matches!(fault(404), Refusal::Fault(GatewayFault::Protocol(_))));
-        assert!(matches!(fault(502), Refusal::Fault(GatewayFault::Transient(_))));
-        assert!(matches!(fault(429), Refusal::Fault(GatewayFault::RateLimited(_))));
-        assert!(matches!(fault(403), Refusal::Fault(GatewayFault::Protocol(_))));
+    fn an_error_without_a_code_is_never_a_trade_state() {
+        let error = |status| classify(status, None, "");
+        assert!(matches!(error(404), Rejection::Error(GatewayFault::Protocol(_))));
+        assert!(matches!(error(502), Rejection::Error(GatewayFault::Transient(_))));
+        assert!(matches!(error(429), Rejection::Error(GatewayFault::RateLimited(_))));
+        assert!(matches!(error(403), Rejection::Error(GatewayFault::Protocol(_))));
     }
 
     #[test]
-    fn only_known_names_are_states() {
+    fn unknown_state_names_are_unrecognized() {
         assert_eq!(trade_state("CLOSED"), TradeState::Closed);
         assert_eq!(trade_state("closed"), TradeState::Unrecognized("closed".to_owned()));
         assert_eq!(refund_state("ABNORMAL"), RefundState::Abnormal);

@@ -3,7 +3,7 @@
 use order::TradeState;
 use url::Url;
 
-use crate::gateway::foreign_application;
+use crate::gateway::parse::unlisted_application;
 
 #[derive(Clone)]
 pub(super) struct Merchant {
@@ -23,7 +23,12 @@ impl Merchant {
             return Some(format!("the trade belongs to merchant {mchid}, not {}", self.mchid));
         }
 
-        let unlisted = appid.filter(|appid| !self.appids.iter().any(|own| own == appid))?;
-        (*state == TradeState::Paid).then(|| foreign_application(unlisted, &self.appids))
+        let appid = appid?;
+        let is_listed = self.appids.iter().any(|own| own == appid);
+        if !is_listed && *state == TradeState::Paid {
+            return Some(unlisted_application(appid, &self.appids));
+        }
+
+        None
     }
 }

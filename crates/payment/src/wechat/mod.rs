@@ -20,7 +20,7 @@ use url::Url;
 use self::merchant::Merchant;
 use self::number::TradeNumber;
 use self::route::{Route, first_found, search};
-use crate::gateway::{invalid, listed};
+use crate::gateway::parse::{invalid, split_list};
 use crate::{
     Acknowledgement, BadKey, GatewayFault, Language, Notification, PaymentGateway, Refund, RefundRequest, RefundState,
 };
@@ -78,7 +78,7 @@ impl WeChatPay {
         let merchant = Merchant {
             base_url,
             mchid,
-            appids: listed(&appid),
+            appids: split_list(&appid),
         };
         if merchant.appids.is_empty() || (v2.is_none() && v3.is_none()) {
             return Err(BadKey(
@@ -88,6 +88,7 @@ impl WeChatPay {
 
         let v2 = v2.map(|credentials| v2::Client::per_application(&merchant, &credentials, &environment));
         let v3 = v3.map(|credentials| v3::Client::new(merchant.clone(), credentials, environment));
+
         Ok(Self {
             merchant,
             v2: v2.unwrap_or_default(),
@@ -97,25 +98,29 @@ impl WeChatPay {
         })
     }
 
-    /// Checks that a text can be a trade number at WeChat Pay. The error describes valid numbers.
+    /// Checks that a string can be a trade number at WeChat Pay. The error describes valid numbers.
     pub fn check_trade_no(trade_no: &str) -> Result<(), String> {
-        TradeNumber::read(trade_no).map(drop)
+        TradeNumber::parse(trade_no).map(drop)
     }
 
     /// Prepares a call on each route that can have this trade, at least one. API v3 comes first, because merchants with
     /// both versions are moving to it.
     fn calls<'a, F>(&'a self, trade_no: &str, call: impl Fn(&'a dyn Route) -> F) -> Result<Vec<F>, GatewayFault> {
-        let is_combined = TradeNumber::read(trade_no).is_ok_and(|number| number.combined.is_some());
+        let is_combined = TradeNumber::parse(trade_no).is_ok_and(|number| number.combined.is_some());
         if is_combined && self.v3.is_none() {
             return Err(GatewayFault::MissingCredential(
                 "combined payments need credentials for API v3".to_owned(),
             ));
         }
 
-        let mut calls: Vec<F> = self.v3.iter().map(|client| call(client)).collect();
+        let mut calls = Vec::new();
+        if let Some(client) = &self.v3 {
+            calls.push(call(client));
+        }
         if !is_combined {
             calls.extend(self.v2.iter().map(|client| call(client)));
         }
+
         Ok(calls)
     }
 }
@@ -140,7 +145,7 @@ impl PaymentGateway for WeChatPay {
     }
 
     fn payment_no<'a>(&self, trade_no: &'a str) -> &'a str {
-        TradeNumber::read(trade_no)
+        TradeNumber::parse(trade_no)
             .ok()
             .and_then(|number| number.combined)
             .unwrap_or(trade_no)
@@ -151,7 +156,7 @@ impl PaymentGateway for WeChatPay {
     }
 
     fn trade_numbers(&self) -> Option<(&'static str, &'static str)> {
-        Some(number::RULE)
+        Some((number::PATTERN, number::RULE))
     }
 
     fn check_trade_no(&self, trade_no: &str) -> Result<(), String> {
@@ -161,7 +166,8 @@ impl PaymentGateway for WeChatPay {
     async fn query(&self, trade_no: &str) -> Result<Trade, GatewayFault> {
         Self::check_trade_no(trade_no).map_err(GatewayFault::Protocol)?;
 
-        let trade = search(self.calls(trade_no, |route| route.query(trade_no))?).await?;
+        let queries = self.calls(trade_no, |route| route.query(trade_no))?;
+        let trade = search(queries).await?;
         Ok(trade.unwrap_or_else(|| Trade::in_state(TradeState::NotFound)))
     }
 
@@ -169,13 +175,16 @@ impl PaymentGateway for WeChatPay {
     async fn close(&self, trade_no: &str) -> Result<CloseOutcome, GatewayFault> {
         Self::check_trade_no(trade_no).map_err(GatewayFault::Protocol)?;
 
-        let results = join_all(self.calls(trade_no, |route| route.close(trade_no))?).await;
+        let closes = self.calls(trade_no, |route| route.close(trade_no))?;
+        let results = join_all(closes).await;
         Ok(first_found(results)?.unwrap_or(CloseOutcome::NotFound))
     }
 
     /// Requests a refund. Two routes cannot both pay it, because each request has the same number and the whole amount.
     async fn refund(&self, request: &RefundRequest) -> Result<Refund, GatewayFault> {
-        let refund = search(self.calls(&request.trade_no, |route| route.refund(request))?).await?;
+        let requests = self.calls(&request.trade_no, |route| route.refund(request))?;
+        let refund = search(requests).await?;
+
         refund.ok_or_else(|| GatewayFault::Rejected {
             code: "ORDER_NOT_EXIST".to_owned(),
             detail: "the payment was not found".to_owned(),
@@ -183,11 +192,10 @@ impl PaymentGateway for WeChatPay {
     }
 
     async fn query_refund(&self, request: &RefundRequest) -> Result<Refund, GatewayFault> {
-        let refund = search(self.calls(&request.trade_no, |route| route.query_refund(request))?).await?;
-        Ok(refund.unwrap_or(Refund {
-            state: RefundState::NotFound,
-            succeeded_at: None,
-        }))
+        let queries = self.calls(&request.trade_no, |route| route.query_refund(request))?;
+        let refund = search(queries).await?;
+
+        Ok(refund.unwrap_or(Refund::in_state(RefundState::NotFound)))
     }
 
     async fn check_other_credentials(&self) -> Evidence {
@@ -201,6 +209,7 @@ impl PaymentGateway for WeChatPay {
             Some(client) => evidence.merge(client.check_certificate().await),
             None => evidence.not_verified.push(missing("v2")),
         }
+
         match &self.v3 {
             Some(client) => {
                 evidence.merge(client.check_api_key().await);
@@ -208,6 +217,7 @@ impl PaymentGateway for WeChatPay {
             }
             None => evidence.not_verified.push(missing("v3")),
         }
+
         evidence
     }
 
@@ -220,14 +230,19 @@ impl PaymentGateway for WeChatPay {
     }
 
     async fn parse_notification(&self, headers: &HeaderMap, body: &[u8]) -> Result<Notification, GatewayFault> {
-        match (v2::is_xml(body), self.v2.first(), &self.v3) {
-            (true, Some(client), _) => client.parse_notification(body),
-            (false, _, Some(client)) => client.parse_notification(headers, body).await,
-            (true, None, _) => Err(invalid(
-                "it is XML, as in API v2, but OVERDUE_WECHAT_API_V2_KEY is not set",
-            )),
-            (false, _, None) => Err(invalid("it is not XML, and there are no credentials for API v3")),
+        if v2::is_xml(body) {
+            let client = self
+                .v2
+                .first()
+                .ok_or_else(|| invalid("it is XML, as in API v2, but OVERDUE_WECHAT_API_V2_KEY is not set"))?;
+            return client.parse_notification(body);
         }
+
+        let client = self
+            .v3
+            .as_ref()
+            .ok_or_else(|| invalid("it is not XML, and there are no credentials for API v3"))?;
+        client.parse_notification(headers, body).await
     }
 }
 

@@ -27,34 +27,43 @@ pub(super) trait Route: Send + Sync {
 /// Runs the first call, and all others together if it finds nothing. That takes two round trips at most.
 pub(super) async fn search<T>(calls: Vec<impl Future<Output = Lookup<T>>>) -> Lookup<T> {
     let mut calls = calls.into_iter();
-    let mut results = join_all(calls.next()).await;
+    let Some(first_call) = calls.next() else {
+        return Ok(None);
+    };
 
-    if !matches!(results[..], [Ok(Some(_))]) {
-        results.extend(join_all(calls).await);
+    let first_result = first_call.await;
+    if matches!(first_result, Ok(Some(_))) {
+        return first_result;
     }
+
+    let mut results = vec![first_result];
+    results.extend(join_all(calls).await);
     first_found(results)
 }
 
-/// Returns the first result that has found its trade or refund. Otherwise a single fault makes the result a fault.
+/// Returns the first result that has found its trade or refund, or else the least permanent error, if there is one.
 pub(super) fn first_found<T>(results: Vec<Lookup<T>>) -> Lookup<T> {
-    let mut faults = Vec::new();
+    let mut errors = Vec::new();
     for result in results {
         match result {
             Ok(None) => {}
             Ok(found) => return Ok(found),
-            Err(fault) => faults.push(fault),
+            Err(error) => errors.push(error),
         }
     }
 
-    faults.into_iter().min_by_key(permanence).map_or(Ok(None), Err)
+    match errors.into_iter().min_by_key(permanence) {
+        Some(error) => Err(error),
+        None => Ok(None),
+    }
 }
 
-/// Ranks faults, so that a call is retried as long as any route may still succeed.
-fn permanence(fault: &GatewayFault) -> u8 {
-    match fault {
+/// Ranks errors, so that a call is retried as long as any route may still succeed.
+fn permanence(error: &GatewayFault) -> u8 {
+    match error {
         GatewayFault::RateLimited(_) => 0,
         GatewayFault::Transient(_) => 1,
-        _ if fault.lacks_money() => 2,
+        _ if error.lacks_money() => 2,
         GatewayFault::MissingCredential(_) => 4,
         _ => 3,
     }

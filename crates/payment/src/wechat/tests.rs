@@ -1,4 +1,4 @@
-//! API v2, alone and beside v3, against a gateway in memory.
+//! API v2, with and without v3, against a gateway in memory.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use time::macros::datetime;
 
 use super::v2::Message;
 use super::*;
-use crate::fakes::{FakeGateway, nonce, or_kind, refund_request, wechat_client};
+use crate::fakes::{FakeGateway, map_err_kind, nonce, refund_request, wechat_client};
 
 const KEY: &str = "0123456789abcdef0123456789abcdef";
 
@@ -29,7 +29,7 @@ fn credentials() -> V2Credentials {
     }
 }
 
-fn returning(body: &str) -> WeChatPay {
+fn client_returning(body: &str) -> WeChatPay {
     let gateway = FakeGateway::returning(Response::new(body.into()));
     let credentials = V2Credentials {
         refund_transport: Some(gateway.clone()),
@@ -51,36 +51,36 @@ fn signed(fields: &[(&str, &str)]) -> String {
     Message::new(&[&defaults, fields].concat()).into_signed_xml(KEY, SignType::Md5)
 }
 
-fn error(code: &str) -> String {
+fn signed_error(code: &str) -> String {
     signed(&[("result_code", "FAIL"), ("err_code", code)])
 }
 
 async fn state(client: &WeChatPay) -> Result<TradeState, &'static str> {
-    or_kind(client.query("842317").await).map(|trade| trade.state)
+    map_err_kind(client.query("842317").await).map(|trade| trade.state)
 }
 
 /// Returns a client with three routes, and their gateway: v3 with this error code, and two applications of v2.
-fn with_routes(v3_code: &str, first: String, second: String) -> (WeChatPay, Arc<FakeGateway>) {
+fn client_with_routes(v3_code: &str, first: String, second: String) -> (WeChatPay, Arc<FakeGateway>) {
     let v3_body = format!(r#"{{"code":"{v3_code}"}}"#);
     let gateway = FakeGateway::new(move |request| match Message::parse(request.body()) {
         Ok(message) if message.get("appid") == Some("first") => Response::new(first.clone().into()),
         Ok(_) => Response::new(second.clone().into()),
         Err(_) => v3::tests::signed(400, &v3_body),
     });
-    (
-        wechat_client(
-            &gateway,
-            "first,second",
-            Some(credentials()),
-            Some(v3::tests::credentials()),
-        ),
-        gateway,
-    )
+
+    let client = wechat_client(
+        &gateway,
+        "first,second",
+        Some(credentials()),
+        Some(v3::tests::credentials()),
+    );
+    (client, gateway)
 }
 
 #[tokio::test]
 async fn a_trade_is_missing_only_if_every_route_confirms_it() {
-    let (missing, paid) = (|| error("ORDERNOTEXIST"), || signed(&[("trade_state", "SUCCESS")]));
+    let missing = || signed_error("ORDERNOTEXIST");
+    let paid = || signed(&[("trade_state", "SUCCESS")]);
 
     for (v3_code, first, second, expected) in [
         ("ORDER_NOT_EXIST", missing(), missing(), Ok(TradeState::NotFound)),
@@ -91,50 +91,61 @@ async fn a_trade_is_missing_only_if_every_route_confirms_it() {
         (
             "ORDER_NOT_EXIST",
             missing(),
-            error("APPID_MCHID_NOT_MATCH"),
+            signed_error("APPID_MCHID_NOT_MATCH"),
             Err("misconfigured"),
         ),
         (
             "ORDER_NOT_EXIST",
-            error("APPID_NOT_EXIST"),
-            error("SYSTEMERROR"),
+            signed_error("APPID_NOT_EXIST"),
+            signed_error("SYSTEMERROR"),
             Err("transient"),
         ),
     ] {
         let case = format!("{v3_code} {first} {second}");
-        assert_eq!(state(&with_routes(v3_code, first, second).0).await, expected, "{case}");
+        let (client, _) = client_with_routes(v3_code, first, second);
+
+        assert_eq!(state(&client).await, expected, "{case}");
     }
 }
 
 #[tokio::test]
 async fn a_close_goes_to_every_route() {
-    let (client, gateway) = with_routes("ORDER_NOT_EXIST", signed(&[]), signed(&[]));
+    let (client, gateway) = client_with_routes("ORDER_NOT_EXIST", signed(&[]), signed(&[]));
 
     assert_eq!(client.close("842317").await, Ok(CloseOutcome::Accepted));
-    assert_eq!(gateway.paths.lock().unwrap()[1..], ["/pay/closeorder"; 2]);
+    assert_eq!(gateway.paths.lock()[1..], ["/pay/closeorder"; 2]);
 }
 
 #[tokio::test]
-async fn a_combined_payment_is_never_missing_in_v2() {
-    let trade = returning(&error("ORDERNOTEXIST")).query("combined:P1:842317").await;
-    assert_eq!(or_kind(trade), Err("missing_credential"));
+async fn a_combined_payment_requires_v3_credentials() {
+    let trade = client_returning(&signed_error("ORDERNOTEXIST"))
+        .query("combined:P1:842317")
+        .await;
+    assert_eq!(map_err_kind(trade), Err("missing_credential"));
+}
+
+/// Returns a valid response about a closed trade, with an unknown field and an empty one.
+fn closed_trade() -> String {
+    signed(&[("trade_state", "CLOSED"), ("a_future_field", "1"), ("attach", "")])
 }
 
 #[tokio::test]
-async fn a_state_counts_only_in_a_new_signed_response_about_this_trade() {
-    let closed = signed(&[("trade_state", "CLOSED"), ("a_future_field", "1"), ("attach", "")]);
+async fn unsigned_modified_and_unrelated_responses_are_rejected() {
     let missing_at = |field| signed(&[("result_code", "FAIL"), ("err_code", "ORDERNOTEXIST"), (field, "other")]);
 
     for (case, body) in [
-        ("unsigned", closed.replace("sign>", "other>")),
-        ("unsigned error", error("ORDERNOTEXIST").replace("sign>", "other>")),
+        ("unsigned", closed_trade().replace("sign>", "other>")),
+        (
+            "unsigned error",
+            signed_error("ORDERNOTEXIST").replace("sign>", "other>"),
+        ),
         (
             "changed",
             signed(&[("trade_state", "NOTPAY")]).replace("NOTPAY", "CLOSED"),
         ),
         (
             "changed error",
-            error("SYSTEMERROR").replace("SYSTEMERROR", "ORDERNOTEXIST"),
+            signed_error("SYSTEMERROR").replace("SYSTEMERROR", "ORDERNOTEXIST"),
         ),
         (
             "another trade",
@@ -144,29 +155,33 @@ async fn a_state_counts_only_in_a_new_signed_response_about_this_trade() {
         ("another application", missing_at("appid")),
         ("success without a state", signed(&[])),
     ] {
-        assert_eq!(state(&returning(&body)).await, Err("protocol"), "{case}");
+        assert_eq!(state(&client_returning(&body)).await, Err("protocol"), "{case}");
     }
+}
 
-    let client = returning(&closed);
+#[tokio::test]
+async fn a_replayed_response_is_rejected() {
+    let client = client_returning(&closed_trade());
+
     assert_eq!(state(&client).await, Ok(TradeState::Closed));
     assert_eq!(state(&client).await, Err("protocol"), "replay");
 }
 
 /// Parses the notification of a payment, in which `fields` replace the defaults.
-async fn notified(fields: &[(&str, &str)]) -> Option<Trade> {
+async fn notified_payment(fields: &[(&str, &str)]) -> Option<Trade> {
     let body = signed(&[&PAYMENT, fields].concat());
-    match returning("")
+    match client_returning("")
         .parse_notification(&HeaderMap::new(), body.as_bytes())
         .await
     {
-        Ok(Notification::Trade { trade, .. }) => Some(trade).filter(|trade| trade.state == TradeState::Paid),
+        Ok(Notification::Trade { trade, .. }) if trade.state == TradeState::Paid => Some(trade),
         _ => None,
     }
 }
 
 #[tokio::test]
 async fn a_payment_has_its_amount_with_coupons_and_its_time_in_beijing() {
-    let trade = notified(&[("appid", "app")]).await.unwrap();
+    let trade = notified_payment(&[("appid", "app")]).await.unwrap();
 
     assert_eq!(
         trade.amount,
@@ -175,40 +190,49 @@ async fn a_payment_has_its_amount_with_coupons_and_its_time_in_beijing() {
             currency: "CNY".to_owned()
         })
     );
-    assert_eq!(
-        (trade.paid_at, trade.discrepancy),
-        (Some(datetime!(2026-11-22 08:30 UTC)), None)
-    );
+    assert_eq!(trade.paid_at, Some(datetime!(2026-11-22 08:30 UTC)));
+    assert_eq!(trade.discrepancy, None);
 }
 
 #[tokio::test]
-async fn only_a_complete_signed_notification_for_this_account_is_a_payment() {
+async fn failed_and_incomplete_notifications_are_not_payments() {
     for field in [
         ("result_code", "FAIL"),
         ("trade_state", "NOTPAY"),
         ("transaction_id", ""),
         ("time_end", ""),
     ] {
-        assert_eq!(notified(&[field]).await, None, "{field:?}");
-    }
-    for field in ["mch_id", "appid"] {
-        assert!(
-            notified(&[(field, "other")]).await.unwrap().discrepancy.is_some(),
-            "{field}"
-        );
-    }
-
-    let forged_refund = "<xml><req_info>AAAAAAAAAAAAAAAAAAAAAA==</req_info></xml>";
-    for body in [&signed(&PAYMENT).replace("1999", "2999"), forged_refund, REJECTED, "{}"] {
-        let parsed = returning("")
-            .parse_notification(&HeaderMap::new(), body.as_bytes())
-            .await;
-        assert_eq!(or_kind(parsed), Err("protocol"), "{body}");
+        assert_eq!(notified_payment(&[field]).await, None, "{field:?}");
     }
 }
 
 #[tokio::test]
-async fn a_refund_has_the_state_of_its_own_entry() {
+async fn a_notification_for_another_account_has_a_discrepancy() {
+    for field in ["mch_id", "appid"] {
+        assert!(
+            notified_payment(&[(field, "other")])
+                .await
+                .unwrap()
+                .discrepancy
+                .is_some(),
+            "{field}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn notifications_that_cannot_be_verified_are_rejected() {
+    let forged_refund = "<xml><req_info>AAAAAAAAAAAAAAAAAAAAAA==</req_info></xml>";
+    for body in [&signed(&PAYMENT).replace("1999", "2999"), forged_refund, REJECTED, "{}"] {
+        let parsed = client_returning("")
+            .parse_notification(&HeaderMap::new(), body.as_bytes())
+            .await;
+        assert_eq!(map_err_kind(parsed), Err("protocol"), "{body}");
+    }
+}
+
+#[tokio::test]
+async fn a_refund_is_found_in_the_list_by_its_number() {
     for (transaction_id, status, expected) in [
         ("4200", "SUCCESS", RefundState::Succeeded),
         ("4200", "PROCESSING", RefundState::Processing),
@@ -224,7 +248,11 @@ async fn a_refund_has_the_state_of_its_own_entry() {
             ("refund_status_1", status),
         ]);
         assert_eq!(
-            returning(&body).query_refund(&refund_request()).await.unwrap().state,
+            client_returning(&body)
+                .query_refund(&refund_request())
+                .await
+                .unwrap()
+                .state,
             expected,
             "{body}"
         );
@@ -233,27 +261,31 @@ async fn a_refund_has_the_state_of_its_own_entry() {
 
 #[tokio::test]
 async fn an_accepted_refund_has_not_succeeded_yet() {
-    let refund = async |body: String| returning(&body).refund(&refund_request()).await;
+    let client = client_returning(&signed(&[("out_refund_no", "overdue-842317")]));
 
-    assert_eq!(
-        refund(signed(&[("out_refund_no", "overdue-842317")]))
-            .await
-            .unwrap()
-            .state,
-        RefundState::Processing
-    );
-    assert!(refund(error("NOTENOUGH")).await.unwrap_err().lacks_money());
+    let refund = client.refund(&refund_request()).await.unwrap();
+
+    assert_eq!(refund.state, RefundState::Processing);
 }
 
 #[tokio::test]
-async fn the_certificate_is_demanded_only_if_v3_cannot_refund() {
+async fn an_insufficient_balance_is_recognized() {
+    let client = client_returning(&signed_error("NOTENOUGH"));
+
+    let error = client.refund(&refund_request()).await.unwrap_err();
+
+    assert!(error.lacks_money());
+}
+
+#[tokio::test]
+async fn the_certificate_is_required_only_if_v3_cannot_refund() {
     for (v3_code, expected) in [
         ("RESOURCE_NOT_EXISTS", "missing_credential"),
         ("SYSTEM_ERROR", "transient"),
     ] {
-        let (client, gateway) = with_routes(v3_code, signed(&[]), signed(&[]));
+        let (client, gateway) = client_with_routes(v3_code, signed(&[]), signed(&[]));
 
-        assert_eq!(or_kind(client.refund(&refund_request()).await), Err(expected));
-        assert_eq!(*gateway.paths.lock().unwrap(), ["/v3/refund/domestic/refunds"]);
+        assert_eq!(map_err_kind(client.refund(&refund_request()).await), Err(expected));
+        assert_eq!(*gateway.paths.lock(), ["/v3/refund/domestic/refunds"]);
     }
 }

@@ -1,4 +1,4 @@
-//! Test of the merchant's certificate, which a query in API v2 does not use.
+//! Check of the merchant's certificate, which a query in API v2 does not use.
 
 use support::finding::{Evidence, Finding};
 
@@ -33,15 +33,15 @@ impl Client {
                     .not_verified
                     .push(finding(&problem, "until then, refunds wait in `overdue refunds list`"));
             }
-            Err(fault @ GatewayFault::Unauthenticated(_)) => {
+            Err(error @ GatewayFault::Unauthenticated(_)) => {
                 evidence.failed.push(finding(
-                    &fault.to_string(),
+                    &error.to_string(),
                     "use the certificate with which the shop refunds",
                 ));
             }
-            Err(fault) => {
+            Err(error) => {
                 let advice = "follow the first refund in `overdue refunds list`";
-                evidence.not_verified.push(finding(&fault.to_string(), advice));
+                evidence.not_verified.push(finding(&error.to_string(), advice));
             }
         }
         evidence

@@ -9,8 +9,8 @@ use signed::{Environment, ReplayGuard, Transport};
 
 use super::message::{Message, SignType};
 use crate::GatewayFault;
-use crate::gateway::{check_number, invalid, shortened};
-use crate::wechat::codes::{Refusal, refusal};
+use crate::gateway::parse::{check_number, invalid, truncate};
+use crate::wechat::codes::{Rejection, classify};
 use crate::wechat::merchant::Merchant;
 
 /// Credentials for WeChat Pay's API v2.
@@ -34,12 +34,13 @@ pub(crate) struct Client {
 }
 
 /// Verified response: its fields and its body, or the error.
-type Answer = Result<(Message, Vec<u8>), Refusal>;
+type Reply = Result<(Message, Vec<u8>), Rejection>;
 
 const NO_CERTIFICATE: &str = "refunds in WeChat Pay v2 need the merchant's certificate: set \
     OVERDUE_WECHAT_MERCHANT_CERTIFICATE_FILE to apiclient_cert.p12, or refund on the merchant platform";
 
 impl Client {
+    /// Creates one client for each of the merchant's application IDs.
     pub(crate) fn per_application(
         merchant: &Merchant,
         credentials: &V2Credentials,
@@ -59,12 +60,12 @@ impl Client {
         self.credentials.key.expose_secret()
     }
 
-    pub(super) async fn call(&self, path: &str, fields: &[(&str, &str)]) -> Result<Answer, GatewayFault> {
+    pub(super) async fn call(&self, path: &str, fields: &[(&str, &str)]) -> Result<Reply, GatewayFault> {
         let response = self.environment.transport.send(self.request(path, fields)?).await?;
-        self.read(response).map_err(|fault| self.annotate(fault))
+        self.verify_response(response).map_err(|error| self.annotate(error))
     }
 
-    pub(super) async fn call_refund(&self, fields: &[(&str, &str)]) -> Result<Answer, GatewayFault> {
+    pub(super) async fn call_refund(&self, fields: &[(&str, &str)]) -> Result<Reply, GatewayFault> {
         let Some(transport) = &self.credentials.refund_transport else {
             return Err(GatewayFault::MissingCredential(NO_CERTIFICATE.to_owned()));
         };
@@ -76,7 +77,7 @@ impl Client {
                 "HTTP {status}: check the merchant's certificate"
             )));
         }
-        self.read(response).map_err(|fault| self.annotate(fault))
+        self.verify_response(response).map_err(|error| self.annotate(error))
     }
 
     fn request(&self, path: &str, fields: &[(&str, &str)]) -> Result<Request<Vec<u8>>, http::Error> {
@@ -95,7 +96,7 @@ impl Client {
 
     /// Verifies a response. `return_code` shows whether the request was understood, and `result_code` whether the call
     /// succeeded. Neither is the state of the trade.
-    fn read(&self, response: Response<Vec<u8>>) -> Result<Answer, GatewayFault> {
+    fn verify_response(&self, response: Response<Vec<u8>>) -> Result<Reply, GatewayFault> {
         if response.status() != StatusCode::OK {
             return Err(GatewayFault::from_status(response.status()));
         }
@@ -103,38 +104,36 @@ impl Client {
         // A rejected request has neither a signature nor a code. The usual causes are a wrong key or ID.
         let message = Message::parse(response.body())?;
         if message.require("return_code")? != "SUCCESS" {
-            return Err(GatewayFault::Misconfigured(shortened(
+            return Err(GatewayFault::Misconfigured(truncate(
                 message.get("return_msg").unwrap_or("FAIL"),
             )));
         }
 
         // The signature covers the gateway's nonce, so it identifies the response.
         message.verify(self.key())?;
-        if !self
-            .replays
-            .is_new(message.require("sign")?, self.environment.clock.now())
-        {
+        let signature = message.require("sign")?;
+        if !self.replays.is_new(signature, self.environment.clock.now()) {
             return Err(invalid("the response was sent before"));
         }
+
         if message.require("result_code")? == "SUCCESS" {
             return Ok(Ok((message, response.into_body())));
         }
 
+        // An error counts only if it names no other merchant or application.
         for (field, own) in [("mch_id", &self.merchant.mchid), ("appid", &self.appid)] {
             check_number(message.get(field).unwrap_or(own), own, field)?;
         }
-        let code = shortened(message.require("err_code")?);
-        match refusal(
-            200,
-            Some(&code),
-            &shortened(message.get("err_code_des").unwrap_or_default()),
-        ) {
-            Refusal::Fault(fault) => Err(fault),
-            refusal => Ok(Err(refusal)),
+
+        let code = truncate(message.require("err_code")?);
+        let description = truncate(message.get("err_code_des").unwrap_or_default());
+        match classify(200, Some(&code), &description) {
+            Rejection::Error(error) => Err(error),
+            rejection => Ok(Err(rejection)),
         }
     }
 
-    fn annotate(&self, fault: GatewayFault) -> GatewayFault {
-        fault.with_note(&format!("API v2, application {}", self.appid))
+    fn annotate(&self, error: GatewayFault) -> GatewayFault {
+        error.with_note(&format!("API v2, application {}", self.appid))
     }
 }

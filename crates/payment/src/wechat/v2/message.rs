@@ -9,13 +9,16 @@ use roxmltree::{Document, Node, ParsingOptions};
 use subtle::ConstantTimeEq;
 
 use crate::GatewayFault;
-use crate::gateway::invalid;
+use crate::gateway::parse::invalid;
 
 /// Maximum size of a message. Real ones have about 1 KiB.
 const BYTES_MAX: usize = 64 * 1024;
 
 /// Maximum number of XML nodes, of which a field takes up to three. It also bounds the parser's recursion.
 const NODES_MAX: u32 = 512;
+
+/// Length of an MD5 signature in hexadecimal digits.
+const MD5_HEX_LENGTH: usize = 32;
 
 /// Signature algorithm of WeChat Pay's API v2.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,13 +64,15 @@ impl Message {
         // Nested and repeated fields are rejected, because another parser could read a different value from them.
         let mut fields = BTreeMap::new();
         for field in document.root_element().children().filter(Node::is_element) {
-            let (name, value) = (field.tag_name().name(), field.text().unwrap_or_default());
+            let name = field.tag_name().name();
+            let value = field.text().unwrap_or_default();
             let is_repeated = fields.insert(name.to_owned(), value.to_owned()).is_some();
 
             if is_repeated || !field.children().all(|child| child.is_text()) {
                 return Err(invalid("the XML has a nested or repeated field"));
             }
         }
+
         Ok(Self(fields))
     }
 
@@ -92,6 +97,7 @@ impl Message {
             .iter()
             .map(|(name, value)| format!("<{name}>{}</{name}>", escape(value)))
             .collect();
+
         format!("<xml>{fields}</xml>")
     }
 
@@ -99,7 +105,7 @@ impl Message {
     /// signs a notification in the way that the shop chose for the trade.
     pub(super) fn verify(&self, key: &str) -> Result<(), GatewayFault> {
         let signature = self.get("sign").ok_or_else(|| invalid("the signature is missing"))?;
-        let sign_type = if signature.len() == 32 {
+        let sign_type = if signature.len() == MD5_HEX_LENGTH {
             SignType::Md5
         } else {
             SignType::HmacSha256
@@ -114,11 +120,12 @@ impl Message {
     }
 
     fn signature(&self, key: &str, sign_type: SignType) -> String {
-        let signed = self
+        let fields: String = self
             .0
             .iter()
-            .filter(|(name, value)| *name != "sign" && !value.is_empty());
-        let fields: String = signed.map(|(name, value)| format!("{name}={value}&")).collect();
+            .filter(|(name, value)| *name != "sign" && !value.is_empty())
+            .map(|(name, value)| format!("{name}={value}&"))
+            .collect();
         let text = format!("{fields}key={key}");
 
         match sign_type {
@@ -131,7 +138,7 @@ impl Message {
     }
 }
 
-/// Returns true if a body begins like XML, with or without a byte-order mark.
+/// Returns true if a body starts like XML, with or without a byte-order mark.
 pub(crate) fn is_xml(body: &[u8]) -> bool {
     body.strip_prefix("\u{feff}".as_bytes())
         .unwrap_or(body)
@@ -162,7 +169,9 @@ mod tests {
                 "2BF4254D9724BBC0E878D0A3ACD3787A65E87B749CC254CD08A2C71E0E598040",
             ),
         ] {
-            let message = Message::parse(Message::new(&fields).into_signed_xml(KEY, sign_type).as_bytes()).unwrap();
+            let xml = Message::new(&fields).into_signed_xml(KEY, sign_type);
+            let message = Message::parse(xml.as_bytes()).unwrap();
+
             assert_eq!(message.get("sign"), Some(expected));
             assert_eq!(message.verify(KEY), Ok(()));
             assert!(message.verify(&KEY.to_uppercase()).is_err());
@@ -170,11 +179,14 @@ mod tests {
     }
 
     #[test]
-    fn values_stay_text() {
+    fn markup_in_values_is_escaped() {
         let value = " 茶 </a><b>&amp; ]]> ";
         let xml = Message::new(&[("a", value)]).into_signed_xml(KEY, SignType::Md5);
         assert_eq!(Message::parse(xml.as_bytes()).unwrap().get("a"), Some(value));
+    }
 
+    #[test]
+    fn cdata_and_a_byte_order_mark_are_accepted() {
         let xml = "\u{feff}<?xml version=\"1.0\"?>\n<xml>\n<a><![CDATA[1<]]]]><![CDATA[>]]>&amp;</a>\n</xml>";
         assert!(is_xml(xml.as_bytes()));
         assert_eq!(Message::parse(xml.as_bytes()).unwrap().get("a"), Some("1<]]>&"));
@@ -191,8 +203,8 @@ mod tests {
             (&"<a>".repeat(20_000), "nodes"),
             (&format!("<xml><a>{}</a></xml>", "1".repeat(BYTES_MAX)), "bytes"),
         ] {
-            let fault = Message::parse(xml.as_bytes()).unwrap_err().to_string();
-            assert!(fault.contains(reason), "{reason}: {fault}");
+            let error = Message::parse(xml.as_bytes()).unwrap_err().to_string();
+            assert!(error.contains(reason), "{reason}: {error}");
         }
     }
 }

@@ -8,9 +8,9 @@ mod notification;
 use async_trait::async_trait;
 use order::{CloseOutcome, Money, Trade, TradeState};
 
-use super::codes::{Refusal, refund_state, trade_state};
+use super::codes::{refund_state, trade_state};
 use super::route::{Lookup, Route};
-use crate::gateway::{check_number, invalid};
+use crate::gateway::parse::{check_number, invalid};
 use crate::{GatewayFault, Refund, RefundRequest, RefundState, beijing_time};
 
 pub(super) use self::client::Client;
@@ -24,17 +24,20 @@ impl Route for Client {
     async fn query(&self, trade_no: &str) -> Lookup<Trade> {
         let (message, body) = match self.call("/pay/orderquery", &[("out_trade_no", trade_no)]).await? {
             Ok(response) => response,
-            Err(refusal) => return refusal.of_query(),
+            Err(rejection) => return rejection.into_query_result(),
         };
 
         check_number(message.require("out_trade_no")?, trade_no, "trade")?;
-        self.trade(&message, trade_state(message.require("trade_state")?), &body)
-            .map(Some)
+
+        let state = trade_state(message.require("trade_state")?);
+        self.trade(&message, state, &body).map(Some)
     }
 
     async fn close(&self, trade_no: &str) -> Lookup<CloseOutcome> {
-        let answer = self.call("/pay/closeorder", &[("out_trade_no", trade_no)]).await?;
-        answer.map_or_else(Refusal::of_close, |_| Ok(Some(CloseOutcome::Accepted)))
+        match self.call("/pay/closeorder", &[("out_trade_no", trade_no)]).await? {
+            Ok(_) => Ok(Some(CloseOutcome::Accepted)),
+            Err(rejection) => rejection.into_close_result(),
+        }
     }
 
     async fn refund(&self, request: &RefundRequest) -> Lookup<Refund> {
@@ -47,36 +50,33 @@ impl Route for Client {
             ("refund_fee_type", &request.amount.currency),
             ("refund_desc", &request.reason),
         ];
+
         let (message, _) = match self.call_refund(&fields).await? {
             Ok(response) => response,
-            Err(refusal) => return refusal.of_refund(),
+            Err(rejection) => return rejection.into_refund_result(),
         };
 
         // The response only confirms that the refund was accepted.
         check_number(message.require("out_refund_no")?, &request.refund_no, "refund")?;
-        Ok(Some(Refund {
-            state: RefundState::Processing,
-            succeeded_at: None,
-        }))
+        Ok(Some(Refund::in_state(RefundState::Processing)))
     }
 
     async fn query_refund(&self, request: &RefundRequest) -> Lookup<Refund> {
-        let (message, _) = match self
-            .call("/pay/refundquery", &[("out_refund_no", &request.refund_no)])
-            .await?
-        {
+        let fields = [("out_refund_no", request.refund_no.as_str())];
+        let (message, _) = match self.call("/pay/refundquery", &fields).await? {
             Ok(response) => response,
-            Err(refusal) => return refusal.of_refund(),
+            Err(rejection) => return rejection.into_refund_result(),
         };
 
         // The response is a list, whose field names end with an index.
-        let mut numbers = (0..).map_while(|index| message.get(&format!("out_refund_no_{index}")));
-        let index = numbers.position(|number| number == request.refund_no);
-        let index = index.ok_or_else(|| invalid("it describes another refund"))?;
-        if message
-            .get("transaction_id")
-            .is_some_and(|id| id != request.transaction_id)
-        {
+        let index = (0..)
+            .map_while(|index| message.get(&format!("out_refund_no_{index}")))
+            .position(|number| number == request.refund_no)
+            .ok_or_else(|| invalid("it describes another refund"))?;
+
+        // If the number belongs to the refund of another transaction, the requested one was not refunded.
+        let transaction_id = message.get("transaction_id");
+        if transaction_id.is_some_and(|id| id != request.transaction_id) {
             return Ok(None);
         }
 
@@ -89,8 +89,11 @@ impl Route for Client {
 impl Client {
     /// Converts a verified response or notification. The amount is `total_fee`, because `cash_fee` excludes coupons.
     fn trade(&self, message: &Message, state: TradeState, signed_body: &[u8]) -> Result<Trade, GatewayFault> {
-        let minor = message.get("total_fee").map(str::parse).transpose();
-        let minor = minor.map_err(|_| invalid("total_fee is not a whole number"))?;
+        let minor = message
+            .get("total_fee")
+            .map(str::parse)
+            .transpose()
+            .map_err(|_| invalid("total_fee is not a whole number"))?;
         let currency = message.get("fee_type").unwrap_or("CNY").to_owned();
 
         Ok(Trade {

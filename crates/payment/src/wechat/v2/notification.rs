@@ -1,4 +1,4 @@
-//! Notifications of API v2. That of a payment is signed, and that of a refund is encrypted instead.
+//! Notifications of API v2. Payment notifications are signed, and refund notifications are encrypted instead.
 
 use aes::Aes256;
 use aes::cipher::{BlockCipherDecrypt, KeyInit};
@@ -7,7 +7,7 @@ use md5::{Digest, Md5};
 use order::TradeState;
 
 use super::{Client, Message};
-use crate::gateway::invalid;
+use crate::gateway::parse::invalid;
 use crate::wechat::codes::{refund_state, trade_state};
 use crate::{Acknowledgement, GatewayFault, Notification, Refund, beijing_time};
 
@@ -61,12 +61,14 @@ fn decrypt(encrypted: &str, key: &str) -> Option<Message> {
     let cipher = Aes256::new_from_slice(HEXLOWER.encode(&Md5::digest(key)).as_bytes()).ok()?;
     let mut data = BASE64_MIME.decode(encrypted.as_bytes()).ok()?;
 
-    let (blocks, []) = aes::Block::slice_as_chunks_mut(&mut data) else {
+    let (blocks, remainder) = aes::Block::slice_as_chunks_mut(&mut data);
+    if !remainder.is_empty() {
         return None;
-    };
+    }
     cipher.decrypt_blocks(blocks);
 
     // The last byte is the length of the PKCS#7 padding.
-    let length = data.len().checked_sub(usize::from(*data.last()?))?;
+    let padding = usize::from(*data.last()?);
+    let length = data.len().checked_sub(padding)?;
     Message::parse(&data[..length]).ok()
 }

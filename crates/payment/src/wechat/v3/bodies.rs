@@ -7,8 +7,8 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use super::keys::Encrypted;
-use crate::gateway::{check_number, invalid, minor_units, parse_json, shortened};
-use crate::wechat::codes::{Refusal, refund_state, refusal, trade_state};
+use crate::gateway::parse::{check_number, invalid, minor_units, parse_json, truncate};
+use crate::wechat::codes::{Rejection, classify, refund_state, trade_state};
 use crate::wechat::merchant::Merchant;
 use crate::{GatewayFault, Refund, RefundRequest, RefundState};
 
@@ -18,6 +18,7 @@ pub(super) struct ErrorBody {
     message: Option<String>,
 }
 
+/// A trade as queries and notifications describe it.
 #[derive(Deserialize)]
 pub(super) struct Transaction {
     pub(super) mchid: String,
@@ -49,7 +50,7 @@ pub(super) struct RefundBody {
 
 /// Decrypted content of a notification about a refund.
 #[derive(Deserialize)]
-pub(super) struct RefundNotice {
+pub(super) struct RefundNotification {
     pub(super) out_refund_no: String,
     refund_status: String,
     success_time: Option<String>,
@@ -63,16 +64,18 @@ pub(super) struct NotificationBody {
 
 impl ErrorBody {
     /// Returns the meaning of an error response. A body in another form has no code.
-    pub(super) fn refusal(response: &Response<Vec<u8>>) -> Refusal {
+    pub(super) fn rejection(response: &Response<Vec<u8>>) -> Rejection {
         let Self { code, message } = serde_json::from_slice(response.body()).unwrap_or_default();
-        let (code, message) = (code.as_deref().map(shortened), message.unwrap_or_default());
-        refusal(response.status().as_u16(), code.as_deref(), &shortened(&message))
+        let code = code.as_deref().map(truncate);
+        let message = truncate(&message.unwrap_or_default());
+
+        classify(response.status().as_u16(), code.as_deref(), &message)
     }
 }
 
 impl Transaction {
     /// Adds the application of the combined payment that the trade is part of.
-    pub(super) fn of_application(self, appid: &str) -> Self {
+    pub(super) fn with_application(self, appid: &str) -> Self {
         Self {
             appid: Some(appid.to_owned()),
             ..self
@@ -87,7 +90,7 @@ impl Transaction {
         Ok(Trade {
             state,
             transaction_id: self.transaction_id.filter(|id| !id.is_empty()),
-            paid_at: instant(self.success_time.as_deref())?,
+            paid_at: parse_time(self.success_time.as_deref())?,
             amount: self.amount.map(|amount| Money {
                 minor: amount.total,
                 currency: amount.currency,
@@ -104,28 +107,24 @@ impl Transaction {
 impl RefundBody {
     /// Reads the response about a refund, which must have the request's refund number. If that number belongs to the
     /// refund of another transaction, the result is `NotFound`, because the requested transaction was not refunded.
-    pub(super) fn read(body: &[u8], request: &RefundRequest) -> Result<Refund, GatewayFault> {
+    pub(super) fn parse(body: &[u8], request: &RefundRequest) -> Result<Refund, GatewayFault> {
         let body: Self = parse_json(body)?;
         check_number(&body.out_refund_no, &request.refund_no, "refund")?;
-        if body
-            .transaction_id
-            .is_some_and(|transaction_id| transaction_id != request.transaction_id)
-        {
-            return Ok(Refund {
-                state: RefundState::NotFound,
-                succeeded_at: None,
-            });
+
+        if body.transaction_id.is_some_and(|id| id != request.transaction_id) {
+            return Ok(Refund::in_state(RefundState::NotFound));
         }
+
         Ok(Refund {
             state: refund_state(&body.status),
-            succeeded_at: instant(body.success_time.as_deref())?,
+            succeeded_at: parse_time(body.success_time.as_deref())?,
         })
     }
 }
 
-impl RefundNotice {
+impl RefundNotification {
     pub(super) fn refund(&self) -> Result<Refund, GatewayFault> {
-        let succeeded_at = instant(self.success_time.as_deref())?;
+        let succeeded_at = parse_time(self.success_time.as_deref())?;
         Ok(Refund {
             state: refund_state(&self.refund_status),
             succeeded_at,
@@ -138,10 +137,11 @@ fn cny() -> String {
 }
 
 /// Parses an optional time, which may also be empty.
-fn instant(text: Option<&str>) -> Result<Option<OffsetDateTime>, GatewayFault> {
+fn parse_time(text: Option<&str>) -> Result<Option<OffsetDateTime>, GatewayFault> {
     let Some(text) = text.filter(|text| !text.is_empty()) else {
         return Ok(None);
     };
-    let instant = OffsetDateTime::parse(text, &Rfc3339);
-    instant.map(Some).map_err(|_| invalid("a time is not in RFC 3339 form"))
+
+    let time = OffsetDateTime::parse(text, &Rfc3339).map_err(|_| invalid("a time is not in RFC 3339 form"))?;
+    Ok(Some(time))
 }

@@ -1,4 +1,4 @@
-//! Tests of the credentials that a query in API v3 may leave unused.
+//! Checks of the credentials that a query in API v3 may leave unused.
 
 use support::finding::{Evidence, Finding};
 
@@ -24,9 +24,9 @@ impl Client {
                     .not_verified
                     .push(finding(&problem, "set it if you use either"));
             }
-            Err(fault) => evidence
+            Err(error) => evidence
                 .failed
-                .push(finding(&fault.to_string(), "compare it with the shop's configuration")),
+                .push(finding(&error.to_string(), "compare it with the shop's configuration")),
         }
         evidence
     }
@@ -34,11 +34,9 @@ impl Client {
     /// Returns a finding if a public key is configured, but the gateway does not sign with it.
     pub(crate) async fn untested_public_key(&self) -> Option<Finding> {
         let id = self.public_key_id.as_ref()?;
-        if self
-            .signer_of(&self.query_path("overdue-check"))
-            .await
-            .is_ok_and(|signer| signer == *id)
-        {
+
+        let signer = self.signer_of(&self.query_path("overdue-check")).await;
+        if signer.is_ok_and(|signer| signer == *id) {
             return None;
         }
 

@@ -6,15 +6,16 @@ use order::Trade;
 use secrecy::{ExposeSecret, SecretString};
 use serde_json::Value;
 use signed::{Environment, ReplayGuard, is_fresh};
+use time::OffsetDateTime;
 
 use super::bodies::{ErrorBody, Transaction};
 use super::keys::{Certificates, Encrypted, KeyRing, VerificationKey};
-use super::signature::{self, SIGNATURE, Signed};
-use crate::gateway::{invalid, parse_json as parse, unsigned};
+use super::signature::{self, SIGNATURE, SignatureHeaders};
+use crate::gateway::parse::{invalid, parse_json, unsigned};
 use crate::throttle::Throttle;
-use crate::wechat::codes::Refusal;
+use crate::wechat::codes::Rejection;
 use crate::wechat::merchant::Merchant;
-use crate::{GatewayFault, PrivateKey};
+use crate::{GatewayFault, PrivateKey, PublicKey};
 
 /// Credentials for WeChat Pay's API v3.
 #[derive(Clone)]
@@ -44,7 +45,7 @@ pub(crate) struct Client {
 }
 
 /// Prefix of the IDs of public keys.
-const PUBLIC_KEY: &str = "PUB_KEY_ID_";
+const PUBLIC_KEY_ID_PREFIX: &str = "PUB_KEY_ID_";
 
 /// Advice for merchants who registered since late 2024: they have a public key of WeChat Pay instead of platform
 /// certificates.
@@ -63,7 +64,7 @@ impl Client {
         let public_key_id = keys
             .iter()
             .map(|key| &key.serial)
-            .find(|serial| serial.starts_with(PUBLIC_KEY))
+            .find(|serial| serial.starts_with(PUBLIC_KEY_ID_PREFIX))
             .cloned();
 
         Self {
@@ -79,52 +80,57 @@ impl Client {
         }
     }
 
-    pub(super) async fn get(&self, path_and_query: &str) -> Result<Answer, GatewayFault> {
+    pub(super) async fn get(&self, path_and_query: &str) -> Result<Reply, GatewayFault> {
         self.call(Method::GET, path_and_query, Vec::new()).await
     }
 
-    pub(super) async fn post(&self, path: &str, body: &Value) -> Result<Answer, GatewayFault> {
+    pub(super) async fn post(&self, path: &str, body: &Value) -> Result<Reply, GatewayFault> {
         self.call(Method::POST, path, body.to_string().into_bytes()).await
     }
 
     /// Makes a call. A response about a trade is accepted only if it is signed.
-    async fn call(&self, method: Method, path_and_query: &str, body: Vec<u8>) -> Result<Answer, GatewayFault> {
+    async fn call(&self, method: Method, path_and_query: &str, body: Vec<u8>) -> Result<Reply, GatewayFault> {
         let response = self.send(method, path_and_query, body).await?;
         let status = response.status();
         if status == StatusCode::OK || status == StatusCode::NO_CONTENT {
-            self.verify(response.headers(), response.body(), Replays::Refused)
+            self.verify(response.headers(), response.body(), Replays::Reject)
                 .await?;
             return Ok(Ok(response.into_body()));
         }
-        let refusal = ErrorBody::refusal(&response);
+
+        let rejection = ErrorBody::rejection(&response);
         // The gateway also signs errors. An error about the state of a trade is accepted only with a signature, because
         // it may come from a proxy. Other errors change no order.
-        if !matches!(refusal, Refusal::Fault(_)) {
+        if !matches!(rejection, Rejection::Error(_)) {
             if !response.headers().contains_key(SIGNATURE) {
-                return Err(unsigned(&refusal));
+                return Err(unsigned(&rejection));
             }
-            self.verify(response.headers(), response.body(), Replays::Refused)
+            self.verify(response.headers(), response.body(), Replays::Reject)
                 .await?;
         }
-        Ok(Err(refusal.with_clock(response.headers(), self.environment.clock.now())))
+
+        Ok(Err(
+            rejection.with_clock_hint(response.headers(), self.environment.clock.now())
+        ))
     }
 
     /// Returns the ID of the key with which the gateway signs its response to this request.
     pub(super) async fn signer_of(&self, path_and_query: &str) -> Result<String, GatewayFault> {
         let response = self.send(Method::GET, path_and_query, Vec::new()).await?;
-        self.verify(response.headers(), response.body(), Replays::Refused)
+        self.verify(response.headers(), response.body(), Replays::Reject)
             .await?;
-        Ok(Signed::read(response.headers())?.serial.to_owned())
+
+        Ok(SignatureHeaders::parse(response.headers())?.serial.to_owned())
     }
 
-    /// Converts a trade, with a discrepancy if it belongs to somebody else.
+    /// Converts a trade, with a discrepancy if it belongs to another merchant or application.
     pub(super) fn trade(&self, transaction: Transaction, signed_body: &[u8]) -> Result<Trade, GatewayFault> {
         transaction.into_trade(&self.merchant, signed_body)
     }
 
     /// Decrypts a resource that the gateway has encrypted for the merchant.
-    pub(super) fn open(&self, encrypted: &Encrypted) -> Result<Vec<u8>, GatewayFault> {
-        encrypted.open(self.api_v3_key()?)
+    pub(super) fn decrypt(&self, encrypted: &Encrypted) -> Result<Vec<u8>, GatewayFault> {
+        encrypted.decrypt(self.api_v3_key()?)
     }
 
     async fn send(
@@ -137,11 +143,14 @@ impl Client {
         let nonce = self.environment.nonce.next();
         let message = signature::request_message(method.as_str(), path_and_query, timestamp, &nonce, &body);
         let signature = self.private_key.sign(&message)?;
-        let (mchid, serial_no) = (&self.merchant.mchid, &self.serial_no);
+
+        let mchid = &self.merchant.mchid;
+        let serial_no = &self.serial_no;
         let authorization = format!(
             "WECHATPAY2-SHA256-RSA2048 mchid=\"{mchid}\",nonce_str=\"{nonce}\",timestamp=\"{timestamp}\",\
              serial_no=\"{serial_no}\",signature=\"{signature}\""
         );
+
         let mut request = Request::builder()
             .method(method)
             .uri(self.merchant.url(path_and_query))
@@ -151,12 +160,13 @@ impl Client {
         if let Some(id) = &self.public_key_id {
             request = request.header("Wechatpay-Serial", id);
         }
+
         Ok(self.environment.transport.send(request.body(body)?).await?)
     }
 
     /// Verifies that the gateway has signed the message recently and, for responses, that it was not received before.
     pub(super) async fn verify(&self, headers: &HeaderMap, body: &[u8], replays: Replays) -> Result<(), GatewayFault> {
-        let signed = Signed::read(headers)?;
+        let signed = SignatureHeaders::parse(headers)?;
         let now = self.environment.clock.now();
         if !is_fresh(signed.timestamp, now) {
             return Err(GatewayFault::Protocol(format!(
@@ -165,41 +175,45 @@ impl Client {
                 now.unix_timestamp()
             )));
         }
-        let key = match self.keys.find(signed.serial, now) {
-            Some(key) => key,
-            None => {
-                self.fetch_certificates(signed.serial).await?;
-                let advice = signed
-                    .serial
-                    .starts_with(PUBLIC_KEY)
-                    .then(|| format!(": {PUBLIC_KEY_ADVICE}"));
-                let unknown = || {
-                    invalid(&format!(
-                        "the key {:?} is unknown{}",
-                        signed.serial,
-                        advice.unwrap_or_default()
-                    ))
-                };
-                self.keys.find(signed.serial, now).ok_or_else(unknown)?
-            }
-        };
+
+        let key = self.find_key(signed.serial, now).await?;
         signed.verify(&key, body)?;
+
         // Only nonces of genuine messages are stored, because forgeries could fill the memory.
-        if replays == Replays::Refused && !self.replays.is_new(signed.nonce, now) {
+        if replays == Replays::Reject && !self.replays.is_new(signed.nonce, now) {
             return Err(invalid("the response was sent before"));
         }
         Ok(())
     }
 
+    /// Returns the gateway's key with this serial number. If it is unknown, the certificates are refreshed first.
+    async fn find_key(&self, serial: &str, now: OffsetDateTime) -> Result<PublicKey, GatewayFault> {
+        if let Some(key) = self.keys.find(serial, now) {
+            return Ok(key);
+        }
+
+        self.refresh_certificates(serial).await?;
+
+        match self.keys.find(serial, now) {
+            Some(key) => Ok(key),
+            None if serial.starts_with(PUBLIC_KEY_ID_PREFIX) => {
+                Err(invalid(&format!("the key {serial:?} is unknown: {PUBLIC_KEY_ADVICE}")))
+            }
+            None => Err(invalid(&format!("the key {serial:?} is unknown"))),
+        }
+    }
+
     /// Fetches the platform certificates, because a message was signed with the unknown key `serial`. Does nothing if
-    /// `serial` is not hexadecimal, as that of a certificate is, or if the last fetch was a moment ago.
-    async fn fetch_certificates(&self, serial: &str) -> Result<(), GatewayFault> {
+    /// `serial` is not a certificate's hexadecimal serial number, or if downloads are throttled.
+    async fn refresh_certificates(&self, serial: &str) -> Result<(), GatewayFault> {
         if !serial.bytes().all(|byte| byte.is_ascii_hexdigit()) {
             return Ok(());
         }
-        // A missing key is a setting to fix here, so that orders wait and changed certificate files are read.
+
+        // A missing APIv3 key counts as `Misconfigured`, so that orders wait and changed certificate files are read.
         self.api_v3_key()
-            .map_err(|fault| GatewayFault::Misconfigured(format!("the key {serial} is unknown; {fault}")))?;
+            .map_err(|error| GatewayFault::Misconfigured(format!("the key {serial} is unknown; {error}")))?;
+
         let Some(_download) = self.downloads.admit(self.environment.clock.now()).await else {
             return Ok(());
         };
@@ -225,20 +239,20 @@ impl Client {
             return Ok(None);
         }
         if response.status() != StatusCode::OK {
-            let refusal = ErrorBody::refusal(&response).with_clock(response.headers(), now);
-            return Err(refusal.into_fault());
+            let rejection = ErrorBody::rejection(&response).with_clock_hint(response.headers(), now);
+            return Err(rejection.into_error());
         }
 
-        let fetched: Certificates = parse(response.body())?;
-        let fetched = fetched.open(api_v3_key)?;
+        let certificates: Certificates = parse_json(response.body())?;
+        let fetched = certificates.decrypt(api_v3_key)?;
 
         // The list is signed with one of the keys that it contains, or with a known one.
-        let signed = Signed::read(response.headers())?;
+        let signed = SignatureHeaders::parse(response.headers())?;
         let candidates = KeyRing::new(fetched.clone());
         let signer = candidates
             .find(signed.serial, now)
-            .or_else(|| self.keys.find(signed.serial, now));
-        let signer = signer.ok_or_else(|| invalid("the list of certificates is not signed by any of them"))?;
+            .or_else(|| self.keys.find(signed.serial, now))
+            .ok_or_else(|| invalid("the list of certificates is not signed by any of them"))?;
         signed.verify(&signer, response.body())?;
         Ok(Some(fetched))
     }
@@ -257,12 +271,12 @@ impl Client {
 /// Handling of messages that were received before.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Replays {
-    /// A repeated message is an error. This applies to responses, each of which has a nonce of its own.
-    Refused,
+    /// A repeated message is an error. This applies to responses, each of which has a unique nonce.
+    Reject,
     /// A repeated message is accepted. This applies to notifications, which the gateway repeats until one is
     /// acknowledged.
-    Harmless,
+    Allow,
 }
 
 /// Verified response: the signed body, or the error.
-type Answer = Result<Vec<u8>, Refusal>;
+type Reply = Result<Vec<u8>, Rejection>;

@@ -1,4 +1,4 @@
-//! Combined payments, in which a customer pays several trades at once, each with a transaction of its own
+//! Combined payments, in which a customer pays several trades together, each with a separate transaction
 //! (<https://pay.weixin.qq.com/doc/v3/merchant/4012525080>). Ordinary queries do not find these trades.
 
 use order::{CloseOutcome, Trade, TradeState};
@@ -7,9 +7,9 @@ use serde_json::json;
 
 use super::bodies::Transaction;
 use super::client::Client;
-use crate::gateway::{check_number, parse_json};
-use crate::wechat::codes::Refusal;
-use crate::wechat::number::{escape, of_combined};
+use crate::gateway::parse::{check_number, parse_json};
+use crate::wechat::codes::Rejection;
+use crate::wechat::number::{combined_trade_no, escape};
 use crate::wechat::route::Lookup;
 use crate::{GatewayFault, NotifiedTrade};
 
@@ -21,87 +21,86 @@ pub(super) struct Combined {
     sub_orders: Vec<Transaction>,
 }
 
+/// Result of querying a combined payment.
+enum QueryResult {
+    Found {
+        payment: Combined,
+        signed_body: Vec<u8>,
+    },
+    /// The gateway returned an error code, such as "not found", which gives all trades of the payment this state.
+    StateOnly(TradeState),
+}
+
 impl Combined {
     /// Returns all trades of the payment, for a notification.
     pub(super) fn into_trades(self, client: &Client, signed_body: &[u8]) -> Result<Vec<NotifiedTrade>, GatewayFault> {
-        let Self {
-            combine_appid,
-            combine_out_trade_no,
-            sub_orders,
-        } = self;
-        let trade = |part: Transaction| {
-            let own = part.out_trade_no.clone();
-            let trade = client.trade(part.of_application(&combine_appid), signed_body)?;
-            Ok(NotifiedTrade {
-                trade_no: of_combined(&combine_out_trade_no, &own),
-                other_no: Some(own),
-                trade,
-            })
-        };
-        sub_orders.into_iter().map(trade).collect()
+        let mut trades = Vec::new();
+
+        for part in self.sub_orders {
+            let own_no = part.out_trade_no.clone();
+            trades.push(NotifiedTrade {
+                trade_no: combined_trade_no(&self.combine_out_trade_no, &own_no),
+                other_no: Some(own_no),
+                trade: client.trade(part.with_application(&self.combine_appid), signed_body)?,
+            });
+        }
+
+        Ok(trades)
     }
 }
 
 /// Queries the trade with the number `own` in the combined payment with the number `combined`.
 pub(super) async fn query_part(client: &Client, combined: &str, own: &str) -> Result<Trade, GatewayFault> {
-    let (
-        Combined {
-            combine_appid,
-            sub_orders,
-            ..
-        },
-        signed_body,
-    ) = match query(client, combined).await? {
-        Ok(payment) => payment,
-        Err(state) => return Ok(Trade::in_state(state)),
+    let (payment, signed_body) = match query(client, combined).await? {
+        QueryResult::Found { payment, signed_body } => (payment, signed_body),
+        QueryResult::StateOnly(state) => return Ok(Trade::in_state(state)),
     };
-    let part = sub_orders.into_iter().find(|part| part.out_trade_no == own);
-    let missing = || GatewayFault::Rejected {
-        code: "no such part".to_owned(),
-        detail: format!("the combined payment {combined} has no trade {own}"),
+
+    let Some(part) = payment.sub_orders.into_iter().find(|part| part.out_trade_no == own) else {
+        return Err(GatewayFault::Rejected {
+            code: "no such part".to_owned(),
+            detail: format!("the combined payment {combined} has no trade {own}"),
+        });
     };
-    client.trade(part.ok_or_else(missing)?.of_application(&combine_appid), &signed_body)
+
+    client.trade(part.with_application(&payment.combine_appid), &signed_body)
 }
 
 /// Closes a combined payment with all its trades, because the gateway cannot close a single one.
 pub(super) async fn close(client: &Client, combined: &str) -> Lookup<CloseOutcome> {
-    let (
-        Combined {
-            combine_appid,
-            sub_orders,
-            ..
-        },
-        _,
-    ) = match query(client, combined).await? {
-        Ok(payment) => payment,
-        Err(TradeState::UserPaying) => return Ok(Some(CloseOutcome::InProgress)),
-        Err(TradeState::Closed) => return Ok(Some(CloseOutcome::AlreadyClosed)),
-        Err(_) => return Ok(None),
+    let payment = match query(client, combined).await? {
+        QueryResult::Found { payment, .. } => payment,
+        QueryResult::StateOnly(TradeState::UserPaying) => return Ok(Some(CloseOutcome::InProgress)),
+        QueryResult::StateOnly(TradeState::Closed) => return Ok(Some(CloseOutcome::AlreadyClosed)),
+        QueryResult::StateOnly(_) => return Ok(None),
     };
-    let part = |part: &Transaction| json!({ "mchid": part.mchid, "out_trade_no": part.out_trade_no });
-    let parts: Vec<_> = sub_orders.iter().map(part).collect();
+
+    let parts: Vec<_> = payment
+        .sub_orders
+        .iter()
+        .map(|part| json!({ "mchid": part.mchid, "out_trade_no": part.out_trade_no }))
+        .collect();
+    let body = json!({ "combine_appid": payment.combine_appid, "sub_orders": parts });
     let path = format!("/v3/combine-transactions/out-trade-no/{}/close", escape(combined));
-    let answer = client
-        .post(&path, &json!({ "combine_appid": combine_appid, "sub_orders": parts }))
-        .await?;
-    answer.map_or_else(Refusal::of_close, |_| Ok(Some(CloseOutcome::Accepted)))
+
+    match client.post(&path, &body).await? {
+        Ok(_) => Ok(Some(CloseOutcome::Accepted)),
+        Err(rejection) => rejection.into_close_result(),
+    }
 }
 
-/// Queries a combined payment, and returns it with the signed body of the response. The inner `Err` is the state that
-/// applies to all its trades if the gateway responds with an error code instead, such as "not found".
-async fn query(client: &Client, combined: &str) -> Result<Result<(Combined, Vec<u8>), TradeState>, GatewayFault> {
-    match client
-        .get(&format!("/v3/combine-transactions/out-trade-no/{}", escape(combined)))
-        .await?
-    {
-        Ok(body) => {
-            let payment: Combined = parse_json(&body)?;
+async fn query(client: &Client, combined: &str) -> Result<QueryResult, GatewayFault> {
+    let path = format!("/v3/combine-transactions/out-trade-no/{}", escape(combined));
+
+    match client.get(&path).await? {
+        Ok(signed_body) => {
+            let payment: Combined = parse_json(&signed_body)?;
             check_number(&payment.combine_out_trade_no, combined, "combined payment")?;
-            Ok(Ok((payment, body)))
+            Ok(QueryResult::Found { payment, signed_body })
         }
-        Err(Refusal::NotFound) => Ok(Err(TradeState::NotFound)),
-        Err(Refusal::UserPaying) => Ok(Err(TradeState::UserPaying)),
-        Err(Refusal::Closed) => Ok(Err(TradeState::Closed)),
-        Err(refusal) => Err(refusal.into_fault()),
+        Err(Rejection::NotFound) => Ok(QueryResult::StateOnly(TradeState::NotFound)),
+        Err(Rejection::UserPaying) => Ok(QueryResult::StateOnly(TradeState::UserPaying)),
+        Err(Rejection::Closed) => Ok(QueryResult::StateOnly(TradeState::Closed)),
+        Err(rejection) => Err(rejection.into_error()),
     }
 }

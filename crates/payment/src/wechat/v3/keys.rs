@@ -2,14 +2,14 @@
 
 use std::collections::HashMap;
 use std::ops::RangeInclusive;
-use std::sync::{PoisonError, RwLock};
 
 use data_encoding::BASE64;
+use parking_lot::RwLock;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use serde::Deserialize;
 use time::OffsetDateTime;
 
-use crate::gateway::invalid;
+use crate::gateway::parse::invalid;
 use crate::{BadKey, Certificate, GatewayFault, KeyFile, PublicKey};
 
 /// Public key with which the gateway signs.
@@ -27,16 +27,10 @@ impl VerificationKey {
     /// Returns the key of a platform certificate.
     #[must_use]
     pub fn from_certificate(certificate: &Certificate) -> Self {
-        let Certificate {
-            serial_hex,
-            public_key,
-            validity,
-            ..
-        } = certificate.clone();
         Self {
-            serial: serial_hex,
-            public_key,
-            validity: Some(validity),
+            serial: certificate.serial_hex.clone(),
+            public_key: certificate.public_key.clone(),
+            validity: Some(certificate.validity.clone()),
         }
     }
 
@@ -47,6 +41,7 @@ impl VerificationKey {
                 "the ID of a public key must begin with PUB_KEY_ID_, but is {id:?}"
             )));
         }
+
         Ok(Self {
             serial: id.to_owned(),
             public_key: public_key.clone(),
@@ -74,14 +69,14 @@ impl KeyRing {
 
     /// Returns the public key with this serial number, or `None` if there is none that is valid now.
     pub(super) fn find(&self, serial: &str, now: OffsetDateTime) -> Option<PublicKey> {
-        let keys = self.keys.read().unwrap_or_else(PoisonError::into_inner);
+        let keys = self.keys.read();
         keys.get(serial)
             .filter(|key| key.is_valid(now))
             .map(|key| key.public_key.clone())
     }
 
     pub(super) fn add(&self, new: Vec<VerificationKey>) {
-        let mut keys = self.keys.write().unwrap_or_else(PoisonError::into_inner);
+        let mut keys = self.keys.write();
         keys.extend(new.into_iter().map(|key| (key.serial.clone(), key)));
     }
 }
@@ -99,17 +94,22 @@ pub(super) struct Encrypted {
 
 impl Encrypted {
     /// Decrypts with the APIv3 key.
-    pub(super) fn open(&self, api_v3_key: &[u8]) -> Result<Vec<u8>, GatewayFault> {
-        let bad = |what: &str| GatewayFault::Protocol(format!("the resource cannot be decrypted: {what}"));
+    pub(super) fn decrypt(&self, api_v3_key: &[u8]) -> Result<Vec<u8>, GatewayFault> {
+        let cannot_decrypt =
+            |reason: &str| GatewayFault::Protocol(format!("the resource cannot be decrypted: {reason}"));
+
         let nonce = Nonce::try_assume_unique_for_key(self.nonce.as_bytes())
-            .map_err(|_| bad("the nonce must have 12 characters"))?;
+            .map_err(|_| cannot_decrypt("the nonce must have 12 characters"))?;
         let mut data = BASE64
             .decode(self.ciphertext.as_bytes())
-            .map_err(|_| bad("the data is not base64"))?;
-        let key = UnboundKey::new(&AES_256_GCM, api_v3_key).map_err(|_| bad("the APIv3 key must have 32 bytes"))?;
+            .map_err(|_| cannot_decrypt("the data is not base64"))?;
+        let key = UnboundKey::new(&AES_256_GCM, api_v3_key)
+            .map_err(|_| cannot_decrypt("the APIv3 key must have 32 bytes"))?;
+
         let plain = LessSafeKey::new(key)
             .open_in_place(nonce, Aad::from(self.associated_data.as_bytes()), &mut data)
-            .map_err(|_| bad("the data was changed, or the APIv3 key is wrong"))?;
+            .map_err(|_| cannot_decrypt("the data was changed, or the APIv3 key is wrong"))?;
+
         Ok(plain.to_vec())
     }
 }
@@ -127,14 +127,17 @@ struct CertificateEntry {
 
 impl Certificates {
     /// Decrypts the keys. They are genuine, because only the gateway and the merchant have the key that encrypts them.
-    pub(super) fn open(&self, api_v3_key: &[u8]) -> Result<Vec<VerificationKey>, GatewayFault> {
-        let open = |entry: &CertificateEntry| {
-            let pem = entry.encrypt_certificate.open(api_v3_key)?;
+    pub(super) fn decrypt(&self, api_v3_key: &[u8]) -> Result<Vec<VerificationKey>, GatewayFault> {
+        let mut keys = Vec::new();
+
+        for entry in &self.data {
+            let pem = entry.encrypt_certificate.decrypt(api_v3_key)?;
             let file = KeyFile::parse(&pem, "").map_err(|error| invalid(&error.0))?;
             let certificates = file.certificates().map_err(|error| invalid(&error.0))?;
-            Ok(VerificationKey::from_certificate(&certificates[0]))
-        };
-        self.data.iter().map(open).collect()
+            keys.push(VerificationKey::from_certificate(&certificates[0]));
+        }
+
+        Ok(keys)
     }
 }
 
@@ -153,6 +156,7 @@ mod tests {
     fn a_certificate_is_used_only_while_it_is_valid() {
         let key = VerificationKey::from_certificate(&fakes::certificate());
         let keys = KeyRing::new(vec![key.clone()]);
+
         for (year, is_valid) in [(2019, false), (2020, true), (2119, true), (2120, false)] {
             assert_eq!(
                 keys.find(&key.serial, fakes::NOW.replace_year(year).unwrap()).is_some(),

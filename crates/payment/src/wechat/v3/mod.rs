@@ -12,13 +12,12 @@ use http::HeaderMap;
 use order::{CloseOutcome, Money, Trade};
 use serde_json::{Value, json};
 
-use self::bodies::{NotificationBody, RefundBody, RefundNotice, Transaction};
+use self::bodies::{NotificationBody, RefundBody, RefundNotification, Transaction};
 use self::client::Replays;
 use self::combined::Combined;
-use super::codes::Refusal;
 use super::number::{TradeNumber, escape};
 use super::route::{Lookup, Route};
-use crate::gateway::{check_number, parse_json as parse};
+use crate::gateway::parse::{check_number, parse_json};
 use crate::{GatewayFault, Notification, Refund, RefundRequest};
 
 pub(super) use self::client::Client;
@@ -28,27 +27,32 @@ pub use self::keys::VerificationKey;
 #[async_trait]
 impl Route for Client {
     async fn query(&self, trade_no: &str) -> Lookup<Trade> {
-        let number = TradeNumber::read(trade_no).map_err(GatewayFault::Protocol)?;
+        let number = TradeNumber::parse(trade_no).map_err(GatewayFault::Protocol)?;
         if let Some(combined) = number.combined {
             return combined::query_part(self, combined, number.own).await.map(Some);
         }
+
         match self.get(&self.query_path(trade_no)).await? {
             Ok(body) => {
-                let transaction: Transaction = parse(&body)?;
+                let transaction: Transaction = parse_json(&body)?;
                 check_number(&transaction.out_trade_no, trade_no, "trade")?;
                 self.trade(transaction, &body).map(Some)
             }
-            Err(refusal) => refusal.of_query(),
+            Err(rejection) => rejection.into_query_result(),
         }
     }
 
     async fn close(&self, trade_no: &str) -> Lookup<CloseOutcome> {
-        if let Some(combined) = TradeNumber::read(trade_no).map_err(GatewayFault::Protocol)?.combined {
+        let number = TradeNumber::parse(trade_no).map_err(GatewayFault::Protocol)?;
+        if let Some(combined) = number.combined {
             return combined::close(self, combined).await;
         }
+
         let path = format!("/v3/pay/transactions/out-trade-no/{}/close", escape(trade_no));
-        let answer = self.post(&path, &json!({ "mchid": self.merchant.mchid })).await?;
-        answer.map_or_else(Refusal::of_close, |_| Ok(Some(CloseOutcome::Accepted)))
+        match self.post(&path, &json!({ "mchid": self.merchant.mchid })).await? {
+            Ok(_) => Ok(Some(CloseOutcome::Accepted)),
+            Err(rejection) => rejection.into_close_result(),
+        }
     }
 
     async fn refund(&self, request: &RefundRequest) -> Lookup<Refund> {
@@ -59,16 +63,20 @@ impl Route for Client {
             "reason": request.reason,
             "amount": { "refund": minor, "total": minor, "currency": currency },
         });
-        let answer = self.post("/v3/refund/domestic/refunds", &body).await?;
-        answer.map_or_else(Refusal::of_refund, |body| RefundBody::read(&body, request).map(Some))
+
+        match self.post("/v3/refund/domestic/refunds", &body).await? {
+            Ok(body) => RefundBody::parse(&body, request).map(Some),
+            Err(rejection) => rejection.into_refund_result(),
+        }
     }
 
     async fn query_refund(&self, request: &RefundRequest) -> Lookup<Refund> {
-        let refund_no = &request.refund_no;
-        let answer = self
-            .get(&format!("/v3/refund/domestic/refunds/{}", escape(refund_no)))
-            .await?;
-        answer.map_or_else(Refusal::of_refund, |body| RefundBody::read(&body, request).map(Some))
+        let path = format!("/v3/refund/domestic/refunds/{}", escape(&request.refund_no));
+
+        match self.get(&path).await? {
+            Ok(body) => RefundBody::parse(&body, request).map(Some),
+            Err(rejection) => rejection.into_refund_result(),
+        }
     }
 }
 
@@ -86,25 +94,27 @@ impl Client {
         headers: &HeaderMap,
         body: &[u8],
     ) -> Result<Notification, GatewayFault> {
-        self.verify(headers, body, Replays::Harmless).await?;
-        let notification: NotificationBody = parse(body)?;
-        let resource = self.open(&notification.resource)?;
-        match notification.event_type.split_once('.').map(|(about, _)| about) {
+        self.verify(headers, body, Replays::Allow).await?;
+
+        let notification: NotificationBody = parse_json(body)?;
+        let resource = self.decrypt(&notification.resource)?;
+
+        match notification.event_type.split_once('.').map(|(category, _)| category) {
             Some("TRANSACTION") if is_combined(&resource) => {
-                let payment: Combined = parse(&resource)?;
+                let payment: Combined = parse_json(&resource)?;
                 Ok(Notification::Trades(payment.into_trades(self, &resource)?))
             }
             Some("TRANSACTION") => {
-                let transaction: Transaction = parse(&resource)?;
+                let transaction: Transaction = parse_json(&resource)?;
                 let trade_no = transaction.out_trade_no.clone();
                 let trade = self.trade(transaction, &resource)?;
                 Ok(Notification::Trade { trade_no, trade })
             }
             Some("REFUND") => {
-                let notice: RefundNotice = parse(&resource)?;
-                let refund = notice.refund()?;
+                let content: RefundNotification = parse_json(&resource)?;
+                let refund = content.refund()?;
                 Ok(Notification::Refund {
-                    refund_no: notice.out_refund_no,
+                    refund_no: content.out_refund_no,
                     refund,
                 })
             }

@@ -1,25 +1,21 @@
-//! Signatures of WeChat Pay: the signed texts and their verification, SHA-256 with RSA, PKCS#1 v1.5
+//! Signatures of WeChat Pay: the signed bytes and their verification, SHA-256 with RSA, PKCS#1 v1.5
 //! (<https://pay.weixin.qq.com/wiki/doc/api_external/en/wechatpay/wechatpay3_3.shtml>).
 
 use data_encoding::BASE64;
 use http::HeaderMap;
 
-use crate::gateway::invalid;
+use crate::gateway::parse::invalid;
 use crate::{GatewayFault, PublicKey};
 
 /// Returns the signed text of a request. It ends with a line for the body, even if that is empty.
 pub(super) fn request_message(method: &str, path_and_query: &str, timestamp: i64, nonce: &str, body: &[u8]) -> Vec<u8> {
-    [
-        format!("{method}\n{path_and_query}\n{timestamp}\n{nonce}\n").as_bytes(),
-        body,
-        b"\n",
-    ]
-    .concat()
+    let head = format!("{method}\n{path_and_query}\n{timestamp}\n{nonce}\n");
+    [head.as_bytes(), body, b"\n"].concat()
 }
 
 /// Signature of a response or notification, from its headers.
 #[derive(Debug)]
-pub(super) struct Signed<'a> {
+pub(super) struct SignatureHeaders<'a> {
     pub(super) timestamp: &'a str,
     pub(super) nonce: &'a str,
     pub(super) serial: &'a str,
@@ -32,21 +28,23 @@ pub(super) const SIGNATURE: &str = "wechatpay-signature";
 /// Prefix of signatures that the gateway makes wrong on purpose, to test if the merchant verifies them.
 const PROBE: &str = "WECHATPAY/SIGNTEST/";
 
-impl<'a> Signed<'a> {
-    pub(super) fn read(headers: &'a HeaderMap) -> Result<Self, GatewayFault> {
+impl<'a> SignatureHeaders<'a> {
+    pub(super) fn parse(headers: &'a HeaderMap) -> Result<Self, GatewayFault> {
         let header = |name: &str| {
-            let value = headers
+            headers
                 .get(name)
                 .and_then(|value| value.to_str().ok())
-                .filter(|value| !value.is_empty());
-            value.ok_or_else(|| invalid(&format!("the signature is missing: there is no header {name}")))
+                .filter(|value| !value.is_empty())
+                .ok_or_else(|| invalid(&format!("the signature is missing: there is no header {name}")))
         };
+
         let signature = header(SIGNATURE)?;
         if signature.starts_with(PROBE) {
             return Err(invalid(
                 "the signature is a deliberately wrong one, which the gateway sends as a test",
             ));
         }
+
         Ok(Self {
             timestamp: header("wechatpay-timestamp")?,
             nonce: header("wechatpay-nonce")?,

@@ -10,7 +10,7 @@ use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 
 use super::*;
 use crate::fakes::{
-    FakeGateway, NOW, nonce, or_kind, private_key, public_key, refund_request, rsa_signature, wechat_client,
+    FakeGateway, NOW, map_err_kind, nonce, private_key, public_key, refund_request, rsa_signature, wechat_client,
 };
 use crate::{PaymentGateway, RefundState, WeChatPay};
 
@@ -30,7 +30,7 @@ fn client(gateway: &Arc<FakeGateway>) -> WeChatPay {
     wechat_client(gateway, "app", None, Some(credentials()))
 }
 
-fn returning(response: Response<Vec<u8>>) -> WeChatPay {
+fn client_returning(response: Response<Vec<u8>>) -> WeChatPay {
     client(&FakeGateway::returning(response))
 }
 
@@ -39,17 +39,18 @@ fn unsigned(status: u16, body: &str) -> Response<Vec<u8>> {
 }
 
 pub(crate) fn signed(status: u16, body: &str) -> Response<Vec<u8>> {
-    let (timestamp, nonce) = (NOW.unix_timestamp(), nonce());
-    let response = Response::builder()
+    let timestamp = NOW.unix_timestamp();
+    let nonce = nonce();
+    let signature = rsa_signature(&format!("{timestamp}\n{nonce}\n{body}\n"));
+
+    Response::builder()
         .status(status)
-        .header(
-            "wechatpay-signature",
-            rsa_signature(&format!("{timestamp}\n{nonce}\n{body}\n")),
-        )
+        .header("wechatpay-signature", signature)
         .header("wechatpay-timestamp", timestamp)
         .header("wechatpay-nonce", nonce)
-        .header("wechatpay-serial", KEY_ID);
-    response.body(body.into()).unwrap()
+        .header("wechatpay-serial", KEY_ID)
+        .body(body.into())
+        .unwrap()
 }
 
 fn with_header(mut response: Response<Vec<u8>>, name: &'static str, value: &str) -> Response<Vec<u8>> {
@@ -62,6 +63,7 @@ fn notification(resource: &Value) -> Response<Vec<u8>> {
     let mut data = resource.to_string().into_bytes();
     key.seal_in_place_append_tag(Nonce::assume_unique_for_key(*b"0123456789ab"), Aad::empty(), &mut data)
         .unwrap();
+
     let resource = json!({ "nonce": "0123456789ab", "ciphertext": BASE64.encode(&data) });
     signed(
         200,
@@ -87,7 +89,11 @@ async fn a_trade_of_another_merchant_or_paid_through_another_application_has_a_d
         ("merchant", "other", "NOTPAY", false),
     ] {
         let body = json!({ "mchid": mchid, "appid": appid, "out_trade_no": "842317", "trade_state": state });
-        let trade = returning(signed(200, &body.to_string())).query("842317").await.unwrap();
+        let trade = client_returning(signed(200, &body.to_string()))
+            .query("842317")
+            .await
+            .unwrap();
+
         assert_eq!(trade.discrepancy.is_some(), has_discrepancy, "{body}");
     }
 }
@@ -100,10 +106,11 @@ async fn the_refund_of_another_transaction_does_not_count() {
         (Some("4201"), RefundState::NotFound),
     ] {
         let body = json!({ "out_refund_no": "overdue-842317", "transaction_id": transaction_id, "status": "SUCCESS" });
-        let refund = returning(signed(200, &body.to_string()))
+        let refund = client_returning(signed(200, &body.to_string()))
             .query_refund(&refund_request())
             .await
             .unwrap();
+
         assert_eq!(refund.state, state, "{body}");
     }
 }
@@ -112,9 +119,14 @@ async fn the_refund_of_another_transaction_does_not_count() {
 async fn a_rejected_signature_is_reported_with_its_reason() {
     let missing = r#"{"code":"ORDER_NOT_EXIST"}"#;
     assert_eq!(
-        returning(signed(404, missing)).query("842317").await.unwrap().state,
+        client_returning(signed(404, missing))
+            .query("842317")
+            .await
+            .unwrap()
+            .state,
         TradeState::NotFound
     );
+
     let probe = with_header(signed(404, missing), "wechatpay-signature", "WECHATPAY/SIGNTEST/AAAAA");
     for (response, delay_s, reason) in [
         (
@@ -126,30 +138,30 @@ async fn a_rejected_signature_is_reported_with_its_reason() {
         (signed(404, missing), 300, "stale"),
     ] {
         let gateway = FakeGateway::returning(response);
-        *gateway.now.lock().unwrap() += Duration::from_secs(delay_s);
-        let fault = client(&gateway).query("842317").await.unwrap_err();
+        *gateway.now.lock() += Duration::from_secs(delay_s);
+
+        let error = client(&gateway).query("842317").await.unwrap_err();
         assert!(
-            matches!(&fault, GatewayFault::Protocol(text) if text.contains(reason)),
-            "{reason}: {fault}"
+            matches!(&error, GatewayFault::Protocol(text) if text.contains(reason)),
+            "{reason}: {error}"
         );
     }
 }
 
 #[tokio::test]
 async fn notifications_may_be_repeated_but_responses_may_not() {
-    let (client, message) = (
-        returning(signed(204, "")),
-        notification(&transaction("842317", "SUCCESS")),
-    );
+    let client = client_returning(signed(204, ""));
+    let message = notification(&transaction("842317", "SUCCESS"));
+
     for expected in [Ok(CloseOutcome::Accepted), Err("protocol")] {
         let parsed = client.parse_notification(message.headers(), message.body()).await;
         assert!(matches!(parsed, Ok(Notification::Trade { .. })), "{parsed:?}");
-        assert_eq!(or_kind(client.close("842317").await), expected);
+        assert_eq!(map_err_kind(client.close("842317").await), expected);
     }
 }
 
 /// Returns a notification that names a certificate which the client does not have.
-fn of_unknown_certificate() -> Response<Vec<u8>> {
+fn notification_with_unknown_certificate() -> Response<Vec<u8>> {
     with_header(
         notification(&transaction("842317", "SUCCESS")),
         "wechatpay-serial",
@@ -160,15 +172,18 @@ fn of_unknown_certificate() -> Response<Vec<u8>> {
 #[tokio::test]
 async fn certificates_are_fetched_every_ten_seconds_at_most() {
     let gateway = FakeGateway::returning(unsigned(503, ""));
-    let (client, message) = (client(&gateway), of_unknown_certificate());
+    let client = client(&gateway);
+    let message = notification_with_unknown_certificate();
+
     for (after_s, fetches) in [(0, 1), (9, 1), (10, 2)] {
-        *gateway.now.lock().unwrap() = NOW + Duration::from_secs(after_s);
+        *gateway.now.lock() = NOW + Duration::from_secs(after_s);
         client
             .parse_notification(message.headers(), message.body())
             .await
             .unwrap_err();
+
         assert_eq!(
-            *gateway.paths.lock().unwrap(),
+            *gateway.paths.lock(),
             vec!["/v3/certificates"; fetches],
             "after {after_s} s"
         );
@@ -177,12 +192,13 @@ async fn certificates_are_fetched_every_ten_seconds_at_most() {
 
 #[tokio::test]
 async fn a_merchant_without_certificates_is_misconfigured_but_an_outage_is_transient() {
-    let message = of_unknown_certificate();
+    let message = notification_with_unknown_certificate();
+
     for (status, kind) in [(404, "misconfigured"), (503, "transient")] {
-        let parsed = returning(unsigned(status, ""))
+        let parsed = client_returning(unsigned(status, ""))
             .parse_notification(message.headers(), message.body())
             .await;
-        assert_eq!(or_kind(parsed), Err(kind), "{status}");
+        assert_eq!(map_err_kind(parsed), Err(kind), "{status}");
     }
 }
 
@@ -190,24 +206,27 @@ async fn a_merchant_without_certificates_is_misconfigured_but_an_outage_is_trans
 async fn a_trade_of_a_combined_payment_is_queried_and_closed_through_that_payment() {
     let gateway = FakeGateway::new(|_| signed(200, &combined_payment().to_string()));
     let client = client(&gateway);
+
     assert_eq!(
         client.query("combined:P1:842317").await.unwrap().state,
         TradeState::Paid
     );
     assert_eq!(client.close("combined:P1:842317").await, Ok(CloseOutcome::Accepted));
+
     let path = "/v3/combine-transactions/out-trade-no/P1";
-    assert_eq!(*gateway.paths.lock().unwrap(), [path, path, &format!("{path}/close")]);
+    assert_eq!(*gateway.paths.lock(), [path, path, &format!("{path}/close")]);
 }
 
 #[tokio::test]
 async fn the_notification_of_a_combined_payment_names_all_its_trades() {
     let message = notification(&combined_payment());
-    let parsed = returning(unsigned(503, ""))
+    let parsed = client_returning(unsigned(503, ""))
         .parse_notification(message.headers(), message.body())
         .await;
     let Ok(Notification::Trades(trades)) = parsed else {
         panic!("{parsed:?}")
     };
+
     let numbers: Vec<&str> = trades.iter().map(|trade| trade.trade_no.as_str()).collect();
     assert_eq!(numbers, ["combined:P1:842316", "combined:P1:842317"]);
 }
@@ -215,28 +234,25 @@ async fn the_notification_of_a_combined_payment_names_all_its_trades() {
 #[tokio::test]
 async fn only_notifications_and_new_certificates_need_the_api_key() {
     let gateway = FakeGateway::returning(signed(200, &transaction("842317", "SUCCESS").to_string()));
-    let client = wechat_client(
-        &gateway,
-        "app",
-        None,
-        Some(V3Credentials {
-            api_v3_key: None,
-            ..credentials()
-        }),
-    );
+    let without_api_key = V3Credentials {
+        api_v3_key: None,
+        ..credentials()
+    };
+    let client = wechat_client(&gateway, "app", None, Some(without_api_key));
+
     assert_eq!(client.query("842317").await.unwrap().state, TradeState::Paid);
 
     for message in [
         notification(&transaction("842317", "SUCCESS")),
-        of_unknown_certificate(),
+        notification_with_unknown_certificate(),
     ] {
-        let fault = client
+        let error = client
             .parse_notification(message.headers(), message.body())
             .await
             .unwrap_err();
         assert!(
-            fault.to_string().contains("OVERDUE_WECHAT_API_V3_KEY is not set"),
-            "{fault}"
+            error.to_string().contains("OVERDUE_WECHAT_API_V3_KEY is not set"),
+            "{error}"
         );
     }
 }

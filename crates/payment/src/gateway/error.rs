@@ -1,0 +1,145 @@
+//! The error of all gateway calls.
+
+use http::header::DATE;
+use http::{HeaderMap, StatusCode};
+use signed::{NoAnswer, TransportFault};
+use time::OffsetDateTime;
+use time::format_description::well_known::Rfc2822;
+
+/// Largest clock skew for which `with_clock_hint` adds no hint. Gateways reject signatures at 300 s or more.
+const SKEW_MAX: time::Duration = time::Duration::seconds(60);
+
+/// Reason why a call to a gateway gave no usable response. An error proves nothing about the state of the trade.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
+// RENAME: GatewayError
+pub enum GatewayFault {
+    /// The gateway did not respond, or cannot respond now. The same request may succeed later.
+    #[error("no answer: {0}")]
+    Transient(String),
+    /// The merchant has sent too many requests. All calls should pause for a while.
+    #[error("too many requests: {0}")]
+    RateLimited(String),
+    /// The gateway rejects the merchant's identity: a key or certificate is wrong.
+    #[error("the gateway rejects the signature or the merchant's rights: {0}")]
+    Unauthenticated(String),
+    /// The gateway rejects the request itself: merchant, application or URL are wrong.
+    #[error("the settings of the gateway are wrong: {0}")]
+    Misconfigured(String),
+    /// The gateway rejects the call for this trade or refund in its current state.
+    #[error("the gateway rejected the call: {code}: {detail}")]
+    Rejected {
+        /// Error code of the gateway.
+        code: String,
+        /// Error message of the gateway.
+        detail: String,
+    },
+    /// The message cannot be trusted or understood: it is unsigned, wrongly signed, stale, or describes something else.
+    #[error("the gateway's message is not valid: {0}")]
+    Protocol(String),
+    /// The call was not made, because it needs an optional credential that is not configured. A retry does not help.
+    #[error("{0}")]
+    MissingCredential(String),
+}
+
+impl GatewayFault {
+    /// Returns a short, stable name of the kind, for metrics and logs.
+    #[must_use]
+    pub fn kind(&self) -> &'static str {
+        self.into()
+    }
+
+    /// Returns true if the merchant's balance at the gateway is too low for a refund.
+    #[must_use]
+    // RENAME: is_insufficient_balance
+    pub fn lacks_money(&self) -> bool {
+        let Self::Rejected { code, .. } = self else {
+            return false;
+        };
+
+        // `NOT_ENOUGH` or `NOTENOUGH` at WeChat Pay, `ACQ.SELLER_BALANCE_NOT_ENOUGH` at Alipay.
+        code.to_ascii_uppercase().replace('_', "").contains("NOTENOUGH") || code == "balance_insufficient"
+    }
+
+    /// Returns the error for an HTTP error of a gateway that reports its own errors with status 200.
+    pub(crate) fn from_status(status: StatusCode) -> Self {
+        let detail = format!("HTTP {}", status.as_u16());
+        match status.as_u16() {
+            429 => Self::RateLimited(detail),
+            408 | 500..=599 => Self::Transient(detail),
+            _ => Self::Protocol(detail),
+        }
+    }
+
+    /// Appends a note in parentheses to the message.
+    pub(crate) fn with_note(mut self, note: &str) -> Self {
+        let (Self::Transient(detail)
+        | Self::RateLimited(detail)
+        | Self::Unauthenticated(detail)
+        | Self::Misconfigured(detail)
+        | Self::Rejected { detail, .. }
+        | Self::Protocol(detail)
+        | Self::MissingCredential(detail)) = &mut self;
+
+        *detail += &format!(" ({note})");
+        self
+    }
+
+    /// Adds a hint to an authentication error if this machine's clock differs from the gateway's.
+    pub(crate) fn with_clock_hint(self, headers: &HeaderMap, now: OffsetDateTime) -> Self {
+        let Self::Unauthenticated(detail) = &self else {
+            return self;
+        };
+        let Some(gateway_time) = date_header(headers) else {
+            return self;
+        };
+
+        let skew = now - gateway_time;
+        if skew.abs() <= SKEW_MAX {
+            return self;
+        }
+
+        let direction = if skew.is_negative() { "behind" } else { "ahead of" };
+        let seconds = skew.abs().as_seconds_f64().round();
+        Self::Unauthenticated(format!(
+            "{detail}; the clock of this machine is {seconds} s {direction} the gateway's: synchronize it by NTP"
+        ))
+    }
+}
+
+impl From<TransportFault> for GatewayFault {
+    fn from(error: TransportFault) -> Self {
+        match error.kind {
+            NoAnswer::CertificateRejected => Self::Unauthenticated(error.what),
+            _ => Self::Transient(error.what),
+        }
+    }
+}
+
+impl From<http::Error> for GatewayFault {
+    fn from(error: http::Error) -> Self {
+        Self::Misconfigured(format!("the request is not valid: {error}"))
+    }
+}
+
+fn date_header(headers: &HeaderMap) -> Option<OffsetDateTime> {
+    let date = headers.get(DATE)?.to_str().ok()?;
+    OffsetDateTime::parse(date, &Rfc2822).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn authentication_errors_mention_the_clock_only_if_it_is_skewed() {
+        let headers = HeaderMap::from_iter([(DATE, "Sun, 22 Nov 2026 08:30:00 GMT".parse().unwrap())]);
+
+        for (skew_s, has_hint) in [(0, false), (60, false), (61, true), (-61, true)] {
+            let now = crate::fakes::NOW + time::Duration::seconds(skew_s);
+            let error = GatewayFault::Unauthenticated("SIGN_ERROR".to_owned()).with_clock_hint(&headers, now);
+
+            assert_eq!(error.to_string().contains("NTP"), has_hint, "{skew_s} s: {error}");
+        }
+    }
+}

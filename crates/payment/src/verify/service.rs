@@ -1,0 +1,294 @@
+//! Requests of `overdue gateway verify` to a payment service. Each `check_…` method tests one rule of the contract, and
+//! its error describes the violation for the report.
+
+use futures_util::future::join_all;
+use http::Method;
+use order::{is_currency, is_transaction_id};
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+use signed::Environment;
+use signed::conformance::{Answer, Caller, Defect, is};
+
+use crate::SignedHttpSettings;
+use crate::signed_http::{CloseBody, RefundBody, TradeBody, escape};
+
+pub(super) const CONCURRENT_CLOSES: usize = 20;
+pub(super) const CONCURRENT_REFUNDS: usize = 5;
+
+/// Payment service under test.
+pub(super) struct Service {
+    pub(super) caller: Caller,
+    /// Trade number that does not exist.
+    pub(super) missing_no: String,
+}
+
+impl Service {
+    pub(super) fn new(settings: &SignedHttpSettings, environment: &Environment, missing_no: String) -> Self {
+        let caller = Caller {
+            base_url: settings.base_url.clone(),
+            key_id: settings.key_id.clone(),
+            secret: settings.secret.clone(),
+            headers: Vec::new(),
+            environment: environment.clone(),
+        };
+
+        Self { caller, missing_no }
+    }
+
+    async fn query(&self, trade_no: &str) -> Result<Answer, String> {
+        let path = format!("/trades/{}", escape(trade_no));
+        self.caller.call(&Method::GET, &path, b"", &Defect::None).await
+    }
+
+    async fn trade(&self, trade_no: &str) -> Result<TradeBody, String> {
+        let trade: TradeBody = read_success(&self.query(trade_no).await?)?;
+        is("trade_no", &trade.trade_no, &[trade_no])?;
+        Ok(trade)
+    }
+
+    async fn send_close(&self, trade_no: &str, key: &str) -> Result<Answer, String> {
+        let path = format!("/trades/{}/close", escape(trade_no));
+        self.caller
+            .call_once(&Method::POST, &path, b"{}", &Defect::None, Some(key))
+            .await
+    }
+
+    fn new_idempotency_key(&self) -> String {
+        format!("probe-{}", self.caller.environment.nonce.next())
+    }
+
+    pub(super) async fn check_unknown_trade(&self) -> Result<(), String> {
+        for suffix in ["", "-订单-1", "/2024/001", "#1001", " with spaces"] {
+            let response = self.query(&format!("{}{suffix}", self.missing_no)).await?;
+            expect_not_found(&response, "trade_not_found")?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn check_unknown_close(&self) -> Result<(), String> {
+        let response = self.send_close(&self.missing_no, &self.new_idempotency_key()).await?;
+        expect_not_found(&response, "trade_not_found")
+    }
+
+    pub(super) async fn check_unknown_refund(&self) -> Result<(), String> {
+        expect_not_found(&self.query_refund(&self.missing_no).await?, "refund_not_found")
+    }
+
+    pub(super) async fn check_refund_of_unknown_trade(&self) -> Result<(), String> {
+        let response = self.send_refund(&self.refund_of_missing_trade()).await?;
+        expect_status(&response, &[404, 409, 422])?;
+        response.signed.map(drop)
+    }
+
+    pub(super) async fn check_unpaid(&self, trade_no: &str) -> Result<(), String> {
+        let trade = self.trade(trade_no).await?;
+        is(
+            "state",
+            &trade.state,
+            &["not_paid", "failed", "user_paying", "authorized"],
+        )
+    }
+
+    /// Sends several closes of the trade at the same time, and returns their outcomes.
+    pub(super) async fn close_concurrently(&self, trade_no: &str) -> Result<Vec<String>, String> {
+        let keys: Vec<String> = (0..CONCURRENT_CLOSES).map(|_| self.new_idempotency_key()).collect();
+        let responses = join_all(keys.iter().map(|key| self.send_close(trade_no, key))).await;
+
+        responses
+            .into_iter()
+            .map(|response| close_outcome(&response?))
+            .collect()
+    }
+
+    pub(super) async fn check_closed(
+        &self,
+        trade_no: &str,
+        outcomes: Result<Vec<String>, String>,
+    ) -> Result<(), String> {
+        let outcomes = outcomes?;
+        for outcome in &outcomes {
+            is("outcome", outcome, &["accepted", "already_closed", "in_progress"])?;
+        }
+        if outcomes.iter().all(|outcome| outcome == "in_progress") {
+            return Err("none of the closes was accepted".to_owned());
+        }
+
+        is("state", &self.trade(trade_no).await?.state, &["closed", "revoked"])
+    }
+
+    pub(super) async fn check_close_again(&self, trade_no: &str) -> Result<(), String> {
+        let response = self.send_close(trade_no, &self.new_idempotency_key()).await?;
+        is("outcome", &close_outcome(&response)?, &["already_closed"])
+    }
+
+    pub(super) async fn check_close_same_key(&self, trade_no: &str) -> Result<(), String> {
+        let key = self.new_idempotency_key();
+        let first: Value = read_success(&self.send_close(trade_no, &key).await?)?;
+        let second: Value = read_success(&self.send_close(trade_no, &key).await?)?;
+
+        if first == second {
+            Ok(())
+        } else {
+            Err(format!("the first response is {first}, the second {second}"))
+        }
+    }
+
+    /// Queries a trade that must be paid, and validates the fields of its payment.
+    pub(super) async fn paid_trade(&self, trade_no: &str) -> Result<TradeBody, String> {
+        let trade = self.trade(trade_no).await?;
+        is("state", &trade.state, &["paid"])?;
+
+        if !trade.transaction_id.as_deref().is_some_and(is_transaction_id) {
+            return Err(format!(
+                "transaction_id is {:?} instead of 1 to 255 bytes of text",
+                trade.transaction_id
+            ));
+        }
+        if !trade.currency.as_deref().is_some_and(is_currency) {
+            return Err(format!(
+                "currency is {:?} instead of three capital letters (ISO 4217)",
+                trade.currency
+            ));
+        }
+        if trade.amount_minor.is_none() {
+            return Err("amount_minor is missing".to_owned());
+        }
+
+        Ok(trade)
+    }
+
+    pub(super) async fn check_close_paid(&self, trade_no: &str) -> Result<(), String> {
+        let before = self.paid_trade(trade_no).await?;
+
+        let response = self.send_close(trade_no, &self.new_idempotency_key()).await?;
+        is("outcome", &close_outcome(&response)?, &["already_paid", "unsupported"])?;
+
+        let after = self.paid_trade(trade_no).await?;
+        if before == after {
+            Ok(())
+        } else {
+            Err("the trade was changed by the close".to_owned())
+        }
+    }
+
+    fn refund_no(&self) -> String {
+        format!("{}-refund", self.missing_no)
+    }
+
+    pub(super) fn refund_of(&self, trade: &TradeBody) -> Value {
+        json!({
+            "refund_no": self.refund_no(), "trade_no": trade.trade_no, "transaction_id": trade.transaction_id,
+            "amount_minor": trade.amount_minor, "currency": trade.currency, "reason": "a probe",
+        })
+    }
+
+    /// Returns a request to refund a trade that does not exist. Its refund number differs from `refund_no`, because a
+    /// service that has rejected a number once may reject it forever.
+    pub(super) fn refund_of_missing_trade(&self) -> Value {
+        let number = &self.missing_no;
+        json!({
+            "refund_no": format!("{number}-refused"), "trade_no": number, "transaction_id": number,
+            "amount_minor": 1, "currency": "CNY", "reason": "a probe",
+        })
+    }
+
+    async fn send_refund(&self, body: &Value) -> Result<Answer, String> {
+        let key = body["refund_no"].as_str();
+        self.caller
+            .call_once(
+                &Method::POST,
+                "/refunds",
+                body.to_string().as_bytes(),
+                &Defect::None,
+                key,
+            )
+            .await
+    }
+
+    async fn query_refund(&self, refund_no: &str) -> Result<Answer, String> {
+        let path = format!("/refunds/{}", escape(refund_no));
+        self.caller.call(&Method::GET, &path, b"", &Defect::None).await
+    }
+
+    pub(super) async fn check_concurrent_refunds(&self, paid: &TradeBody, body: &Value) -> Result<(), String> {
+        let responses = join_all((0..CONCURRENT_REFUNDS).map(|_| self.send_refund(body))).await;
+
+        let mut accepted = 0;
+        for response in responses {
+            let response = response?;
+            // Status 409 is correct while the same refund is in progress, and is skipped. With the code
+            // `refund_refused` it is a rejection, which fails the check.
+            let is_in_progress = response.status == 409 && error_code(&response)? != "refund_refused";
+            if !is_in_progress {
+                self.expect_accepted_refund(&response)?;
+                accepted += 1;
+            }
+        }
+
+        if accepted == 0 {
+            return Err("none of the refunds was accepted".to_owned());
+        }
+
+        // The service may omit the refunded amount. `None` passes, because it is less than any amount.
+        let amount = paid.amount_minor;
+        let refunded = self.trade(&paid.trade_no).await?.refunded_minor;
+        if refunded > amount {
+            Err(format!("{refunded:?} of {amount:?} was refunded"))
+        } else {
+            Ok(())
+        }
+    }
+
+    pub(super) async fn check_refund_again(&self, body: &Value) -> Result<(), String> {
+        self.expect_accepted_refund(&self.send_refund(body).await?)?;
+        self.expect_accepted_refund(&self.query_refund(&self.refund_no()).await?)
+    }
+
+    /// Checks that the response describes the refund of this probe as in progress or succeeded.
+    fn expect_accepted_refund(&self, response: &Answer) -> Result<(), String> {
+        expect_status(response, &[200, 201, 202])?;
+        let refund: RefundBody = read(response)?;
+        is("refund_no", &refund.refund_no, &[&self.refund_no()])?;
+        is("state", &refund.state, &["processing", "succeeded"])
+    }
+}
+
+/// Returns the outcome of a close.
+fn close_outcome(response: &Answer) -> Result<String, String> {
+    // Another request is closing the trade at this moment.
+    if response.status == 409 {
+        return Ok("in_progress".to_owned());
+    }
+    Ok(read_success::<CloseBody>(response)?.outcome)
+}
+
+/// Returns the body of a successful, signed response.
+fn read_success<T: DeserializeOwned>(response: &Answer) -> Result<T, String> {
+    expect_status(response, &[200])?;
+    read(response)
+}
+
+fn expect_status(response: &Answer, expected: &[u16]) -> Result<(), String> {
+    if expected.contains(&response.status) {
+        Ok(())
+    } else {
+        Err(format!("the response is HTTP {}", response.status))
+    }
+}
+
+/// Reads a response as the worker does.
+fn read<T: DeserializeOwned>(response: &Answer) -> Result<T, String> {
+    response.signed.clone()?;
+    serde_json::from_slice(&response.body).map_err(|error| format!("the response does not match the contract: {error}"))
+}
+
+/// Returns the error code of a response.
+fn error_code(response: &Answer) -> Result<String, String> {
+    let body: Value = read(response)?;
+    Ok(body["code"].as_str().unwrap_or_default().to_owned())
+}
+
+fn expect_not_found(response: &Answer, expected: &str) -> Result<(), String> {
+    expect_status(response, &[404])?;
+    is("code", &error_code(response)?, &[expected])
+}
