@@ -4,6 +4,7 @@
 use std::collections::HashSet;
 
 use http::Method;
+use http::request::Builder;
 use secrecy::{ExposeSecret, SecretString};
 use serde::Serialize;
 use url::Url;
@@ -18,8 +19,8 @@ pub struct Check {
     pub name: String,
     /// Description of the rule.
     pub rule: String,
-    #[serde(flatten)]
     /// Result of the check.
+    #[serde(flatten)]
     pub verdict: Verdict,
 }
 
@@ -29,9 +30,9 @@ pub struct Check {
 pub enum Verdict {
     /// The service follows the rule.
     Passed,
-    /// The service breaks the rule, as the text describes.
+    /// The service breaks the rule in the way described.
     Failed(String),
-    /// The check was not made, for the reason in the text.
+    /// The check was not run, for this reason.
     Skipped(String),
     /// The rule concerns an optional feature that the service does not offer.
     NotOffered(String),
@@ -40,8 +41,13 @@ pub enum Verdict {
 impl Check {
     /// Creates a check from its result.
     #[must_use]
+    // RENAME: from_result
     pub fn of(name: &str, rule: &str, outcome: Result<(), String>) -> Self {
-        let verdict = outcome.map_or_else(Verdict::Failed, |()| Verdict::Passed);
+        let verdict = match outcome {
+            Ok(()) => Verdict::Passed,
+            Err(reason) => Verdict::Failed(reason),
+        };
+
         Self {
             name: name.to_owned(),
             rule: rule.to_owned(),
@@ -87,12 +93,14 @@ pub enum Defect {
 
 /// Response of the service.
 #[derive(Debug, Clone)]
+// RENAME: ProbeResponse
 pub struct Answer {
     /// HTTP status.
     pub status: u16,
     /// Body of the response.
     pub body: Vec<u8>,
-    /// Nonce of the response if its signature covers the nonce of the request, or else a description of the mistake.
+    /// Nonce of the response if its signature covers the nonce of the request, or else a description of the error.
+    // RENAME: verification
     pub signed: Result<String, String>,
 }
 
@@ -104,6 +112,7 @@ impl Caller {
 
     /// Makes a call that has `key`, if there is one, in the header `Idempotency-Key`. The error describes why there was
     /// no response.
+    // RENAME: call_with_idempotency_key
     pub async fn call_once(
         &self,
         method: &Method,
@@ -112,64 +121,74 @@ impl Caller {
         defect: &Defect,
         key: Option<&str>,
     ) -> Result<Answer, String> {
-        let text = |error: &dyn std::fmt::Display| error.to_string();
-        let secret = self.secret.expose_secret().trim().as_bytes();
-        let (mut request, first_line) = json_request(&self.base_url, method, path).map_err(|error| text(&error))?;
+        let (mut request, first_line) =
+            json_request(&self.base_url, method, path).map_err(|error| error.to_string())?;
         for (name, value) in &self.headers {
             request = request.header(*name, value);
         }
         if let Some(key) = key {
             request = request.header("Idempotency-Key", key);
         }
+
         let nonce = match defect {
             Defect::Nonce(nonce) => nonce.clone(),
             _ => self.environment.nonce.next(),
         };
-        let age = if let Defect::Age(seconds) = defect { *seconds } else { 0 };
-        let timestamp = (self.environment.clock.now().unix_timestamp() - age).to_string();
-        let first_line = if let Defect::OtherPath(path) = defect {
-            format!("{method} {path}")
-        } else {
-            first_line
-        };
-        let signed_body = if *defect == Defect::OtherBody {
-            b"{\"ids\":[]}"
-        } else {
-            body
-        };
-        let signing_secret = if *defect == Defect::WrongSecret {
-            b"another secret, which nobody shares"
-        } else {
-            secret
-        };
-        let key_id = if *defect == Defect::OtherKeyId {
-            "another"
-        } else {
-            &self.key_id
-        };
-        if *defect != Defect::Unsigned {
-            let signature = hmac_signature(signing_secret, &first_line, &timestamp, &nonce, signed_body);
-            request = with_signature(request, key_id, &timestamp, &nonce, &signature);
-        }
-        let request = request.body(body.to_vec()).map_err(|error| text(&error))?;
+        let request = self
+            .sign(request, method, first_line, &nonce, body, defect)
+            .body(body.to_vec())
+            .map_err(|error| error.to_string())?;
+
         let response = self
             .environment
             .transport
             .send(request)
             .await
-            .map_err(|fault| text(&fault))?;
+            .map_err(|error| error.to_string())?;
+
         let status = response.status().as_u16();
         let secrets = Secrets::new(&self.key_id, &self.secret, None).ok_or("the secret must have 32 bytes or more")?;
         let status_and_nonce = format!("{status} {nonce}");
         let now = self.environment.clock.now();
         let signed = secrets
             .verify(response.headers(), &status_and_nonce, response.body(), now)
-            .map(str::to_owned);
+            .map(str::to_owned)
+            .map_err(|error| error.to_string());
+
         Ok(Answer {
             status,
-            signed: signed.map_err(|bad| bad.to_string()),
+            signed,
             body: response.into_body(),
         })
+    }
+
+    /// Adds the signature headers, with the defect applied to their inputs.
+    fn sign(
+        &self,
+        request: Builder,
+        method: &Method,
+        mut first_line: String,
+        nonce: &str,
+        mut body: &[u8],
+        defect: &Defect,
+    ) -> Builder {
+        let mut secret = self.secret.expose_secret().trim();
+        let mut key_id = self.key_id.as_str();
+        let mut signed_at = self.environment.clock.now().unix_timestamp();
+
+        match defect {
+            Defect::None | Defect::Nonce(_) => {}
+            Defect::Unsigned => return request,
+            Defect::WrongSecret => secret = "another secret, which nobody shares",
+            Defect::OtherKeyId => key_id = "another",
+            Defect::Age(seconds) => signed_at -= seconds,
+            Defect::OtherPath(path) => first_line = format!("{method} {path}"),
+            Defect::OtherBody => body = br#"{"ids":[]}"#,
+        }
+
+        let timestamp = signed_at.to_string();
+        let signature = hmac_signature(secret.as_bytes(), &first_line, &timestamp, nonce, body);
+        with_signature(request, key_id, &timestamp, nonce, &signature)
     }
 }
 
@@ -209,50 +228,85 @@ pub async fn signature_checks(caller: &Caller, method: &Method, path: &str, body
             Defect::OtherBody,
         ),
     ];
+
+    let probe = Probe {
+        caller,
+        method,
+        path,
+        body,
+        accepted_status: accepted,
+    };
+
     let mut checks = Vec::new();
     for (name, rule, defect) in cases {
-        checks.push(Check::of(
-            name,
-            rule,
-            refused(caller.call(method, path, body, &defect).await),
-        ));
+        let response = probe.send(&defect).await;
+        checks.push(Check::of(name, rule, expect_rejection(response)));
     }
-    let replayed = async {
-        let nonce = Defect::Nonce(caller.environment.nonce.next());
-        let first = caller.call(method, path, body, &nonce).await?;
-        if first.status != accepted {
+
+    let rule = "a request with a nonce that was used before is rejected with 401";
+    checks.push(Check::of("replayed", rule, probe.check_replay_is_rejected().await));
+
+    let rule = "the signature of a response covers its status, the nonce of the request and the body";
+    checks.push(Check::of("answer_signed", rule, probe.check_response_is_signed().await));
+
+    let rule = "each response has a new nonce";
+    checks.push(Check::of("answer_nonce", rule, probe.check_nonces_are_unique().await));
+
+    checks
+}
+
+/// Harmless request that the signature checks send repeatedly.
+struct Probe<'a> {
+    caller: &'a Caller,
+    method: &'a Method,
+    path: &'a str,
+    body: &'a [u8],
+    /// Status of the response if the request is correctly signed.
+    accepted_status: u16,
+}
+
+impl Probe<'_> {
+    async fn send(&self, defect: &Defect) -> Result<Answer, String> {
+        self.caller.call(self.method, self.path, self.body, defect).await
+    }
+
+    async fn check_replay_is_rejected(&self) -> Result<(), String> {
+        let fixed_nonce = Defect::Nonce(self.caller.environment.nonce.next());
+
+        let first = self.send(&fixed_nonce).await?;
+        if first.status != self.accepted_status {
             return Err(format!("the response to the first request is HTTP {}", first.status));
         }
-        refused(caller.call(method, path, body, &nonce).await)
-    };
-    let rule = "a request with a nonce that was used before is rejected with 401";
-    checks.push(Check::of("replayed", rule, replayed.await));
-    let answer_signed = async {
-        let answer = caller.call(method, path, body, &Defect::None).await?;
-        if answer.status != accepted {
-            return Err(format!("the response is HTTP {} instead of {accepted}", answer.status));
+
+        expect_rejection(self.send(&fixed_nonce).await)
+    }
+
+    async fn check_response_is_signed(&self) -> Result<(), String> {
+        let response = self.send(&Defect::None).await?;
+        if response.status != self.accepted_status {
+            return Err(format!(
+                "the response is HTTP {} instead of {}",
+                response.status, self.accepted_status
+            ));
         }
-        answer.signed.map(drop)
-    };
-    let rule = "the signature of a response covers its status, the nonce of the request and the body";
-    checks.push(Check::of("answer_signed", rule, answer_signed.await));
-    // The requests mostly fall within one second, so a service that uses the time as a nonce fails.
-    let each_new = async {
+
+        response.signed.map(drop)
+    }
+
+    /// The requests mostly fall within one second, so a service that uses the time as a nonce fails.
+    async fn check_nonces_are_unique(&self) -> Result<(), String> {
+        const REQUESTS: usize = 5;
+
         let mut nonces = HashSet::new();
-        for _ in 0..5 {
-            let nonce = caller.call(method, path, body, &Defect::None).await?.signed?;
-            if let Some(again) = nonces.replace(nonce) {
-                return Err(format!("two responses have the nonce {again:?}"));
+        for _ in 0..REQUESTS {
+            let nonce = self.send(&Defect::None).await?.signed?;
+            if let Some(duplicate) = nonces.replace(nonce) {
+                return Err(format!("two responses have the nonce {duplicate:?}"));
             }
         }
+
         Ok(())
-    };
-    checks.push(Check::of(
-        "answer_nonce",
-        "each response has a new nonce",
-        each_new.await,
-    ));
-    checks
+    }
 }
 
 /// Checks that the service verifies the signatures of all these calls (path and body), because it may have protected
@@ -263,37 +317,40 @@ pub async fn every_path_check(caller: &Caller, calls: &[(String, String)]) -> Ch
         ("signed with another secret", Defect::WrongSecret),
         ("with a signature for another body", Defect::OtherBody),
     ];
-    let all_refused = async {
+
+    let all_rejected = async {
         for (path, body) in calls {
-            for (words, defect) in &defects {
+            for (description, defect) in &defects {
                 let key = caller.environment.nonce.next();
-                let answer = caller
+                let response = caller
                     .call_once(&Method::POST, path, body.as_bytes(), defect, Some(&key))
                     .await;
-                refused(answer).map_err(|why| format!("{path}, {words}: {why}"))?;
+                expect_rejection(response).map_err(|reason| format!("{path}, {description}: {reason}"))?;
             }
         }
         Ok(())
     };
+
     Check::of(
         "every_path",
         "the service verifies signatures on every path",
-        all_refused.await,
+        all_rejected.await,
     )
 }
 
 /// Checks that a value in a response is one of the expected ones.
-pub fn is(what: &str, found: &str, expected: &[&str]) -> Result<(), String> {
+// RENAME: expect_one_of
+pub fn is(field: &str, found: &str, expected: &[&str]) -> Result<(), String> {
     if expected.contains(&found) {
         Ok(())
     } else {
-        Err(format!("{what} is {found:?} instead of {}", expected.join(" or ")))
+        Err(format!("{field} is {found:?} instead of {}", expected.join(" or ")))
     }
 }
 
 /// Checks that the service has rejected a request with status 401.
-fn refused(answer: Result<Answer, String>) -> Result<(), String> {
-    match answer?.status {
+fn expect_rejection(response: Result<Answer, String>) -> Result<(), String> {
+    match response?.status {
         401 => Ok(()),
         status => Err(format!("the response is HTTP {status}")),
     }

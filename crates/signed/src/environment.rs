@@ -47,9 +47,11 @@ pub trait Transport: Send + Sync {
 
 /// Failure of a request without a response. The request may or may not have arrived.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{what}")]
+#[error("{}", self.what)]
+// RENAME: TransportError
 pub struct TransportFault {
     /// Description of the failure. It omits the URL, because the text is logged and URLs contain order numbers.
+    // RENAME: message
     pub what: String,
     /// Kind of the failure.
     pub kind: NoAnswer,
@@ -57,6 +59,7 @@ pub struct TransportFault {
 
 /// Kind of a failure without a response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+// RENAME: TransportErrorKind
 pub enum NoAnswer {
     /// The response did not arrive in time.
     TimedOut,
@@ -117,7 +120,9 @@ pub struct HttpTransport {
 
 /// Maximum size of a response in bytes. The largest response of an order service describes 512 orders; a gateway's list
 /// of certificates has some 20 KiB.
-const ANSWER_BYTES_MAX: usize = 1024 * 1024;
+const RESPONSE_BYTES_MAX: usize = 1024 * 1024;
+
+const IDLE_CONNECTIONS_PER_HOST_MAX: usize = 256;
 
 impl HttpTransport {
     /// Creates a transport that reuses connections, follows no redirects and limits each call to this time.
@@ -138,7 +143,7 @@ impl HttpTransport {
                 .connect_timeout(call_timeout)
                 .redirect(Policy::none())
                 .user_agent(concat!("overdue/", env!("CARGO_PKG_VERSION")))
-                .pool_max_idle_per_host(256);
+                .pool_max_idle_per_host(IDLE_CONNECTIONS_PER_HOST_MAX);
             match identity {
                 Some(identity) => builder.identity(identity.clone()),
                 None => builder,
@@ -154,35 +159,34 @@ impl HttpTransport {
 #[async_trait]
 impl Transport for HttpTransport {
     async fn send(&self, request: Request<Vec<u8>>) -> Result<Response<Vec<u8>>, TransportFault> {
-        let request = reqwest::Request::try_from(request).map_err(fault)?;
+        let request = reqwest::Request::try_from(request).map_err(transport_error)?;
         let url = request.url().clone();
-        let lost = |error| {
-            let TransportFault { what, kind } = fault(error);
-            TransportFault {
-                what: what + &self.client.proxy_note(&url),
-                kind,
-            }
-        };
-        let mut response = self.client.to(&url).execute(request).await.map_err(lost)?;
+
+        let mut response = self.client.to(&url).execute(request).await.map_err(|error| {
+            let mut error = transport_error(error);
+            error.what += &self.client.proxy_note(&url);
+            error
+        })?;
+
         let mut body = Vec::new();
-        while let Some(chunk) = response.chunk().await.map_err(fault)? {
-            if body.len() + chunk.len() > ANSWER_BYTES_MAX {
-                let what = format!("the response has more than {ANSWER_BYTES_MAX} bytes");
+        while let Some(chunk) = response.chunk().await.map_err(transport_error)? {
+            if body.len() + chunk.len() > RESPONSE_BYTES_MAX {
                 return Err(TransportFault {
-                    what,
+                    what: format!("the response has more than {RESPONSE_BYTES_MAX} bytes"),
                     kind: NoAnswer::TooLarge,
                 });
             }
             body.extend_from_slice(&chunk);
         }
-        let mut answer = Response::new(body);
-        *answer.status_mut() = response.status();
-        *answer.headers_mut() = std::mem::take(response.headers_mut());
-        Ok(answer)
+
+        let mut buffered = Response::new(body);
+        *buffered.status_mut() = response.status();
+        *buffered.headers_mut() = std::mem::take(response.headers_mut());
+        Ok(buffered)
     }
 }
 
-fn fault(error: reqwest::Error) -> TransportFault {
+fn transport_error(error: reqwest::Error) -> TransportFault {
     let kind = if error.is_timeout() {
         NoAnswer::TimedOut
     } else if is_certificate_alert(&error) {
@@ -196,6 +200,7 @@ fn fault(error: reqwest::Error) -> TransportFault {
     }
 }
 
+/// Returns true if an error or one of its causes is a TLS alert that rejects the client certificate.
 fn is_certificate_alert(error: &(dyn Error + 'static)) -> bool {
     if let Some(rustls::Error::AlertReceived(alert)) = error.downcast_ref() {
         return matches!(

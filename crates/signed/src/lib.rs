@@ -1,5 +1,5 @@
 //! HTTP calls that both sides sign, between Overdue and payment gateways or the shop's order service. [`Secrets`] signs
-//! requests and verifies responses; begin there. [`Environment`] holds transport, clock and nonces, [`ReplayGuard`]
+//! requests and verifies responses; start there. [`Environment`] holds transport, clock and nonces, [`ReplayGuard`]
 //! rejects repeated responses, and [`conformance`] checks a service from outside.
 
 pub mod conformance;

@@ -1,9 +1,9 @@
 //! Protection against replayed responses and notifications: their timestamp must be recent, and their nonce new.
 
 use std::collections::{HashSet, VecDeque};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use time::OffsetDateTime;
 
 /// Maximum difference between the clocks of both sides. It is the limit in WeChat Pay's own SDKs.
@@ -17,31 +17,45 @@ const NONCES_MAX: usize = 262_144;
 /// Store of recent nonces, which detects responses that were received before.
 #[derive(Debug, Default)]
 pub struct ReplayGuard {
-    seen: Mutex<Seen>,
+    recent: Mutex<RecentNonces>,
 }
 
 #[derive(Debug, Default)]
-struct Seen {
+struct RecentNonces {
     nonces: HashSet<String>,
+    /// The same nonces with the time of their arrival, oldest first.
     by_age: VecDeque<(OffsetDateTime, String)>,
 }
 
 impl ReplayGuard {
     /// Stores a nonce. Returns true if it is new.
     pub fn is_new(&self, nonce: &str, now: OffsetDateTime) -> bool {
-        let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
-        // A timestamp is accepted from `SKEW_MAX` before its time until `SKEW_MAX` after it. A nonce can therefore be
-        // removed after twice that time, when `is_fresh` rejects its response anyway.
-        while seen.by_age.front().is_some_and(|(at, _)| now - *at > 2 * SKEW_MAX) || seen.by_age.len() > NONCES_MAX {
-            if let Some((_, oldest)) = seen.by_age.pop_front() {
-                seen.nonces.remove(&oldest);
-            }
-        }
-        if !seen.nonces.insert(nonce.to_owned()) {
+        let mut recent = self.recent.lock();
+
+        recent.evict(now);
+
+        if !recent.nonces.insert(nonce.to_owned()) {
             return false;
         }
-        seen.by_age.push_back((now, nonce.to_owned()));
+        recent.by_age.push_back((now, nonce.to_owned()));
         true
+    }
+}
+
+impl RecentNonces {
+    /// Removes expired nonces, and the oldest ones above `NONCES_MAX`.
+    fn evict(&mut self, now: OffsetDateTime) {
+        while let Some((received_at, oldest)) = self.by_age.front() {
+            // A timestamp is accepted from `SKEW_MAX` before its time until `SKEW_MAX` after it. A nonce can therefore
+            // be removed after twice that time, when `is_fresh` rejects its response anyway.
+            let is_expired = now - *received_at > 2 * SKEW_MAX;
+            if !is_expired && self.by_age.len() <= NONCES_MAX {
+                break;
+            }
+
+            self.nonces.remove(oldest);
+            self.by_age.pop_front();
+        }
     }
 }
 
@@ -57,19 +71,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_nonce_counts_once_until_it_is_too_old_to_be_replayed() {
+    fn nonces_are_accepted_once_and_evicted_when_they_expire() {
         let guard = ReplayGuard::default();
         let now = OffsetDateTime::UNIX_EPOCH + Duration::from_secs(1_000_000);
-        assert!(guard.is_new("a", now) && guard.is_new("b", now));
+
+        assert!(guard.is_new("a", now));
+        assert!(guard.is_new("b", now));
         assert!(!guard.is_new("a", now + SKEW_MAX));
+
         assert!(guard.is_new("c", now + 3 * SKEW_MAX));
-        assert_eq!(guard.seen.lock().unwrap().nonces.len(), 1);
+        assert_eq!(guard.recent.lock().nonces.len(), 1);
     }
 
     #[test]
-    fn five_minutes_are_too_far_apart() {
+    fn timestamps_are_fresh_within_five_minutes() {
         let now = OffsetDateTime::UNIX_EPOCH + Duration::from_secs(1_000_000);
-        assert!(is_fresh("1000299", now) && is_fresh("999701", now));
+
+        assert!(is_fresh("1000299", now));
+        assert!(is_fresh("999701", now));
         for stale in ["1000300", "999700", "-1", "", "soon", "99999999999999999999"] {
             assert!(!is_fresh(stale, now), "{stale}");
         }

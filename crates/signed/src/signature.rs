@@ -43,34 +43,31 @@ pub enum BadSignature {
 /// other messages (`NOTIFICATION`).
 #[must_use]
 pub fn hmac_signature(secret: &[u8], first_line: &str, timestamp: &str, nonce: &str, body: &[u8]) -> String {
-    BASE64.encode(
-        hmac::sign(
-            &hmac::Key::new(hmac::HMAC_SHA256, secret),
-            &message(first_line, timestamp, nonce, body),
-        )
-        .as_ref(),
-    )
+    let key = hmac::Key::new(hmac::HMAC_SHA256, secret);
+    let tag = hmac::sign(&key, &message(first_line, timestamp, nonce, body));
+
+    BASE64.encode(tag.as_ref())
 }
 
-/// Begins a JSON request to this path below `base_url`. Also returns the first line of the text to sign: the method and
+/// Starts a JSON request to this path below `base_url`. Also returns the first line of the text to sign: the method and
 /// the whole path, as the other side receives them.
 pub fn json_request(base_url: &Url, method: &Method, path: &str) -> Result<(Builder, String), url::ParseError> {
     let url = format!("{}{path}", base_url.as_str().trim_end_matches('/'));
-    let seen: Url = url.parse()?;
+    let normalized_url: Url = url.parse()?;
     let request = Request::builder()
         .method(method)
         .uri(url)
         .header(ACCEPT, "application/json")
         .header(CONTENT_TYPE, "application/json");
-    Ok((request, format!("{method} {}", seen.path())))
+
+    Ok((request, format!("{method} {}", normalized_url.path())))
 }
 
 /// Adds the headers of a signed request.
 pub(crate) fn with_signature(request: Builder, key_id: &str, timestamp: &str, nonce: &str, signature: &str) -> Builder {
-    let request = request
-        .header("Overdue-Key-Id", key_id)
-        .header("Overdue-Timestamp", timestamp);
     request
+        .header("Overdue-Key-Id", key_id)
+        .header("Overdue-Timestamp", timestamp)
         .header("Overdue-Nonce", nonce)
         .header("Overdue-Signature", signature)
 }
@@ -96,6 +93,7 @@ impl Secrets {
             Some(old_secret) => Some(key(old_secret)?),
             None => None,
         };
+
         Some(Self {
             key_id: key_id.to_owned(),
             key: key(secret)?,
@@ -114,11 +112,11 @@ impl Secrets {
     ) -> (Builder, String) {
         let timestamp = environment.clock.now().unix_timestamp().to_string();
         let nonce = environment.nonce.next();
-        let signature = BASE64.encode(hmac::sign(&self.key, &message(first_line, &timestamp, &nonce, body)).as_ref());
-        (
-            with_signature(request, &self.key_id, &timestamp, &nonce, &signature),
-            nonce,
-        )
+        let tag = hmac::sign(&self.key, &message(first_line, &timestamp, &nonce, body));
+        let signature = BASE64.encode(tag.as_ref());
+
+        let request = with_signature(request, &self.key_id, &timestamp, &nonce, &signature);
+        (request, nonce)
     }
 
     /// Verifies a signature of the other side and returns its nonce.
@@ -135,19 +133,24 @@ impl Secrets {
                 .and_then(|value| value.to_str().ok())
                 .ok_or(BadSignature::Missing(name))
         };
-        let (timestamp, nonce) = (header("overdue-timestamp")?, header("overdue-nonce")?);
+
+        let timestamp = header("overdue-timestamp")?;
+        let nonce = header("overdue-nonce")?;
         let signature = BASE64
             .decode(header("overdue-signature")?.as_bytes())
             .map_err(|_| BadSignature::NotBase64)?;
+
         if !is_fresh(timestamp, now) {
             return Err(BadSignature::Stale);
         }
+
         // The comparison takes constant time.
         let message = message(first_line, timestamp, nonce, body);
         let is_signed_with = |key: &hmac::Key| hmac::verify(key, &message, &signature).is_ok();
         if !is_signed_with(&self.key) && !self.old_key.as_ref().is_some_and(is_signed_with) {
             return Err(BadSignature::Wrong);
         }
+
         Ok(nonce)
     }
 }
@@ -171,6 +174,7 @@ mod tests {
     fn a_recent_signature_with_the_current_or_the_old_secret_is_accepted() {
         let secrets = Secrets::new("1", &secret("a", 32), Some(&secret("b", 32))).unwrap();
         let now = OffsetDateTime::from_unix_timestamp(1000).unwrap();
+
         for (case, letter, timestamp, expected) in [
             ("current", "a", "1000", Ok("nonce")),
             ("old", "b", "1000", Ok("nonce")),
@@ -181,6 +185,7 @@ mod tests {
             let message = with_signature(Request::builder(), "1", timestamp, "nonce", &signature)
                 .body(())
                 .unwrap();
+
             assert_eq!(
                 secrets.verify(message.headers(), "NOTIFICATION", b"{}", now),
                 expected,

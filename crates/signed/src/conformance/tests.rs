@@ -1,11 +1,12 @@
 //! The checks of signatures, against services in memory that have one flaw each.
 
 use std::pin::pin;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
 use async_trait::async_trait;
 use http::{Request, Response};
+use parking_lot::Mutex;
 use time::OffsetDateTime;
 
 use super::*;
@@ -32,11 +33,19 @@ impl Service {
         let Some(key_id) = request.headers().get("overdue-key-id") else {
             return self.flaw == Flaw::AcceptsUnsigned;
         };
+
+        if key_id != "1" && self.flaw != Flaw::IgnoresKeyId {
+            return false;
+        }
+
         let secrets = Secrets::new("1", &SECRET.into(), None).unwrap();
         let first_line = format!("{} {}", request.method(), request.uri().path());
-        let nonce = secrets.verify(request.headers(), &first_line, request.body(), self.now());
-        (key_id == "1" || self.flaw == Flaw::IgnoresKeyId)
-            && nonce.is_ok_and(|nonce| self.nonces.lock().unwrap().insert(nonce.to_owned()))
+        let Ok(nonce) = secrets.verify(request.headers(), &first_line, request.body(), self.now()) else {
+            return false;
+        };
+
+        // A nonce is accepted only once.
+        self.nonces.lock().insert(nonce.to_owned())
     }
 }
 
@@ -55,6 +64,7 @@ impl crate::Transport for Service {
             200
         };
         let status = if self.accepts(&request) { accepted } else { 401 };
+
         let request_nonce = request
             .headers()
             .get("overdue-nonce")
@@ -71,8 +81,10 @@ impl crate::Transport for Service {
             &nonce,
             b"",
         );
-        let response = Response::builder().status(status).header("overdue-timestamp", "0");
-        Ok(response
+
+        Ok(Response::builder()
+            .status(status)
+            .header("overdue-timestamp", "0")
             .header("overdue-nonce", nonce)
             .header("overdue-signature", signature)
             .body(Vec::new())
@@ -96,10 +108,13 @@ fn failed_checks(flaw: Flaw) -> Vec<String> {
             nonce: Arc::new(RandomNonce::default()),
         },
     };
+
+    // The service never waits, so one poll completes the checks without a runtime.
     let checks = pin!(signature_checks(&caller, &Method::POST, "/orders", b"{}", 200));
     let Poll::Ready(checks) = checks.poll(&mut Context::from_waker(Waker::noop())) else {
-        panic!("the service responds at once")
+        panic!("the service responds immediately")
     };
+
     checks
         .into_iter()
         .filter(|check| check.verdict != Verdict::Passed)
