@@ -1,43 +1,39 @@
 //! Simulation of Alipay's gateway 1.0, as far as Overdue uses it. Requests must be signed with the merchant's key of
-//! `keys.rs`, which Alipay calls the application's key. Mishaps are the faults that a test has planned for a call.
+//! `keys.rs`, which Alipay calls the application's key.
 
-use std::collections::BTreeMap;
+mod form;
+mod notifications;
 
 use data_encoding::BASE64;
-use http::{HeaderMap, HeaderName, HeaderValue, Method};
-use percent_encoding::percent_decode_str;
+use http::Method;
 use serde_json::{Value, json};
-use time::format_description::StaticFormatDescription;
-use time::macros::{format_description, offset};
+use time::macros::offset;
 use time::{OffsetDateTime, PrimitiveDateTime};
 
+use self::form::{
+    Form, TIME, format_beijing_time, format_yuan, parameter, parse_form, parse_yuan, status, text_to_sign,
+};
+pub(crate) use self::notifications::{Encoding, notification};
 use crate::keys::{is_signed_by, sign};
 use crate::ledger::NewTrade;
 use crate::message::{Format, Recipient, Reply, SimRequest, Subject};
 use crate::shared::Shared;
 use crate::{ALIPAY_APP_ID, Call, Mishap, State, TradeEntry};
 
-type Form = BTreeMap<String, String>;
+// Values of `code`, which is the category of a result.
+const SUCCESS: &str = "10000";
+const MISSING_ARGUMENTS: &str = "40001";
+const INVALID_ARGUMENTS: &str = "40002";
+const BUSINESS_FAILED: &str = "40004";
 
-/// Format of Alipay's times, which are in Beijing's time zone.
-const TIME: StaticFormatDescription = format_description!("[year]-[month]-[day] [hour]:[minute]:[second]");
+/// Maximum difference between the timestamp of a request and the current time.
+const SKEW_MAX: time::Duration = time::Duration::minutes(10);
 
 /// Alipay's own number of every unpaid trade.
 const UNPAID_TRADE_NO: &str = "2026000000000000";
 
-/// Encoding of a notification. SDKs differ in whether signatures cover empty parameters, so both forms are available.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Encoding {
-    /// UTF-8 without empty parameters.
-    Utf8,
-    /// UTF-8 with an empty parameter that is not signed.
-    Utf8WithEmptyParameter,
-    /// GBK with an empty parameter that is signed.
-    GbkWithEmptyParameter,
-}
-
 /// Returns the response to a call. `None` closes the connection.
-pub(crate) async fn answer(state: &Shared, request: &SimRequest) -> Option<Reply> {
+pub(crate) async fn handle(state: &Shared, request: &SimRequest) -> Option<Reply> {
     if request.method != Method::POST {
         return Some(Reply::new(405, Vec::new()));
     }
@@ -45,8 +41,8 @@ pub(crate) async fn answer(state: &Shared, request: &SimRequest) -> Option<Reply
     let mut form = parse_form(request.uri.query().unwrap_or_default());
     form.extend(parse_form(std::str::from_utf8(&request.body).unwrap_or_default()));
     let method = form.get("method").cloned().unwrap_or_default();
-    if let Err(sub_code) = check(state, &form) {
-        return Some(reply(state, &form, &refused("40002", sub_code), &[]));
+    if let Err(sub_code) = authenticate(state, &form) {
+        return Some(reply(state, &form, &error_node(INVALID_ARGUMENTS, sub_code), &[]));
     }
 
     let content: Value = form
@@ -56,7 +52,7 @@ pub(crate) async fn answer(state: &Shared, request: &SimRequest) -> Option<Reply
     let text = |name: &str| content[name].as_str().unwrap_or_default().to_owned();
     let trade_no = text("out_trade_no");
 
-    // The ledger passes the number of the call to this constructor, because mishaps are planned for the nth call of a
+    // The ledger passes the number of the call to this constructor, because faults are planned for the nth call of a
     // kind.
     let call: fn(u32) -> Call = match method.as_str() {
         "alipay.trade.query" => Call::Query,
@@ -71,16 +67,25 @@ pub(crate) async fn answer(state: &Shared, request: &SimRequest) -> Option<Reply
             let node = download_certificate(state, &text("alipay_cert_sn"));
             return Some(reply(state, &form, &node, &[Mishap::Unsigned]));
         }
-        _ => return Some(reply(state, &form, &refused("40001", "isv.invalid-method"), &[])),
+        _ => {
+            return Some(reply(
+                state,
+                &form,
+                &error_node(MISSING_ARGUMENTS, "isv.invalid-method"),
+                &[],
+            ));
+        }
     };
 
-    let mut mishaps = state.ledger.called(&trade_no, call);
-    mishaps.extend(state.knobs().outage.clone());
-    for mishap in &mishaps {
-        match mishap {
-            Mishap::PayBefore => drop(state.ledger.pay(&trade_no)),
+    let mut faults = state.ledger.record_call(&trade_no, call);
+    faults.extend(state.settings.lock().outage.clone());
+    for fault in &faults {
+        match fault {
+            Mishap::PayBefore => {
+                state.ledger.pay(&trade_no);
+            }
             Mishap::LoseRequest => return None,
-            Mishap::Error(_, code) => return Some(reply(state, &form, &refused("40004", code), &mishaps)),
+            Mishap::Error(_, code) => return Some(reply(state, &form, &error_node(BUSINESS_FAILED, code), &faults)),
             Mishap::Html(status) => return Some(Reply::new(*status, b"<html>Bad Gateway</html>".to_vec())),
             Mishap::Empty(status) => return Some(Reply::new(*status, Vec::new())),
             _ => {}
@@ -88,35 +93,38 @@ pub(crate) async fn answer(state: &Shared, request: &SimRequest) -> Option<Reply
     }
 
     let node = match method.as_str() {
-        "alipay.trade.query" => query(state, &trade_no, &mishaps),
-        "alipay.trade.close" => close(state, &trade_no, &mishaps),
+        "alipay.trade.query" => query(state, &trade_no, &faults),
+        "alipay.trade.close" => close(state, &trade_no, &faults),
         "alipay.trade.refund" => refund(
             state,
             &trade_no,
             &text("out_request_no"),
             &content["refund_amount"],
-            &mishaps,
+            &faults,
         ),
         _ => query_refund(state, &trade_no, &text("out_request_no")),
     };
-    if mishaps.contains(&Mishap::PayAfter) {
+
+    if faults.contains(&Mishap::PayAfter) {
         state.ledger.pay(&trade_no);
     }
-    if mishaps.contains(&Mishap::LoseAnswer) {
+    if faults.contains(&Mishap::LoseAnswer) {
         return None;
     }
-    Some(reply(state, &form, &node, &mishaps))
+
+    Some(reply(state, &form, &node, &faults))
 }
 
 /// Creates a trade. After `precreate` it exists at once, as if the customer had scanned the code.
 fn create(state: &Shared, form: &Form, content: &Value) -> Value {
-    let (Some(trade_no), Some(amount_minor @ 1..)) =
-        (content["out_trade_no"].as_str(), parse_yuan(&content["total_amount"]))
-    else {
-        return refused("40004", "ACQ.INVALID_PARAMETER");
+    let Some(trade_no) = content["out_trade_no"].as_str() else {
+        return error_node(BUSINESS_FAILED, "ACQ.INVALID_PARAMETER");
+    };
+    let Some(amount_minor @ 1..) = parse_yuan(&content["total_amount"]) else {
+        return error_node(BUSINESS_FAILED, "ACQ.INVALID_PARAMETER");
     };
 
-    let recipient = Recipient::at(parameter(form, "notify_url"), Format::Alipay);
+    let recipient = Recipient::from_url(parameter(form, "notify_url"), Format::Alipay);
     let new = NewTrade {
         amount_minor,
         currency: "CNY",
@@ -131,30 +139,30 @@ fn create(state: &Shared, form: &Form, content: &Value) -> Value {
         _ => ("trade_no", UNPAID_TRADE_NO),
     };
     match trade.state {
-        State::Paid => refused("40004", "ACQ.TRADE_HAS_SUCCESS"),
-        State::Closed | State::Refunded => refused("40004", "ACQ.TRADE_HAS_CLOSE"),
-        State::NotPaid if trade.amount_minor != amount_minor => refused("40004", "ACQ.CONTEXT_INCONSISTENT"),
-        State::NotPaid => json!({ "code": "10000", "msg": "Success", "out_trade_no": trade_no, name: value }),
+        State::Paid => error_node(BUSINESS_FAILED, "ACQ.TRADE_HAS_SUCCESS"),
+        State::Closed | State::Refunded => error_node(BUSINESS_FAILED, "ACQ.TRADE_HAS_CLOSE"),
+        State::NotPaid if trade.amount_minor != amount_minor => error_node(BUSINESS_FAILED, "ACQ.CONTEXT_INCONSISTENT"),
+        State::NotPaid => json!({ "code": SUCCESS, "msg": "Success", "out_trade_no": trade_no, name: value }),
     }
 }
 
 fn download_certificate(state: &Shared, sn: &str) -> Value {
     let Some(identity) = state.alipay_certificates.find(sn) else {
-        return refused("40004", "CERT_NOT_EXIST");
+        return error_node(BUSINESS_FAILED, "CERT_NOT_EXIST");
     };
 
-    json!({ "code": "10000", "msg": "Success", "alipay_cert_content": BASE64.encode(&identity.chain_pem) })
+    json!({ "code": SUCCESS, "msg": "Success", "alipay_cert_content": BASE64.encode(&identity.chain_pem) })
 }
 
-fn query(state: &Shared, trade_no: &str, mishaps: &[Mishap]) -> Value {
+fn query(state: &Shared, trade_no: &str, faults: &[Mishap]) -> Value {
     let trade = state
         .ledger
         .trade(trade_no)
-        .filter(|_| !mishaps.contains(&Mishap::NotExist));
+        .filter(|_| !faults.contains(&Mishap::NotExist));
     let Some(mut trade) = trade else {
-        return refused("40004", "ACQ.TRADE_NOT_EXIST");
+        return error_node(BUSINESS_FAILED, "ACQ.TRADE_NOT_EXIST");
     };
-    if mishaps.contains(&Mishap::StaleRead) {
+    if faults.contains(&Mishap::StaleRead) {
         trade = TradeEntry {
             state: State::NotPaid,
             transaction_id: None,
@@ -162,44 +170,52 @@ fn query(state: &Shared, trade_no: &str, mishaps: &[Mishap]) -> Value {
             ..trade
         };
     }
+
     let mut node = json!({
-        "code": "10000", "msg": "Success", "out_trade_no": trade_no, "trade_status": status(trade.state),
+        "code": SUCCESS,
+        "msg": "Success",
+        "out_trade_no": trade_no,
+        "trade_status": status(trade.state),
         "trade_no": trade.transaction_id.clone().unwrap_or_else(|| UNPAID_TRADE_NO.to_owned()),
-        "total_amount": yuan(trade.amount_minor),
+        "total_amount": format_yuan(trade.amount_minor),
     });
     if let Some(at) = trade.paid_at {
-        node["send_pay_date"] = json!(beijing(at));
+        node["send_pay_date"] = json!(format_beijing_time(at));
     }
-    for mishap in mishaps {
-        match mishap {
+
+    for fault in faults {
+        match fault {
             Mishap::State(name) => node["trade_status"] = json!(name),
-            Mishap::WrongAmount => node["total_amount"] = json!(yuan(trade.amount_minor - 1)),
+            Mishap::WrongAmount => node["total_amount"] = json!(format_yuan(trade.amount_minor - 1)),
             Mishap::OtherTrade => node["out_trade_no"] = json!("another_trade"),
             _ => {}
         }
     }
+
     node
 }
 
-fn close(state: &Shared, trade_no: &str, mishaps: &[Mishap]) -> Value {
-    let done = json!({ "code": "10000", "msg": "Success", "out_trade_no": trade_no });
-    if mishaps.contains(&Mishap::PretendToClose) {
-        return done;
+fn close(state: &Shared, trade_no: &str, faults: &[Mishap]) -> Value {
+    let success = json!({ "code": SUCCESS, "msg": "Success", "out_trade_no": trade_no });
+    if faults.contains(&Mishap::PretendToClose) {
+        return success;
     }
+
     match state.ledger.close(trade_no) {
-        None => refused("40004", "ACQ.TRADE_NOT_EXIST"),
-        Some(State::NotPaid) => done,
-        Some(State::Closed) => refused("40004", "ACQ.TRADE_HAS_CLOSE"),
-        Some(_) => refused("40004", "ACQ.REASON_TRADE_STATUS_INVALID"),
+        None => error_node(BUSINESS_FAILED, "ACQ.TRADE_NOT_EXIST"),
+        Some(State::NotPaid) => success,
+        Some(State::Closed) => error_node(BUSINESS_FAILED, "ACQ.TRADE_HAS_CLOSE"),
+        Some(_) => error_node(BUSINESS_FAILED, "ACQ.REASON_TRADE_STATUS_INVALID"),
     }
 }
 
 /// Refunds a trade. As at Alipay, `fund_change` is `Y` only for the first request with a refund number, and `N` for
 /// repeated ones.
-fn refund(state: &Shared, trade_no: &str, refund_no: &str, amount: &Value, mishaps: &[Mishap]) -> Value {
-    if mishaps.contains(&Mishap::NotEnough) {
-        return refused("40004", "ACQ.SELLER_BALANCE_NOT_ENOUGH");
+fn refund(state: &Shared, trade_no: &str, refund_no: &str, amount: &Value, faults: &[Mishap]) -> Value {
+    if faults.contains(&Mishap::NotEnough) {
+        return error_node(BUSINESS_FAILED, "ACQ.SELLER_BALANCE_NOT_ENOUGH");
     }
+
     let minor = parse_yuan(amount).unwrap_or(0);
     match state.ledger.refund(refund_no, trade_no, minor, "SUCCESS", "") {
         Ok(entry) => {
@@ -208,131 +224,43 @@ fn refund(state: &Shared, trade_no: &str, refund_no: &str, amount: &Value, misha
                 state.ledger.notify(Subject::Refund(refund_no.to_owned()), recipient);
             }
 
-            let moved = if entry.requests == 1 { "Y" } else { "N" };
-            json!({ "code": "10000", "msg": "Success", "out_trade_no": trade_no, "fund_change": moved })
+            let fund_change = if entry.requests == 1 { "Y" } else { "N" };
+            json!({ "code": SUCCESS, "msg": "Success", "out_trade_no": trade_no, "fund_change": fund_change })
         }
-        Err(_) => refused("40004", "ACQ.REFUND_AMT_NOT_EQUAL_TOTAL"),
+        Err(_) => error_node(BUSINESS_FAILED, "ACQ.REFUND_AMT_NOT_EQUAL_TOTAL"),
     }
 }
 
 fn query_refund(state: &Shared, trade_no: &str, refund_no: &str) -> Value {
     match state.ledger.query_refund(refund_no) {
         Some(_) => json!({
-            "code": "10000", "msg": "Success", "out_trade_no": trade_no, "out_request_no": refund_no,
+            "code": SUCCESS,
+            "msg": "Success",
+            "out_trade_no": trade_no,
+            "out_request_no": refund_no,
             "refund_status": "REFUND_SUCCESS",
         }),
-        None => json!({ "code": "10000", "msg": "Success" }),
+        None => json!({ "code": SUCCESS, "msg": "Success" }),
     }
 }
 
-/// Returns Alipay's name of a state. A fully refunded trade is closed, but still has the time of its payment.
-fn status(state: State) -> &'static str {
-    match state {
-        State::NotPaid => "WAIT_BUYER_PAY",
-        State::Paid => "TRADE_SUCCESS",
-        State::Closed | State::Refunded => "TRADE_CLOSED",
-    }
-}
-
-/// Returns a notification about a trade in its current state: headers and body. Its subject has one Chinese character,
-/// so that the body differs between GBK and UTF-8.
-pub(crate) fn notification(state: &Shared, trade_no: &str, encoding: Encoding) -> (HeaderMap, Vec<u8>) {
-    let in_gbk = encoding == Encoding::GbkWithEmptyParameter;
-    let trade = state.ledger.trade(trade_no);
-    let application = trade.as_ref().and_then(|trade| trade.application.clone());
-
-    let mut form = Form::new();
-    let mut put = |name: &str, value: String| drop(form.insert(name.to_owned(), value));
-    put("notify_type", "trade_status_sync".to_owned());
-    put("notify_id", uuid::Uuid::now_v7().simple().to_string());
-    put("notify_time", beijing(OffsetDateTime::now_utc()));
-    put("app_id", application.unwrap_or_else(|| ALIPAY_APP_ID.to_owned()));
-    put("charset", if in_gbk { "GBK" } else { "utf-8" }.to_owned());
-    put("subject", "tea & cakes \u{8336}".to_owned());
-    put("passback_params", String::new());
-    put("out_trade_no", trade_no.to_owned());
-    if let Some(trade) = trade {
-        put("trade_status", status(trade.state).to_owned());
-        put("trade_no", trade.transaction_id.unwrap_or_default());
-        put("total_amount", yuan(trade.amount_minor));
-        put("gmt_payment", trade.paid_at.map(beijing).unwrap_or_default());
-        if trade.state == State::Refunded || trade.returned_minor > 0 {
-            let is_whole = trade.state == State::Refunded;
-            put(
-                "refund_fee",
-                yuan(if is_whole {
-                    trade.amount_minor
-                } else {
-                    trade.returned_minor
-                }),
-            );
-        }
-    }
-    if encoding == Encoding::Utf8 {
-        form.retain(|_, value| !value.is_empty());
-    }
-
-    let signed_text = text_to_sign(&form);
-    let written = |text: &str| {
-        if in_gbk {
-            in_gbk_bytes(text)
-        } else {
-            text.as_bytes().to_vec()
-        }
-    };
-    let with_empty = form
-        .iter()
-        .map(|(name, value)| format!("{name}={value}"))
-        .collect::<Vec<_>>()
-        .join("&");
-    let signed = written(if in_gbk { &with_empty } else { &signed_text });
-    let identity = state.alipay_certificates.current(state.knobs().alipay_mode);
-    let signature = sign(&identity.key, &signed);
-    form.insert("sign".to_owned(), signature);
-    form.insert("sign_type".to_owned(), "RSA2".to_owned());
-
-    let mut headers = HeaderMap::new();
-    let kind = HeaderValue::from_static("application/x-www-form-urlencoded; charset=utf-8");
-    headers.insert(HeaderName::from_static("content-type"), kind);
-    let pairs = form.iter().map(|(name, value)| {
-        format!(
-            "{name}={}",
-            percent_encoding::percent_encode(&written(value), percent_encoding::NON_ALPHANUMERIC)
-        )
-    });
-    (headers, pairs.collect::<Vec<_>>().join("&").into_bytes())
-}
-
-/// Encodes a text as GBK. The simulator's texts contain a single character that is not ASCII.
-fn in_gbk_bytes(text: &str) -> Vec<u8> {
-    let bytes = |letter: char| {
-        if letter == '\u{8336}' {
-            vec![0xb2, 0xe8]
-        } else {
-            letter.to_string().into_bytes()
-        }
-    };
-    text.chars().flat_map(bytes).collect()
-}
-
-/// Returns the content of an error response. The codes are 40001 and 40002 for an invalid call, and 40004 for a refused
-/// operation; 10000 is a success.
-fn refused(code: &str, sub_code: &str) -> Value {
+/// Returns the content of an error response.
+fn error_node(code: &str, sub_code: &str) -> Value {
     json!({ "code": code, "msg": "Business Failed", "sub_code": sub_code, "sub_msg": "simulated" })
 }
 
-/// Wraps the content `node` in Alipay's envelope and signs it. Mishaps can make the signature wrong or leave it out.
-fn reply(state: &Shared, request: &Form, node: &Value, mishaps: &[Mishap]) -> Reply {
+/// Wraps the content `node` in Alipay's envelope and signs it. Faults can make the signature wrong or leave it out.
+fn reply(state: &Shared, request: &Form, node: &Value, faults: &[Mishap]) -> Reply {
     let certificates = &state.alipay_certificates;
-    let identity = if mishaps.contains(&Mishap::UnknownKey) {
+    let identity = if faults.contains(&Mishap::UnknownKey) {
         &certificates.untrusted
     } else {
-        certificates.current(state.knobs().alipay_mode)
+        certificates.current(state.settings.lock().alipay_mode)
     };
 
     let node = node.to_string();
     let mut signed = node.clone();
-    if mishaps.contains(&Mishap::BadSignature) {
+    if faults.contains(&Mishap::BadSignature) {
         signed.push('!');
     }
 
@@ -340,7 +268,7 @@ fn reply(state: &Shared, request: &Form, node: &Value, mishaps: &[Mishap]) -> Re
         r#""{}_response":{node}"#,
         parameter(request, "method").replace('.', "_")
     )];
-    if !mishaps.contains(&Mishap::Unsigned) {
+    if !faults.contains(&Mishap::Unsigned) {
         if request.contains_key("app_cert_sn") {
             members.push(format!(r#""alipay_cert_sn":"{}""#, identity.sn));
         }
@@ -352,89 +280,37 @@ fn reply(state: &Shared, request: &Form, node: &Value, mishaps: &[Mishap]) -> Re
 }
 
 /// Checks the common parameters and the signature of a request. The error is Alipay's `sub_code`.
-fn check(state: &Shared, form: &Form) -> Result<(), &'static str> {
+fn authenticate(state: &Shared, form: &Form) -> Result<(), &'static str> {
     let get = |name: &str| parameter(form, name);
     if get("app_id") != ALIPAY_APP_ID {
         return Err("isv.invalid-app-id");
     }
+
     state.alipay_certificates.check(
-        state.knobs().alipay_mode,
+        state.settings.lock().alipay_mode,
         get("app_cert_sn"),
         get("alipay_root_cert_sn"),
     )?;
 
     let is_json = get("format").is_empty() || get("format").eq_ignore_ascii_case("json");
-    if (get("version"), get("sign_type")) != ("1.0", "RSA2")
+    if get("version") != "1.0"
+        || get("sign_type") != "RSA2"
         || !get("charset").eq_ignore_ascii_case("utf-8")
         || !is_json
     {
         return Err("isv.invalid-parameter");
     }
 
-    let sent = PrimitiveDateTime::parse(get("timestamp"), TIME).map(|local| local.assume_offset(offset!(+8)));
-    if sent.map_or(true, |at| {
-        (OffsetDateTime::now_utc() - at).abs() > time::Duration::minutes(10)
-    }) {
+    let sent_at = PrimitiveDateTime::parse(get("timestamp"), TIME)
+        .map_err(|_| "isv.invalid-timestamp")?
+        .assume_offset(offset!(+8));
+    if (OffsetDateTime::now_utc() - sent_at).abs() > SKEW_MAX {
         return Err("isv.invalid-timestamp");
     }
 
-    let mut unsigned = form.clone();
-    let signature = unsigned.remove("sign").unwrap_or_default();
-    if is_signed_by(
-        &state.merchant_public_key,
-        text_to_sign(&unsigned).as_bytes(),
-        &signature,
-    ) {
-        Ok(())
-    } else {
-        Err("isv.invalid-signature")
+    if !is_signed_by(&state.merchant_public_key, text_to_sign(form).as_bytes(), get("sign")) {
+        return Err("isv.invalid-signature");
     }
-}
 
-/// Returns the text that a signature covers: `name=value` for each parameter with a value except `sign`, sorted by name
-/// and joined with `&`.
-fn text_to_sign(form: &Form) -> String {
-    let signed = form
-        .iter()
-        .filter(|(name, value)| !value.is_empty() && !matches!(name.as_str(), "sign"));
-    signed
-        .map(|(name, value)| format!("{name}={value}"))
-        .collect::<Vec<_>>()
-        .join("&")
-}
-
-fn parse_form(query: &str) -> Form {
-    let decoded = |text: &str| {
-        percent_decode_str(&text.replace('+', " "))
-            .decode_utf8_lossy()
-            .into_owned()
-    };
-    let pair = |pair: &str| {
-        pair.split_once('=')
-            .map(|(name, value)| (decoded(name), decoded(value)))
-    };
-    query.split('&').filter_map(pair).collect()
-}
-
-fn parameter<'a>(form: &'a Form, name: &str) -> &'a str {
-    form.get(name).map_or("", String::as_str)
-}
-
-/// Converts yuan, as a string or number with at most two decimals, to fen.
-fn parse_yuan(amount: &Value) -> Option<i64> {
-    let text = amount.as_str().map_or_else(|| amount.to_string(), str::to_owned);
-    let (whole, decimals) = text.split_once('.').unwrap_or((&text, ""));
-
-    format!("{whole}{decimals:0<2}")
-        .parse()
-        .ok()
-        .filter(|_| decimals.len() <= 2)
-}
-
-fn yuan(minor: i64) -> String {
-    format!("{}.{:02}", minor / 100, minor % 100)
-}
-
-fn beijing(at: OffsetDateTime) -> String {
-    at.to_offset(offset!(+8)).format(TIME).unwrap_or_default()
+    Ok(())
 }

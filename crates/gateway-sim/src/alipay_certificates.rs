@@ -43,6 +43,7 @@ pub(crate) struct Identity {
 
 impl Certificates {
     pub(crate) fn load(keys: &Keys) -> anyhow::Result<Self> {
+        // The root SN joins the SNs of all RSA roots.
         let mut root_sns = Vec::new();
         for der in keys.certificates("alipay-root")? {
             let root = Certificate::from_der(&der)?;

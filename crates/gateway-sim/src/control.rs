@@ -1,4 +1,4 @@
-//! Control interface of the simulator: actions of customers, and mishaps. It has no signatures, because it only serves
+//! Control interface of the simulator: actions of customers, and faults. It has no signatures, because it only serves
 //! this machine. `control.txt` lists the routes for `--help`.
 
 use std::time::Duration;
@@ -19,9 +19,9 @@ struct NewTrade {
 }
 
 /// Handles a control call. `path` has the segments after `/sim`.
-pub(crate) async fn answer(state: &Shared, request: &SimRequest, path: &[&str]) -> Reply {
-    let done = match (request.method.clone(), path) {
-        (Method::POST, ["trades", trade_no]) => read::<NewTrade>(request).map(|new| {
+pub(crate) async fn handle(state: &Shared, request: &SimRequest, path: &[&str]) -> Reply {
+    let result = match (request.method.clone(), path) {
+        (Method::POST, ["trades", trade_no]) => parse_body::<NewTrade>(request).map(|new| {
             state.ledger.open(trade_no, new.amount_minor, &new.currency);
             json!({})
         }),
@@ -31,37 +31,41 @@ pub(crate) async fn answer(state: &Shared, request: &SimRequest, path: &[&str]) 
             Ok(json!({ "paid": state.ledger.pay(trade_no) }))
         }
         (Method::POST, ["trades", trade_no, "return"]) => {
-            read::<i64>(request).map(|amount| json!({ "returned": state.ledger.return_part(trade_no, amount) }))
+            parse_body::<i64>(request).map(|amount| json!({ "returned": state.ledger.return_part(trade_no, amount) }))
         }
-        (Method::POST, ["trades", trade_no, "plan"]) => read::<Vec<(Call, Mishap)>>(request).map(|plan| {
-            for (call, mishap) in plan {
-                state.ledger.plan(trade_no, call, mishap);
+        (Method::POST, ["trades", trade_no, "plan"]) => parse_body::<Vec<(Call, Mishap)>>(request).map(|plan| {
+            for (call, fault) in plan {
+                state.ledger.plan(trade_no, call, fault);
             }
             json!({})
         }),
+
         (Method::POST, ["trades", no, "authorize"]) => Ok(json!({ "changed": state.ledger.authorize(no) })),
         (Method::POST, ["trades", no, "begin-debit"]) => Ok(json!({ "changed": state.ledger.begin_debit(no) })),
         (Method::POST, ["trades", no, "issue-voucher"]) => Ok(json!({ "changed": state.ledger.issue_voucher(no) })),
         (Method::POST, ["trades", no, "decline"]) => Ok(json!({ "changed": state.ledger.decline(no) })),
         (Method::POST, ["trades", no, "dispute"]) => Ok(json!({ "changed": state.ledger.dispute(no) })),
         (Method::POST, ["trades", no, "set-connect"]) => Ok(json!({ "changed": state.ledger.set_connect(no) })),
+
         (Method::POST, ["trades", no, "close"]) => Ok(json!({ "before": state.ledger.close(no) })),
         (Method::POST, ["trades", no, "notify"]) => notify(state, request, Subject::Trade((*no).to_owned())).await,
         (Method::POST, ["refunds", no, "notify"]) => notify(state, request, Subject::Refund((*no).to_owned())).await,
+
         (Method::POST, ["alipay", "renew-certificate"]) => {
-            state.knobs().alipay_mode = Mode::RenewedCertificate;
+            state.settings.lock().alipay_mode = Mode::RenewedCertificate;
             Ok(json!({}))
         }
-        (Method::POST, ["outage"]) => read::<Option<Mishap>>(request).map(|outage| {
-            state.knobs().outage = outage;
+        (Method::POST, ["outage"]) => parse_body::<Option<Mishap>>(request).map(|outage| {
+            state.settings.lock().outage = outage;
             json!({})
         }),
-        (Method::POST, ["delay"]) => read::<u64>(request).map(|ms| {
-            state.knobs().delay = Duration::from_millis(ms);
+        (Method::POST, ["delay"]) => parse_body::<u64>(request).map(|ms| {
+            state.settings.lock().delay = Duration::from_millis(ms);
             json!({})
         }),
+
         (Method::GET, ["ledger"]) => Ok(json!({ "trades": state.ledger.trades(), "refunds": state.ledger.refunds() })),
-        (Method::GET, ["notifications"]) => Ok(json!(*state.deliveries())),
+        (Method::GET, ["notifications"]) => Ok(json!(*state.deliveries.lock())),
         (Method::GET, ["hooks"]) => Ok(json!(state.hooks.counts())),
         (Method::GET, ["statistics"]) => Ok(json!(state.statistics())),
         _ => {
@@ -72,23 +76,17 @@ pub(crate) async fn answer(state: &Shared, request: &SimRequest, path: &[&str]) 
         }
     };
 
-    match done {
+    match result {
         Ok(body) => Reply::json(200, &body),
         Err(error) => Reply::json(400, &json!({ "error": format!("{error:#}") })),
     }
 }
 
 async fn notify(state: &Shared, request: &SimRequest, subject: Subject) -> anyhow::Result<Value> {
-    notifier::send(
-        state,
-        Notification {
-            subject,
-            recipient: read(request)?,
-        },
-    )
-    .await
+    let recipient = parse_body(request)?;
+    notifier::send(state, Notification { subject, recipient }).await
 }
 
-fn read<'a, T: Deserialize<'a>>(request: &'a SimRequest) -> anyhow::Result<T> {
+fn parse_body<'a, T: Deserialize<'a>>(request: &'a SimRequest) -> anyhow::Result<T> {
     Ok(serde_json::from_slice(&request.body)?)
 }

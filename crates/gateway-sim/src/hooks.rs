@@ -2,9 +2,9 @@
 //! specification (<https://github.com/standard-webhooks/standard-webhooks/blob/main/spec/standard-webhooks.md>).
 
 use std::collections::HashSet;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use data_encoding::BASE64;
+use parking_lot::Mutex;
 use ring::hmac;
 use serde_json::{Value, json};
 use time::OffsetDateTime;
@@ -43,59 +43,60 @@ pub struct HookCounts {
 }
 
 impl Hooks {
-    pub(crate) fn answer(&self, request: &SimRequest) -> Reply {
-        let id = verified(request, OffsetDateTime::now_utc().unix_timestamp());
-        let mut webhooks = self.received();
+    pub(crate) fn handle(&self, request: &SimRequest) -> Reply {
+        let id = verified_id(request, OffsetDateTime::now_utc().unix_timestamp());
+        let mut received = self.received.lock();
         let Some(id) = id else {
-            webhooks.counts.refused += 1;
+            received.counts.refused += 1;
             return Reply::json(401, &json!({ "error": "the signature is wrong, or old" }));
         };
-        webhooks.counts.received += 1;
-        if webhooks.ids.insert(id) {
-            webhooks.counts.events += 1;
-            if let (Some(handler), Ok(event)) = (&webhooks.handler, serde_json::from_slice(&request.body)) {
+
+        received.counts.received += 1;
+        if received.ids.insert(id) {
+            received.counts.events += 1;
+            if let Some(handler) = &received.handler
+                && let Ok(event) = serde_json::from_slice(&request.body)
+            {
                 // A handler that has ended needs no more events.
                 let _ = handler.send(event);
             }
         }
+
         Reply::json(200, &json!({}))
     }
 
     pub(crate) fn counts(&self) -> HookCounts {
-        self.received().counts
+        self.received.lock().counts
     }
 
     pub(crate) fn events(&self) -> UnboundedReceiver<Value> {
         let (sender, receiver) = unbounded_channel();
-        self.received().handler = Some(sender);
+        self.received.lock().handler = Some(sender);
         receiver
-    }
-
-    fn received(&self) -> MutexGuard<'_, Received> {
-        self.received.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// Returns the ID of a correctly signed delivery.
-fn verified(request: &SimRequest, now: i64) -> Option<String> {
-    let (id, timestamp) = (request.header("webhook-id")?, request.header("webhook-timestamp")?);
+fn verified_id(request: &SimRequest, now: i64) -> Option<String> {
+    let id = request.header("webhook-id")?;
+    let timestamp = request.header("webhook-timestamp")?;
+
     let age = now - timestamp.parse::<i64>().ok()?;
     if age.abs() > AGE_MAX_S {
         return None;
     }
+
     let secret = HOOKS_KEY.strip_prefix("whsec_")?;
     let key = hmac::Key::new(hmac::HMAC_SHA256, &BASE64.decode(secret.as_bytes()).ok()?);
     let mut content = format!("{id}.{timestamp}.").into_bytes();
     content.extend_from_slice(&request.body);
-    let is_ours = |signature: &str| {
+
+    let is_valid = |signature: &str| {
         let tag = signature
             .strip_prefix("v1,")
             .and_then(|base64| BASE64.decode(base64.as_bytes()).ok());
         tag.is_some_and(|tag| hmac::verify(&key, &content, &tag).is_ok())
     };
-    request
-        .header("webhook-signature")?
-        .split(' ')
-        .any(is_ours)
-        .then(|| id.to_owned())
+    let mut signatures = request.header("webhook-signature")?.split(' ');
+    signatures.any(is_valid).then(|| id.to_owned())
 }

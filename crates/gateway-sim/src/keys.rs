@@ -46,56 +46,66 @@ impl Signer {
     }
 }
 
-/// Key in the folder `keys/`: name, private key (PKCS#8) and certificate, both in DER form.
-type BuiltInKey = (&'static str, &'static [u8], Option<&'static [u8]>);
+/// Key in the folder `keys/`.
+struct BuiltInKey {
+    name: &'static str,
+    /// PKCS#8 in DER form.
+    private_key: &'static [u8],
+    /// X.509 in DER form.
+    certificate: Option<&'static [u8]>,
+}
 
 const BUILT_IN_KEYS: [BuiltInKey; 5] = [
-    ("merchant", include_bytes!("../keys/merchant.der"), None),
-    (
-        "platform-1",
-        include_bytes!("../keys/platform-1.der"),
-        Some(include_bytes!("../keys/platform-1.crt.der")),
-    ),
-    (
-        "platform-2",
-        include_bytes!("../keys/platform-2.der"),
-        Some(include_bytes!("../keys/platform-2.crt.der")),
-    ),
-    ("platform-public", include_bytes!("../keys/platform-public.der"), None),
-    (
-        "unknown",
-        include_bytes!("../keys/unknown.der"),
-        Some(include_bytes!("../keys/unknown.crt.der")),
-    ),
+    BuiltInKey {
+        name: "merchant",
+        private_key: include_bytes!("../keys/merchant.der"),
+        certificate: None,
+    },
+    BuiltInKey {
+        name: "platform-1",
+        private_key: include_bytes!("../keys/platform-1.der"),
+        certificate: Some(include_bytes!("../keys/platform-1.crt.der")),
+    },
+    BuiltInKey {
+        name: "platform-2",
+        private_key: include_bytes!("../keys/platform-2.der"),
+        certificate: Some(include_bytes!("../keys/platform-2.crt.der")),
+    },
+    BuiltInKey {
+        name: "platform-public",
+        private_key: include_bytes!("../keys/platform-public.der"),
+        certificate: None,
+    },
+    BuiltInKey {
+        name: "unknown",
+        private_key: include_bytes!("../keys/unknown.der"),
+        certificate: Some(include_bytes!("../keys/unknown.crt.der")),
+    },
 ];
 
-/// Files of the folder `certificates/`: name, extension and content.
-const BUILT_IN_FILES: [(&str, &str, &[u8]); 11] = [
-    ("ca", "crt", include_bytes!("../certificates/ca.crt")),
-    ("server", "crt", include_bytes!("../certificates/server.crt")),
-    ("server", "der", include_bytes!("../certificates/server.der")),
-    ("merchant", "crt", include_bytes!("../certificates/merchant.crt")),
+/// Names and contents of the files in the folder `certificates/`.
+const BUILT_IN_FILES: [(&str, &[u8]); 11] = [
+    ("ca.crt", include_bytes!("../certificates/ca.crt")),
+    ("server.crt", include_bytes!("../certificates/server.crt")),
+    ("server.der", include_bytes!("../certificates/server.der")),
+    ("merchant.crt", include_bytes!("../certificates/merchant.crt")),
     (
-        "apiclient_cert",
-        "p12",
+        "apiclient_cert.p12",
         include_bytes!("../certificates/apiclient_cert.p12"),
     ),
-    ("alipay-app", "crt", include_bytes!("../certificates/alipay-app.crt")),
-    ("alipay-root", "crt", include_bytes!("../certificates/alipay-root.crt")),
-    ("alipay", "crt", include_bytes!("../certificates/alipay.crt")),
+    ("alipay-app.crt", include_bytes!("../certificates/alipay-app.crt")),
+    ("alipay-root.crt", include_bytes!("../certificates/alipay-root.crt")),
+    ("alipay.crt", include_bytes!("../certificates/alipay.crt")),
     (
-        "alipay-renewed",
-        "crt",
+        "alipay-renewed.crt",
         include_bytes!("../certificates/alipay-renewed.crt"),
     ),
     (
-        "alipay-renewed",
-        "der",
+        "alipay-renewed.der",
         include_bytes!("../certificates/alipay-renewed.der"),
     ),
     (
-        "alipay-untrusted",
-        "crt",
+        "alipay-untrusted.crt",
         include_bytes!("../certificates/alipay-untrusted.crt"),
     ),
 ];
@@ -112,6 +122,7 @@ impl Keys {
     pub fn in_directory(directory: &Path) -> anyhow::Result<Self> {
         let cannot_create = || format!("cannot create {}", directory.display());
         std::fs::create_dir_all(directory).with_context(cannot_create)?;
+
         // The lock keeps other processes from reading files that are only half written.
         let lock = std::fs::File::create(directory.join("lock")).with_context(cannot_create)?;
         lock.lock().with_context(cannot_create)?;
@@ -119,35 +130,42 @@ impl Keys {
         let keys = Self {
             directory: directory.to_owned(),
         };
-        for key in BUILT_IN_KEYS {
+        for key in &BUILT_IN_KEYS {
             keys.write_missing(key)?;
         }
-        for (name, extension, content) in BUILT_IN_FILES {
-            if !keys.file(name, extension).exists() {
-                keys.write(name, extension, content)?;
+        for (name, content) in BUILT_IN_FILES {
+            let path = directory.join(name);
+            if !path.exists() {
+                write_file(&path, content)?;
             }
         }
 
         Ok(keys)
     }
 
-    fn write_missing(&self, (name, private_key, certificate): BuiltInKey) -> anyhow::Result<()> {
+    fn write_missing(&self, key: &BuiltInKey) -> anyhow::Result<()> {
+        let BuiltInKey {
+            name,
+            private_key,
+            certificate,
+        } = *key;
         if self.key_file(name).exists() {
             return Ok(());
         }
+
         let public_key = [&PUBLIC_KEY_INFO, key_pair(name, private_key)?.public_key().as_ref()].concat();
         self.write(name, "der", private_key)?;
         self.write(name, "pub", pem("PUBLIC KEY", &public_key).as_bytes())?;
         if let Some(certificate) = certificate {
             self.write(name, "crt", pem("CERTIFICATE", certificate).as_bytes())?;
         }
+
         // The private key is written last, because its presence means that the other files are complete.
         self.write(name, "key", pem("PRIVATE KEY", private_key).as_bytes())
     }
 
     fn write(&self, name: &str, extension: &str, content: &[u8]) -> anyhow::Result<()> {
-        let file = self.file(name, extension);
-        std::fs::write(&file, content).with_context(|| format!("cannot write {}", file.display()))
+        write_file(&self.file(name, extension), content)
     }
 
     /// Returns the path of the merchant's private key (PKCS#8, PEM).
@@ -174,7 +192,7 @@ impl Keys {
         self.file(signer.name(), "pub")
     }
 
-    /// Returns the path of the authority that issued the simulator's TLS certificate (PEM).
+    /// Returns the path of the CA certificate that issued the simulator's TLS certificate (PEM).
     #[must_use]
     pub fn ca_file(&self) -> PathBuf {
         self.file("ca", "crt")
@@ -221,11 +239,14 @@ impl Keys {
         if signer == Signer::PublicKey {
             return Ok(crate::PUBLIC_KEY_ID.to_owned());
         }
+
         let file = self.certificate_file(signer);
         let cannot_read = || format!("cannot read {}", file.display());
         let pem = std::fs::read(&file).with_context(cannot_read)?;
         let certificate = CertificateDer::from_pem_slice(&pem).with_context(cannot_read)?;
         let certificate = Certificate::from_der(&certificate).with_context(cannot_read)?;
+
+        // DER puts a zero byte before a number whose highest bit is set.
         let serial = HEXUPPER.encode(certificate.tbs_certificate.serial_number.as_bytes());
         Ok(serial.strip_prefix("00").unwrap_or(&serial).to_owned())
     }
@@ -282,6 +303,10 @@ pub(crate) fn is_signed_by(public_key: &[u8], message: &[u8], signature: &str) -
             .verify(message, &signature)
             .is_ok()
     })
+}
+
+fn write_file(path: &Path, content: &[u8]) -> anyhow::Result<()> {
+    std::fs::write(path, content).with_context(|| format!("cannot write {}", path.display()))
 }
 
 fn key_pair(name: &str, private_key: &[u8]) -> anyhow::Result<RsaKeyPair> {

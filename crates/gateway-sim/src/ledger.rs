@@ -2,9 +2,10 @@
 //! it as customers or merchants.
 
 use std::collections::{BTreeMap, HashMap};
+use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use time::OffsetDateTime;
 use tokio::sync::mpsc::UnboundedSender;
@@ -74,11 +75,11 @@ pub struct TradeEntry {
     /// Time of the payment.
     #[serde(with = "time::serde::rfc3339::option")]
     pub paid_at: Option<OffsetDateTime>,
-    /// Amount that the merchant has returned by hand.
+    /// Amount that the merchant has refunded manually.
     pub returned_minor: i64,
     /// Number of calls: queries, closes, refunds, and queries of refunds.
     pub calls: [u32; 4],
-    /// Planned mishaps, with the calls that they affect.
+    /// Planned faults, with the calls that they affect.
     pub plan: Vec<(Call, Mishap)>,
     /// Details that only Stripe uses.
     pub stripe: StripeEntry,
@@ -111,7 +112,7 @@ impl TradeEntry {
         matches!(self.state, State::Paid | State::Refunded)
     }
 
-    /// Returns the amount that was refunded, by hand or through the API.
+    /// Returns the amount that was refunded, manually or through the API.
     pub(crate) fn refunded_minor(&self) -> i64 {
         if self.state == State::Refunded {
             self.amount_minor
@@ -157,13 +158,18 @@ impl RefundEntry {
 
 /// Returns a transaction ID that no other payment has, not even one at another gateway or in an earlier run.
 fn next_transaction_id() -> String {
-    static BEGUN_MS: LazyLock<i128> = LazyLock::new(|| OffsetDateTime::now_utc().unix_timestamp_nanos() / 1_000_000);
+    static STARTED_MS: LazyLock<i128> = LazyLock::new(|| OffsetDateTime::now_utc().unix_timestamp_nanos() / 1_000_000);
     static PAYMENTS: AtomicU64 = AtomicU64::new(1);
-    format!("4200{:014}{:010}", *BEGUN_MS, PAYMENTS.fetch_add(1, Ordering::Relaxed))
+
+    format!(
+        "4200{:014}{:010}",
+        *STARTED_MS,
+        PAYMENTS.fetch_add(1, Ordering::Relaxed)
+    )
 }
 
 impl Ledger {
-    /// Opens a trade that waits for its payment. An existing trade stays unchanged. A number that begins with `pi_` or
+    /// Opens a trade that waits for its payment. An existing trade stays unchanged. A number that starts with `pi_` or
     /// `cs_` makes it a PaymentIntent or a Checkout Session of Stripe.
     pub fn open(&self, trade_no: &str, amount_minor: i64, currency: &str) {
         let new = NewTrade {
@@ -217,18 +223,21 @@ impl Ledger {
 
     /// Queues a notification, if it has a recipient and notifications are enabled.
     pub(crate) fn notify(&self, subject: Subject, recipient: Option<Recipient>) {
-        if let (Some(outbox), Some(recipient)) = (&self.entries().outbox, recipient) {
+        if let Some(outbox) = &self.entries().outbox
+            && let Some(recipient) = recipient
+        {
             // The queue is closed only while the simulator stops.
             let _ = outbox.send(Notification { subject, recipient });
         }
     }
 
-    /// Plans a mishap for a call about an existing trade.
-    pub fn plan(&self, trade_no: &str, call: Call, mishap: Mishap) {
-        self.change(trade_no, |trade| trade.plan.push((call, mishap)));
+    /// Plans a fault for a call about an existing trade.
+    pub fn plan(&self, trade_no: &str, call: Call, fault: Mishap) {
+        self.change(trade_no, |trade| trade.plan.push((call, fault)));
     }
 
-    /// Removes the planned mishaps of a trade.
+    /// Removes the planned faults of a trade.
+    // RENAME: clear_plan
     pub fn forget_plan(&self, trade_no: &str) {
         self.change(trade_no, |trade| trade.plan.clear());
     }
@@ -238,13 +247,17 @@ impl Ledger {
         self.change(trade_no, |trade| trade.application = Some(application.to_owned()));
     }
 
-    /// Returns the trades of a combined payment, with which a customer pays several trades at once at WeChat Pay. Their
+    /// Returns the trades of a combined payment, with which a customer pays several WeChat Pay trades together. Their
     /// numbers have the form `combined:COMBINED_NUMBER:NUMBER`.
     pub(crate) fn parts_of(&self, combined: &str) -> BTreeMap<String, TradeEntry> {
         let prefix = format!("combined:{combined}:");
-        let entries = self.entries();
-        let parts = entries.trades.iter().filter(|(number, _)| number.starts_with(&prefix));
-        parts.map(|(number, trade)| (number.clone(), trade.clone())).collect()
+
+        self.entries()
+            .trades
+            .iter()
+            .filter(|(number, _)| number.starts_with(&prefix))
+            .map(|(number, trade)| (number.clone(), trade.clone()))
+            .collect()
     }
 
     /// Pays a trade as its customer, or all trades of a combined payment. Returns true if they were still unpaid.
@@ -253,7 +266,7 @@ impl Ledger {
             .strip_prefix("combined:")
             .and_then(|parts| parts.split(':').next());
         match combined {
-            // Each trade has a transaction of its own.
+            // Each trade has a separate transaction.
             Some(combined) => self.parts_of(combined).keys().all(|part| self.pay_one(part)),
             None => self.pay_one(trade_no),
         }
@@ -261,13 +274,12 @@ impl Ledger {
 
     fn pay_one(&self, trade_no: &str) -> bool {
         let mut entries = self.entries();
-        let Some(trade) = entries
-            .trades
-            .get_mut(trade_no)
-            .filter(|trade| trade.state == State::NotPaid)
-        else {
+        let Some(trade) = entries.trades.get_mut(trade_no) else {
             return false;
         };
+        if trade.state != State::NotPaid {
+            return false;
+        }
 
         trade.set_paid(trade_no);
         let recipient = trade.recipient.clone();
@@ -277,28 +289,27 @@ impl Ledger {
         true
     }
 
-    /// Refunds a part of a payment, as a merchant does by hand in the gateway's console. The result is false, and
+    /// Refunds a part of a payment, as a merchant does manually in the gateway's console. The result is false, and
     /// nothing changes, unless the trade is paid and more than this amount is left.
+    // RENAME: refund_part_manually
     pub fn return_part(&self, trade_no: &str, amount_minor: i64) -> bool {
         let mut entries = self.entries();
-        let trade = entries
-            .trades
-            .get_mut(trade_no)
-            .filter(|trade| trade.state == State::Paid);
-        let Some(trade) = trade.filter(|trade| trade.refunded_minor() + amount_minor < trade.amount_minor) else {
+        let Some(trade) = entries.trades.get_mut(trade_no) else {
             return false;
         };
+        if trade.state != State::Paid || trade.refunded_minor() + amount_minor >= trade.amount_minor {
+            return false;
+        }
+
         trade.returned_minor += amount_minor;
         true
     }
 
-    /// Refunds a whole payment, as a merchant does by hand in the gateway's console.
+    /// Refunds a whole payment, as a merchant does manually in the gateway's console.
+    // RENAME: refund_manually
     pub fn return_whole(&self, trade_no: &str) {
-        if let Some(trade) = self
-            .entries()
-            .trades
-            .get_mut(trade_no)
-            .filter(|trade| trade.state == State::Paid)
+        if let Some(trade) = self.entries().trades.get_mut(trade_no)
+            && trade.state == State::Paid
         {
             trade.state = State::Refunded;
         }
@@ -333,26 +344,28 @@ impl Ledger {
         self.entries().refunds.clone()
     }
 
-    /// Counts a call about a trade, and returns the mishaps that are planned for it. `kind` is a variant of `Call`,
+    /// Counts a call about a trade, and returns the faults that are planned for it. `kind` is a variant of `Call`,
     /// such as `Call::Query`, whose argument is the number of the call.
-    pub(crate) fn called(&self, trade_no: &str, kind: fn(u32) -> Call) -> Vec<Mishap> {
+    pub(crate) fn record_call(&self, trade_no: &str, kind: fn(u32) -> Call) -> Vec<Mishap> {
         let mut entries = self.entries();
         let Some(trade) = entries.trades.get_mut(trade_no) else {
             return Vec::new();
         };
-        let place = match kind(0) {
+
+        let index = match kind(0) {
             Call::Query(_) => 0,
             Call::Close(_) => 1,
             Call::Refund(_) => 2,
             Call::RefundQuery(_) => 3,
         };
-        trade.calls[place] += 1;
-        let call = kind(trade.calls[place]);
+        trade.calls[index] += 1;
+        let call = kind(trade.calls[index]);
+
         trade
             .plan
             .iter()
             .filter(|(planned, _)| *planned == call)
-            .map(|(_, mishap)| mishap.clone())
+            .map(|(_, fault)| fault.clone())
             .collect()
     }
 
@@ -360,16 +373,18 @@ impl Ledger {
     pub fn close(&self, trade_no: &str) -> Option<State> {
         let mut entries = self.entries();
         let trade = entries.trades.get_mut(trade_no)?;
+
         let before = trade.state;
         if before == State::NotPaid {
             trade.state = State::Closed;
             trade.stripe.cancellation_reason = is_stripe(trade_no).then(|| "automatic".to_owned());
         }
+
         Some(before)
     }
 
     /// Returns the number of the trade that a refund belongs to.
-    pub(crate) fn trade_of(&self, refund_no: &str) -> Option<String> {
+    pub(crate) fn trade_no_of_refund(&self, refund_no: &str) -> Option<String> {
         self.entries()
             .refunds
             .get(refund_no)
@@ -386,20 +401,18 @@ impl Ledger {
         let before_minor = refund.effective_minor();
         status.clone_into(&mut refund.status);
 
-        if let Some(trade) = entries
-            .trades
-            .get_mut(&refund.trade_no)
-            .filter(|_| is_stripe(&refund.trade_no))
+        if is_stripe(&refund.trade_no)
+            && let Some(trade) = entries.trades.get_mut(&refund.trade_no)
         {
             trade.add_stripe_refund(refund.effective_minor() - before_minor);
         }
     }
 
     /// Returns the number of the trade with this payment.
-    pub(crate) fn trade_with(&self, transaction_id: &str) -> Option<String> {
-        let entries = self.entries();
-        let mut trades = entries.trades.iter();
-        trades
+    pub(crate) fn trade_no_of_payment(&self, transaction_id: &str) -> Option<String> {
+        self.entries()
+            .trades
+            .iter()
             .find(|(_, trade)| trade.transaction_id.as_deref() == Some(transaction_id))
             .map(|(no, _)| no.clone())
     }
@@ -417,13 +430,14 @@ impl Ledger {
         let mut entries = self.entries();
         if let Some(refund) = entries.refunds.get_mut(refund_no) {
             refund.requests += 1;
-            let same = refund.trade_no == trade_no && refund.amount_minor == amount_minor;
-            return if same {
+            let is_same_refund = refund.trade_no == trade_no && refund.amount_minor == amount_minor;
+            return if is_same_refund {
                 Ok(refund.clone())
             } else {
                 Err("the number belongs to another refund".to_owned())
             };
         }
+
         let trade = entries.trades.get_mut(trade_no).ok_or("there is no such trade")?;
         if trade.state != State::Paid || trade.amount_minor - trade.returned_minor != amount_minor {
             return Err(format!(
@@ -431,6 +445,7 @@ impl Ledger {
                 trade.state
             ));
         }
+
         trade.state = State::Refunded;
         let refund = RefundEntry {
             trade_no: trade_no.to_owned(),
@@ -450,6 +465,7 @@ impl Ledger {
         if refund.status == "PROCESSING" {
             refund.status = "SUCCESS".to_owned();
         }
+
         Some(refund.clone())
     }
 
@@ -459,6 +475,6 @@ impl Ledger {
     }
 
     pub(crate) fn entries(&self) -> MutexGuard<'_, Entries> {
-        self.entries.lock().unwrap_or_else(PoisonError::into_inner)
+        self.entries.lock()
     }
 }

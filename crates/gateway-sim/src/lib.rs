@@ -1,17 +1,18 @@
 //! Payment gateway for tests and the demo, which exists only on this machine. It simulates WeChat Pay v2 and v3,
-//! Alipay, Stripe and the contract of `docs/payment-service.openapi.json`, with their signatures, a ledger, and mishaps
-//! on request. Begin with [`Simulator`]; [`Mishap`] lists everything that can go wrong.
+//! Alipay, Stripe and the contract of `docs/payment-service.openapi.json`, with their signatures, a ledger, and faults
+//! on request. Start with [`Simulator`]; [`InjectedFault`] lists everything that can go wrong.
 //!
 //! The simulator shares no code with the clients that it tests.
 
 mod alipay;
 mod alipay_certificates;
 mod control;
+mod fault;
 mod hooks;
+mod injection;
 mod keys;
 mod ledger;
 mod message;
-mod mishap;
 mod notifier;
 mod server;
 mod service;
@@ -22,10 +23,10 @@ mod stripe_entry;
 mod tls;
 mod wechat;
 
+pub use fault::{Call, Mishap};
 pub use hooks::HookCounts;
 pub use keys::{Keys, Signer};
 pub use ledger::{Ledger, RefundEntry, State, TradeEntry};
-pub use mishap::{Call, Mishap};
 pub use shared::Statistics;
 pub use simulator::Simulator;
 pub use stripe_entry::{StripeEntry, StripeStage, stripe_charge_id, stripe_intent_id};

@@ -56,6 +56,7 @@ enum Alipay {
 async fn main() -> anyhow::Result<()> {
     let settings = Settings::parse();
     let simulator = Simulator::start(settings.port, Keys::in_directory(&settings.keys)?).await?;
+
     simulator.delay(settings.delay);
     simulator.send_notifications();
     if settings.wechat_public_key {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use http::{HeaderMap, Method, StatusCode, Uri};
+use percent_encoding::percent_decode_str;
 use serde::{Deserialize, Serialize};
 
 /// Request with its whole body.
@@ -21,7 +22,7 @@ pub(crate) struct Reply {
     pub(crate) status: StatusCode,
     pub(crate) headers: Vec<(&'static str, String)>,
     pub(crate) body: Vec<u8>,
-    /// Pause before each byte of the body, for `Mishap::Drip`.
+    /// Pause before each byte of the body, for `InjectedFault::Drip`.
     pub(crate) drip: Option<Duration>,
 }
 
@@ -63,7 +64,7 @@ pub(crate) enum Format {
 
 impl Recipient {
     /// Converts the `notify_url` of a request, which is empty if the merchant wants no notification.
-    pub(crate) fn at(url: &str, format: Format) -> Option<Self> {
+    pub(crate) fn from_url(url: &str, format: Format) -> Option<Self> {
         (!url.is_empty()).then(|| Self {
             url: url.to_owned(),
             format,
@@ -97,4 +98,17 @@ impl Reply {
         self.headers.push((name, value.into()));
         self
     }
+}
+
+/// Returns the names and values of a URL-encoded form. Parts without `=` are skipped.
+pub(crate) fn form_pairs(form: &str) -> impl Iterator<Item = (String, String)> {
+    form.split('&')
+        .filter_map(|pair| pair.split_once('='))
+        .map(|(name, value)| (url_decode(name), url_decode(value)))
+}
+
+fn url_decode(part: &str) -> String {
+    percent_decode_str(&part.replace('+', " "))
+        .decode_utf8_lossy()
+        .into_owned()
 }

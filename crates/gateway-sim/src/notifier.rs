@@ -32,21 +32,25 @@ pub(crate) async fn run(mut queue: UnboundedReceiver<Notification>, state: Arc<S
 
     // `send` records failures for `GET /sim/notifications`.
     notifications
-        .for_each_concurrent(None, |notification| async { drop(send(&state, notification).await) })
+        .for_each_concurrent(None, |notification| async {
+            let _ = send(&state, notification).await;
+        })
         .await;
 }
 
 /// Sends a notification and records the outcome. Returns the status and body of the shop's response.
 pub(crate) async fn send(state: &Shared, notification: Notification) -> anyhow::Result<Value> {
-    let outcome = tokio::time::timeout(TIMEOUT, post(state, &notification)).await;
-    let outcome = outcome.context("the shop did not respond").flatten();
+    let outcome = tokio::time::timeout(TIMEOUT, post(state, &notification))
+        .await
+        .context("the shop did not respond")
+        .flatten();
 
     let mut delivery = json!(notification);
     match &outcome {
         Ok(response) => delivery["response"] = response.clone(),
         Err(error) => delivery["error"] = json!(format!("{error:#}")),
     }
-    state.deliveries().push(delivery);
+    state.deliveries.lock().push(delivery);
 
     outcome
 }
@@ -56,9 +60,10 @@ async fn post(state: &Shared, notification: &Notification) -> anyhow::Result<Val
     let addresses = loopback_addresses(&url).context("the URL must have http:// and a loopback address")?;
 
     let (headers, body) = encode(state, notification)?;
-    let path = url
-        .query()
-        .map_or_else(|| url.path().to_owned(), |query| format!("{}?{query}", url.path()));
+    let path = match url.query() {
+        Some(query) => format!("{}?{query}", url.path()),
+        None => url.path().to_owned(),
+    };
     let host = url.authority().map_or("", |authority| authority.as_str());
     let mut request = Request::post(path)
         .header("host", host)
@@ -83,7 +88,11 @@ async fn post(state: &Shared, notification: &Notification) -> anyhow::Result<Val
 /// Returns the addresses of an HTTP URL on this machine. Names are not resolved, so that a shop that is tested with its
 /// production `notify_url` sends nothing there.
 fn loopback_addresses(url: &Uri) -> Option<Vec<SocketAddr>> {
-    let host = url.host().filter(|_| url.scheme() == Some(&Scheme::HTTP))?;
+    if url.scheme() != Some(&Scheme::HTTP) {
+        return None;
+    }
+
+    let host = url.host()?;
     let port = url.port_u16().unwrap_or(80);
 
     if host == "localhost" {

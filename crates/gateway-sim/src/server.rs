@@ -26,47 +26,50 @@ const REQUEST_BYTES_MAX: usize = 64 * 1024;
 pub(crate) async fn serve(listener: TcpListener, acceptor: TlsAcceptor, state: Arc<Shared>) {
     // The set closes all connections when the simulator is dropped.
     let mut connections = tokio::task::JoinSet::new();
+
     loop {
         tokio::select! {
             accepted = listener.accept() => {
                 let Ok((stream, _)) = accepted else { continue };
-                connections.spawn(connection(stream, acceptor.clone(), Arc::clone(&state)));
+                connections.spawn(accept_connection(stream, acceptor.clone(), Arc::clone(&state)));
             }
             Some(_) = connections.join_next() => {}
         }
     }
 }
 
-async fn connection(stream: TcpStream, acceptor: TlsAcceptor, state: Arc<Shared>) {
+async fn accept_connection(stream: TcpStream, acceptor: TlsAcceptor, state: Arc<Shared>) {
     let _ = stream.set_nodelay(true);
 
     if !tls::starts_with_handshake(&stream).await {
         serve_http(stream, false, state).await;
     } else if let Ok(stream) = acceptor.accept(stream).await {
-        let has_client_certificate = stream.get_ref().1.peer_certificates().is_some();
+        let (_, session) = stream.get_ref();
+        let has_client_certificate = session.peer_certificates().is_some();
         serve_http(stream, has_client_certificate, state).await;
     }
 }
 
 async fn serve_http(stream: impl AsyncRead + AsyncWrite + Unpin, has_client_certificate: bool, state: Arc<Shared>) {
-    let service = service_fn(move |request| answer(request, has_client_certificate, Arc::clone(&state)));
+    let service = service_fn(move |request| handle(request, has_client_certificate, Arc::clone(&state)));
     let _ = http1::Builder::new()
         .serve_connection(TokioIo::new(stream), service)
         .await;
 }
 
 /// Handles a request. An error makes hyper close the connection without a response.
-async fn answer(
+async fn handle(
     request: Request<Incoming>,
     has_client_certificate: bool,
     state: Arc<Shared>,
 ) -> Result<Response<UnsyncBoxBody<Bytes, Infallible>>, std::io::Error> {
-    let hung_up = || std::io::Error::from(std::io::ErrorKind::ConnectionReset);
+    let connection_reset = || std::io::Error::from(std::io::ErrorKind::ConnectionReset);
+
     let (parts, body) = request.into_parts();
     let body = Limited::new(body, REQUEST_BYTES_MAX)
         .collect()
         .await
-        .map_err(|_| hung_up())?
+        .map_err(|_| connection_reset())?
         .to_bytes()
         .to_vec();
     let request = SimRequest {
@@ -85,28 +88,31 @@ async fn answer(
         .map(|segment| percent_decode_str(segment).decode_utf8_lossy().into_owned())
         .collect();
     let path: Vec<&str> = path.iter().map(String::as_str).collect();
+
     let reply = match path.as_slice() {
-        ["sim", rest @ ..] => Some(control::answer(&state, &request, rest).await),
-        ["hooks"] => Some(state.hooks.answer(&request)),
-        ["alipay", "gateway.do"] => state.counted(alipay::answer(&state, &request)).await,
-        ["v1", rest @ ..] => state.counted(stripe::answer(&state, &request, rest)).await,
-        ["service", rest @ ..] => state.counted(service::answer(&state, &request, rest)).await,
-        rest @ ["pay" | "secapi", ..] => state.counted(wechat::v2::answer(&state, &request, rest)).await,
-        rest => state.counted(wechat::v3::answer(&state, &request, rest)).await,
+        ["sim", rest @ ..] => Some(control::handle(&state, &request, rest).await),
+        ["hooks"] => Some(state.hooks.handle(&request)),
+        ["alipay", "gateway.do"] => state.track_call(alipay::handle(&state, &request)).await,
+        ["v1", rest @ ..] => state.track_call(stripe::handle(&state, &request, rest)).await,
+        ["service", rest @ ..] => state.track_call(service::handle(&state, &request, rest)).await,
+        rest @ ["pay" | "secapi", ..] => state.track_call(wechat::v2::handle(&state, &request, rest)).await,
+        rest => state.track_call(wechat::v3::handle(&state, &request, rest)).await,
     };
 
-    let reply = reply.ok_or_else(hung_up)?;
+    let reply = reply.ok_or_else(connection_reset)?;
     let mut response = Response::builder().status(reply.status);
     for (name, value) in &reply.headers {
         response = response.header(*name, value);
     }
-    response.body(body_of(reply)).map_err(|_| hung_up())
+    response.body(response_body(reply)).map_err(|_| connection_reset())
 }
 
-fn body_of(reply: Reply) -> UnsyncBoxBody<Bytes, Infallible> {
+/// Returns the body of a reply, which is sent one byte at a time if the reply has `drip`.
+fn response_body(reply: Reply) -> UnsyncBoxBody<Bytes, Infallible> {
     let Some(pause) = reply.drip else {
         return http_body_util::Full::new(Bytes::from(reply.body)).boxed_unsync();
     };
+
     let bytes = futures_util::stream::unfold(reply.body.into_iter(), move |mut bytes| async move {
         tokio::time::sleep(pause).await;
         let byte = bytes.next()?;

@@ -11,54 +11,41 @@ use crate::message::{Reply, SimRequest};
 use crate::shared::{Shared, header_map};
 use crate::{Call, Mishap, SERVICE_KEY, State};
 
+/// Difference in seconds between a request's timestamp and the current time at which the request is rejected.
+const SKEW_MAX_S: u64 = 300;
+
 /// Returns the response to a call. `None` closes the connection.
-pub(crate) async fn answer(state: &Shared, request: &SimRequest, path: &[&str]) -> Option<Reply> {
-    if !is_signed(request) || !state.is_first(request.header("overdue-nonce").unwrap_or_default()) {
+pub(crate) async fn handle(state: &Shared, request: &SimRequest, path: &[&str]) -> Option<Reply> {
+    let nonce = request.header("overdue-nonce").unwrap_or_default();
+    if !is_signed(request) || !state.is_new_nonce(nonce) {
         return Some(signed(request, 401, &json!({ "code": "bad_signature" })));
     }
-    match state.knobs().outage.clone() {
+
+    match state.settings.lock().outage.clone() {
         Some(Mishap::Error(status, code)) => return Some(signed(request, status, &json!({ "code": code }))),
         Some(Mishap::Empty(status)) => return Some(Reply::new(status, Vec::new())),
-        // All other mishaps mean that there is no response.
+        // All other faults mean that there is no response.
         Some(_) => return None,
         None => {}
     }
+
     let body: Value = serde_json::from_slice(&request.body).unwrap_or_default();
     if request.method == Method::POST && !request.headers.contains_key("idempotency-key") {
         return Some(signed(request, 400, &json!({ "code": "idempotency_key_missing" })));
     }
+
     let (status, body) = match (request.method.clone(), path) {
         (Method::GET, ["trades", trade_no]) => {
-            let mishaps = state.ledger.called(trade_no, Call::Query);
-            return attempt(state, request, trade_no, &mishaps, || query(state, trade_no, &mishaps));
+            let faults = state.ledger.record_call(trade_no, Call::Query);
+            return attempt(state, request, trade_no, &faults, || query(state, trade_no, &faults));
         }
         (Method::POST, ["trades", trade_no, "close"]) => {
-            let mishaps = state.ledger.called(trade_no, Call::Close);
-            return attempt(state, request, trade_no, &mishaps, || close(state, trade_no, &mishaps));
+            let faults = state.ledger.record_call(trade_no, Call::Close);
+            return attempt(state, request, trade_no, &faults, || close(state, trade_no, &faults));
         }
-        (Method::POST, ["refunds"]) => {
-            let text = |name: &str| body[name].as_str().unwrap_or_default().to_owned();
-            let (refund_no, trade_no) = (text("refund_no"), text("trade_no"));
-            let amount = body["amount_minor"].as_i64().unwrap_or(0);
-            let forgets = state
-                .ledger
-                .called(&trade_no, Call::Refund)
-                .contains(&Mishap::ForgetRefund);
-            let number = if forgets {
-                uuid::Uuid::now_v7().to_string()
-            } else {
-                refund_no.clone()
-            };
-            match state
-                .ledger
-                .refund(&number, &trade_no, amount, "PROCESSING", &text("reason"))
-            {
-                Ok(_) => (202, refund(&refund_no, "processing")),
-                Err(message) => (409, json!({ "code": "refund_refused", "message": message })),
-            }
-        }
+        (Method::POST, ["refunds"]) => create_refund(state, &body),
         (Method::GET, ["refunds", refund_no]) => match state.ledger.query_refund(refund_no) {
-            Some(_) => (200, refund(refund_no, "succeeded")),
+            Some(_) => (200, refund_body(refund_no, "succeeded")),
             None => (404, json!({ "code": "refund_not_found" })),
         },
         _ => (404, json!({ "code": "no_such_path" })),
@@ -66,58 +53,65 @@ pub(crate) async fn answer(state: &Shared, request: &SimRequest, path: &[&str]) 
     Some(signed(request, status, &body))
 }
 
-/// Handles a call, with the planned mishaps. `None` closes the connection.
+/// Handles a call, with the planned faults. `None` closes the connection.
 fn attempt(
     state: &Shared,
     request: &SimRequest,
     trade_no: &str,
-    mishaps: &[Mishap],
+    faults: &[Mishap],
     work: impl Fn() -> (u16, Value),
 ) -> Option<Reply> {
-    for mishap in mishaps {
-        match mishap {
-            Mishap::PayBefore => drop(state.ledger.pay(trade_no)),
+    for fault in faults {
+        match fault {
+            Mishap::PayBefore => {
+                state.ledger.pay(trade_no);
+            }
             Mishap::LoseRequest => return None,
             Mishap::Error(status, code) => return Some(signed(request, *status, &json!({ "code": code }))),
             _ => {}
         }
     }
+
     let (status, body) = work();
-    if mishaps.contains(&Mishap::PayAfter) {
+    if faults.contains(&Mishap::PayAfter) {
         state.ledger.pay(trade_no);
     }
-    if mishaps.contains(&Mishap::LoseAnswer) {
+    if faults.contains(&Mishap::LoseAnswer) {
         return None;
     }
+
     let mut reply = signed(request, status, &body);
-    if mishaps.contains(&Mishap::Unsigned) {
+    if faults.contains(&Mishap::Unsigned) {
         reply.headers.retain(|(name, _)| *name != "overdue-signature");
     }
-    if mishaps.contains(&Mishap::BadSignature) {
+    if faults.contains(&Mishap::BadSignature) {
         // Changing the body after it was signed makes the signature wrong.
         reply.body.push(b' ');
     }
     Some(reply)
 }
 
-fn query(state: &Shared, trade_no: &str, mishaps: &[Mishap]) -> (u16, Value) {
-    if mishaps.contains(&Mishap::NotExist) {
+fn query(state: &Shared, trade_no: &str, faults: &[Mishap]) -> (u16, Value) {
+    if faults.contains(&Mishap::NotExist) {
         return (404, json!({ "code": "trade_not_found" }));
     }
+
     let (status, mut body) = trade(state, trade_no);
-    if mishaps.contains(&Mishap::UserPaying) {
+    if faults.contains(&Mishap::UserPaying) {
         body["state"] = json!("user_paying");
     }
-    if mishaps.contains(&Mishap::StaleRead) {
+    if faults.contains(&Mishap::StaleRead) {
         body["state"] = json!("not_paid");
     }
+
     (status, body)
 }
 
-fn close(state: &Shared, trade_no: &str, mishaps: &[Mishap]) -> (u16, Value) {
-    if mishaps.contains(&Mishap::PretendToClose) {
+fn close(state: &Shared, trade_no: &str, faults: &[Mishap]) -> (u16, Value) {
+    if faults.contains(&Mishap::PretendToClose) {
         return (200, json!({ "outcome": "accepted" }));
     }
+
     match state.ledger.close(trade_no) {
         None => (404, json!({ "code": "trade_not_found" })),
         Some(State::NotPaid) => (200, json!({ "outcome": "accepted" })),
@@ -130,6 +124,7 @@ fn trade(state: &Shared, trade_no: &str) -> (u16, Value) {
     let Some(trade) = state.ledger.trade(trade_no) else {
         return (404, json!({ "code": "trade_not_found" }));
     };
+
     let body = json!({
         "trade_no": trade_no,
         "state": trade.state,
@@ -142,14 +137,36 @@ fn trade(state: &Shared, trade_no: &str) -> (u16, Value) {
     (200, body)
 }
 
-fn refund(refund_no: &str, state: &str) -> Value {
+fn create_refund(state: &Shared, body: &Value) -> (u16, Value) {
+    let text = |name: &str| body[name].as_str().unwrap_or_default();
+    let refund_no = text("refund_no");
+    let trade_no = text("trade_no");
+    let amount = body["amount_minor"].as_i64().unwrap_or(0);
+
+    let faults = state.ledger.record_call(trade_no, Call::Refund);
+    let ledger_key = if faults.contains(&Mishap::ForgetRefund) {
+        uuid::Uuid::now_v7().to_string()
+    } else {
+        refund_no.to_owned()
+    };
+
+    match state
+        .ledger
+        .refund(&ledger_key, trade_no, amount, "PROCESSING", text("reason"))
+    {
+        Ok(_) => (202, refund_body(refund_no, "processing")),
+        Err(message) => (409, json!({ "code": "refund_refused", "message": message })),
+    }
+}
+
+fn refund_body(refund_no: &str, state: &str) -> Value {
     json!({ "refund_no": refund_no, "state": state })
 }
 
 pub(crate) fn notification(state: &Shared, trade_no: &str) -> (HeaderMap, Vec<u8>) {
-    let body = json!({ "event": "trade", "data": trade(state, trade_no).1 })
-        .to_string()
-        .into_bytes();
+    let (_, data) = trade(state, trade_no);
+    let body = json!({ "event": "trade", "data": data }).to_string().into_bytes();
+
     (header_map(&signature_headers("NOTIFICATION", &body)), body)
 }
 
@@ -167,6 +184,7 @@ fn signature_headers(first_line: &str, body: &[u8]) -> [(&'static str, String); 
     let timestamp = OffsetDateTime::now_utc().unix_timestamp().to_string();
     let nonce = uuid::Uuid::now_v7().simple().to_string();
     let signature = BASE64.encode(hmac::sign(&key(), &message(first_line, &timestamp, &nonce, body)).as_ref());
+
     [
         ("overdue-timestamp", timestamp),
         ("overdue-nonce", nonce),
@@ -177,9 +195,10 @@ fn signature_headers(first_line: &str, body: &[u8]) -> [(&'static str, String); 
 fn is_signed(request: &SimRequest) -> bool {
     let header = |name: &str| request.header(name).unwrap_or_default();
     let signed_at: i64 = header("overdue-timestamp").parse().unwrap_or(0);
-    if OffsetDateTime::now_utc().unix_timestamp().abs_diff(signed_at) >= 300 {
+    if OffsetDateTime::now_utc().unix_timestamp().abs_diff(signed_at) >= SKEW_MAX_S {
         return false;
     }
+
     let method_and_path = format!("{} {}", request.method, request.uri.path());
     let message = message(
         &method_and_path,
@@ -190,25 +209,18 @@ fn is_signed(request: &SimRequest) -> bool {
     let signature = BASE64
         .decode(header("overdue-signature").as_bytes())
         .unwrap_or_default();
-    header("overdue-key-id") == SERVICE_KEY.0 && hmac::verify(&key(), &message, &signature).is_ok()
+
+    let (key_id, _) = SERVICE_KEY;
+    header("overdue-key-id") == key_id && hmac::verify(&key(), &message, &signature).is_ok()
 }
 
 fn key() -> hmac::Key {
-    hmac::Key::new(hmac::HMAC_SHA256, SERVICE_KEY.1.as_bytes())
+    let (_, secret) = SERVICE_KEY;
+    hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes())
 }
 
 /// Returns the bytes that are signed. `first_line` is `METHOD /path` for a request, the status and the request's nonce
 /// for a response, and `NOTIFICATION` for a notification.
 fn message(first_line: &str, timestamp: &str, nonce: &str, body: &[u8]) -> Vec<u8> {
-    [
-        first_line.as_bytes(),
-        b"\n",
-        timestamp.as_bytes(),
-        b"\n",
-        nonce.as_bytes(),
-        b"\n",
-        body,
-        b"\n",
-    ]
-    .concat()
+    [format!("{first_line}\n{timestamp}\n{nonce}\n").as_bytes(), body, b"\n"].concat()
 }

@@ -1,11 +1,11 @@
-//! State that all parts of the simulator share: ledger, keys, and the settings (`Knobs`) that apply to every call.
+//! State that all parts of the simulator share: ledger, keys, and the settings that apply to every call.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use http::{HeaderMap, HeaderName, HeaderValue};
+use parking_lot::Mutex;
 use ring::signature::RsaKeyPair;
 use serde_json::Value;
 
@@ -32,18 +32,18 @@ pub(crate) struct Shared {
     pub(crate) alipay_certificates: Certificates,
     pub(crate) merchant_public_key: Vec<u8>,
     signers: HashMap<Signer, (String, RsaKeyPair)>,
-    knobs: Mutex<Knobs>,
+    pub(crate) settings: Mutex<Settings>,
     calls: AtomicU64,
     in_flight: AtomicU64,
     in_flight_max: AtomicU64,
     /// Nonces that signed requests have used, so that a replayed request is rejected.
     nonces: Mutex<HashSet<String>>,
-    /// Last reply to each kind of call, such as `query`, which `Mishap::Replay` sends again.
-    last: Mutex<HashMap<(Version, &'static str), Reply>>,
+    /// Last reply to each kind of call, such as `query`, which `InjectedFault::Replay` sends again.
+    pub(crate) last_replies: Mutex<HashMap<(Version, &'static str), Reply>>,
     /// Stripe's replies by API key and idempotency key.
-    idempotent: Mutex<HashMap<String, StoredReply>>,
+    pub(crate) idempotent_replies: Mutex<HashMap<String, StoredReply>>,
     /// Outcomes of the notifications sent to shops, oldest first.
-    deliveries: Mutex<Vec<Value>>,
+    pub(crate) deliveries: Mutex<Vec<Value>>,
 }
 
 /// Reply that is stored under an idempotency key.
@@ -55,11 +55,11 @@ pub(crate) struct StoredReply {
 
 /// Settings that apply to every call.
 #[derive(Clone)]
-pub(crate) struct Knobs {
+pub(crate) struct Settings {
     pub(crate) signer: Signer,
     pub(crate) alipay_mode: Mode,
     pub(crate) delay: Duration,
-    /// Mishap of every call.
+    /// Fault that is injected into every call.
     pub(crate) outage: Option<Mishap>,
 }
 
@@ -74,6 +74,7 @@ impl Shared {
         ] {
             signers.insert(signer, (keys.serial(signer)?, keys.signing_key(signer)?));
         }
+
         Ok(Self {
             ledger: Ledger::default(),
             hooks: Hooks::default(),
@@ -81,7 +82,7 @@ impl Shared {
             alipay_certificates: Certificates::load(&keys)?,
             keys,
             signers,
-            knobs: Mutex::new(Knobs {
+            settings: Mutex::new(Settings {
                 signer: Signer::Certificate1,
                 alipay_mode: Mode::Keys,
                 delay: Duration::ZERO,
@@ -91,34 +92,15 @@ impl Shared {
             in_flight: AtomicU64::new(0),
             in_flight_max: AtomicU64::new(0),
             nonces: Mutex::default(),
-            last: Mutex::default(),
-            idempotent: Mutex::default(),
+            last_replies: Mutex::default(),
+            idempotent_replies: Mutex::default(),
             deliveries: Mutex::default(),
         })
     }
 
-    pub(crate) fn knobs(&self) -> MutexGuard<'_, Knobs> {
-        self.knobs.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Returns true if a nonce is used for the first time.
-    pub(crate) fn is_first(&self, nonce: &str) -> bool {
-        self.nonces
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .insert(nonce.to_owned())
-    }
-
-    pub(crate) fn last_replies(&self) -> MutexGuard<'_, HashMap<(Version, &'static str), Reply>> {
-        self.last.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    pub(crate) fn idempotent_replies(&self) -> MutexGuard<'_, HashMap<String, StoredReply>> {
-        self.idempotent.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    pub(crate) fn deliveries(&self) -> MutexGuard<'_, Vec<Value>> {
-        self.deliveries.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn is_new_nonce(&self, nonce: &str) -> bool {
+        self.nonces.lock().insert(nonce.to_owned())
     }
 
     /// Returns the name of a key, as the header `Wechatpay-Serial` has it, and the key.
@@ -126,16 +108,18 @@ impl Shared {
         &self.signers[&signer]
     }
 
-    /// Counts a call for the statistics, waits for `Knobs::delay`, and then runs `answer`.
-    pub(crate) async fn counted(&self, answer: impl Future<Output = Option<Reply>>) -> Option<Reply> {
+    /// Counts a call for the statistics, waits for `Settings::delay`, and then runs `handler`.
+    pub(crate) async fn track_call(&self, handler: impl Future<Output = Option<Reply>>) -> Option<Reply> {
         self.calls.fetch_add(1, Ordering::Relaxed);
         let in_flight = self.in_flight.fetch_add(1, Ordering::Relaxed) + 1;
         self.in_flight_max.fetch_max(in_flight, Ordering::Relaxed);
-        let delay = self.knobs().delay;
+
+        let delay = self.settings.lock().delay;
         if !delay.is_zero() {
             tokio::time::sleep(delay).await;
         }
-        let reply = answer.await;
+        let reply = handler.await;
+
         self.in_flight.fetch_sub(1, Ordering::Relaxed);
         reply
     }

@@ -177,10 +177,11 @@ impl Simulator {
     /// Returns the settings for the signed HTTP contract.
     #[must_use]
     pub fn service_settings(&self) -> Vec<(&'static str, String)> {
+        let (key_id, secret) = SERVICE_KEY;
         vec![
             ("OVERDUE_HTTP_GATEWAY_URL", self.service_url()),
-            ("OVERDUE_HTTP_GATEWAY_KEY_ID", SERVICE_KEY.0.to_owned()),
-            ("OVERDUE_HTTP_GATEWAY_SECRET", SERVICE_KEY.1.to_owned()),
+            ("OVERDUE_HTTP_GATEWAY_KEY_ID", key_id.to_owned()),
+            ("OVERDUE_HTTP_GATEWAY_SECRET", secret.to_owned()),
         ]
     }
 
@@ -210,20 +211,20 @@ impl Simulator {
 
     /// Signs all further responses and notifications of WeChat Pay v3 with this key.
     pub fn sign_with(&self, signer: Signer) {
-        self.shared.knobs().signer = signer;
+        self.shared.settings.lock().signer = signer;
     }
 
     /// Switches Alipay to certificate mode, which rejects requests that name no certificates.
     pub fn require_alipay_certificates(&self) {
-        let mut knobs = self.shared.knobs();
-        if knobs.alipay_mode == Mode::Keys {
-            knobs.alipay_mode = Mode::Certificate;
+        let mut settings = self.shared.settings.lock();
+        if settings.alipay_mode == Mode::Keys {
+            settings.alipay_mode = Mode::Certificate;
         }
     }
 
     /// Switches Alipay to certificate mode with its renewed certificate, whose new key signs all further messages.
     pub fn renew_alipay_certificate(&self) {
-        self.shared.knobs().alipay_mode = Mode::RenewedCertificate;
+        self.shared.settings.lock().alipay_mode = Mode::RenewedCertificate;
     }
 
     /// Enables notifications to the `notify_url` of trades and refunds that were created through a gateway's API.
@@ -232,13 +233,15 @@ impl Simulator {
     }
 
     /// Delays all further calls by this time.
+    // RENAME: set_delay
     pub fn delay(&self, delay: Duration) {
-        self.shared.knobs().delay = delay;
+        self.shared.settings.lock().delay = delay;
     }
 
-    /// Applies a mishap to all further queries, closes and refunds. `None` ends that.
-    pub fn outage(&self, mishap: Option<Mishap>) {
-        self.shared.knobs().outage = mishap;
+    /// Applies a fault to all further queries, closes and refunds. `None` ends that.
+    // RENAME: set_outage
+    pub fn outage(&self, fault: Option<Mishap>) {
+        self.shared.settings.lock().outage = fault;
     }
 
     /// Returns statistics about the calls so far.

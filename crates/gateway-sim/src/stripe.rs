@@ -1,5 +1,5 @@
 //! Simulation of Stripe's PaymentIntents, Checkout Sessions and refunds. This file routes the calls, `attempt` applies
-//! mishaps and idempotency keys, and `objects` converts the ledger's entries to Stripe's JSON.
+//! faults and idempotency keys, and `objects` converts the ledger's entries to Stripe's JSON.
 
 mod attempt;
 mod customer;
@@ -23,14 +23,14 @@ use crate::message::{Reply, SimRequest};
 use crate::shared::Shared;
 
 /// Returns the response to a call. `path` has the segments after `/v1`. `None` closes the connection.
-pub(crate) async fn answer(state: &Shared, request: &SimRequest, path: &[&str]) -> Option<Reply> {
+pub(crate) async fn handle(state: &Shared, request: &SimRequest, path: &[&str]) -> Option<Reply> {
     let request = match ApiRequest::authenticate(&state.ledger, request) {
         Ok(request) => request,
         Err(error) => return Some(error.reply()),
     };
 
     let kind = kind_of(&request, path);
-    attempt(state, request, kind, |request| handle(request, path)).await
+    attempt(state, request, kind, |request| route(request, path)).await
 }
 
 fn kind_of(request: &ApiRequest<'_>, path: &[&str]) -> Kind {
@@ -50,7 +50,7 @@ fn kind_of(request: &ApiRequest<'_>, path: &[&str]) -> Kind {
     trade.map_or(Kind::Other, |trade_no| Kind::Counted(trade_no, call))
 }
 
-fn handle(request: &ApiRequest<'_>, path: &[&str]) -> Result<Value, ApiError> {
+fn route(request: &ApiRequest<'_>, path: &[&str]) -> Result<Value, ApiError> {
     let mut object = match (request.http.method.as_str(), path) {
         ("GET", ["account"]) => Ok(json!({ "id": request.account(), "object": "account", "charges_enabled": true })),
         ("POST", ["payment_intents"]) => intents::create(request),

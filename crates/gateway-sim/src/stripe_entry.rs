@@ -17,7 +17,7 @@ pub struct StripeEntry {
     pub cancellation_reason: Option<String>,
     /// Sum of the refunds through the API that have not failed.
     pub refunded_minor: i64,
-    /// Part of a hold that a partial capture has released.
+    /// Part of an authorization that a partial capture has released.
     pub(crate) released_minor: i64,
     pub(crate) is_session: bool,
     pub(crate) is_manual_capture: bool,
@@ -43,7 +43,7 @@ pub enum StripeStage {
     Authentication,
     /// The card was declined, and the customer may try again.
     CardDeclined,
-    /// The amount is held on the card.
+    /// The amount is authorized on the card.
     Hold,
     /// A bank debit was started.
     Debit,
@@ -86,9 +86,10 @@ impl StripeEntry {
 /// Returns the ID of a trade's PaymentIntent, which for `pi_…` is the trade number itself.
 #[must_use]
 pub fn stripe_intent_id(trade_no: &str) -> String {
-    trade_no
-        .strip_prefix("cs_")
-        .map_or_else(|| trade_no.to_owned(), |rest| format!("{SESSION_INTENT_PREFIX}{rest}"))
+    match trade_no.strip_prefix("cs_") {
+        Some(rest) => format!("{SESSION_INTENT_PREFIX}{rest}"),
+        None => trade_no.to_owned(),
+    }
 }
 
 /// Returns the ID of a trade's charge.
@@ -99,8 +100,10 @@ pub fn stripe_charge_id(trade_no: &str) -> String {
 
 /// Returns the trade number for the ID of a session or a PaymentIntent.
 pub(crate) fn trade_no_of(id: &str) -> String {
-    id.strip_prefix(SESSION_INTENT_PREFIX)
-        .map_or_else(|| id.to_owned(), |rest| format!("cs_{rest}"))
+    match id.strip_prefix(SESSION_INTENT_PREFIX) {
+        Some(rest) => format!("cs_{rest}"),
+        None => id.to_owned(),
+    }
 }
 
 /// Returns true if a trade number is the ID of a PaymentIntent or a session.

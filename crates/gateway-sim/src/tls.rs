@@ -10,10 +10,10 @@ use tokio_rustls::TlsAcceptor;
 
 use crate::Keys;
 
-/// First byte of a TLS handshake record. No HTTP method begins with it.
+/// First byte of a TLS handshake record. No HTTP method starts with it.
 const HANDSHAKE: u8 = 0x16;
 
-/// Builds the server's side of TLS. The only client certificate that the test authority has issued is the merchant's.
+/// Builds the server's side of TLS. The only client certificate that the test CA has issued is the merchant's.
 pub(crate) fn acceptor(keys: &Keys) -> anyhow::Result<TlsAcceptor> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
 
@@ -32,7 +32,7 @@ pub(crate) fn acceptor(keys: &Keys) -> anyhow::Result<TlsAcceptor> {
     Ok(TlsAcceptor::from(Arc::new(config)))
 }
 
-/// Returns true if the client begins with a TLS handshake. No data is consumed.
+/// Returns true if the client starts with a TLS handshake. No data is consumed.
 pub(crate) async fn starts_with_handshake(stream: &TcpStream) -> bool {
     let mut first = [0];
     stream.peek(&mut first).await.is_ok() && first == [HANDSHAKE]

@@ -17,14 +17,14 @@ struct RefundRequest<'a> {
     recipient: Option<Recipient>,
 }
 
-/// Returns a trade as a query with these mishaps finds it.
-fn queried_trade(state: &Shared, trade_no: &str, mishaps: &[Mishap]) -> Option<TradeEntry> {
-    let trade = state
-        .ledger
-        .trade(trade_no)
-        .filter(|_| !mishaps.contains(&Mishap::NotExist))?;
+/// Returns a trade for a query, with these faults applied.
+fn queried_trade(state: &Shared, trade_no: &str, faults: &[Mishap]) -> Option<TradeEntry> {
+    if faults.contains(&Mishap::NotExist) {
+        return None;
+    }
 
-    if mishaps.contains(&Mishap::StaleRead) {
+    let trade = state.ledger.trade(trade_no)?;
+    if faults.contains(&Mishap::StaleRead) {
         return Some(TradeEntry {
             state: State::NotPaid,
             transaction_id: None,
@@ -36,7 +36,7 @@ fn queried_trade(state: &Shared, trade_no: &str, mishaps: &[Mishap]) -> Option<T
 }
 
 /// Records a refund, and queues its notification unless the request is repeated. Returns `None` if it is rejected.
-fn start_refund(state: &Shared, request: &RefundRequest<'_>, mishaps: &[Mishap]) -> Option<RefundEntry> {
+fn start_refund(state: &Shared, request: &RefundRequest<'_>, faults: &[Mishap]) -> Option<RefundEntry> {
     let RefundRequest {
         refund_no,
         trade_no,
@@ -44,7 +44,7 @@ fn start_refund(state: &Shared, request: &RefundRequest<'_>, mishaps: &[Mishap])
         reason,
         ..
     } = *request;
-    let status = if mishaps.contains(&Mishap::Abnormal) {
+    let status = if faults.contains(&Mishap::Abnormal) {
         "ABNORMAL"
     } else {
         "PROCESSING"
@@ -65,7 +65,7 @@ fn start_refund(state: &Shared, request: &RefundRequest<'_>, mishaps: &[Mishap])
 fn state_name(trade: &TradeEntry) -> &'static str {
     match trade.state {
         State::NotPaid => "NOTPAY",
-        // The gateway does not report how much was returned.
+        // The gateway does not report how much was refunded.
         State::Paid if trade.returned_minor > 0 => "REFUND",
         State::Paid => "SUCCESS",
         State::Closed => "CLOSED",

@@ -1,5 +1,6 @@
-//! Handling of a call to Stripe with its mishaps and its idempotency key.
+//! Handling of a call to Stripe with its faults and its idempotency key.
 
+use std::ops::ControlFlow;
 use std::time::Duration;
 
 use http::Method;
@@ -10,13 +11,13 @@ use super::refunds;
 use super::request::ApiRequest;
 use crate::message::Reply;
 use crate::shared::{Shared, StoredReply};
-use crate::{Call, Mishap};
+use crate::{Call, Mishap, injection};
 
-/// Kind of a call, which determines its mishaps.
+/// Kind of a call, which determines its faults.
 pub(super) enum Kind {
-    /// Call about the trade with this number. The ledger counts it, and both planned mishaps and outages apply.
+    /// Call about the trade with this number. The ledger counts it, and both planned faults and outages apply.
     Counted(String, fn(u32) -> Call),
-    /// Call of the shop's checkout, which has no mishaps.
+    /// Call of the shop's checkout, which has no faults.
     Checkout,
     /// Any other call, to which only outages apply.
     Other,
@@ -30,33 +31,30 @@ pub(super) async fn attempt(
     work: impl FnOnce(&ApiRequest<'_>) -> Result<Value, ApiError>,
 ) -> Option<Reply> {
     let (trade_no, planned) = match &kind {
-        Kind::Counted(trade_no, call) => (trade_no.as_str(), state.ledger.called(trade_no, *call)),
+        Kind::Counted(trade_no, call) => (trade_no.as_str(), state.ledger.record_call(trade_no, *call)),
         Kind::Checkout | Kind::Other => ("", Vec::new()),
     };
-    let outage = state.knobs().outage.clone().filter(|_| !matches!(kind, Kind::Checkout));
-    request.mishaps = planned.iter().cloned().chain(outage).collect();
+    request.faults.clone_from(&planned);
+    if !matches!(kind, Kind::Checkout) {
+        request.faults.extend(state.settings.lock().outage.clone());
+    }
 
     let mut drip = None;
-    for mishap in &request.mishaps {
-        match mishap {
-            Mishap::PayBefore => drop(state.ledger.pay(trade_no)),
-            Mishap::AuthorizeBefore => drop(state.ledger.authorize(trade_no)),
-            Mishap::LoseRequest => return None,
-            Mishap::Hang(ms) => {
-                tokio::time::sleep(Duration::from_millis(*ms)).await;
-                return None;
+    for fault in &request.faults {
+        if let ControlFlow::Break(reply) = injection::before_call(&state.ledger, trade_no, fault).await {
+            return reply;
+        }
+
+        match fault {
+            Mishap::AuthorizeBefore => {
+                state.ledger.authorize(trade_no);
             }
-            Mishap::Slow(ms) => tokio::time::sleep(Duration::from_millis(*ms)).await,
             Mishap::Drip(ms) => drip = Some(Duration::from_millis(*ms)),
             // Stripe stores the errors of an endpoint. All others occur before the request reaches it.
-            Mishap::Error(status @ (400 | 402 | 500), code) if planned.contains(mishap) => {
+            Mishap::Error(status @ (400 | 402 | 500), code) if planned.contains(fault) => {
                 return Some(once_per_key(state, &request, || simulated_error(*status, code)));
             }
             Mishap::Error(status, code) => return Some(simulated_error(*status, code)),
-            Mishap::Html(status) => {
-                return Some(Reply::new(*status, b"<html><body>Bad Gateway</body></html>".to_vec()));
-            }
-            Mishap::Empty(status) => return Some(Reply::new(*status, Vec::new())),
             _ => {}
         }
     }
@@ -66,25 +64,30 @@ pub(super) async fn attempt(
         Err(error) => error.reply(),
     });
 
-    if request.has(&Mishap::PayAfter) {
+    if request.has_fault(&Mishap::PayAfter) {
         state.ledger.pay(trade_no);
     }
-    (!request.has(&Mishap::LoseAnswer)).then_some(Reply { drip, ..reply })
+    if request.has_fault(&Mishap::LoseAnswer) {
+        return None;
+    }
+
+    Some(Reply { drip, ..reply })
 }
 
 /// Returns the reply that is stored under the call's idempotency key, or runs `work` and stores its reply.
 fn once_per_key(state: &Shared, request: &ApiRequest<'_>, work: impl FnOnce() -> Reply) -> Reply {
-    let key = request
-        .http
-        .header("idempotency-key")
-        .filter(|_| request.http.method == Method::POST);
-    let Some(key) = key.map(|key| format!("{} {key}", request.key)) else {
-        return work();
+    let key = match request.http.header("idempotency-key") {
+        Some(key) if request.http.method == Method::POST => format!("{} {key}", request.key),
+        _ => return work(),
     };
     let parameters = format!("{} {:?}", request.http.uri.path(), request.form);
 
-    let mut replies = state.idempotent_replies();
-    match replies.get(&key).filter(|_| !request.has(&Mishap::ForgetRefund)) {
+    let mut replies = state.idempotent_replies.lock();
+    if request.has_fault(&Mishap::ForgetRefund) {
+        replies.remove(&key);
+    }
+
+    match replies.get(&key) {
         Some(stored) if stored.parameters == parameters => {
             refunds::count_replay(request);
             stored.reply.clone().with("idempotent-replayed", "true")

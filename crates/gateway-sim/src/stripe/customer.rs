@@ -5,7 +5,7 @@ use crate::stripe_entry::is_stripe;
 use crate::{Ledger, State, StripeStage, TradeEntry};
 
 impl Ledger {
-    /// Places a hold on the customer's card. [`Ledger::pay`] captures it, and [`Ledger::close`] lets it lapse.
+    /// Authorizes the customer's card. [`Ledger::pay`] captures the amount, and [`Ledger::close`] lets it lapse.
     pub fn authorize(&self, trade_no: &str) -> bool {
         self.change_if(trade_no, accepts_payment_method, |trade| {
             trade.stripe.stage = StripeStage::Hold;
@@ -14,6 +14,7 @@ impl Ledger {
     }
 
     /// Starts a bank debit, which is `processing` until [`Ledger::pay`] or [`Ledger::decline`].
+    // RENAME: start_debit
     pub fn begin_debit(&self, trade_no: &str) -> bool {
         self.change_if(trade_no, accepts_payment_method, |trade| {
             trade.stripe.stage = StripeStage::Debit
@@ -57,11 +58,16 @@ impl Ledger {
     }
 
     fn change_if(&self, trade_no: &str, is_allowed: fn(&TradeEntry) -> bool, edit: fn(&mut TradeEntry)) -> bool {
-        is_stripe(trade_no)
-            && self
-                .change(trade_no, |trade| is_allowed(trade).then(|| edit(trade)))
-                .flatten()
-                .is_some()
+        let mut entries = self.entries();
+        let Some(trade) = entries.trades.get_mut(trade_no) else {
+            return false;
+        };
+        if !is_stripe(trade_no) || !is_allowed(trade) {
+            return false;
+        }
+
+        edit(trade);
+        true
     }
 }
 

@@ -22,14 +22,19 @@ pub(crate) fn notification(ledger: &Ledger, id: &str) -> (HeaderMap, Vec<u8>) {
         );
     };
 
-    if let Some(charge) = objects::charge(&trade_no, &trade).filter(|_| trade.refunded_minor() > 0) {
+    if trade.refunded_minor() > 0
+        && let Some(charge) = objects::charge(&trade_no, &trade)
+    {
         return signed("charge.refunded", charge);
     }
 
-    match session_event(&trade).filter(|_| id.starts_with("cs_")) {
-        Some(kind) => signed(kind, objects::session(&trade_no, &trade)),
-        None => signed(intent_event(&trade), objects::intent(&trade_no, &trade)),
+    if id.starts_with("cs_")
+        && let Some(kind) = session_event(&trade)
+    {
+        return signed(kind, objects::session(&trade_no, &trade));
     }
+
+    signed(intent_event(&trade), objects::intent(&trade_no, &trade))
 }
 
 /// Returns the event for a refund in its current state.

@@ -2,10 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use percent_encoding::percent_decode_str;
-
 use super::error::ApiError;
-use crate::message::SimRequest;
+use crate::message::{SimRequest, form_pairs};
 
 /// Names and values from the query string and the body, sorted by name.
 #[derive(Debug)]
@@ -13,19 +11,10 @@ pub(super) struct Form(Vec<(String, String)>);
 
 impl Form {
     pub(super) fn parse(request: &SimRequest) -> Self {
-        let text = format!(
-            "{}&{}",
-            request.uri.query().unwrap_or_default(),
-            String::from_utf8_lossy(&request.body)
-        );
-        let decode = |part: &str| {
-            percent_decode_str(&part.replace('+', " "))
-                .decode_utf8_lossy()
-                .into_owned()
-        };
+        let query = request.uri.query().unwrap_or_default();
+        let body = String::from_utf8_lossy(&request.body);
 
-        let pairs = text.split('&').filter_map(|pair| pair.split_once('='));
-        let mut pairs: Vec<_> = pairs.map(|(name, value)| (decode(name), decode(value))).collect();
+        let mut pairs: Vec<_> = form_pairs(query).chain(form_pairs(&body)).collect();
         pairs.sort();
         Self(pairs)
     }
@@ -85,9 +74,11 @@ impl Form {
         self.members("expand[").map(|(_, path)| path).collect()
     }
 
+    /// Returns the parameters under a prefix: for `metadata[`, `metadata[a]=b` yields `("a", "b")`.
     fn members(&self, prefix: &'static str) -> impl Iterator<Item = (&str, &str)> {
-        self.0
-            .iter()
-            .filter_map(move |(key, value)| Some((key.strip_prefix(prefix)?.strip_suffix(']')?, &**value)))
+        self.0.iter().filter_map(move |(name, value)| {
+            let member = name.strip_prefix(prefix)?.strip_suffix(']')?;
+            Some((member, value.as_str()))
+        })
     }
 }

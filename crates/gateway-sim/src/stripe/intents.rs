@@ -30,13 +30,12 @@ pub(super) fn create(request: &ApiRequest<'_>) -> Result<Value, ApiError> {
 }
 
 pub(super) fn list(request: &ApiRequest<'_>) -> Result<Value, ApiError> {
-    let trades = request
-        .trade_numbers()
-        .into_iter()
-        .filter_map(|no| Some((request.ledger.trade(&no)?, no)));
-    let with_intent = trades.filter(|(trade, _)| objects::has_intent(trade));
+    let intents = request.trade_numbers().into_iter().filter_map(|trade_no| {
+        let trade = request.ledger.trade(&trade_no)?;
+        objects::has_intent(&trade).then(|| objects::intent(&trade_no, &trade))
+    });
 
-    page(request, with_intent.map(|(trade, no)| objects::intent(&no, &trade)))
+    page(request, intents)
 }
 
 pub(super) fn retrieve(request: &ApiRequest<'_>, id: &str) -> Result<Value, ApiError> {
@@ -53,23 +52,19 @@ pub(super) fn confirm(request: &ApiRequest<'_>, id: &str) -> Result<Value, ApiEr
             return Err(created_by_checkout());
         }
 
-        let card = request
-            .form
-            .get("payment_method")
-            .map(str::to_owned)
-            .or(trade.stripe.payment_method.clone());
-        let card = card.filter(|_| accepts_payment_method(trade));
-        let card = card.ok_or_else(|| unexpected_state("confirm", &trade_no, trade))?;
+        let stored_card = trade.stripe.payment_method.as_deref();
+        let card = match request.form.get("payment_method").or(stored_card) {
+            Some(card) if accepts_payment_method(trade) => card.to_owned(),
+            _ => return Err(unexpected_state("confirm", &trade_no, trade)),
+        };
         trade.stripe.is_manual_capture |= request.form.get("capture_method") == Some("manual");
 
         if card.contains("chargeDeclined") {
             trade.stripe.stage = StripeStage::CardDeclined;
-            let error = ApiError::new(402, "Your card was declined.").with("code", "card_declined");
-            return Err(with_intent(
-                error.with("decline_code", "generic_decline"),
-                &trade_no,
-                trade,
-            ));
+            let error = ApiError::new(402, "Your card was declined.")
+                .with("code", "card_declined")
+                .with("decline_code", "generic_decline");
+            return Err(with_intent(error, &trade_no, trade));
         }
 
         if card.ends_with("Required") {
@@ -79,6 +74,7 @@ pub(super) fn confirm(request: &ApiRequest<'_>, id: &str) -> Result<Value, ApiEr
         } else {
             trade.set_paid(&trade_no);
         }
+
         Ok(objects::intent(&trade_no, trade))
     })
 }
@@ -87,7 +83,7 @@ pub(super) fn capture(request: &ApiRequest<'_>, id: &str) -> Result<Value, ApiEr
     let trade_no = request.intent(id)?;
 
     request.with_trade(&trade_no, |trade| {
-        if !is_held(trade) {
+        if !is_authorized(trade) {
             return Err(unexpected_state("capture", &trade_no, trade));
         }
 
@@ -112,14 +108,14 @@ pub(super) fn cancel(request: &ApiRequest<'_>, id: &str) -> Result<Value, ApiErr
     let trade_no = request.intent(id)?;
 
     request.with_trade(&trade_no, |trade| {
-        if trade.stripe.is_session && !is_held(trade) {
+        if trade.stripe.is_session && !is_authorized(trade) {
             return Err(created_by_checkout());
         }
-        if !is_held(trade) && !accepts_payment_method(trade) {
+        if !is_authorized(trade) && !accepts_payment_method(trade) {
             return Err(unexpected_state("cancel", &trade_no, trade));
         }
 
-        if !request.has(&Mishap::PretendToClose) {
+        if !request.has_fault(&Mishap::PretendToClose) {
             trade.state = State::Closed;
             trade.stripe.cancellation_reason = reason.map(str::to_owned);
         }
@@ -127,7 +123,7 @@ pub(super) fn cancel(request: &ApiRequest<'_>, id: &str) -> Result<Value, ApiErr
     })
 }
 
-fn is_held(trade: &TradeEntry) -> bool {
+fn is_authorized(trade: &TradeEntry) -> bool {
     trade.state == State::NotPaid && trade.stripe.stage == StripeStage::Hold
 }
 

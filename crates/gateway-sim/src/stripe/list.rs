@@ -13,8 +13,10 @@ pub(super) fn page(request: &ApiRequest<'_>, mut objects: impl Iterator<Item = V
     let limit = request
         .form
         .number("limit")?
-        .and_then(|limit| usize::try_from(limit.min(LIMIT_MAX)).ok());
+        .and_then(|limit| usize::try_from(limit.min(LIMIT_MAX)).ok())
+        .unwrap_or(LIMIT_DEFAULT);
 
+    // `any` advances the iterator past the object with this ID.
     if let Some(id) = request.form.get("starting_after")
         && !objects.any(|object| object["id"] == id)
     {
@@ -22,6 +24,8 @@ pub(super) fn page(request: &ApiRequest<'_>, mut objects: impl Iterator<Item = V
         return Err(error.with("param", "starting_after"));
     }
 
-    let data: Vec<Value> = objects.by_ref().take(limit.unwrap_or(LIMIT_DEFAULT)).collect();
-    Ok(json!({ "object": "list", "url": request.http.uri.path(), "data": data, "has_more": objects.next().is_some() }))
+    let data: Vec<Value> = objects.by_ref().take(limit).collect();
+    let has_more = objects.next().is_some();
+
+    Ok(json!({ "object": "list", "url": request.http.uri.path(), "data": data, "has_more": has_more }))
 }

@@ -16,14 +16,14 @@ pub(super) fn new_id(prefix: &str) -> String {
 /// Replaces nested objects with their IDs, except along the paths of `expand[]`.
 pub(super) fn collapse(object: &mut Value, expansions: &[&str]) {
     for field in ["data", "payment_intent", "latest_charge"] {
-        let below: Vec<&str> = expansions
+        let subpaths: Vec<&str> = expansions
             .iter()
             .filter_map(|path| path.strip_prefix(field)?.strip_prefix('.'))
             .collect();
 
         match object.get_mut(field) {
-            Some(Value::Array(items)) => items.iter_mut().for_each(|item| collapse(item, &below)),
-            Some(nested) if expansions.contains(&field) || !below.is_empty() => collapse(nested, &below),
+            Some(Value::Array(items)) => items.iter_mut().for_each(|item| collapse(item, &subpaths)),
+            Some(nested) if expansions.contains(&field) || !subpaths.is_empty() => collapse(nested, &subpaths),
             Some(nested) if nested.is_object() => *nested = nested["id"].take(),
             _ => {}
         }
@@ -110,7 +110,7 @@ pub(super) fn intent_status(trade: &TradeEntry) -> &'static str {
     }
 }
 
-/// Returns the latest charge, if there is one. The charge of a hold is `paid`, also after its release.
+/// Returns the latest charge, if there is one. The charge of an authorization is `paid`, also after its release.
 pub(super) fn charge(trade_no: &str, trade: &TradeEntry) -> Option<Value> {
     let status = match trade.stripe.stage {
         _ if trade.was_paid() => "succeeded",
@@ -120,10 +120,11 @@ pub(super) fn charge(trade_no: &str, trade: &TradeEntry) -> Option<Value> {
         StripeStage::New | StripeStage::Authentication | StripeStage::Voucher => return None,
     };
 
-    // The charge of a hold or debit is created before the money arrives.
-    let paid_at = trade
-        .paid_at
-        .filter(|_| !matches!(trade.stripe.stage, StripeStage::Hold | StripeStage::Debit));
+    // The charge of an authorization or debit is created before the funds arrive.
+    let paid_at = match trade.stripe.stage {
+        StripeStage::Hold | StripeStage::Debit => None,
+        _ => trade.paid_at,
+    };
 
     Some(json!({
         "id": stripe_charge_id(trade_no),

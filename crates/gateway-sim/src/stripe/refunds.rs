@@ -1,5 +1,5 @@
 //! Calls to `/v1/refunds`. Stripe has no refund number of the merchant, so every request that is not replayed creates
-//! another refund while money is left.
+//! another refund until the whole amount is refunded.
 
 use std::collections::BTreeMap;
 
@@ -19,8 +19,12 @@ const REFUND_NO: &str = "metadata[overdue_refund_no]";
 
 /// Returns the ID of the PaymentIntent that a call names directly or through its charge.
 pub(super) fn payment_of(form: &Form) -> Option<String> {
-    let of_charge = || Some(format!("pi_{}", form.get("charge")?.strip_prefix("ch_")?));
-    form.get("payment_intent").map(str::to_owned).or_else(of_charge)
+    if let Some(id) = form.get("payment_intent") {
+        return Some(id.to_owned());
+    }
+
+    let suffix = form.get("charge")?.strip_prefix("ch_")?;
+    Some(format!("pi_{suffix}"))
 }
 
 pub(super) fn create(request: &ApiRequest<'_>) -> Result<Value, ApiError> {
@@ -36,6 +40,7 @@ pub(super) fn create(request: &ApiRequest<'_>) -> Result<Value, ApiError> {
     let reason = form
         .choice("reason", &["duplicate", "fraudulent", "requested_by_customer"])?
         .unwrap_or_default();
+
     let payment = payment_of(form).ok_or_else(|| ApiError::missing_parameter("payment_intent"))?;
     let trade_no = request.intent(&payment)?;
 
@@ -47,11 +52,12 @@ pub(super) fn create(request: &ApiRequest<'_>) -> Result<Value, ApiError> {
     let refund = RefundEntry {
         trade_no: trade_no.clone(),
         amount_minor: accepted_amount(request, &trade_no, trade)?,
-        status: first_status(request, trade).to_owned(),
+        status: initial_status(request, trade).to_owned(),
         requests: 1,
         reason: reason.to_owned(),
     };
 
+    // A second refund with the same number is stored under Stripe's ID, so that the ledger shows both.
     let id = objects::new_id("re");
     let refund_no = form
         .get(REFUND_NO)
@@ -100,15 +106,15 @@ pub(super) fn count_replay(request: &ApiRequest<'_>) {
 /// Returns the amount to refund, or the error with which Stripe rejects the request.
 fn accepted_amount(request: &ApiRequest<'_>, trade_no: &str, trade: &TradeEntry) -> Result<i64, ApiError> {
     let charge = stripe_charge_id(trade_no);
-    let left_minor = trade.amount_minor - trade.refunded_minor();
-    let amount_minor = request.form.number("amount")?.unwrap_or(left_minor);
+    let remaining_minor = trade.amount_minor - trade.refunded_minor();
+    let amount_minor = request.form.number("amount")?.unwrap_or(remaining_minor);
 
     if !trade.was_paid() {
         Err(ApiError::new(
             400,
             "This PaymentIntent does not have a successful charge to refund.",
         ))
-    } else if left_minor == 0 {
+    } else if remaining_minor == 0 {
         Err(ApiError::invalid(
             "charge_already_refunded",
             format!("Charge {charge} has already been refunded."),
@@ -118,9 +124,9 @@ fn accepted_amount(request: &ApiRequest<'_>, trade_no: &str, trade: &TradeEntry)
             "charge_disputed",
             format!("Charge {charge} has been charged back."),
         ))
-    } else if amount_minor > left_minor {
+    } else if amount_minor > remaining_minor {
         Err(ApiError::new(400, "Refund amount is greater than unrefunded amount on charge.").with("param", "amount"))
-    } else if request.has(&Mishap::NotEnough) {
+    } else if request.has_fault(&Mishap::NotEnough) {
         Err(ApiError::invalid(
             "balance_insufficient",
             "Insufficient funds in your Stripe balance.",
@@ -130,35 +136,29 @@ fn accepted_amount(request: &ApiRequest<'_>, trade_no: &str, trade: &TradeEntry)
     }
 }
 
-fn first_status(request: &ApiRequest<'_>, trade: &TradeEntry) -> &'static str {
+fn initial_status(request: &ApiRequest<'_>, trade: &TradeEntry) -> &'static str {
     match trade.stripe.stage {
-        _ if request.has(&Mishap::Abnormal) => "ABNORMAL",
+        _ if request.has_fault(&Mishap::Abnormal) => "ABNORMAL",
         StripeStage::Debit | StripeStage::Voucher => "PROCESSING",
         _ => "SUCCESS",
     }
 }
 
-/// Returns the refunds of a trade, newest first. The amounts that were returned by hand follow as one refund.
+/// Returns the refunds of a trade, newest first. All manual refunds follow as one.
 fn refunds_of(ledger: &Ledger, trade_no: &str) -> Vec<Value> {
     let Some(trade) = ledger.trade(trade_no) else {
         return Vec::new();
     };
-    let render = |details: &StripeRefund| {
-        Some(objects::refund(
-            &trade,
-            &ledger.query_refund(&details.refund_no)?,
-            details,
-        ))
-    };
 
-    trade
-        .stripe
-        .refunds
-        .iter()
-        .rev()
-        .filter_map(render)
-        .chain(manual_refund(trade_no, &trade))
-        .collect()
+    let mut refunds = Vec::new();
+    for details in trade.stripe.refunds.iter().rev() {
+        if let Some(refund) = ledger.query_refund(&details.refund_no) {
+            refunds.push(objects::refund(&trade, &refund, details));
+        }
+    }
+
+    refunds.extend(manual_refund(trade_no, &trade));
+    refunds
 }
 
 fn manual_refund(trade_no: &str, trade: &TradeEntry) -> Option<Value> {

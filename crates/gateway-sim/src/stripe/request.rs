@@ -18,15 +18,15 @@ pub(super) struct ApiRequest<'a> {
     pub(super) http: &'a SimRequest,
     pub(super) key: &'a str,
     pub(super) form: Form,
-    pub(super) mishaps: Vec<Mishap>,
+    pub(super) faults: Vec<Mishap>,
 }
 
 impl<'a> ApiRequest<'a> {
     pub(super) fn authenticate(ledger: &'a Ledger, http: &'a SimRequest) -> Result<Self, ApiError> {
         let key = http
             .header("authorization")
-            .and_then(|header| header.strip_prefix("Bearer "));
-        let key = key.ok_or_else(|| ApiError::new(401, "You did not provide an API key."))?;
+            .and_then(|header| header.strip_prefix("Bearer "))
+            .ok_or_else(|| ApiError::new(401, "You did not provide an API key."))?;
         if ![STRIPE_KEY, STRIPE_LIVE_KEY, STRIPE_OTHER_ACCOUNT_KEY].contains(&key) {
             return Err(ApiError::new(401, format!("Invalid API Key provided: {key:.8}****")));
         }
@@ -41,7 +41,7 @@ impl<'a> ApiRequest<'a> {
             http,
             key,
             form: Form::parse(http),
-            mishaps: Vec::new(),
+            faults: Vec::new(),
         })
     }
 
@@ -54,8 +54,8 @@ impl<'a> ApiRequest<'a> {
         }
     }
 
-    pub(super) fn has(&self, mishap: &Mishap) -> bool {
-        self.mishaps.contains(mishap)
+    pub(super) fn has_fault(&self, fault: &Mishap) -> bool {
+        self.faults.contains(fault)
     }
 
     /// Opens a trade under a new ID with this prefix, and returns the ID.
@@ -113,16 +113,19 @@ impl<'a> ApiRequest<'a> {
             .unwrap_or_else(|| Err(ApiError::new(500, "The trade is not in the ledger.")))
     }
 
-    /// Returns an object of a trade as a query with the call's mishaps finds it.
+    /// Renders a trade for a query, with the call's faults applied.
     pub(super) fn query(&self, trade_no: &str, render: fn(&str, &TradeEntry) -> Value) -> Result<Value, ApiError> {
         let mut trade = self.with_trade(trade_no, |trade| Ok(trade.clone()))?;
         let mut trade_no = trade_no.to_owned();
         let mut status = None;
 
-        for mishap in &self.mishaps {
-            match mishap {
+        for fault in &self.faults {
+            match fault {
                 Mishap::StaleRead => trade.state = State::NotPaid,
-                Mishap::UserPaying => (trade.state, trade.stripe.stage) = (State::NotPaid, StripeStage::Debit),
+                Mishap::UserPaying => {
+                    trade.state = State::NotPaid;
+                    trade.stripe.stage = StripeStage::Debit;
+                }
                 Mishap::WrongAmount => trade.amount_minor -= 1,
                 Mishap::OtherTrade => trade_no.push_str("other"),
                 Mishap::State(name) => status = Some(name.as_str()),
@@ -138,9 +141,10 @@ impl<'a> ApiRequest<'a> {
     }
 
     fn check_visible(&self, kind: &str, id: &str, exists: bool) -> Result<(), ApiError> {
-        let hint = match (exists && !self.has(&Mishap::NotExist), self.key) {
-            (true, STRIPE_KEY) => return Ok(()),
-            (true, STRIPE_LIVE_KEY) => {
+        let is_found = exists && !self.has_fault(&Mishap::NotExist);
+        let hint = match self.key {
+            STRIPE_KEY if is_found => return Ok(()),
+            STRIPE_LIVE_KEY if is_found => {
                 "; a similar object exists in test mode, but a live mode key was used to make this request."
             }
             _ => "",

@@ -37,9 +37,12 @@ pub(super) fn list(request: &ApiRequest<'_>) -> Result<Value, ApiError> {
         None => request.trade_numbers(),
     };
 
-    let trades = numbers.iter().filter_map(|no| Some((no, request.ledger.trade(no)?)));
-    let sessions = trades.filter(|(_, trade)| trade.stripe.is_session);
-    page(request, sessions.map(|(no, trade)| objects::session(no, &trade)))
+    let sessions = numbers.iter().filter_map(|trade_no| {
+        let trade = request.ledger.trade(trade_no)?;
+        trade.stripe.is_session.then(|| objects::session(trade_no, &trade))
+    });
+
+    page(request, sessions)
 }
 
 pub(super) fn retrieve(request: &ApiRequest<'_>, id: &str) -> Result<Value, ApiError> {
@@ -60,7 +63,7 @@ pub(super) fn expire(request: &ApiRequest<'_>, id: &str) -> Result<Value, ApiErr
             ));
         }
 
-        if !request.has(&Mishap::PretendToClose) {
+        if !request.has_fault(&Mishap::PretendToClose) {
             trade.state = State::Closed;
             trade.stripe.cancellation_reason = Some("expired".to_owned());
         }
@@ -69,13 +72,18 @@ pub(super) fn expire(request: &ApiRequest<'_>, id: &str) -> Result<Value, ApiErr
 }
 
 fn total_minor(form: &Form) -> Result<i64, ApiError> {
-    let items = (0..).map(|index| format!("line_items[{index}]"));
     let mut total: i64 = 0;
 
-    for item in items.take_while(|item| form.get(&format!("{item}[price_data][currency]")).is_some()) {
+    for index in 0.. {
+        let item = format!("line_items[{index}]");
+        if form.get(&format!("{item}[price_data][currency]")).is_none() {
+            break;
+        }
+
         let price = form.required_number(&format!("{item}[price_data][unit_amount]"))?;
         let quantity = form.required_number(&format!("{item}[quantity]"))?;
         total = total.saturating_add(price.saturating_mul(quantity));
     }
+
     Ok(total)
 }

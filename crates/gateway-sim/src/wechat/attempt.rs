@@ -1,5 +1,6 @@
-//! Handling of a call to WeChat Pay with its mishaps, for either version of the API.
+//! Handling of a call to WeChat Pay with its faults, for either version of the API.
 
+use std::ops::ControlFlow;
 use std::time::Duration;
 
 use serde_json::Value;
@@ -7,7 +8,7 @@ use serde_json::Value;
 use crate::ledger::Version;
 use crate::message::Reply;
 use crate::shared::Shared;
-use crate::{APPID, Call, Mishap, TradeEntry};
+use crate::{APPID, Call, Mishap, TradeEntry, injection};
 
 /// Behaviour in which the versions of the API differ.
 pub(super) trait Api {
@@ -17,87 +18,80 @@ pub(super) trait Api {
     fn covers_application(&self, appid: &str) -> bool;
 
     /// Returns the error for a trade that the call does not find.
-    fn not_found(call: Call) -> Done;
+    fn not_found(call: Call) -> Outcome;
 
     /// Encodes and signs a successful result.
-    fn success(&self, state: &Shared, status: u16, body: Option<Value>, mishaps: &[Mishap]) -> Reply;
+    fn success(&self, state: &Shared, status: u16, body: Option<Value>, faults: &[Mishap]) -> Reply;
 
     /// Encodes and signs an error.
-    fn error(&self, state: &Shared, status: u16, code: &str, mishaps: &[Mishap]) -> Reply;
+    fn error(&self, state: &Shared, status: u16, code: &str, faults: &[Mishap]) -> Reply;
 }
 
 /// Result of a call: status and body, or status and error code. Both are signed.
-pub(super) enum Done {
+pub(super) enum Outcome {
     Success(u16, Option<Value>),
     Error(u16, &'static str),
 }
 
-/// Handles a call with the mishaps that are planned for it. `call` counts it in the ledger, `work` computes the regular
-/// result, and `kind` is the name under which the reply is kept for `Mishap::Replay`. `None` closes the connection.
+/// Handles a call with the faults that are planned for it. `None` closes the connection.
+///
+/// `kind` is the name under which the reply is kept for `InjectedFault::Replay`, `call` counts the call in the ledger,
+/// and `work` computes the regular result.
 pub(super) async fn attempt<A: Api>(
     state: &Shared,
     api: &A,
     trade_no: &str,
     kind: &'static str,
     call: fn(u32) -> Call,
-    work: impl Fn(&[Mishap]) -> Done,
+    work: impl Fn(&[Mishap]) -> Outcome,
 ) -> Option<Reply> {
     let is_hidden = state
         .ledger
         .trade(trade_no)
         .is_some_and(|trade| !is_visible(api, &trade));
-    let mut mishaps = if is_hidden {
+    let mut faults = if is_hidden {
         Vec::new()
     } else {
-        state.ledger.called(trade_no, call)
+        state.ledger.record_call(trade_no, call)
     };
-    mishaps.extend(state.knobs().outage.clone());
+    faults.extend(state.settings.lock().outage.clone());
 
-    for mishap in &mishaps {
-        match mishap {
-            Mishap::PayBefore => drop(state.ledger.pay(trade_no)),
-            Mishap::LoseRequest => return None,
-            Mishap::Hang(ms) => {
-                tokio::time::sleep(Duration::from_millis(*ms)).await;
-                return None;
-            }
-            Mishap::Slow(ms) => tokio::time::sleep(Duration::from_millis(*ms)).await,
-            Mishap::Error(status, code) => return Some(api.error(state, *status, code, &mishaps)),
-            Mishap::Html(status) => {
-                return Some(Reply::new(*status, b"<html><body>Bad Gateway</body></html>".to_vec()));
-            }
-            Mishap::Empty(status) => return Some(Reply::new(*status, Vec::new())),
-            _ => {}
+    for fault in &faults {
+        if let ControlFlow::Break(reply) = injection::before_call(&state.ledger, trade_no, fault).await {
+            return reply;
+        }
+        if let Mishap::Error(status, code) = fault {
+            return Some(api.error(state, *status, code, &faults));
         }
     }
 
-    if mishaps.contains(&Mishap::Replay)
-        && let Some(reply) = state.last_replies().get(&(A::VERSION, kind)).cloned()
+    if faults.contains(&Mishap::Replay)
+        && let Some(reply) = state.last_replies.lock().get(&(A::VERSION, kind)).cloned()
     {
         return Some(reply);
     }
 
-    let done = if is_hidden {
+    let outcome = if is_hidden {
         A::not_found(call(0))
     } else {
-        work(&mishaps)
+        work(&faults)
     };
-    if mishaps.contains(&Mishap::PayAfter) {
+    if faults.contains(&Mishap::PayAfter) {
         state.ledger.pay(trade_no);
     }
-    if mishaps.contains(&Mishap::LoseAnswer) {
+    if faults.contains(&Mishap::LoseAnswer) {
         return None;
     }
 
-    let mut reply = match done {
-        Done::Success(status, body) => api.success(state, status, body, &mishaps),
-        Done::Error(status, code) => api.error(state, status, code, &mishaps),
+    let mut reply = match outcome {
+        Outcome::Success(status, body) => api.success(state, status, body, &faults),
+        Outcome::Error(status, code) => api.error(state, status, code, &faults),
     };
     if !is_hidden {
-        state.last_replies().insert((A::VERSION, kind), reply.clone());
+        state.last_replies.lock().insert((A::VERSION, kind), reply.clone());
     }
 
-    reply.drip = mishaps.iter().find_map(|mishap| match mishap {
+    reply.drip = faults.iter().find_map(|fault| match fault {
         Mishap::Drip(ms) => Some(Duration::from_millis(*ms)),
         _ => None,
     });

@@ -12,7 +12,7 @@ use time::macros::{format_description, offset};
 use self::caller::{Caller, envelope, rejection};
 use self::fields::Fields;
 pub(crate) use self::fields::SignType;
-use super::attempt::{Api, Done, attempt, is_visible};
+use super::attempt::{Api, Outcome, attempt, is_visible};
 use super::{RefundRequest, queried_trade, start_refund, state_name};
 use crate::ledger::{NewTrade, Version};
 use crate::message::{Format, Recipient, Reply, SimRequest};
@@ -34,15 +34,17 @@ const NO_CERTIFICATE_PAGE: &str = "<html>
 ";
 
 /// Returns the response to a call. `None` closes the connection.
-pub(crate) async fn answer(state: &Shared, request: &SimRequest, path: &[&str]) -> Option<Reply> {
+pub(crate) async fn handle(state: &Shared, request: &SimRequest, path: &[&str]) -> Option<Reply> {
     if matches!(path, ["secapi", ..]) && !request.has_client_certificate {
         return Some(Reply::new(400, NO_CERTIFICATE_PAGE.into()).with("content-type", "text/html"));
     }
     if request.method != Method::POST {
+        // "Use the POST method."
         return Some(rejection("请使用post方法"));
     }
 
     let Some(fields) = Fields::parse(&request.body) else {
+        // "Malformed XML."
         return Some(rejection("XML格式错误"));
     };
     match Caller::authenticate(&fields) {
@@ -54,30 +56,26 @@ pub(crate) async fn answer(state: &Shared, request: &SimRequest, path: &[&str]) 
 async fn route(state: &Shared, caller: &Caller<'_>, request: &Fields, path: &[&str]) -> Option<Reply> {
     let trade_no = &match request.get("transaction_id") {
         "" => request.get("out_trade_no").to_owned(),
-        transaction_id => state.ledger.trade_with(transaction_id).unwrap_or_default(),
+        transaction_id => state.ledger.trade_no_of_payment(transaction_id).unwrap_or_default(),
     };
 
     match path {
         ["pay", "unifiedorder"] => Some(create(state, caller, request)),
         ["pay", "orderquery"] => {
-            attempt(state, caller, trade_no, "query", Call::Query, |mishaps| {
-                query(state, trade_no, mishaps)
-            })
-            .await
+            let work = |faults: &[Mishap]| query(state, trade_no, faults);
+            attempt(state, caller, trade_no, "query", Call::Query, work).await
         }
         ["pay", "closeorder"] => {
-            attempt(state, caller, trade_no, "close", Call::Close, |mishaps| {
-                close(state, trade_no, mishaps)
-            })
-            .await
+            let work = |faults: &[Mishap]| close(state, trade_no, faults);
+            attempt(state, caller, trade_no, "close", Call::Close, work).await
         }
         ["secapi", "pay", "refund"] => {
-            let work = |mishaps: &[Mishap]| refund(state, trade_no, request, mishaps);
+            let work = |faults: &[Mishap]| refund(state, trade_no, request, faults);
             attempt(state, caller, trade_no, "refund", Call::Refund, work).await
         }
         ["pay", "refundquery"] => {
             let refund_no = request.get("out_refund_no");
-            let trade_no = state.ledger.trade_of(refund_no).unwrap_or_default();
+            let trade_no = state.ledger.trade_no_of_refund(refund_no).unwrap_or_default();
             let work = |_: &[Mishap]| query_refund(state, refund_no);
             attempt(state, caller, &trade_no, "refund query", Call::RefundQuery, work).await
         }
@@ -88,6 +86,7 @@ async fn route(state: &Shared, caller: &Caller<'_>, request: &Fields, path: &[&s
 fn create(state: &Shared, caller: &Caller<'_>, request: &Fields) -> Reply {
     let required = ["body", "out_trade_no", "notify_url", "trade_type"];
     if let Some(name) = required.iter().find(|name| request.get(name).is_empty()) {
+        // "Missing parameter."
         return rejection(&format!("缺少参数{name}"));
     }
     let Ok(amount_minor @ 1..) = request.get("total_fee").parse() else {
@@ -98,14 +97,16 @@ fn create(state: &Shared, caller: &Caller<'_>, request: &Fields) -> Reply {
         SignType::Md5 => Format::WechatV2,
         SignType::HmacSha256 => Format::WechatV2Hmac,
     };
+    let currency = match request.get("fee_type") {
+        "" => "CNY",
+        currency => currency,
+    };
     let new = NewTrade {
         amount_minor,
-        currency: Some(request.get("fee_type"))
-            .filter(|currency| !currency.is_empty())
-            .unwrap_or("CNY"),
+        currency,
         application: Some(caller.appid),
         only_version: Some(Version::V2),
-        recipient: Recipient::at(request.get("notify_url"), format),
+        recipient: Recipient::from_url(request.get("notify_url"), format),
     };
     let trade = state.ledger.create(request.get("out_trade_no"), new);
 
@@ -119,7 +120,8 @@ fn create(state: &Shared, caller: &Caller<'_>, request: &Fields) -> Reply {
         State::NotPaid => {
             let trade_type = request.get("trade_type");
             let result = json!({
-                "trade_type": trade_type, "prepay_id": format!("wx{}", uuid::Uuid::now_v7().simple()),
+                "trade_type": trade_type,
+                "prepay_id": format!("wx{}", uuid::Uuid::now_v7().simple()),
                 "code_url": (trade_type == "NATIVE").then_some("weixin://wxpay/bizpayurl?pr=sim"),
             });
             caller.success(state, 200, Some(result), &[])
@@ -127,9 +129,9 @@ fn create(state: &Shared, caller: &Caller<'_>, request: &Fields) -> Reply {
     }
 }
 
-fn query(state: &Shared, trade_no: &str, mishaps: &[Mishap]) -> Done {
-    let Some(trade) = queried_trade(state, trade_no, mishaps) else {
-        return Done::Error(200, "ORDERNOTEXIST");
+fn query(state: &Shared, trade_no: &str, faults: &[Mishap]) -> Outcome {
+    let Some(trade) = queried_trade(state, trade_no, faults) else {
+        return Outcome::Error(200, "ORDERNOTEXIST");
     };
 
     let mut result = payment(&trade).unwrap_or_default();
@@ -137,8 +139,8 @@ fn query(state: &Shared, trade_no: &str, mishaps: &[Mishap]) -> Done {
     result["trade_state"] = json!(state_name(&trade));
     result["trade_state_desc"] = json!("模拟状态");
 
-    for mishap in mishaps {
-        match mishap {
+    for fault in faults {
+        match fault {
             Mishap::UserPaying => result["trade_state"] = json!("USERPAYING"),
             Mishap::State(name) => result["trade_state"] = json!(name),
             Mishap::WrongAmount => result["total_fee"] = json!(trade.amount_minor - 1),
@@ -148,37 +150,37 @@ fn query(state: &Shared, trade_no: &str, mishaps: &[Mishap]) -> Done {
         }
     }
 
-    Done::Success(200, Some(result))
+    Outcome::Success(200, Some(result))
 }
 
-fn close(state: &Shared, trade_no: &str, mishaps: &[Mishap]) -> Done {
-    if mishaps.contains(&Mishap::PretendToClose) {
-        return Done::Success(200, None);
+fn close(state: &Shared, trade_no: &str, faults: &[Mishap]) -> Outcome {
+    if faults.contains(&Mishap::PretendToClose) {
+        return Outcome::Success(200, None);
     }
 
     match state.ledger.close(trade_no) {
-        None => Done::Error(200, "ORDERNOTEXIST"),
-        Some(State::NotPaid) => Done::Success(200, None),
-        Some(State::Closed) => Done::Error(200, "ORDERCLOSED"),
-        Some(State::Paid | State::Refunded) => Done::Error(200, "ORDERPAID"),
+        None => Outcome::Error(200, "ORDERNOTEXIST"),
+        Some(State::NotPaid) => Outcome::Success(200, None),
+        Some(State::Closed) => Outcome::Error(200, "ORDERCLOSED"),
+        Some(State::Paid | State::Refunded) => Outcome::Error(200, "ORDERPAID"),
     }
 }
 
-fn refund(state: &Shared, trade_no: &str, fields: &Fields, mishaps: &[Mishap]) -> Done {
+fn refund(state: &Shared, trade_no: &str, fields: &Fields, faults: &[Mishap]) -> Outcome {
     let refund_no = fields.get("out_refund_no");
     let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "_-|*@".contains(letter);
     if !(1..=64).contains(&refund_no.len()) || !refund_no.chars().all(is_allowed) {
-        return Done::Error(200, "PARAM_ERROR");
+        return Outcome::Error(200, "PARAM_ERROR");
     }
 
     let Some(trade) = state.ledger.trade(trade_no) else {
-        return Done::Error(200, "ORDERNOTEXIST");
+        return Outcome::Error(200, "ORDERNOTEXIST");
     };
     if fields.get("total_fee").parse() != Ok(trade.amount_minor) {
-        return Done::Error(200, "INVALID_REQUEST");
+        return Outcome::Error(200, "INVALID_REQUEST");
     }
-    if mishaps.contains(&Mishap::NotEnough) {
-        return Done::Error(200, "NOTENOUGH");
+    if faults.contains(&Mishap::NotEnough) {
+        return Outcome::Error(200, "NOTENOUGH");
     }
 
     let request = RefundRequest {
@@ -186,28 +188,34 @@ fn refund(state: &Shared, trade_no: &str, fields: &Fields, mishaps: &[Mishap]) -
         trade_no,
         amount_minor: fields.get("refund_fee").parse().unwrap_or(0),
         reason: fields.get("refund_desc"),
-        recipient: Recipient::at(fields.get("notify_url"), Format::WechatV2),
+        recipient: Recipient::from_url(fields.get("notify_url"), Format::WechatV2),
     };
-    match start_refund(state, &request, mishaps) {
-        Some(refund) => Done::Success(200, Some(describe_refund(refund_no, &refund, &trade))),
-        None => Done::Error(200, "INVALID_REQUEST"),
+    match start_refund(state, &request, faults) {
+        Some(refund) => Outcome::Success(200, Some(describe_refund(refund_no, &refund, &trade))),
+        None => Outcome::Error(200, "INVALID_REQUEST"),
     }
 }
 
-fn query_refund(state: &Shared, refund_no: &str) -> Done {
+fn query_refund(state: &Shared, refund_no: &str) -> Outcome {
     let refund = state.ledger.query_refund(refund_no);
     let trade = refund.as_ref().and_then(|refund| state.ledger.trade(&refund.trade_no));
     let Some((refund, trade)) = refund.zip(trade) else {
-        return Done::Error(200, "REFUNDNOTEXIST");
+        return Outcome::Error(200, "REFUNDNOTEXIST");
     };
 
     let result = json!({
-        "out_trade_no": refund.trade_no, "transaction_id": trade.transaction_id,
-        "total_fee": trade.amount_minor, "refund_fee": refund.amount_minor, "refund_count": 1,
-        "out_refund_no_0": refund_no, "refund_id_0": format!("5000{refund_no}"), "refund_fee_0": refund.amount_minor,
-        "refund_status_0": refund_status(&refund), "refund_success_time_0": refund_time(&refund),
+        "out_trade_no": refund.trade_no,
+        "transaction_id": trade.transaction_id,
+        "total_fee": trade.amount_minor,
+        "refund_fee": refund.amount_minor,
+        "refund_count": 1,
+        "out_refund_no_0": refund_no,
+        "refund_id_0": format!("5000{refund_no}"),
+        "refund_fee_0": refund.amount_minor,
+        "refund_status_0": refund_status(&refund),
+        "refund_success_time_0": refund_time(&refund),
     });
-    Done::Success(200, Some(result))
+    Outcome::Success(200, Some(result))
 }
 
 /// Returns a notification about a trade: headers and body. Like a response, it does not name its algorithm.
@@ -250,18 +258,31 @@ fn payment(trade: &TradeEntry) -> Option<Value> {
     let coupon_minor = trade.amount_minor / 10;
 
     Some(json!({
-        "transaction_id": transaction_id, "time_end": trade.paid_at.and_then(|at| beijing(at, PAYMENT_TIME)),
-        "total_fee": trade.amount_minor, "fee_type": trade.currency, "cash_fee": trade.amount_minor - coupon_minor,
-        "coupon_fee": coupon_minor, "coupon_count": 1, "coupon_id_0": "10000", "coupon_fee_0": coupon_minor,
-        "openid": "oSimulatedCustomer", "is_subscribe": "N", "trade_type": "NATIVE", "bank_type": "OTHERS",
+        "transaction_id": transaction_id,
+        "time_end": trade.paid_at.and_then(|at| format_beijing_time(at, PAYMENT_TIME)),
+        "total_fee": trade.amount_minor,
+        "fee_type": trade.currency,
+        "cash_fee": trade.amount_minor - coupon_minor,
+        "coupon_fee": coupon_minor,
+        "coupon_count": 1,
+        "coupon_id_0": "10000",
+        "coupon_fee_0": coupon_minor,
+        "openid": "oSimulatedCustomer",
+        "is_subscribe": "N",
+        "trade_type": "NATIVE",
+        "bank_type": "OTHERS",
         "attach": "",
     }))
 }
 
 fn describe_refund(refund_no: &str, refund: &RefundEntry, trade: &TradeEntry) -> Value {
     json!({
-        "out_trade_no": refund.trade_no, "transaction_id": trade.transaction_id, "total_fee": trade.amount_minor,
-        "out_refund_no": refund_no, "refund_id": format!("5000{refund_no}"), "refund_fee": refund.amount_minor,
+        "out_trade_no": refund.trade_no,
+        "transaction_id": trade.transaction_id,
+        "total_fee": trade.amount_minor,
+        "out_refund_no": refund_no,
+        "refund_id": format!("5000{refund_no}"),
+        "refund_fee": refund.amount_minor,
     })
 }
 
@@ -275,7 +296,11 @@ fn refund_status(refund: &RefundEntry) -> &str {
 }
 
 fn refund_time(refund: &RefundEntry) -> Option<String> {
-    beijing(OffsetDateTime::now_utc(), REFUND_TIME).filter(|_| refund.status == "SUCCESS")
+    if refund.status != "SUCCESS" {
+        return None;
+    }
+
+    format_beijing_time(OffsetDateTime::now_utc(), REFUND_TIME)
 }
 
 fn application(trade: Option<&TradeEntry>) -> &str {
@@ -289,6 +314,6 @@ fn with_headers(fields: &Fields) -> (HeaderMap, Vec<u8>) {
     )
 }
 
-fn beijing(at: OffsetDateTime, format: StaticFormatDescription) -> Option<String> {
+fn format_beijing_time(at: OffsetDateTime, format: StaticFormatDescription) -> Option<String> {
     at.to_offset(offset!(+8)).format(format).ok()
 }

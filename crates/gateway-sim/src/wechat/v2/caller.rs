@@ -6,7 +6,7 @@ use super::fields::{Fields, SignType};
 use crate::ledger::Version;
 use crate::message::Reply;
 use crate::shared::Shared;
-use crate::wechat::attempt::{Api, Done};
+use crate::wechat::attempt::{Api, Outcome};
 use crate::{API_V2_KEY, APPID, Call, MCHID, MINI_PROGRAM_APPID, Mishap};
 
 /// Application and algorithm of an authenticated request, which its response uses too.
@@ -16,7 +16,7 @@ pub(super) struct Caller<'a> {
 }
 
 impl<'a> Caller<'a> {
-    /// Checks the common fields and the signature. The error is the gateway's `return_msg`.
+    /// Checks the common fields and the signature. The error is the gateway's `return_msg`, which is in Chinese.
     pub(super) fn authenticate(request: &'a Fields) -> Result<Self, &'static str> {
         if request.get("mch_id") != MCHID {
             return Err("mch_id参数格式错误");
@@ -43,18 +43,18 @@ impl<'a> Caller<'a> {
     }
 
     /// Adds the common fields to a result and signs it, with the planned defects.
-    pub(super) fn signed(&self, result: &Value, mishaps: &[Mishap]) -> Fields {
+    pub(super) fn signed(&self, result: &Value, faults: &[Mishap]) -> Fields {
         let mut fields = envelope(self.appid)
             .with(&json!({ "result_code": "SUCCESS" }))
             .with(result);
 
-        let is_wrong = |mishap| matches!(mishap, &Mishap::BadSignature | &Mishap::UnknownKey | &Mishap::Probe);
-        let key = if mishaps.iter().any(is_wrong) {
+        let is_wrong = |fault| matches!(fault, &Mishap::BadSignature | &Mishap::UnknownKey | &Mishap::Probe);
+        let key = if faults.iter().any(is_wrong) {
             "another key"
         } else {
             API_V2_KEY
         };
-        if !mishaps.contains(&Mishap::Unsigned) {
+        if !faults.contains(&Mishap::Unsigned) {
             fields.set("sign", &fields.signature(self.sign_type, key));
         }
 
@@ -69,26 +69,22 @@ impl Api for Caller<'_> {
         self.appid == appid
     }
 
-    fn not_found(call: Call) -> Done {
-        Done::Error(
-            200,
-            if matches!(call, Call::RefundQuery(_)) {
-                "REFUNDNOTEXIST"
-            } else {
-                "ORDERNOTEXIST"
-            },
-        )
+    fn not_found(call: Call) -> Outcome {
+        match call {
+            Call::RefundQuery(_) => Outcome::Error(200, "REFUNDNOTEXIST"),
+            _ => Outcome::Error(200, "ORDERNOTEXIST"),
+        }
     }
 
-    fn success(&self, _: &Shared, _status: u16, body: Option<Value>, mishaps: &[Mishap]) -> Reply {
+    fn success(&self, _: &Shared, _status: u16, body: Option<Value>, faults: &[Mishap]) -> Reply {
         let mut result = body.unwrap_or_default();
         result["return_msg"] = json!("OK");
 
-        reply(&self.signed(&result, mishaps))
+        reply(&self.signed(&result, faults))
     }
 
-    fn error(&self, state: &Shared, status: u16, code: &str, mishaps: &[Mishap]) -> Reply {
-        // Codes of v3 get the spelling of v2, so that one plan of mishaps serves both versions.
+    fn error(&self, state: &Shared, status: u16, code: &str, faults: &[Mishap]) -> Reply {
+        // Codes of v3 get the spelling of v2, so that one plan of faults serves both versions.
         let code = match code {
             "SYSTEM_ERROR" | "SIGN_ERROR" | "NO_AUTH" | "NOT_ENOUGH" | "ORDER_NOT_EXIST" | "ORDER_PAID"
             | "ORDER_CLOSED" => code.replace('_', ""),
@@ -96,7 +92,7 @@ impl Api for Caller<'_> {
         };
         let result = json!({ "result_code": "FAIL", "err_code": code, "err_code_des": "模拟错误" });
 
-        self.success(state, status, Some(result), mishaps)
+        self.success(state, status, Some(result), faults)
     }
 }
 

@@ -9,6 +9,8 @@ use md5::{Digest, Md5};
 use ring::hmac;
 use serde_json::Value;
 
+const AES_BLOCK_BYTES: usize = 16;
+
 /// Algorithm of a signature.
 #[derive(Clone, Copy)]
 pub(crate) enum SignType {
@@ -25,13 +27,16 @@ impl Fields {
     pub(super) fn parse(body: &[u8]) -> Option<Self> {
         let document = roxmltree::Document::parse(std::str::from_utf8(body).ok()?).ok()?;
         let root = document.root_element();
+        if !root.has_tag_name("xml") {
+            return None;
+        }
 
         let mut fields = Self::default();
         for node in root.children().filter(roxmltree::Node::is_element) {
             fields.set(node.tag_name().name(), node.text().unwrap_or_default());
         }
 
-        root.has_tag_name("xml").then_some(fields)
+        Some(fields)
     }
 
     /// Adds the members of a flat JSON object, except those that are null.
@@ -57,11 +62,12 @@ impl Fields {
 
     /// Computes the value of `sign`.
     pub(super) fn signature(&self, sign_type: SignType, key: &str) -> String {
-        let signed = self
+        let pairs: Vec<String> = self
             .0
             .iter()
-            .filter(|(name, value)| *name != "sign" && !value.is_empty());
-        let pairs: Vec<String> = signed.map(|(name, value)| format!("{name}={value}")).collect();
+            .filter(|(name, value)| *name != "sign" && !value.is_empty())
+            .map(|(name, value)| format!("{name}={value}"))
+            .collect();
         let text = format!("{}&key={key}", pairs.join("&"));
 
         match sign_type {
@@ -97,10 +103,11 @@ impl Fields {
         let cipher = Aes256::new(&aes_key.into());
 
         let mut data = self.to_xml("root");
-        let padding = 16 - data.len() % 16;
+        let padding = AES_BLOCK_BYTES - data.len() % AES_BLOCK_BYTES;
         data.resize(data.len() + padding, padding as u8);
 
-        for block in data.as_chunks_mut::<16>().0 {
+        let (blocks, _) = data.as_chunks_mut::<AES_BLOCK_BYTES>();
+        for block in blocks {
             cipher.encrypt_block(block.into());
         }
         BASE64.encode(&data)

@@ -10,44 +10,68 @@ use crate::message::{Reply, SimRequest};
 use crate::shared::Shared;
 use crate::{API_V3_KEY, MCHID, MERCHANT_SERIAL, Mishap, Signer};
 
+/// Maximum difference in seconds between a request's timestamp and the current time.
+const SKEW_MAX_S: u64 = 300;
+
+/// Age in seconds of a deliberately stale signature.
+const STALE_AGE_S: i64 = 600;
+
 /// Returns data encrypted with the API v3 key, as the JSON object in which notifications and certificates carry it.
 pub(super) fn encrypted(plain: &[u8], associated_data: &str) -> Value {
+    // The last twelve digits of the UUID are random.
     let nonce = &uuid::Uuid::now_v7().simple().to_string()[20..32];
     let mut data = plain.to_vec();
+
     let key = UnboundKey::new(&AES_256_GCM, API_V3_KEY.as_bytes()).map(LessSafeKey::new);
     let nonce_bytes = Nonce::try_assume_unique_for_key(nonce.as_bytes());
     // No step fails, because the key has 32 bytes and the nonce 12.
     if let (Ok(key), Ok(nonce)) = (key, nonce_bytes) {
         let _ = key.seal_in_place_append_tag(nonce, Aad::from(associated_data.as_bytes()), &mut data);
     }
+
     json!({
-        "algorithm": "AEAD_AES_256_GCM", "nonce": nonce, "associated_data": associated_data,
+        "algorithm": "AEAD_AES_256_GCM",
+        "nonce": nonce,
+        "associated_data": associated_data,
         "ciphertext": BASE64.encode(&data),
     })
 }
 
 /// Returns a response with its signature, or with the planned defects.
-pub(super) fn signed(state: &Shared, status: u16, body: Option<Value>, mishaps: &[Mishap]) -> Reply {
+pub(super) fn signed(state: &Shared, status: u16, body: Option<Value>, faults: &[Mishap]) -> Reply {
     let body = body.map_or_else(Vec::new, |body| body.to_string().into_bytes());
-    let age = if mishaps.contains(&Mishap::Stale) { 600 } else { 0 };
+    let age = if faults.contains(&Mishap::Stale) {
+        STALE_AGE_S
+    } else {
+        0
+    };
     let timestamp = (OffsetDateTime::now_utc().unix_timestamp() - age).to_string();
     let nonce = uuid::Uuid::now_v7().simple().to_string();
-    let unknown = mishaps.contains(&Mishap::UnknownKey);
-    let (serial, key) = state.signer(if unknown { Signer::Unknown } else { state.knobs().signer });
+
+    let signer = if faults.contains(&Mishap::UnknownKey) {
+        Signer::Unknown
+    } else {
+        state.settings.lock().signer
+    };
+    let (serial, key) = state.signer(signer);
+
     let mut message = format!("{timestamp}\n{nonce}\n").into_bytes();
     message.extend_from_slice(&body);
     message.push(b'\n');
-    if mishaps.contains(&Mishap::BadSignature) {
+    if faults.contains(&Mishap::BadSignature) {
         message.push(b'!');
     }
+
     let mut signature = sign(key, &message);
-    if mishaps.contains(&Mishap::Probe) {
+    if faults.contains(&Mishap::Probe) {
         signature = format!("WECHATPAY/SIGNTEST/{signature}");
     }
+
     let reply = Reply::new(status, body).with("content-type", "application/json");
-    if mishaps.contains(&Mishap::Unsigned) {
+    if faults.contains(&Mishap::Unsigned) {
         return reply;
     }
+
     reply
         .with("wechatpay-timestamp", timestamp)
         .with("wechatpay-nonce", nonce)
@@ -57,13 +81,9 @@ pub(super) fn signed(state: &Shared, status: u16, body: Option<Value>, mishaps: 
 }
 
 /// Returns an error. The gateway signs errors as well.
-pub(super) fn refused(state: &Shared, status: u16, code: &str, message: &str, mishaps: &[Mishap]) -> Reply {
-    signed(
-        state,
-        status,
-        Some(json!({ "code": code, "message": message })),
-        mishaps,
-    )
+pub(super) fn signed_error(state: &Shared, status: u16, code: &str, message: &str, faults: &[Mishap]) -> Reply {
+    let body = json!({ "code": code, "message": message });
+    signed(state, status, Some(body), faults)
 }
 
 /// Checks the header `Authorization: WECHATPAY2-SHA256-RSA2048
@@ -74,31 +94,29 @@ pub(super) fn check_signature(state: &Shared, request: &SimRequest) -> Result<()
         .strip_prefix("WECHATPAY2-SHA256-RSA2048 ")
         .ok_or("another scheme")?;
     let field = |name: &str| {
-        let mut fields = fields.split("\",");
-        let value = fields.find_map(|field| field.strip_prefix(name)?.strip_prefix("=\""));
-        value
+        fields
+            .split("\",")
+            .find_map(|field| field.strip_prefix(name)?.strip_prefix("=\""))
             .map(|value| value.trim_end_matches('"'))
             .ok_or("a field is missing")
     };
+
     if field("mchid")? != MCHID || field("serial_no")? != MERCHANT_SERIAL {
         return Err("another merchant");
     }
+
     let timestamp = field("timestamp")?;
-    let age = timestamp
-        .parse::<i64>()
-        .map_or(u64::MAX, |at| OffsetDateTime::now_utc().unix_timestamp().abs_diff(at));
-    if age > 300 {
+    let signed_at: i64 = timestamp.parse().map_err(|_| "stale")?;
+    if OffsetDateTime::now_utc().unix_timestamp().abs_diff(signed_at) > SKEW_MAX_S {
         return Err("stale");
     }
+
     let path_and_query = request.uri.path_and_query().map_or("/", |path| path.as_str());
-    let mut message = format!(
-        "{}\n{path_and_query}\n{timestamp}\n{}\n",
-        request.method,
-        field("nonce_str")?
-    )
-    .into_bytes();
+    let nonce = field("nonce_str")?;
+    let mut message = format!("{}\n{path_and_query}\n{timestamp}\n{nonce}\n", request.method).into_bytes();
     message.extend_from_slice(&request.body);
     message.push(b'\n');
+
     if is_signed_by(&state.merchant_public_key, &message, field("signature")?) {
         Ok(())
     } else {

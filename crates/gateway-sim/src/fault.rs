@@ -1,4 +1,4 @@
-//! Mishaps: faults and races that a test plans for a call to the simulator, or for all calls.
+//! Faults and races that a test injects into one call to the simulator, or into all calls.
 
 use serde::{Deserialize, Serialize};
 
@@ -16,10 +16,11 @@ pub enum Call {
     RefundQuery(u32),
 }
 
-/// Mishap that can be planned for a call. A gateway ignores the planned mishaps that it does not simulate: WeChat Pay
+/// Fault that can be planned for a call. A gateway ignores the planned faults that it does not simulate: WeChat Pay
 /// simulates most of them, the others fewer.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
+// RENAME: InjectedFault
 pub enum Mishap {
     /// The customer pays just before the call is handled.
     PayBefore,
@@ -30,6 +31,8 @@ pub enum Mishap {
     /// The connection is lost before the call is handled.
     LoseRequest,
     /// The connection is lost after the call was handled, before the response is sent.
+    #[serde(rename = "lose_answer")]
+    // RENAME: LoseResponse
     LoseAnswer,
     /// The call is not handled, and the connection is closed after this number of milliseconds.
     Hang(u64),
@@ -73,7 +76,7 @@ pub enum Mishap {
     UnknownKey,
     /// The response repeats the last one to this kind of call, including its signature.
     Replay,
-    /// A refund is rejected because the merchant has too little money.
+    /// A refund is rejected because the merchant's balance is too low.
     NotEnough,
     /// A refund cannot be completed.
     Abnormal,
