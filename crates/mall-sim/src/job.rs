@@ -1,9 +1,12 @@
 //! The shop's own cron job, which closes orders while Overdue only watches, and the list of orders with which the demo
 //! checks the report of the watch. In `oms_order`, `status` 0 is waiting, and `order_type` 1 a flash sale.
 
+use sqlx::Row as _;
+use sqlx::mysql::MySqlRow;
+
 use crate::{Mall, Timeouts};
 
-/// Order as the shop's table has it.
+/// Row of the shop's order table.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredOrder {
     /// ID of the order.
@@ -25,13 +28,13 @@ pub enum OrderState {
     Waiting,
     /// The order is paid.
     Paid,
-    /// The customer or the job has ended the order.
+    /// The customer has cancelled the order, or the job has closed it.
     Closed,
 }
 
 impl Mall {
     /// Runs the job once: closes the orders that have waited for `waited_s` seconds, and returns their IDs. The job has
-    /// two deliberate faults for the watch to find: it queries no gateway, and skips the orders of flash sales.
+    /// two deliberate bugs for the watch to find: it queries no gateway, and skips the orders of flash sales.
     pub async fn run_job(&self, waited_s: u32) -> Result<Vec<u64>, sqlx::Error> {
         let find = "select cast(id as unsigned) from oms_order
                     where status = 0 and order_type = 0 and create_time <= now() - interval ? second";
@@ -39,47 +42,58 @@ impl Mall {
             .bind(i64::from(waited_s))
             .fetch_all(&self.pool)
             .await?;
+
         let mut closed = Vec::new();
         for id in due {
             if self.cancel(id).await? {
                 closed.push(id);
             }
         }
+
         Ok(closed)
     }
 
-    /// Returns true if orders wait that the job will close.
+    /// Returns true if there are pending orders that the job will close.
     pub async fn has_orders_for_job(&self) -> Result<bool, sqlx::Error> {
-        let count = sqlx::query_scalar::<_, i64>("select count(*) from oms_order where status = 0 and order_type = 0");
-        Ok(count.fetch_one(&self.pool).await? > 0)
+        let count: i64 = sqlx::query_scalar("select count(*) from oms_order where status = 0 and order_type = 0")
+            .fetch_one(&self.pool)
+            .await?;
+
+        Ok(count > 0)
     }
 
-    /// Returns all orders, without the deleted one that `open` in `mall.rs` inserts.
+    /// Returns all orders, without the deleted placeholder that [`Mall::open`] inserts.
     pub async fn orders(&self, timeouts: Timeouts) -> Result<Vec<StoredOrder>, sqlx::Error> {
-        let rows: Vec<(u64, String, i32, i64, i64)> = sqlx::query_as(
-            "select cast(id as unsigned), order_sn, status,
-                    cast(unix_timestamp(create_time) + if(order_type = 1, ?, ?) as signed),
-                    cast(modify_time is not null as signed)
+        let rows = sqlx::query(
+            "select cast(id as unsigned) as id, order_sn, status,
+                    cast(unix_timestamp(create_time) + if(order_type = 1, ?, ?) as signed) as deadline_s,
+                    cast(modify_time is not null as signed) as is_modified
              from oms_order where delete_status = 0",
         )
         .bind(i64::from(timeouts.flash_sale_s))
         .bind(i64::from(timeouts.normal_s))
         .fetch_all(&self.pool)
         .await?;
-        let order = |(id, number, status, deadline_s, is_modified)| {
-            let state = match status {
-                0 => OrderState::Waiting,
-                1 => OrderState::Paid,
-                _ => OrderState::Closed,
-            };
-            StoredOrder {
-                id,
-                number,
-                state,
-                deadline_s,
-                is_modified: is_modified != 0,
-            }
+
+        rows.iter().map(StoredOrder::from_row).collect()
+    }
+}
+
+impl StoredOrder {
+    fn from_row(row: &MySqlRow) -> Result<Self, sqlx::Error> {
+        let status: i32 = row.try_get("status")?;
+        let state = match status {
+            0 => OrderState::Waiting,
+            1 => OrderState::Paid,
+            _ => OrderState::Closed,
         };
-        Ok(rows.into_iter().map(order).collect())
+
+        Ok(Self {
+            id: row.try_get("id")?,
+            number: row.try_get("order_sn")?,
+            state,
+            deadline_s: row.try_get("deadline_s")?,
+            is_modified: row.try_get::<i64, _>("is_modified")? != 0,
+        })
     }
 }

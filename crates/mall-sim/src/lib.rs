@@ -1,4 +1,4 @@
-//! Simulated shop with the tables of macrozheng/mall in MySQL or MariaDB, for the demo. Begin with [`Mall`]. `orders`
+//! Simulated shop with the tables of macrozheng/mall in MySQL or MariaDB, for the demo. Start with [`Mall`]. `orders`
 //! has the shop's own code, `job` its cron job, and `reconciliation` compares its tables.
 //!
 //! The shop shares no code with Overdue, which closes its orders.

@@ -19,7 +19,7 @@ const TABLES: &str = include_str!("tables.sql");
 const CONNECTIONS: u32 = 10;
 
 /// Time limit for a connection.
-const CONNECT_MAX: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// IDs of the members.
 pub(crate) const MEMBERS: RangeInclusive<u64> = 1..=100;
@@ -30,16 +30,17 @@ pub(crate) const POINTS: u64 = 1_000_000;
 /// Kind of the members' coupons.
 pub(crate) const COUPON: u64 = 1;
 
-/// Shop before its first order.
+/// Data of the shop before its first order.
 #[derive(Debug, Clone, Copy)]
+// RENAME: SeedData
 pub struct Opening {
-    /// Number of SKUs. Their IDs begin with 1.
+    /// Number of SKUs. Their IDs start at 1.
     pub skus: u32,
-    /// Number of pieces of each SKU.
+    /// Number of units of each SKU.
     pub pieces: u32,
     /// Number of coupons of each member.
     pub coupons: u32,
-    /// ID after which those of the orders begin.
+    /// ID after which the order IDs start.
     pub last_id: u64,
 }
 
@@ -49,10 +50,11 @@ impl Mall {
         let options = options.timezone(Some("+08:00".to_owned())).disable_statement_logging();
         let pool = MySqlPoolOptions::new()
             .max_connections(CONNECTIONS)
-            .acquire_timeout(CONNECT_MAX);
-        Ok(Self {
-            pool: pool.connect_with(options).await?,
-        })
+            .acquire_timeout(CONNECT_TIMEOUT)
+            .connect_with(options)
+            .await?;
+
+        Ok(Self { pool })
     }
 
     /// Closes the connections of all clones. A connection that outlives its server would cause a warning in the log.
@@ -77,15 +79,12 @@ impl Mall {
             coupons,
             last_id,
         } = opening;
-        let values = |rows: Vec<String>| rows.join(", ");
-        let members = values(MEMBERS.map(|id| format!("({id}, 'member-{id}', {POINTS})")).collect());
-        let stock = values(
-            (1..=*skus)
-                .map(|id| format!("({id}, {id}, 'sku-{id}', {pieces}, 0)"))
-                .collect(),
-        );
-        let coupons = MEMBERS.flat_map(|member| (0..*coupons).map(move |_| format!("({COUPON}, {member}, 0)")));
-        let coupons = values(coupons.collect());
+
+        let members = join_rows(MEMBERS.map(|id| format!("({id}, 'member-{id}', {POINTS})")));
+        let stock = join_rows((1..=*skus).map(|id| format!("({id}, {id}, 'sku-{id}', {pieces}, 0)")));
+        let coupon_owners = MEMBERS.flat_map(|member| std::iter::repeat_n(member, *coupons as usize));
+        let coupons = join_rows(coupon_owners.map(|member| format!("({COUPON}, {member}, 0)")));
+
         // The last insert adds an order that is marked as deleted, so that `auto_increment` continues after `last_id`.
         // `oms_order_setting` has the payment timeouts in minutes: 60 for flash sales, and 120 for other orders.
         let statements = format!(
@@ -97,18 +96,24 @@ impl Mall {
              insert into oms_order (id, member_id, order_sn, create_time, pay_amount, status, delete_status)
              values ({last_id}, 1, '{last_id}', now(), 0, 4, 1)"
         );
-        sqlx::raw_sql(AssertSqlSafe(statements))
-            .execute(&self.pool)
-            .await
-            .map(drop)
+
+        sqlx::raw_sql(AssertSqlSafe(statements)).execute(&self.pool).await?;
+        Ok(())
     }
 
     /// Deletes the tables.
     pub async fn delete_tables(&self) -> Result<(), sqlx::Error> {
         let names: Vec<&str> = tables().collect();
         let delete = format!("drop table if exists {}", names.join(", "));
-        sqlx::raw_sql(AssertSqlSafe(delete)).execute(&self.pool).await.map(drop)
+
+        sqlx::raw_sql(AssertSqlSafe(delete)).execute(&self.pool).await?;
+        Ok(())
     }
+}
+
+/// Joins the rows of a `values` clause.
+fn join_rows(rows: impl Iterator<Item = String>) -> String {
+    rows.collect::<Vec<_>>().join(", ")
 }
 
 /// Returns the names of the tables.
@@ -123,7 +128,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_tables_are_known_by_name() {
+    fn every_table_name_is_extracted_from_the_sql() {
         assert_eq!(tables().count(), TABLES.matches("create table").count());
         assert!(tables().any(|name| name == "oms_order"));
     }

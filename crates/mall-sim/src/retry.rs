@@ -1,3 +1,5 @@
+//! Retries of transactions that fail because of concurrent ones.
+
 use std::time::Duration;
 
 use sqlx::mysql::MySqlDatabaseError;
@@ -5,14 +7,15 @@ use sqlx::mysql::MySqlDatabaseError;
 /// Maximum number of attempts at a transaction.
 const ATTEMPTS_MAX: u32 = 30;
 
-/// Pause before the second attempt. It grows by as much with each further one.
+/// Pause before the second attempt. Later pauses grow linearly.
 const PAUSE: Duration = Duration::from_millis(5);
 
-/// Numbers of the errors for a deadlock, and for a row that another transaction has locked for too long.
-const CONFLICTS: [u16; 2] = [1213, 1205];
+// MySQL's error numbers.
+const ER_LOCK_WAIT_TIMEOUT: u16 = 1205;
+const ER_LOCK_DEADLOCK: u16 = 1213;
 
-/// Repeats a transaction that the database has rolled back because of other customers.
-pub(crate) async fn repeated<T, F: Future<Output = Result<T, sqlx::Error>>>(
+/// Runs a transaction, and retries it after a deadlock or a lock timeout.
+pub(crate) async fn retry_on_conflict<T, F: Future<Output = Result<T, sqlx::Error>>>(
     transaction: impl Fn() -> F,
 ) -> Result<T, sqlx::Error> {
     for attempt in 1..ATTEMPTS_MAX {
@@ -21,14 +24,15 @@ pub(crate) async fn repeated<T, F: Future<Output = Result<T, sqlx::Error>>>(
             result => return result,
         }
     }
+
     transaction().await
 }
 
 fn is_conflict(error: &sqlx::Error) -> bool {
-    let error = error
+    error
         .as_database_error()
-        .and_then(|error| error.try_downcast_ref::<MySqlDatabaseError>());
-    error.is_some_and(|error| CONFLICTS.contains(&error.number()))
+        .and_then(|error| error.try_downcast_ref::<MySqlDatabaseError>())
+        .is_some_and(|error| matches!(error.number(), ER_LOCK_DEADLOCK | ER_LOCK_WAIT_TIMEOUT))
 }
 
 #[cfg(test)]
@@ -36,12 +40,13 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn an_error_that_concerns_no_other_customer_is_returned_at_once() {
+    async fn other_errors_are_not_retried() {
         let attempts = std::cell::Cell::new(0);
-        let result = repeated(|| {
+        let result = retry_on_conflict(|| {
             attempts.set(attempts.get() + 1);
             async { Err::<(), _>(sqlx::Error::RowNotFound) }
         });
+
         assert!(matches!(result.await, Err(sqlx::Error::RowNotFound)));
         assert_eq!(attempts.get(), 1);
     }
