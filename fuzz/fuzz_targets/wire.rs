@@ -1,4 +1,4 @@
-//! Whatever bytes a message has: reading it breaks nothing, and what was understood can be written and read again.
+//! Fuzzes the decoder of timeout messages: no body makes it panic, and decoded IDs survive a round trip.
 #![no_main]
 
 use broker::IdFields;
@@ -7,31 +7,36 @@ use order::{Deadline, TimeoutKind};
 
 libfuzzer_sys::fuzz_target!(|body: &[u8]| {
     for kind in [TimeoutKind::Payment, TimeoutKind::Timer] {
-        read(kind, body);
+        assert_round_trip(kind, body);
     }
 });
 
-fn read(kind: TimeoutKind, body: &[u8]) {
+fn assert_round_trip(kind: TimeoutKind, body: &[u8]) {
     let Ok(decoded) = wire::decode(kind, body, &IdFields::default()) else {
         return;
     };
+
     assert!(
         !decoded.ids.is_empty() || !decoded.bad_entries.is_empty(),
-        "neither good nor bad"
+        "a decoded message has at least one entry"
     );
     assert!(decoded.ids.len() + decoded.bad_entries.len() <= ORDERS_MAX);
+
     for bad in &decoded.bad_entries {
-        // Alone it is as bad as it was among others.
-        let alone =
-            wire::decode(kind, &wire::encode_entries(&[&bad.json]), &IdFields::default()).expect("an envelope of ours");
-        assert!(alone.ids.is_empty() && alone.bad_entries.len() == 1);
-        assert_eq!(alone.bad_entries[0].error, bad.error);
+        // An invalid entry causes the same error if it is the only one in a message.
+        let isolated =
+            wire::decode(kind, &wire::encode_entries(&[&bad.json]), &IdFields::default()).expect("a valid envelope");
+        assert!(isolated.ids.is_empty());
+        assert_eq!(isolated.bad_entries.len(), 1);
+        assert_eq!(isolated.bad_entries[0].error, bad.error);
     }
+
     if decoded.ids.is_empty() {
         return;
     }
+
     let due: Deadline = "2026-11-22T08:30:00Z".parse().expect("a deadline");
     let orders: Vec<_> = decoded.ids.iter().map(|id| (id.clone(), due)).collect();
-    let again = wire::decode(kind, &wire::encode(&orders), &IdFields::default()).expect("what we write we can read");
-    assert_eq!(again.ids, decoded.ids);
+    let round_tripped = wire::decode(kind, &wire::encode(&orders), &IdFields::default()).expect("a valid message");
+    assert_eq!(round_tripped.ids, decoded.ids);
 }

@@ -3,7 +3,7 @@
 //! after the broker has confirmed it and, unless it is an event, routed it. It is acknowledged only on the channel that
 //! delivered it.
 //!
-//! Begin with `topology/mod.rs`, which defines the exchanges, queues and bindings. Then read the folders in this order:
+//! Start with `topology/mod.rs`, which defines the exchanges, queues and bindings. Then read the folders in this order:
 //!
 //! 1. `topology`: the names and arguments of all exchanges, queues and bindings.
 //! 2. `message`: the messages, their bodies and their headers.
@@ -21,7 +21,7 @@ pub mod topology;
 pub use check::declare::declare;
 pub use check::depths::{due_consumers, queue_depths};
 pub use check::doctor::diagnose;
-pub use check::event_queues::{EventQueueFault, RefusedEvents, diagnose_events, event_queue_faults};
+pub use check::event_queues::{EventQueueProblem, RefusedEvents, diagnose_events, event_queue_problems};
 pub use check::event_routes::EventRoutes;
 pub use check::management::{Management, ManagementError};
 pub use check::management_state::QueueState;

@@ -12,7 +12,7 @@ use super::version::may_stop_dead_lettering;
 use crate::{Management, ManagementError, QueueState};
 
 /// Number of further checks before expired messages count as stuck, and the time between them. RabbitMQ updates its
-/// figures every five seconds.
+/// statistics every five seconds.
 const STUCK_CHECKS: u32 = 3;
 const STUCK_CHECK_INTERVAL: Duration = Duration::from_secs(3);
 
@@ -22,27 +22,32 @@ const SKEW_MAX: time::Duration = time::Duration::seconds(5);
 
 const DELAYED_ADVICE: &str = "have the publisher leave out the header `x-opt-delivery-time`; workers log its `app_id`";
 
+/// The database's time, and the local instant at which it was read.
+#[derive(Clone, Copy)]
+pub(crate) struct DatabaseClock {
+    pub(crate) time: OffsetDateTime,
+    pub(crate) read_at: Instant,
+}
+
 /// Returns a finding for each node with an alarm, each queue with stuck or delayed messages, and a wrong clock of the
-/// broker. `clock` is the database's time, and the instant at which it was read.
+/// broker.
 pub(crate) async fn alarms(
     management: &Management,
     vhost: &str,
-    clock: Option<(OffsetDateTime, Instant)>,
+    clock: Option<DatabaseClock>,
 ) -> Result<Vec<Finding>, ManagementError> {
     let mut findings: Vec<Finding> = management.nodes().await?.iter().flat_map(node_findings).collect();
+
     let (queues, stuck) = stuck_queues(management, vhost).await?;
-    let stuck_advice = match may_stop_dead_lettering(&management.overview().await?.rabbitmq_version) {
-        false => "run `overdue topology declare`, which creates the queue or binding that is missing behind it",
-        true => {
-            "run `overdue topology declare`, which creates the queue or binding that is missing behind it. If nothing is missing, this version has stopped dead-lettering: restart the node that leads the queue, or all nodes one after the other"
-        }
-    };
+    let version = management.overview().await?.rabbitmq_version;
+
     for queue in queues.iter().filter(|queue| queue.name.starts_with("overdue.")) {
         let object = format!("queue {}", queue.name);
         if stuck.contains(&queue.name) {
             let problem = format!("holds {} expired messages that no queue accepts", queue.held());
-            findings.push(Finding::new(&object, problem, stuck_advice));
+            findings.push(Finding::new(&object, problem, stuck_advice(&version)));
         }
+
         // Messages are delayed either by their publisher's header or by a policy for delayed retries. Only the header
         // is reported here, because `overdue topology verify` reports the policy.
         if queue.messages_delayed > 0 && queue.effective("delayed-retry-type").is_null() {
@@ -53,9 +58,16 @@ pub(crate) async fn alarms(
             findings.push(Finding::new(&object, problem, DELAYED_ADVICE));
         }
     }
+
     let requested_at = Instant::now();
-    if let (Some((clock, at)), Some(broker)) = (clock, management.clock().await?)
-        && let Some(skew) = skew(broker, clock + at.elapsed(), requested_at.elapsed())
+    let broker_time = management.clock().await?;
+    if let Some(clock) = clock
+        && let Some(broker_time) = broker_time
+        && let Some(skew) = skew(
+            broker_time,
+            clock.time + clock.read_at.elapsed(),
+            requested_at.elapsed(),
+        )
     {
         let problem = format!("differs from the database's by {} s", skew.whole_seconds());
         findings.push(Finding::new(
@@ -64,7 +76,20 @@ pub(crate) async fn alarms(
             "synchronize the clocks of all machines by NTP",
         ));
     }
+
     Ok(findings)
+}
+
+fn stuck_advice(version: &str) -> String {
+    let advice = "run `overdue topology declare`, which creates the queue or binding that is missing behind it";
+    if !may_stop_dead_lettering(version) {
+        return advice.to_owned();
+    }
+
+    format!(
+        "{advice}. If nothing is missing, this version has stopped dead-lettering: restart the node that leads \
+         the queue, or all nodes one after the other"
+    )
 }
 
 /// Returns the difference between the broker's clock and `now` if it is too large. The broker read its clock at an
@@ -80,55 +105,62 @@ async fn stuck_queues(
     management: &Management,
     vhost: &str,
 ) -> Result<(Vec<QueueState>, HashSet<String>), ManagementError> {
-    let holding = |queues: &[QueueState]| -> HashSet<String> {
-        queues
-            .iter()
-            .filter(|queue| queue.held() > 0)
-            .map(|queue| queue.name.clone())
-            .collect()
-    };
     let mut queues = management.queues(vhost).await?;
-    let mut stuck = holding(&queues);
+    let mut stuck = names_with_expired_messages(&queues);
+
     for _ in 0..STUCK_CHECKS {
         if stuck.is_empty() {
             break;
         }
+
         tokio::time::sleep(STUCK_CHECK_INTERVAL).await;
         queues = management.queues(vhost).await?;
-        let now = holding(&queues);
-        stuck.retain(|queue| now.contains(queue));
+        let still_stuck = names_with_expired_messages(&queues);
+        stuck.retain(|queue| still_stuck.contains(queue));
     }
+
     Ok((queues, stuck))
 }
 
+fn names_with_expired_messages(queues: &[QueueState]) -> HashSet<String> {
+    queues
+        .iter()
+        .filter(|queue| queue.held() > 0)
+        .map(|queue| queue.name.clone())
+        .collect()
+}
+
 fn node_findings(node: &Node) -> Vec<Finding> {
-    let checks = [
-        (
-            node.running == Some(false),
+    let object = format!("node {}", node.name);
+    let mut findings = Vec::new();
+    let mut report = |problem: &str, advice: &str| findings.push(Finding::new(&object, problem, advice));
+
+    if node.running == Some(false) {
+        report(
             "does not run",
             "start it, because quorum queues need a majority of their nodes",
-        ),
-        (
-            node.mem_alarm,
+        );
+    }
+    if node.mem_alarm {
+        report(
             "has its memory alarm on: it blocks publishers",
             "give it memory, or find out what uses it; orders wait in the outbox meanwhile",
-        ),
-        (
-            node.disk_free_alarm,
+        );
+    }
+    if node.disk_free_alarm {
+        report(
             "has its disk alarm on: it blocks publishers",
             "free disk space; orders wait in the outbox meanwhile",
-        ),
-        (
-            !node.partitions.is_empty(),
+        );
+    }
+    if !node.partitions.is_empty() {
+        report(
             "reports a network partition",
             "repair the network, and restart the nodes that were cut off",
-        ),
-    ];
-    let object = format!("node {}", node.name);
-    let found = checks.into_iter().filter(|(is_faulty, ..)| *is_faulty);
-    found
-        .map(|(_, problem, advice)| Finding::new(&object, problem, advice))
-        .collect()
+        );
+    }
+
+    findings
 }
 
 #[cfg(test)]
@@ -148,12 +180,18 @@ mod tests {
             )
             .is_some()
         };
-        assert!(is_wrong(6, 0) && is_wrong(-6, 0) && is_wrong(-60, 8));
-        assert!(!is_wrong(5, 0) && !is_wrong(-6, 1) && !is_wrong(-12, 8));
+
+        assert!(is_wrong(6, 0));
+        assert!(is_wrong(-6, 0));
+        assert!(is_wrong(-60, 8));
+
+        assert!(!is_wrong(5, 0));
+        assert!(!is_wrong(-6, 1));
+        assert!(!is_wrong(-12, 8));
     }
 
     #[test]
-    fn each_fault_of_a_node_is_named() {
+    fn each_problem_of_a_node_is_reported() {
         let healthy =
             json!({ "name": "n1", "running": true, "mem_alarm": false, "disk_free_alarm": false, "partitions": [] });
         let problems = |change: Value| {
@@ -164,6 +202,7 @@ mod tests {
             let findings = node_findings(&serde_json::from_value(node).unwrap());
             findings.into_iter().map(|finding| finding.problem).collect::<Vec<_>>()
         };
+
         assert!(problems(json!({})).is_empty());
         for (change, problem) in [
             (json!({ "running": false }), "does not run"),
@@ -172,7 +211,8 @@ mod tests {
             (json!({ "partitions": ["n2"] }), "partition"),
         ] {
             let found = problems(change);
-            assert!(found.len() == 1 && found[0].contains(problem), "{problem}: {found:?}");
+            assert_eq!(found.len(), 1, "{problem}: {found:?}");
+            assert!(found[0].contains(problem), "{problem}: {found:?}");
         }
     }
 }

@@ -4,18 +4,19 @@ use support::finding::Finding;
 
 use super::management_state::{BindingState, ConsumerState, ExchangeState, FeatureFlag};
 use super::owner::OWNER_QUEUE;
-use super::version::{numbers_of, version_finding, version_notes};
+use super::version::{parse_version, version_finding, version_notes};
 use crate::queues::subscription::CONSUMER_TAG;
 use crate::topology::routing::{endpoint_of_queue, is_due_queue};
 use crate::topology::{Binding, EVENTS_EXCHANGE, Queue};
 use crate::{Management, ManagementError, QueueState, Topology};
 
 /// The state of a virtual host and its broker.
+#[derive(Default)]
 pub(crate) struct BrokerState {
     version: String,
     /// Number of nodes in the cluster.
     nodes: usize,
-    /// The broker's feature flags, or `None` if the user lacks the right to list them.
+    /// The broker's feature flags, or `None` if the user lacks the permission to list them.
     pub(crate) feature_flags: Option<Vec<FeatureFlag>>,
     bindings: Vec<BindingState>,
     queues: Vec<QueueState>,
@@ -44,10 +45,10 @@ const CHECKED_ARGUMENTS: [(&str, &str); 12] = [
         "messages are parked too early, or a message that crashes workers is never parked",
     ),
     ("expires", "the queue is deleted with all its messages"),
-    ("max-length", "a full queue refuses new messages, or drops its oldest"),
+    ("max-length", "a full queue rejects new messages, or drops its oldest"),
     (
         "max-length-bytes",
-        "a full queue refuses new messages, or drops its oldest",
+        "a full queue rejects new messages, or drops its oldest",
     ),
     // RabbitMQ 4.3 and later.
     ("delayed-retry-type", LATE_REDELIVERY),
@@ -59,9 +60,10 @@ const LATE_REDELIVERY: &str =
     "messages that a worker returns, or had not acknowledged when it died, are delivered late";
 
 const DECLARE: &str = "run `overdue topology declare`";
+const RECREATE: &str = "delete the queue when it is empty and run `overdue topology declare`";
 
-/// Minimum for `consumer-timeout`, the time for which the broker lets a message stay unacknowledged. A worker holds
-/// messages for 15 minutes while a server is down, and five more minutes are a reserve.
+/// Minimum for `consumer-timeout`, the time for which the broker lets a message stay unacknowledged. A worker keeps
+/// messages for 15 minutes while a server is down, and five more minutes are a margin.
 const CONSUMER_TIMEOUT_MIN_MS: i64 = 20 * 60 * 1000;
 
 /// Maximum for the time after which the broker returns the messages of a crashed node's consumers.
@@ -80,35 +82,14 @@ impl BrokerState {
         })
     }
 
-    /// Returns the differences from the topology, and known faults of the broker's version.
+    /// Returns the differences from the topology, and known problems of the broker's version.
     pub(crate) fn compare(&self, topology: &Topology) -> Vec<Finding> {
         let mut findings: Vec<Finding> = version_finding(&self.version).into_iter().collect();
         for flag in ["quorum_queue", "stream_queue"] {
             findings.extend(self.flag_finding(flag));
         }
-        for binding in topology
-            .bindings
-            .iter()
-            .filter(|binding| !self.bindings.iter().any(|live| is_same(binding, live)))
-        {
-            let object = binding_label(binding.source, &binding.queue, &binding.routing_key);
-            findings.push(Finding::new(object, "is missing", DECLARE));
-        }
-        for binding in &self.bindings {
-            let (problem, advice) = if topology.retired.iter().any(|retired| is_same(retired, binding)) {
-                (
-                    "belongs to an earlier version, and routes messages to the wrong lane",
-                    DECLARE,
-                )
-            } else {
-                let Some(problem) = foreign_binding_problem(topology, binding) else {
-                    continue;
-                };
-                (problem, "remove it")
-            };
-            let object = binding_label(&binding.source, &binding.destination, &binding.routing_key);
-            findings.push(Finding::new(object, problem, advice));
-        }
+
+        findings.extend(self.binding_findings(topology));
         findings.extend(self.exchanges.iter().filter_map(exchange_finding));
         findings.extend(
             self.consumers
@@ -116,6 +97,31 @@ impl BrokerState {
                 .filter_map(|consumer| consumer_finding(topology, consumer)),
         );
         findings.extend(topology.queues.iter().flat_map(|queue| self.queue_findings(queue)));
+
+        findings
+    }
+
+    /// Returns the bindings that are missing, and then those that should not exist.
+    fn binding_findings(&self, topology: &Topology) -> Vec<Finding> {
+        let mut findings = Vec::new();
+
+        for wanted in &topology.bindings {
+            if !self.bindings.iter().any(|live| is_same(wanted, live)) {
+                let object = binding_label(wanted.source, &wanted.queue, &wanted.routing_key);
+                findings.push(Finding::new(object, "is missing", DECLARE));
+            }
+        }
+
+        for live in &self.bindings {
+            let object = binding_label(&live.source, &live.destination, &live.routing_key);
+            if topology.retired.iter().any(|retired| is_same(retired, live)) {
+                let problem = "belongs to an earlier version, and routes messages to the wrong lane";
+                findings.push(Finding::new(object, problem, DECLARE));
+            } else if let Some(problem) = foreign_binding_problem(topology, live) {
+                findings.push(Finding::new(object, problem, "remove it"));
+            }
+        }
+
         findings
     }
 
@@ -127,23 +133,28 @@ impl BrokerState {
     }
 
     /// Returns a note if a cluster may return the messages of a crashed node's consumers late. This is a note and not a
-    /// fault, because the nodes' configuration may set a shorter time, which the management API does not show.
+    /// problem, because the nodes' configuration may set a shorter time, which the management API does not show.
     fn late_return_note(&self, topology: &Topology, vhost: &str) -> Option<Finding> {
-        let is_late = |queue: &&QueueState| {
-            let timeout = queue.effective("consumer-disconnected-timeout").as_i64();
-            timeout.is_none_or(|ms| ms > DISCONNECTED_TIMEOUT_MAX_MS)
-        };
-        if self.nodes < 2 || numbers_of(&self.version) < Some((4, 3, 0)) {
+        if self.nodes < 2 || parse_version(&self.version) < Some((4, 3, 0)) {
             return None;
         }
-        let mut consumed = self
+
+        let may_return_late = self
             .queues
             .iter()
-            .filter(|live| is_due_queue(&live.name) && topology.has_queue(&live.name));
-        consumed.find(is_late)?;
-        let problem = "redelivers the messages that workers held through a crashed node only after 60 s, unless its nodes have a shorter consumer_disconnected_timeout";
+            .filter(|live| is_due_queue(&live.name) && topology.has_queue(&live.name))
+            .map(|live| live.effective("consumer-disconnected-timeout").as_i64())
+            .any(|timeout| timeout.is_none_or(|ms| ms > DISCONNECTED_TIMEOUT_MAX_MS));
+        if !may_return_late {
+            return None;
+        }
+
+        let problem = "redelivers the messages that workers had received through a crashed node only after 60 \
+            s, unless its nodes have a shorter consumer_disconnected_timeout";
         let advice = format!(
-            "give all nodes rabbitmq/advanced.config, or run `rabbitmqctl set_policy --vhost {vhost} --apply-to queues overdue '^overdue[.]' '{{\"consumer-disconnected-timeout\":1000}}'`, which this check can read; only one policy applies to a queue, so add the key to a policy that you have"
+            "give all nodes rabbitmq/advanced.config, or run `rabbitmqctl set_policy --vhost {vhost} --apply-to \
+             queues overdue '^overdue[.]' '{{\"consumer-disconnected-timeout\":1000}}'`, which this check can \
+             read; only one policy applies to a queue, so add the key to a policy that you have"
         );
         Some(Finding::new(format!("RabbitMQ {}", self.version), problem, advice))
     }
@@ -169,9 +180,13 @@ impl BrokerState {
     /// always enabled from 4.0 on and then may be missing from the list.
     fn flag_finding(&self, name: &str) -> Option<Finding> {
         let flag = self.feature_flags.as_ref()?.iter().find(|flag| flag.name == name)?;
+        if flag.state != "disabled" {
+            return None;
+        }
+
         let problem = "is disabled; without it, lanes dead-letter at most once and may lose messages";
         let advice = format!("run `rabbitmqctl enable_feature_flag {name}`");
-        (flag.state == "disabled").then(|| Finding::new(format!("feature flag {name}"), problem, advice))
+        Some(Finding::new(format!("feature flag {name}"), problem, advice))
     }
 
     /// Returns the settings of a queue that differ from the topology.
@@ -179,50 +194,62 @@ impl BrokerState {
         let Some(live) = self.queues.iter().find(|live| live.name == queue.name) else {
             return Vec::new();
         };
+
         let object = format!("queue {}", queue.name);
         let mut findings = Vec::new();
         for (name, harm) in CHECKED_ARGUMENTS {
-            let (actual, wanted) = (live.effective(name), &queue.arguments[format!("x-{name}")]);
+            let actual = live.effective(name);
+            let wanted = &queue.arguments[format!("x-{name}")];
             if actual != wanted {
                 let by_policy = !live.effective_policy_definition[name].is_null();
                 let problem = format!("the effective {name} is {actual}, not {wanted}: {harm}");
-                findings.push(Finding::new(&object, problem, advice(live, by_policy)));
+                let advice = if by_policy {
+                    policy_advice(live)
+                } else {
+                    RECREATE.to_owned()
+                };
+                findings.push(Finding::new(&object, problem, advice));
             }
         }
+
         // From RabbitMQ 4.3 on, the queue's `consumer-timeout` is harmless, because the argument that Overdue's
         // consumers set (`queues/subscription.rs`) takes precedence.
-        let is_in_effect = numbers_of(&self.version).is_none_or(|version| version < (4, 3, 0));
+        let is_in_effect = parse_version(&self.version).is_none_or(|version| version < (4, 3, 0));
         let consumer_timeout = live.effective("consumer-timeout");
         if is_in_effect && consumer_timeout.as_i64().is_some_and(|ms| ms < CONSUMER_TIMEOUT_MIN_MS) {
             let problem = format!(
-                "the effective consumer-timeout is {consumer_timeout} ms: while a server is down, a worker may hold messages for longer; the broker then requeues them, and eventually parks them"
+                "the effective consumer-timeout is {consumer_timeout} ms: while a server is down, a worker may \
+                 keep messages for longer; the broker then requeues them, and eventually parks them"
             );
-            findings.push(Finding::new(&object, problem, advice(live, true)));
+            findings.push(Finding::new(&object, problem, policy_advice(live)));
         }
+
         findings
     }
 }
 
-/// Returns advice for a wrong setting of a queue.
-fn advice(queue: &QueueState, by_policy: bool) -> String {
+/// Returns advice for a wrong setting that a policy of the queue may have caused.
+fn policy_advice(queue: &QueueState) -> String {
     let policies = [("policy", &queue.policy), ("operator policy", &queue.operator_policy)];
     let named: Vec<String> = policies
         .iter()
         .filter_map(|(kind, name)| Some(format!("the {kind} {}", name.as_ref()?)))
         .collect();
-    if by_policy && !named.is_empty() {
-        return format!("narrow {} so that it does not match overdue.*", named.join(" and "));
+    if named.is_empty() {
+        return RECREATE.to_owned();
     }
-    "delete the queue when it is empty and run `overdue topology declare`".to_owned()
+
+    format!("narrow {} so that it does not match overdue.*", named.join(" and "))
 }
 
 /// Returns a finding if a policy applies to one of Overdue's exchanges. If it sets an alternate exchange, the broker
 /// reports messages that fit no lane as routed.
 fn exchange_finding(exchange: &ExchangeState) -> Option<Finding> {
-    let policy = exchange
-        .policy
-        .as_ref()
-        .filter(|_| exchange.name.starts_with("overdue."))?;
+    if !exchange.name.starts_with("overdue.") {
+        return None;
+    }
+    let policy = exchange.policy.as_ref()?;
+
     let problem = "has a policy: if it sets an alternate exchange, messages that fit no lane count as published";
     let advice = format!("narrow the policy {policy} so that it does not match overdue.*, or apply it to queues only");
     Some(Finding::new(format!("exchange {}", exchange.name), problem, advice))
@@ -234,20 +261,24 @@ fn consumer_finding(topology: &Topology, consumer: &ConsumerState) -> Option<Fin
     if !topology.has_queue(queue) || consumer.consumer_tag.starts_with(CONSUMER_TAG) {
         return None;
     }
-    let [user, connection] =
-        ["user", "connection_name"].map(|field| consumer.channel_details[field].as_str().unwrap_or("?"));
+
+    let user = consumer.channel_details["user"].as_str().unwrap_or("?");
+    let connection = consumer.channel_details["connection_name"].as_str().unwrap_or("?");
     let problem = format!(
         "has a foreign consumer (user {user}, connection {connection}, tag {}), which takes messages away",
         consumer.consumer_tag
     );
-    let advice = "stop that consumer, and remove its user's right to read overdue.*";
+    let advice = "stop that consumer, and remove its user's permission to read overdue.*";
     Some(Finding::new(format!("queue {queue}"), problem, advice))
 }
 
 /// Returns the problem of a binding that is not part of the topology, if it leads to or from one of Overdue's objects.
-/// Four kinds of bindings are accepted: the one that every queue has to the default exchange, those of subscribers to
-/// the exchange of events, those that lead from a foreign exchange into one of Overdue's exchanges, and those of queues
-/// that Overdue has created for other lanes or in other versions.
+/// These bindings are accepted:
+///
+/// - the binding that every queue has to the default exchange,
+/// - subscribers' bindings to the events exchange,
+/// - bindings from an external exchange into one of Overdue's exchanges,
+/// - bindings of queues that Overdue has created for other lanes or in other versions.
 fn foreign_binding_problem(topology: &Topology, binding: &BindingState) -> Option<&'static str> {
     let is_own_exchange = |name: &str| topology.exchanges.iter().any(|exchange| exchange.name == name);
     let has_own_source = is_own_exchange(&binding.source) && binding.source != EVENTS_EXCHANGE;
@@ -256,9 +287,11 @@ fn foreign_binding_problem(topology: &Topology, binding: &BindingState) -> Optio
         _ => is_own_exchange(&binding.destination),
     };
     let is_of_other_lanes = binding.destination_type == "queue" && binding.destination.starts_with("overdue.v");
+
     if binding.source.is_empty() || topology.bindings.iter().any(|wanted| is_same(wanted, binding)) {
         return None;
     }
+
     match (has_own_source, has_own_destination) {
         (true, true) => {
             Some("is not part of this topology, and routes Overdue's messages past their lane, or in a loop")
@@ -267,7 +300,8 @@ fn foreign_binding_problem(topology: &Topology, binding: &BindingState) -> Optio
             Some("is not part of this topology, and routes messages to one of Overdue's queues")
         }
         (true, false) if !is_of_other_lanes => Some(
-            "is not part of this topology, and copies Overdue's messages elsewhere: if its destination is full, expired messages stay in their lanes",
+            "is not part of this topology, and copies Overdue's messages elsewhere: if its destination is full, \
+             expired messages stay in their lanes",
         ),
         _ => None,
     }
@@ -299,25 +333,24 @@ mod tests {
             .iter()
             .find(|queue| queue.name == "overdue.v1.due.payment")
             .unwrap();
+
         let findings = |timeout_ms: i64| {
             let state = json!({
                 "name": queue.name, "arguments": queue.arguments, "policy": "hasty",
                 "effective_policy_definition": { "consumer-timeout": timeout_ms },
             });
             let queues = vec![serde_json::from_value(state).unwrap()];
-            let (version, bindings, exchanges, consumers) = ("4.0.5".to_owned(), Vec::new(), Vec::new(), Vec::new());
             let state = BrokerState {
-                version,
+                version: "4.0.5".to_owned(),
                 nodes: 1,
-                feature_flags: None,
-                bindings,
                 queues,
-                exchanges,
-                consumers,
+                ..BrokerState::default()
             };
             state.queue_findings(queue)
         };
+
         assert_eq!(findings(CONSUMER_TIMEOUT_MIN_MS), []);
+
         let found = findings(10_000);
         assert_eq!(found.len(), 1, "{found:?}");
         assert!(
@@ -336,18 +369,15 @@ mod tests {
                 serde_json::from_value(state).unwrap()
             };
             let queues = topology.queues.iter().map(of_queue).collect();
-            let (bindings, exchanges, consumers) = (Vec::new(), Vec::new(), Vec::new());
             let state = BrokerState {
                 version: version.to_owned(),
                 nodes,
-                feature_flags: None,
-                bindings,
                 queues,
-                exchanges,
-                consumers,
+                ..BrokerState::default()
             };
             state.late_return_note(&topology, "shop").map(|note| note.advice)
         };
+
         assert!(
             notes("4.3.6", 3, json!([]))
                 .unwrap()

@@ -19,21 +19,26 @@ use crate::{Broker, BrokerError, Topology};
 pub async fn declare(topology: &Topology, broker: &Broker) -> Result<(), BrokerError> {
     inspect(broker, "topology", async |inspection| {
         let missing = missing_queues(topology, &inspection).await?;
-        let declared = declare_on(topology, &inspection.channel().await?).await;
-        let declared = declared.map_err(|error| broker.error(&error));
-        let Err(BrokerError::QueueLimit(refusal)) = declared else {
-            return declared;
+
+        let result = declare_on(topology, &inspection.channel().await?).await;
+        let limit_error = match result.map_err(|error| broker.error(&error)) {
+            Err(BrokerError::QueueLimit(message)) => message,
+            other => return other,
         };
+
         // The queue limit was reached, so the queues that this call has created are deleted again. Otherwise they would
         // use up the limit, and a smaller topology could not be declared either. They are not bound yet, so they have
         // no messages.
         let channel = inspection.channel().await?;
         for queue in missing {
-            let deleted = channel.queue_delete(queue.into(), QueueDeleteOptions::default()).await;
-            deleted.map_err(|error| broker.error(&error))?;
+            channel
+                .queue_delete(queue.into(), QueueDeleteOptions::default())
+                .await
+                .map_err(|error| broker.error(&error))?;
         }
+
         Err(BrokerError::QueueLimit(format!(
-            "{refusal}, and this topology has {}",
+            "{limit_error}, and this topology has {}",
             topology.queues.len()
         )))
     })
@@ -44,6 +49,7 @@ pub async fn declare(topology: &Topology, broker: &Broker) -> Result<(), BrokerE
 async fn missing_queues<'a>(topology: &'a Topology, inspection: &Inspection<'_>) -> Result<Vec<&'a str>, BrokerError> {
     let mut channel = inspection.channel().await?;
     let mut missing = Vec::new();
+
     for queue in &topology.queues {
         if let Err(error) = find_queue(&queue.name, &channel).await {
             // RabbitMQ also reports NOT_FOUND for a queue that has crashed or has no leader, but with another text.
@@ -55,6 +61,7 @@ async fn missing_queues<'a>(topology: &'a Topology, inspection: &Inspection<'_>)
             channel = inspection.channel().await?;
         }
     }
+
     Ok(missing)
 }
 
@@ -65,17 +72,21 @@ async fn declare_on(topology: &Topology, channel: &Channel) -> Result<(), lapin:
     for queue in &topology.queues {
         declare_queue(queue, channel).await?;
     }
+
     for binding in &topology.bindings {
-        let (queue, source) = (binding.queue.as_str().into(), binding.source.into());
+        let queue = binding.queue.as_str().into();
+        let source = binding.source.into();
         let key = binding.routing_key.as_str().into();
         channel
             .queue_bind(queue, source, key, QueueBindOptions::default(), FieldTable::default())
             .await?;
     }
+
     // The old bindings are removed last, so that a message that is published meanwhile waits in two lanes, and never in
     // none.
     for binding in &topology.retired {
-        let (queue, source) = (binding.queue.as_str().into(), binding.source.into());
+        let queue = binding.queue.as_str().into();
+        let source = binding.source.into();
         channel
             .queue_unbind(
                 queue,
@@ -85,6 +96,7 @@ async fn declare_on(topology: &Topology, channel: &Channel) -> Result<(), lapin:
             )
             .await?;
     }
+
     Ok(())
 }
 
@@ -98,6 +110,7 @@ pub(crate) async fn declare_exchange(exchange: &Exchange, channel: &Channel) -> 
         durable: true,
         ..ExchangeDeclareOptions::default()
     };
+
     channel
         .exchange_declare(exchange.name.into(), kind, options, field_table(&exchange.arguments))
         .await
@@ -108,10 +121,11 @@ pub(crate) async fn declare_queue(queue: &Queue, channel: &Channel) -> Result<()
         durable: true,
         ..QueueDeclareOptions::default()
     };
+
     channel
         .queue_declare(queue.name.as_str().into(), options, field_table(&queue.arguments))
-        .await
-        .map(drop)
+        .await?;
+    Ok(())
 }
 
 fn field_table(arguments: &Arguments) -> FieldTable {

@@ -1,4 +1,4 @@
-//! The broker's part of `overdue doctor`: the topology, the rights of the user, and the current state.
+//! The broker's part of `overdue doctor`: the topology, the permissions of the user, and the current state.
 
 use std::time::{Duration, Instant};
 
@@ -8,20 +8,20 @@ use support::finding::Finding;
 use time::OffsetDateTime;
 use tokio::time::timeout;
 
-use super::alarms::alarms;
+use super::alarms::{DatabaseClock, alarms};
 use super::inspection::{Inspection, find_exchange, find_queue, inspect};
 use super::verify::{Verification, verify};
 use crate::topology::routing::endpoint_of_queue;
 use crate::topology::{EVENTS_EXCHANGE, LANES_EXCHANGE, PARKED_EXCHANGE, PARKED_QUEUE, UNREADABLE_QUEUE};
 use crate::{Broker, BrokerError, Management, QueueState, Topology};
 
-/// Maximum time for all checks of the right to publish.
+/// Maximum time for all checks of the permission to publish.
 const PUBLISH_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Advice for a missing right.
-const RIGHTS_ADVICE: &str = "give the user that right; rabbitmq/README.md lists the rights of each role";
+/// Advice for a missing permission.
+const PERMISSION_ADVICE: &str = "give the user that permission; rabbitmq/README.md lists the permissions of each role";
 
-/// Returns all faults of the broker. `clock` is the database's current time. Nothing is changed, and messages in the
+/// Returns all problems of the broker. `clock` is the database's current time. Nothing is changed, and messages in the
 /// due queues stay there.
 pub async fn diagnose(
     topology: &Topology,
@@ -29,26 +29,34 @@ pub async fn diagnose(
     management: Option<&Management>,
     clock: Option<OffsetDateTime>,
 ) -> Result<Verification, BrokerError> {
-    let clock = clock.map(|clock| (clock, Instant::now()));
+    let clock = clock.map(|time| DatabaseClock {
+        time,
+        read_at: Instant::now(),
+    });
     let mut verification = verify(topology, broker, management).await?;
     let Verification {
         findings, unchecked, ..
     } = &mut verification;
+
     inspect(broker, "doctor", async |inspection| {
         check_consuming(&inspection, topology, findings).await
     })
     .await?;
+
     let publishing = inspect(broker, "doctor", async |inspection| {
         check_publishing(&inspection, findings).await
     });
     // A broker that is low on memory or disk does not reply to publishers.
     match timeout(PUBLISH_TIMEOUT, publishing).await {
         Ok(outcome) => outcome?,
-        Err(_) => unchecked.push("the right to publish: the broker blocks publishers at the moment".to_owned()),
+        Err(_) => unchecked.push("the permission to publish: the broker blocks publishers at the moment".to_owned()),
     }
+
     match management {
         None => unchecked.push(
-            "alarms, expired messages that no queue accepts, the broker's clock: give the management API's URL to check them".to_owned(),
+            "alarms, expired messages that no queue accepts, the broker's clock: give the management API's URL \
+             to check them"
+                .to_owned(),
         ),
         Some(management) => match alarms(management, broker.vhost(), clock).await {
             Ok(alarms) => findings.extend(alarms),
@@ -56,24 +64,24 @@ pub async fn diagnose(
             Err(error) => unchecked.push(format!("alarms, expired messages that no queue accepts: {error}")),
         },
     }
+
     Ok(verification)
 }
 
 /// Checks that the user may publish to the exchanges that the roles use.
 async fn check_publishing(inspection: &Inspection<'_>, findings: &mut Vec<Finding>) -> Result<(), BrokerError> {
     for exchange in [LANES_EXCHANGE, PARKED_EXCHANGE, EVENTS_EXCHANGE] {
-        // `verify` has already reported a missing exchange. If the lookup is refused for lack of a right, the exchange
-        // may exist, so publishing is tried all the same.
+        // `verify` has already reported a missing exchange. If the lookup is rejected for lack of a permission, the
+        // exchange may exist, so publishing is tried anyway.
         let found = inspection
             .attempt(async |channel| find_exchange(exchange, channel).await)
             .await?;
         if !matches!(found, Err(BrokerError::Topology(_))) {
-            findings.extend(refusal(
-                format!("exchange {exchange}"),
-                inspection.try_publishing(exchange).await,
-            )?);
+            let outcome = inspection.try_publishing(exchange).await;
+            findings.extend(permission_finding(format!("exchange {exchange}"), outcome)?);
         }
     }
+
     Ok(())
 }
 
@@ -88,6 +96,7 @@ async fn check_consuming(
         .iter()
         .chain(&topology.webhook_queues)
         .map(String::as_str);
+
     for queue in consumed.chain([PARKED_QUEUE, UNREADABLE_QUEUE]) {
         let consume = async |channel: &Channel| {
             let QueueState {
@@ -96,29 +105,32 @@ async fn check_consuming(
                 ..
             } = find_queue(queue, channel).await?;
             findings.extend(queue_finding(queue, messages_ready, consumers));
-            // The right to consume is tested with `basic_get`, and only on an empty queue, so that no message is
+
+            // The permission to consume is tested with `basic_get`, and only on an empty queue, so that no message is
             // delayed. A message that arrives in this very moment is returned to the queue. No role consumes
-            // `UNREADABLE_QUEUE`, so the user needs no right to it.
+            // `UNREADABLE_QUEUE`, so the user needs no permission on it.
             if messages_ready == 0
                 && queue != UNREADABLE_QUEUE
                 && let Some(message) = channel.basic_get(queue.into(), BasicGetOptions::default()).await?
             {
-                let back = BasicNackOptions {
+                let requeue = BasicNackOptions {
                     requeue: true,
                     ..BasicNackOptions::default()
                 };
-                channel.basic_nack(message.delivery.delivery_tag, back).await?;
+                channel.basic_nack(message.delivery.delivery_tag, requeue).await?;
             }
             Ok(())
         };
+
         let outcome = inspection.attempt(consume).await?;
-        findings.extend(refusal(format!("queue {queue}"), outcome)?);
+        findings.extend(permission_finding(format!("queue {queue}"), outcome)?);
     }
+
     Ok(())
 }
 
-/// Returns a finding if messages wait and nothing consumes them. The figures come from the queue itself, because those
-/// of the management API are some seconds old.
+/// Returns a finding if messages wait and nothing consumes them. The statistics come from the queue itself, because
+/// those of the management API are some seconds old.
 fn queue_finding(queue: &str, messages: u64, consumers: u64) -> Option<Finding> {
     let (problem, advice) = match queue {
         UNREADABLE_QUEUE if messages > 0 => (
@@ -133,7 +145,8 @@ fn queue_finding(queue: &str, messages: u64, consumers: u64) -> Option<Finding> 
         PARKED_QUEUE => return None,
         _ if consumers == 0 && endpoint_of_queue(queue).is_some() => (
             format!("has no consumer; {messages} events wait"),
-            "start a process with the role webhooks; if one runs, its endpoint is stopped (`overdue webhook list`) or paused after failures (the log has the reason)",
+            "start a process with the role webhooks; if one runs, its endpoint is stopped (`overdue webhook \
+             list`) or paused after failures (the log has the reason)",
         ),
         _ if consumers == 0 => (
             format!("has no consumer; {messages} messages wait"),
@@ -141,19 +154,20 @@ fn queue_finding(queue: &str, messages: u64, consumers: u64) -> Option<Finding> 
         ),
         _ => return None,
     };
+
     Some(Finding::new(format!("queue {queue}"), problem, advice))
 }
 
-/// Returns a finding if the broker has refused access. `verify` has already reported missing objects.
-fn refusal(object: String, outcome: Result<(), BrokerError>) -> Result<Option<Finding>, BrokerError> {
+/// Returns a finding if the broker has denied access. `verify` has already reported missing objects.
+fn permission_finding(object: String, outcome: Result<(), BrokerError>) -> Result<Option<Finding>, BrokerError> {
     match outcome {
         Ok(()) | Err(BrokerError::Topology(_)) => Ok(None),
         // The AMQP library may report the closed channel (`Protocol`) before the broker's reason has arrived. The
-        // object exists, so the cause is a missing right in that case, too.
+        // object exists, so the cause is a missing permission in that case, too.
         Err(BrokerError::AccessRefused(text) | BrokerError::Protocol(text)) => Ok(Some(Finding::new(
             object,
             format!("may not be used by this user ({text})"),
-            RIGHTS_ADVICE,
+            PERMISSION_ADVICE,
         ))),
         Err(other) => Err(other),
     }

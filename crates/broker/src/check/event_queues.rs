@@ -13,23 +13,24 @@ use crate::topology::routing::topic_matches;
 use crate::{Broker, BrokerError, Management, ManagementError, QueueState};
 
 /// Number of events that wait in the outbox because a queue did not accept them, by type.
+// RENAME: RejectedEvents
 pub type RefusedEvents = BTreeMap<String, i64>;
 
 /// Time after which RabbitMQ gives up on the leader of a queue when it is asked for the number of messages.
 const LEADER_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// Number of queries to a queue. It counts as silent if no answer comes sooner than [`LEADER_TIMEOUT`].
+/// Number of queries to a queue. It counts as unresponsive if each takes at least [`LEADER_TIMEOUT`].
 const QUERIES: usize = 3;
 
 /// Sentence that ends the advice for a queue.
 const AFTERWARDS: &str = "The events are then delivered automatically within five minutes";
 
-/// Returns a finding for each queue that does not accept events, and one for each type in `refused` for which no faulty
-/// queue was found.
+/// Returns a finding for each queue that does not accept events, and one for each type in `rejected` for which no
+/// failing queue was found.
 pub async fn diagnose_events(
     broker: &Broker,
     management: Option<&Management>,
-    refused: &RefusedEvents,
+    rejected: &RefusedEvents,
 ) -> Result<Vec<Finding>, BrokerError> {
     // An error of the management API is dropped here, because `verify.rs` reports it in the same run of `doctor`.
     let loaded = match management {
@@ -41,40 +42,43 @@ pub async fn diagnose_events(
             Some(_) => "run `overdue doctor` again when the management API responds, which then names the queue",
             None => "set OVERDUE_MANAGEMENT_URL and run `overdue doctor` again, which then names the queue",
         };
-        return Ok(refused
+        return Ok(rejected
             .iter()
-            .map(|(event_type, events)| unnamed(event_type, *events, &[], advice))
+            .map(|(event_type, events)| unknown_queue_finding(event_type, *events, &[], advice))
             .collect());
     };
+
     let bound = bound_queues(&queues, &bindings);
-    let mut silent = BTreeSet::new();
-    for queue in bound
-        .iter()
-        .filter(|queue| queue.fault().is_none() && queue.refused(refused).next().is_some())
-    {
-        if inspect(broker, "doctor", async |inspection| {
-            is_silent(&inspection, &queue.state.name).await
-        })
-        .await?
-        {
-            silent.insert(queue.state.name.as_str());
+    let mut unresponsive = BTreeSet::new();
+    for queue in &bound {
+        // Only a queue that seems healthy, although its events wait, needs the slow test.
+        if queue.problem().is_some() || queue.rejected(rejected).next().is_none() {
+            continue;
+        }
+
+        let test = inspect(broker, "doctor", async |inspection| {
+            is_unresponsive(&inspection, &queue.state.name).await
+        });
+        if test.await? {
+            unresponsive.insert(queue.state.name.as_str());
         }
     }
-    Ok(findings(&bound, refused, &silent))
+
+    Ok(findings(&bound, rejected, &unresponsive))
 }
 
-/// Queue that accepts no events at present.
+/// Queue that accepts no events.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct EventQueueFault {
+pub struct EventQueueProblem {
     /// Name of the queue.
     pub queue: String,
-    /// Reason, worded to follow the queue's name, such as "is full (7 of 7 messages) and refuses events".
+    /// Reason, worded to follow the queue's name, such as "is full (7 of 7 messages) and rejects events".
     pub problem: String,
     /// Patterns of the bindings that route events to the queue.
     patterns: Vec<String>,
 }
 
-impl EventQueueFault {
+impl EventQueueProblem {
     /// Returns true if events of this type go to the queue.
     #[must_use]
     pub fn concerns(&self, event_type: &str) -> bool {
@@ -83,35 +87,43 @@ impl EventQueueFault {
 }
 
 /// Returns the queues that are bound to the events and accept none, as far as the management API shows.
-pub async fn event_queue_faults(management: &Management, vhost: &str) -> Result<Vec<EventQueueFault>, ManagementError> {
+pub async fn event_queue_problems(
+    management: &Management,
+    vhost: &str,
+) -> Result<Vec<EventQueueProblem>, ManagementError> {
     let (queues, bindings) = load(management, vhost).await?;
-    let fault = |queue: BoundQueue<'_>| {
-        let (problem, _) = queue.fault()?;
+
+    let problem = |queue: BoundQueue<'_>| {
+        let (problem, _) = queue.problem()?;
         let patterns = queue.patterns.into_iter().map(str::to_owned).collect();
-        Some(EventQueueFault {
+        Some(EventQueueProblem {
             queue: queue.state.name.clone(),
             problem,
             patterns,
         })
     };
-    Ok(bound_queues(&queues, &bindings).into_iter().filter_map(fault).collect())
+    Ok(bound_queues(&queues, &bindings)
+        .into_iter()
+        .filter_map(problem)
+        .collect())
 }
 
 async fn load(management: &Management, vhost: &str) -> Result<(Vec<QueueState>, Vec<BindingState>), ManagementError> {
     Ok((management.queues(vhost).await?, management.bindings(vhost).await?))
 }
 
-/// Returns true if the leader of the queue does not answer. The test measures the time of passive declarations, because
-/// the management API keeps showing the last figures of such a queue as if it were healthy.
-async fn is_silent(inspection: &Inspection<'_>, queue: &str) -> Result<bool, BrokerError> {
+/// Returns true if the leader of the queue does not respond. The test measures the time of passive declarations,
+/// because the management API keeps showing the last statistics of such a queue as if it were healthy.
+async fn is_unresponsive(inspection: &Inspection<'_>, queue: &str) -> Result<bool, BrokerError> {
     let channel = inspection.channel().await?;
     for _ in 0..QUERIES {
         let started = Instant::now();
-        // An error, such as a missing right to the queue, is no evidence that the leader is silent.
+        // An error, such as a missing permission on the queue, is no evidence that the leader is unresponsive.
         if find_queue(queue, &channel).await.is_err() || started.elapsed() < LEADER_TIMEOUT {
             return Ok(false);
         }
     }
+
     Ok(true)
 }
 
@@ -123,44 +135,52 @@ struct BoundQueue<'a> {
 }
 
 impl BoundQueue<'_> {
-    /// Returns the entries of `refused` (event type and number of waiting events) whose type is routed to this queue.
-    fn refused<'r>(&self, refused: &'r RefusedEvents) -> impl Iterator<Item = (&'r str, i64)> {
-        refused
+    /// Returns the entries of `rejected` (event type and number of waiting events) whose type is routed to this queue.
+    fn rejected<'r>(&self, rejected: &'r RefusedEvents) -> impl Iterator<Item = (&'r str, i64)> {
+        rejected
             .iter()
             .filter(|(event_type, _)| any_matches(&self.patterns, event_type))
             .map(|(event_type, events)| (event_type.as_str(), *events))
     }
 
     /// Returns the reason why the queue accepts no messages, with advice, if the management API shows one.
-    fn fault(&self) -> Option<(String, &'static str)> {
-        let QueueState {
-            messages_ready,
-            message_bytes_ready,
-            ..
-        } = *self.state;
-        let limit = |name, value: u64| self.state.effective(name).as_u64().filter(|limit| value >= *limit);
+    fn problem(&self) -> Option<(String, &'static str)> {
         if self.state.has_no_majority() {
             let advice = "start the nodes of its members, or delete the queue and declare it again if they are lost";
             return Some(("does not respond, because too few of its nodes run".to_owned(), advice));
         }
-        let overflow = self.state.effective("overflow").as_str().unwrap_or_default();
+
         // With any other overflow, a full queue accepts the event and drops its oldest message.
-        let refuses_when_full = overflow.starts_with("reject-publish");
-        let full = limit("max-length", messages_ready).map(|limit| format!("{messages_ready} of {limit} messages"));
-        let full = full.or_else(|| {
-            limit("max-length-bytes", message_bytes_ready)
-                .map(|limit| format!("{message_bytes_ready} of {limit} bytes"))
-        });
-        let full = full.filter(|_| refuses_when_full)?;
+        let overflow = self.state.effective("overflow").as_str().unwrap_or_default();
+        if !overflow.starts_with("reject-publish") {
+            return None;
+        }
+
+        let usage = self.reached_limit()?;
         let advice = "start its consumer, or raise the limit; if no service needs the queue, delete it";
-        Some((format!("is full ({full}) and refuses events"), advice))
+        Some((format!("is full ({usage}) and rejects events"), advice))
+    }
+
+    /// Describes the length limit that the queue has reached, if any: for example "7 of 7 messages".
+    fn reached_limit(&self) -> Option<String> {
+        let messages = self.state.messages_ready;
+        if let Some(limit) = self.state.effective("max-length").as_u64()
+            && messages >= limit
+        {
+            return Some(format!("{messages} of {limit} messages"));
+        }
+
+        let bytes = self.state.message_bytes_ready;
+        let limit = self.state.effective("max-length-bytes").as_u64()?;
+        (bytes >= limit).then(|| format!("{bytes} of {limit} bytes"))
     }
 }
 
-/// Returns the queues that are bound to the exchange of events, directly or through other exchanges.
+/// Returns the queues that are bound to the events exchange, directly or through other exchanges.
 fn bound_queues<'a>(queues: &'a [QueueState], bindings: &'a [BindingState]) -> Vec<BoundQueue<'a>> {
     let mut patterns: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for binding in bindings.iter().filter(|binding| binding.source == EVENTS_EXCHANGE) {
+        // Follow exchange-to-exchange bindings down to the queues. `seen` guards against cycles.
         let mut destinations = vec![(binding.destination.as_str(), binding.destination_type.as_str())];
         let mut seen = BTreeSet::new();
         while let Some((name, kind)) = destinations.pop() {
@@ -172,6 +192,7 @@ fn bound_queues<'a>(queues: &'a [QueueState], bindings: &'a [BindingState]) -> V
             }
         }
     }
+
     let bound = |state: &'a QueueState| {
         Some(BoundQueue {
             state,
@@ -187,21 +208,26 @@ fn any_matches(patterns: &[impl AsRef<str>], event_type: &str) -> bool {
         .any(|pattern| topic_matches(pattern.as_ref(), event_type))
 }
 
-/// Returns a finding for each faulty queue, and then one for each type in `refused` that none of these queues explains.
-/// `silent` has the names of the queues whose leader did not answer.
-fn findings(bound: &[BoundQueue<'_>], refused: &RefusedEvents, silent: &BTreeSet<&str>) -> Vec<Finding> {
-    let (mut findings, mut explained) = (Vec::new(), BTreeSet::new());
+/// Returns a finding for each failing queue, and then one for each type in `rejected` that none of these queues
+/// explains. `unresponsive` has the names of the queues whose leader did not respond.
+fn findings(bound: &[BoundQueue<'_>], rejected: &RefusedEvents, unresponsive: &BTreeSet<&str>) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    let mut explained = BTreeSet::new();
+
     for queue in bound {
         let name = queue.state.name.as_str();
-        let does_not_respond = || {
-            let advice = "restart the node that leads it, or delete the queue and declare it again";
-            silent.contains(name).then(|| ("does not respond".to_owned(), advice))
+        let (problem, advice) = match queue.problem() {
+            Some(known) => known,
+            None if unresponsive.contains(name) => (
+                "does not respond".to_owned(),
+                "restart the node that leads it, or delete the queue and declare it again",
+            ),
+            None => continue,
         };
-        let Some((problem, advice)) = queue.fault().or_else(does_not_respond) else {
-            continue;
-        };
-        let events: i64 = queue.refused(refused).map(|(_, events)| events).sum();
-        explained.extend(queue.refused(refused).map(|(event_type, _)| event_type));
+
+        let events: i64 = queue.rejected(rejected).map(|(_, events)| events).sum();
+        explained.extend(queue.rejected(rejected).map(|(event_type, _)| event_type));
+
         let problem = if events == 0 {
             problem
         } else {
@@ -213,10 +239,12 @@ fn findings(bound: &[BoundQueue<'_>], refused: &RefusedEvents, silent: &BTreeSet
             format!("{advice}. {AFTERWARDS}"),
         ));
     }
-    for (event_type, events) in refused
-        .iter()
-        .filter(|(event_type, _)| !explained.contains(event_type.as_str()))
-    {
+
+    for (event_type, events) in rejected {
+        if explained.contains(event_type.as_str()) {
+            continue;
+        }
+
         let is_bound = |queue: &&BoundQueue<'_>| any_matches(&queue.patterns, event_type);
         let names: Vec<&str> = bound
             .iter()
@@ -224,18 +252,20 @@ fn findings(bound: &[BoundQueue<'_>], refused: &RefusedEvents, silent: &BTreeSet
             .map(|queue| queue.state.name.as_str())
             .collect();
         let advice = format!("check the limits and the nodes of these queues. {AFTERWARDS}");
-        findings.push(unnamed(event_type, *events, &names, &advice));
+        findings.push(unknown_queue_finding(event_type, *events, &names, &advice));
     }
+
     findings
 }
 
-/// Returns the finding for waiting events whose faulty queue could not be identified. `queues` are the candidates.
-fn unnamed(event_type: &str, events: i64, queues: &[&str], advice: &str) -> Finding {
+/// Returns the finding for waiting events whose failing queue could not be identified. `queues` are the candidates.
+fn unknown_queue_finding(event_type: &str, events: i64, queues: &[&str], advice: &str) -> Finding {
     let queues = if queues.is_empty() {
         String::new()
     } else {
         format!(" ({})", queues.join(" or "))
     };
+
     let problem = format!("{events} events wait in the outbox, because a queue did not accept them{queues}");
     Finding::new(format!("events {event_type}"), problem, advice)
 }
@@ -262,25 +292,31 @@ mod tests {
     }
 
     /// Returns the objects and problems of the findings for one queue with these properties, and one healthy queue.
-    fn problems(archive: Value, silent: &[&str]) -> Vec<String> {
+    fn problems(archive: Value, unresponsive: &[&str]) -> Vec<String> {
         let mut queue = json!({ "name": "archive", "messages_ready": 7 });
         queue
             .as_object_mut()
             .unwrap()
             .extend(archive.as_object().unwrap().clone());
         let queues: Vec<QueueState> = serde_json::from_value(json!([queue, { "name": "mailer" }])).unwrap();
-        let binding = |source, destination, destination_type, key| json!({ "source": source, "destination": destination, "destination_type": destination_type, "routing_key": key });
+
+        let binding = |source, destination, kind, key| {
+            json!({
+                "source": source, "destination": destination, "destination_type": kind, "routing_key": key,
+            })
+        };
         let bindings = json!([
             binding("overdue.events", "mailer", "queue", "order.*"),
             binding("overdue.events", "copies", "exchange", "order.closed"),
             binding("copies", "archive", "queue", ""),
         ]);
         let bindings: Vec<BindingState> = serde_json::from_value(bindings).unwrap();
-        let refused = RefusedEvents::from([("order.closed".to_owned(), 20)]);
+
+        let rejected = RefusedEvents::from([("order.closed".to_owned(), 20)]);
         let found = findings(
             &bound_queues(&queues, &bindings),
-            &refused,
-            &silent.iter().copied().collect(),
+            &rejected,
+            &unresponsive.iter().copied().collect(),
         );
         found
             .into_iter()
@@ -288,24 +324,39 @@ mod tests {
             .collect()
     }
 
+    const WAITING: &str = "20 events wait in the outbox";
+
     #[test]
-    fn the_queue_that_refuses_events_is_named() {
+    fn full_queue_is_reported() {
         let limited = json!({ "arguments": { "x-max-length": 7, "x-overflow": "reject-publish" } });
-        let waiting = "20 events wait in the outbox";
-        let full = "queue archive: is full (7 of 7 messages) and refuses events";
-        assert_eq!(problems(limited, &[]), [format!("{full}; {waiting}")]);
+        let expected = format!("queue archive: is full (7 of 7 messages) and rejects events; {WAITING}");
+
+        assert_eq!(problems(limited, &[]), [expected]);
+    }
+
+    #[test]
+    fn queue_without_a_majority_is_reported() {
         let nodes = json!({ "members": ["a", "b", "c"], "online": ["a"] });
-        let lost = "queue archive: does not respond, because too few of its nodes run";
-        assert_eq!(problems(nodes, &[]), [format!("{lost}; {waiting}")]);
-        assert_eq!(
-            problems(json!({}), &["archive"]),
-            [format!("queue archive: does not respond; {waiting}")]
-        );
-        let unknown = "because a queue did not accept them (archive or mailer)";
-        assert_eq!(
-            problems(json!({}), &[]),
-            [format!("events order.closed: {waiting}, {unknown}")]
-        );
+        let expected = format!("queue archive: does not respond, because too few of its nodes run; {WAITING}");
+
+        assert_eq!(problems(nodes, &[]), [expected]);
+    }
+
+    #[test]
+    fn unresponsive_queue_is_reported() {
+        let expected = format!("queue archive: does not respond; {WAITING}");
+        assert_eq!(problems(json!({}), &["archive"]), [expected]);
+    }
+
+    #[test]
+    fn all_candidates_are_listed_if_no_queue_shows_a_problem() {
+        let expected =
+            format!("events order.closed: {WAITING}, because a queue did not accept them (archive or mailer)");
+        assert_eq!(problems(json!({}), &[]), [expected]);
+    }
+
+    #[test]
+    fn full_queue_that_drops_its_oldest_messages_is_not_blamed() {
         let dropping = json!({ "arguments": { "x-max-length": 7, "x-overflow": "drop-head" } });
         assert!(problems(dropping, &[])[0].starts_with("events order.closed"));
     }

@@ -8,7 +8,7 @@ use crate::topology::EVENTS_EXCHANGE;
 use crate::topology::routing::topic_matches;
 use crate::{Management, ManagementError};
 
-/// Routes from the exchange of events to its queues, as the management API shows them.
+/// Routes from the events exchange to its queues, as the management API shows them.
 #[derive(Debug)]
 pub struct EventRoutes {
     bindings: Vec<BindingState>,
@@ -24,8 +24,10 @@ impl EventRoutes {
             .into_iter()
             .map(|queue| queue.name)
             .collect();
+
         let mut bindings = management.bindings(vhost).await?;
         bindings.retain(|binding| binding.source == EVENTS_EXCHANGE);
+
         Ok(Self { bindings, queues })
     }
 
@@ -35,14 +37,22 @@ impl EventRoutes {
     /// [`crate::OutgoingMessage::directly_to`]).
     #[must_use]
     pub fn queues(&self, event_type: &str) -> Option<BTreeSet<&str>> {
-        let bound = || {
-            self.bindings
-                .iter()
-                .filter(|binding| topic_matches(&binding.routing_key, event_type))
-        };
-        let is_addressable =
-            !self.queues.contains(event_type) && bound().all(|binding| binding.destination_type == "queue");
-        is_addressable.then(|| bound().map(|binding| binding.destination.as_str()).collect())
+        if self.queues.contains(event_type) {
+            return None;
+        }
+
+        let mut queues = BTreeSet::new();
+        for binding in &self.bindings {
+            if !topic_matches(&binding.routing_key, event_type) {
+                continue;
+            }
+            if binding.destination_type != "queue" {
+                return None;
+            }
+            queues.insert(binding.destination.as_str());
+        }
+
+        Some(queues)
     }
 }
 
@@ -51,7 +61,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn events_are_sent_to_a_queue_alone_only_if_no_other_receives_them() {
+    fn queues_are_listed_only_if_each_can_be_addressed_directly() {
         let binding = |destination: &str, destination_type: &str, routing_key: &str| BindingState {
             source: EVENTS_EXCHANGE.to_owned(),
             destination: destination.to_owned(),
@@ -68,6 +78,7 @@ mod tests {
             bindings,
             queues: ["mailer", "order.paid"].map(str::to_owned).into(),
         };
+
         assert_eq!(routes.queues("order.closed"), Some(["mailer"].into()));
         assert_eq!(
             routes.queues("order.paid"),

@@ -7,25 +7,38 @@ use lapin::options::{BasicPublishOptions, ExchangeDeclareOptions, QueueDeclareOp
 use lapin::types::FieldTable;
 use lapin::{BasicProperties, Channel, Connection, ExchangeKind};
 
-use crate::connection::close;
+use crate::connection::{REPLY_SUCCESS, close};
 use crate::topology::routing::group_of_queue;
 use crate::{Broker, BrokerError, QueueState, Topology};
 
-/// A connection that declares or queries objects. The broker closes a channel when it refuses a request, so a check
+/// A connection that declares or queries objects. The broker closes a channel when it rejects a request, so a check
 /// needs several.
 pub(super) struct Inspection<'a> {
     pub(super) broker: &'a Broker,
     pub(super) connection: &'a Connection,
 }
 
-/// Objects to which the user has no right: names of exchanges, and of groups of queues. A group consists of the queues
-/// whose names have the same prefix (`group_of_queue`), to which a user has the same rights. A refused object is not
-/// queried again, because the broker logs each refusal as an error.
+/// Objects on which the user has no permission: names of exchanges, and of groups of queues. A group consists of the
+/// queues whose names have the same prefix (`group_of_queue`), on which a user has the same permissions. A rejected
+/// object is not queried again, because the broker logs each rejection as an error.
 #[derive(Default)]
-pub(super) struct Refusals {
+pub(super) struct DeniedObjects {
     names: HashSet<String>,
-    /// The most recent refusal, for a caller that needs an error to report.
+    /// The most recent rejection, for a caller that needs an error to report.
     pub(super) last: Option<BrokerError>,
+}
+
+impl DeniedObjects {
+    /// Remembers that access to `name` was denied. Any other error is returned.
+    fn record(&mut self, name: &str, error: BrokerError) -> Result<(), BrokerError> {
+        if !matches!(error, BrokerError::AccessRefused(_)) {
+            return Err(error);
+        }
+
+        self.names.insert(name.to_owned());
+        self.last = Some(error);
+        Ok(())
+    }
 }
 
 /// Opens a connection, runs `work` on it, and closes it. `purpose` is shown in RabbitMQ's list of connections.
@@ -40,6 +53,7 @@ pub(super) async fn inspect<T>(
         connection: &connection,
     })
     .await;
+
     close(&connection).await;
     outcome
 }
@@ -49,14 +63,15 @@ impl Inspection<'_> {
         self.broker.channel(self.connection).await
     }
 
-    /// Makes requests on a channel of their own. The outer error means that no channel could be opened.
+    /// Makes requests on a dedicated channel. The outer error means that no channel could be opened.
     pub(super) async fn attempt<T>(
         &self,
         requests: impl AsyncFnOnce(&Channel) -> lapin::Result<T>,
     ) -> Result<Result<T, BrokerError>, BrokerError> {
         let channel = self.channel().await?;
         let outcome = requests(&channel).await.map_err(|error| self.broker.error(&error));
-        let _ = channel.close(200, "OK".into()).await;
+
+        let _ = channel.close(REPLY_SUCCESS, "OK".into()).await;
         Ok(outcome)
     }
 
@@ -65,54 +80,52 @@ impl Inspection<'_> {
     pub(super) async fn try_publishing(&self, exchange: &str) -> Result<(), BrokerError> {
         let publish = async |channel: &Channel| {
             channel.tx_select().await?;
-            let (options, properties) = (BasicPublishOptions::default(), BasicProperties::default());
-            drop(
-                channel
-                    .basic_publish(exchange.into(), "doctor.nowhere".into(), options, b"", properties)
-                    .await?,
-            );
+            let options = BasicPublishOptions::default();
+            let properties = BasicProperties::default();
+            channel
+                .basic_publish(exchange.into(), "doctor.nowhere".into(), options, b"", properties)
+                .await?;
             channel.tx_rollback().await
         };
+
         self.attempt(publish).await?
     }
 
-    /// Checks that all objects exist, and returns the queues. Objects to which the user has no right are skipped.
+    /// Checks that all objects exist, and returns the queues. Objects on which the user has no permission are skipped.
     pub(super) async fn find_all(
         &self,
         topology: &Topology,
-        refusals: &mut Refusals,
+        denied: &mut DeniedObjects,
     ) -> Result<Vec<QueueState>, BrokerError> {
-        // Each object is a pair: the name under which a refusal is remembered, and the queue's name, or `None` for an
-        // exchange.
-        let mut objects: Vec<_> = topology
-            .exchanges
-            .iter()
-            .map(|exchange| (exchange.name, None))
-            .collect();
-        objects.extend(
-            topology
-                .queues
-                .iter()
-                .map(|queue| (group_of_queue(&queue.name), Some(&queue.name))),
-        );
-        let (mut channel, mut queues) = (self.channel().await?, Vec::new());
-        for (exchange_or_group, queue) in objects {
-            if refusals.names.contains(exchange_or_group) {
+        let mut channel = self.channel().await?;
+
+        for exchange in &topology.exchanges {
+            if denied.names.contains(exchange.name) {
                 continue;
             }
-            let found = match queue {
-                Some(queue) => find_queue(queue, &channel).await.map(|state| queues.push(state)),
-                None => find_exchange(exchange_or_group, &channel).await,
-            };
-            match found.map_err(|error| self.broker.error(&error)) {
-                Err(refusal @ BrokerError::AccessRefused(_)) => {
-                    refusals.names.insert(exchange_or_group.to_owned());
-                    refusals.last = Some(refusal);
-                    channel = self.channel().await?;
-                }
-                found => found?,
+
+            if let Err(error) = find_exchange(exchange.name, &channel).await {
+                denied.record(exchange.name, self.broker.error(&error))?;
+                channel = self.channel().await?;
             }
         }
+
+        let mut queues = Vec::new();
+        for queue in &topology.queues {
+            let group = group_of_queue(&queue.name);
+            if denied.names.contains(group) {
+                continue;
+            }
+
+            match find_queue(&queue.name, &channel).await {
+                Ok(state) => queues.push(state),
+                Err(error) => {
+                    denied.record(group, self.broker.error(&error))?;
+                    channel = self.channel().await?;
+                }
+            }
+        }
+
         Ok(queues)
     }
 }
@@ -123,6 +136,7 @@ pub(super) async fn find_exchange(name: &str, channel: &Channel) -> lapin::Resul
         passive: true,
         ..ExchangeDeclareOptions::default()
     };
+
     channel
         .exchange_declare(name.into(), ExchangeKind::Topic, options, FieldTable::default())
         .await
@@ -137,16 +151,13 @@ pub(super) async fn find_queue(name: &str, channel: &Channel) -> lapin::Result<Q
     let found = channel
         .queue_declare(name.into(), options, FieldTable::default())
         .await?;
-    let (name, ready, consumers) = (
-        name.to_owned(),
-        found.message_count().into(),
-        found.consumer_count().into(),
-    );
+    let ready = found.message_count().into();
+
     Ok(QueueState {
-        name,
+        name: name.to_owned(),
         messages: Some(ready),
         messages_ready: ready,
-        consumers,
+        consumers: found.consumer_count().into(),
         ..QueueState::default()
     })
 }

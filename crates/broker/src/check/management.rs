@@ -46,26 +46,28 @@ pub enum ManagementError {
     Unreachable {
         /// Host and port.
         address: String,
-        /// Reason in words.
+        /// Description of the error.
         reason: String,
     },
     /// The user or password is wrong, or the user lacks the tag `monitoring`.
     #[error(
-        "the management API refused access: the user and password must be right, and the user needs the tag `monitoring` and access to the virtual host"
+        "the management API refused access: the user and password must be correct, and the user needs the tag \
+         `monitoring` and access to the virtual host"
     )]
     AccessRefused,
 }
 
 /// Maximum time until the API has replied.
-const REPLY_TIMEOUT: Duration = Duration::from_secs(10);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Management {
     /// Creates a client for a URL of the form `http://user:password@host:port`, without connecting.
     pub fn new(url: &SecretString) -> Result<Self, ManagementError> {
         let (base, login) = parse(url.expose_secret())?;
         ca::check_url(&base).map_err(|error| ManagementError::BadUrl(error.to_string()))?;
-        let client = HttpClient::new(|| reqwest::Client::builder().timeout(REPLY_TIMEOUT))
+        let client = HttpClient::new(|| reqwest::Client::builder().timeout(RESPONSE_TIMEOUT))
             .map_err(|error| ManagementError::BadUrl(causes(&error)))?;
+
         Ok(Self {
             client,
             base,
@@ -74,19 +76,20 @@ impl Management {
         })
     }
 
-    /// Names the file that contains the URL. The file is read again when the login is refused, because the password may
-    /// have changed.
+    /// Names the file that contains the URL. The file is read again when the login is rejected, because the password
+    /// may have changed.
     #[must_use]
     pub fn with_url_file(self, file: Option<PathBuf>) -> Self {
         Self { file, ..self }
     }
 
-    /// Reads the URL's file again, and returns its login if that differs from the one that the API has refused.
-    fn changed_login(&self, refused: &Login) -> Option<Login> {
+    /// Reads the URL's file again, and returns its login if that differs from the one that the API has rejected.
+    fn changed_login(&self, rejected: &Login) -> Option<Login> {
         let text = text::read_again(self.file.as_ref()?)?;
         let (_, login) = parse(text::bare(&text)).ok()?;
+
         let is_same =
-            (&login.user, login.password.expose_secret()) == (&refused.user, refused.password.expose_secret());
+            login.user == rejected.user && login.password.expose_secret() == rejected.password.expose_secret();
         (!is_same).then_some(login)
     }
 
@@ -115,7 +118,7 @@ impl Management {
         self.get(&["consumers", vhost]).await
     }
 
-    /// Returns the feature flags, or `None` if the user lacks the right to list them.
+    /// Returns the feature flags, or `None` if the user lacks the permission to list them.
     pub(crate) async fn feature_flags(&self) -> Result<Option<Vec<FeatureFlag>>, ManagementError> {
         match self.get(&["feature-flags"]).await {
             Ok(flags) => Ok(Some(flags)),
@@ -134,11 +137,12 @@ impl Management {
     /// Queries `/api/<path>`. Each segment of the path is percent-encoded.
     async fn get<T: DeserializeOwned>(&self, path: &[&str]) -> Result<T, ManagementError> {
         let response = self.request(path).await?;
+
         match response.status().as_u16() {
             200 => response.json().await.map_err(|error| self.unreachable(causes(&error))),
-            // An HTTP proxy can also respond with 401 or 403. The status counts as the API's refusal only if no proxy
+            // An HTTP proxy can also respond with 401 or 403. The status counts as the API's rejection only if no proxy
             // is used (`proxy_note` is empty), or if the response has RabbitMQ's headers.
-            401 | 403 if self.client.proxy_note(&self.base).is_empty() || is_of_api(&response) => {
+            401 | 403 if self.client.proxy_note(&self.base).is_empty() || is_from_rabbitmq(&response) => {
                 Err(ManagementError::AccessRefused)
             }
             status => {
@@ -155,11 +159,12 @@ impl Management {
             Ok(_) => Verdict::Accepted,
             Err(_) => Verdict::Untested,
         };
+
         self.login
             .call(
                 |login| self.request_as(login, path),
                 verdict,
-                |refused| self.changed_login(refused),
+                |rejected| self.changed_login(rejected),
             )
             .await
     }
@@ -174,6 +179,7 @@ impl Management {
             self.base.as_str().trim_end_matches('/'),
             segments.join("/")
         );
+
         let request = self
             .client
             .to(&self.base)
@@ -193,7 +199,7 @@ impl Management {
 }
 
 /// Returns true if the response comes from RabbitMQ: its server is Cowboy, or its request for a login names RabbitMQ.
-fn is_of_api(response: &reqwest::Response) -> bool {
+fn is_from_rabbitmq(response: &reqwest::Response) -> bool {
     let header = |name: &str| {
         response
             .headers()
@@ -201,6 +207,7 @@ fn is_of_api(response: &reqwest::Response) -> bool {
             .and_then(|value| value.to_str().ok())
             .unwrap_or_default()
     };
+
     header("server").eq_ignore_ascii_case("cowboy") || header("www-authenticate").contains("RabbitMQ")
 }
 
@@ -210,6 +217,7 @@ fn parse(url: &str) -> Result<(Url, Login), ManagementError> {
     if url.trim().contains(['\n', '\r']) {
         return Err(bad("it has several lines; it must have one".to_owned()));
     }
+
     let advice = "write `/`, `?`, `#` and `@` in a password as %2F, %3F, %23 and %40";
     let mut base: Url = url
         .parse()
@@ -220,6 +228,7 @@ fn parse(url: &str) -> Result<(Url, Login), ManagementError> {
     if !matches!(base.scheme(), "http" | "https") {
         return Err(bad(format!("the scheme is {}, not http or https", base.scheme())));
     }
+
     let decode = |text: &str| percent_decode_str(text).decode_utf8_lossy().into_owned();
     let login = Login {
         user: decode(base.username()),
@@ -227,5 +236,6 @@ fn parse(url: &str) -> Result<(Url, Login), ManagementError> {
     };
     let _ = base.set_username("");
     let _ = base.set_password(None);
+
     Ok((base, login))
 }

@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-/// A queue of a virtual host. RabbitMQ updates the figures every few seconds.
+/// A queue of a virtual host. RabbitMQ updates the statistics every few seconds.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub struct QueueState {
@@ -49,7 +49,7 @@ pub(crate) struct Overview {
 #[derive(Debug, Deserialize)]
 pub(crate) struct Node {
     pub(crate) name: String,
-    /// `None` if the node has not reported its figures yet.
+    /// `None` if the node has not reported its statistics yet.
     pub(crate) running: Option<bool>,
     #[serde(default)]
     pub(crate) mem_alarm: bool,
@@ -72,7 +72,7 @@ pub(crate) struct ExchangeState {
 #[derive(Debug, Deserialize)]
 pub(crate) struct ConsumerState {
     pub(crate) queue: ConsumedQueue,
-    /// An object, or an empty list if RabbitMQ has no figures of the consumer's channel yet.
+    /// An object, or an empty list if RabbitMQ has no statistics of the consumer's channel yet.
     #[serde(default)]
     pub(crate) channel_details: Value,
     pub(crate) consumer_tag: String,
@@ -106,6 +106,7 @@ impl QueueState {
     pub(crate) fn effective(&self, name: &str) -> &Value {
         let argument = self.arguments.get(&format!("x-{name}")).unwrap_or(&Value::Null);
         let policy = &self.effective_policy_definition[name];
+
         match (argument.as_i64(), policy.as_i64()) {
             (Some(by_argument), Some(by_policy)) if by_policy < by_argument => policy,
             _ if argument.is_null() => policy,
@@ -131,6 +132,7 @@ impl QueueState {
     /// `messages`, but not as ready, unacknowledged or delayed. This difference is the only sign of a dead-lettered
     /// message that cannot be routed.
     #[must_use]
+    // RENAME: awaiting_dead_lettering
     pub fn held(&self) -> u64 {
         let others = self.messages_ready + self.messages_unacknowledged + self.messages_delayed;
         self.messages.unwrap_or(0).saturating_sub(others)
@@ -145,13 +147,14 @@ mod tests {
 
     #[test]
     fn messages_that_rabbitmq_delays_by_their_header_are_not_stuck() {
-        let held = |queue: Value| serde_json::from_value::<QueueState>(queue).unwrap().held();
+        let stuck = |queue: Value| serde_json::from_value::<QueueState>(queue).unwrap().held();
+
         assert_eq!(
-            held(json!({ "name": "a", "messages": 7, "messages_ready": 2, "messages_unacknowledged": 1 })),
+            stuck(json!({ "name": "a", "messages": 7, "messages_ready": 2, "messages_unacknowledged": 1 })),
             4
         );
         assert_eq!(
-            held(json!({ "name": "a", "messages": 7, "messages_ready": 2, "messages_delayed": 5 })),
+            stuck(json!({ "name": "a", "messages": 7, "messages_ready": 2, "messages_delayed": 5 })),
             0
         );
     }

@@ -1,11 +1,14 @@
 //! Creation and checks of the topology on a live broker.
 //!
-//! [`declare`] creates the topology, and [`owner`] marks the virtual host as that of one database. [`ready`] checks
-//! while a role runs whether its objects exist. [`verify`] compares the broker with the topology, for which
-//! [`broker_state`] and [`version`] examine the responses of the [`management`] API, which [`management_state`]
-//! defines. [`doctor`] adds the rights of the user and the [`alarms`]. [`depths`] counts the messages in the queues,
-//! and [`users`] lists the rights of each role. `event_queues` finds queues that accept no events, and `event_routes`
-//! lists the queues behind each type of event. Requests through AMQP use an [`inspection`].
+//! - [`declare`] creates the topology, and [`owner`] marks the virtual host as that of one database.
+//! - [`ready`] checks whether the objects of a running role exist.
+//! - [`verify`] compares the broker with the topology, using [`broker_state`] and [`version`].
+//! - [`doctor`] adds the user's permissions and the [`alarms`].
+//! - [`depths`] counts the messages in the queues, and [`users`] lists the permissions of each role.
+//! - [`event_queues`] finds queues that reject events, and [`event_routes`] lists the queues of each event type.
+//!
+//! The checks query the broker through AMQP ([`inspection`]) and through the [`management`] API, whose responses are
+//! defined in [`management_state`].
 
 pub(crate) mod alarms;
 pub(crate) mod broker_state;

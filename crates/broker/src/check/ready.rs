@@ -1,16 +1,16 @@
 //! Readiness of the broker for a role.
 //!
-//! A passive declaration checks that an object exists. It needs different rights in different versions: none before
-//! RabbitMQ 4.2.6, the right to configure the object in 4.2.6 and 4.3.0, and any right to it since 4.2.7 and 4.3.1. A
-//! refusal therefore does not mean that the object is missing. A refused object is skipped, and if it is missing after
-//! all, publishing or consuming fails later.
+//! A passive declaration checks that an object exists. It needs different permissions in different versions: none
+//! before RabbitMQ 4.2.6, the permission to configure the object in 4.2.6 and 4.3.0, and any permission on it since
+//! 4.2.7 and 4.3.1. A rejection therefore does not mean that the object is missing. A rejected object is skipped, and
+//! if it is missing after all, publishing or consuming fails later.
 
 use std::time::Duration;
 
 use lapin::Connection;
 use tokio::time::timeout;
 
-use super::inspection::{Inspection, Refusals, inspect};
+use super::inspection::{DeniedObjects, Inspection, inspect};
 use crate::connection::close;
 use crate::topology::LANES_EXCHANGE;
 use crate::{Broker, BrokerError, Topology};
@@ -19,14 +19,15 @@ use crate::{Broker, BrokerError, Topology};
 const BLOCKED_WITHIN: Duration = Duration::from_secs(1);
 
 /// Checks that all exchanges and queues of the topology exist. Each role does so before it starts, for the objects that
-/// it uses ([`Topology::used_by`]). Objects to which the user has no right are skipped.
+/// it uses ([`Topology::used_by`]). Objects on which the user has no permission are skipped.
 ///
 /// # Errors
 /// [`BrokerError::Topology`] with the first object that is missing.
 pub async fn check_presence(topology: &Topology, broker: &Broker) -> Result<(), BrokerError> {
-    let mut refusals = Refusals::default();
+    let mut denied = DeniedObjects::default();
     inspect(broker, "check", async |inspection| {
-        inspection.find_all(topology, &mut refusals).await.map(drop)
+        inspection.find_all(topology, &mut denied).await?;
+        Ok(())
     })
     .await
 }
@@ -39,7 +40,7 @@ pub struct BrokerProbe {
     /// block lasts, because it cannot be closed before the broker reads again, and each new one would be blocked as
     /// well.
     blocked: Option<Connection>,
-    refusals: Refusals,
+    denied: DeniedObjects,
 }
 
 impl BrokerProbe {
@@ -50,7 +51,7 @@ impl BrokerProbe {
             broker,
             topology,
             blocked: None,
-            refusals: Refusals::default(),
+            denied: DeniedObjects::default(),
         }
     }
 
@@ -67,6 +68,7 @@ impl BrokerProbe {
             }
             close(&connection).await;
         }
+
         let connection = self.broker.connect("readiness").await?;
         let outcome = self.check_with(&connection).await;
         if matches!(outcome, Err(BrokerError::Blocked)) {
@@ -74,6 +76,7 @@ impl BrokerProbe {
         } else {
             close(&connection).await;
         }
+
         outcome
     }
 
@@ -82,10 +85,11 @@ impl BrokerProbe {
             broker: &self.broker,
             connection,
         };
-        inspection.find_all(&self.topology, &mut self.refusals).await?;
+        inspection.find_all(&self.topology, &mut self.denied).await?;
+
         match timeout(BLOCKED_WITHIN, inspection.try_publishing(LANES_EXCHANGE)).await {
-            // A refusal counts as ready, because a role whose user lacks this right does not publish to the lanes. The
-            // AMQP library may report the refusal as a closed channel (`Protocol`).
+            // A rejection counts as ready, because a role whose user lacks this permission does not publish to the
+            // lanes. The AMQP library may report the rejection as a closed channel (`Protocol`).
             Ok(Ok(()) | Err(BrokerError::AccessRefused(_) | BrokerError::Protocol(_))) => Ok(()),
             Ok(Err(error)) => Err(error),
             Err(_) => Err(BrokerError::Blocked),

@@ -3,8 +3,8 @@
 use order::TimeoutKind;
 use serde_json::{Value, json};
 
-/// A user of the broker with no more rights than it needs. Each right is a regular expression for names of objects
-/// (<https://www.rabbitmq.com/docs/access-control#authorisation>).
+/// A user of the broker with no more permissions than it needs. Each permission is a regular expression for names of
+/// objects (<https://www.rabbitmq.com/docs/access-control#authorisation>).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BrokerUser {
     /// Name of the user, which states its purpose: `overdue-publisher`, `overdue-timers`, `overdue-relay`,
@@ -21,7 +21,7 @@ pub struct BrokerUser {
 }
 
 impl BrokerUser {
-    /// Returns the entry of a definitions file that gives these rights to the user `name`.
+    /// Returns the entry of a definitions file that gives these permissions to the user `name`.
     #[must_use]
     pub fn permission(&self, name: &str, vhost: &str) -> Value {
         json!({ "user": name, "vhost": vhost, "configure": self.configure, "write": self.write, "read": self.read })
@@ -43,11 +43,12 @@ pub fn users() -> [BrokerUser; 6] {
         read: read.into(),
         tags: "",
     };
+
     [
         // Services that publish order IDs themselves may not publish events, because subscribers trust every event to
         // come from Overdue.
         user("overdue-publisher", "^overdue[.]delay$", NOTHING),
-        // Services that only arm and cancel timers need no other right.
+        // Services that only arm and cancel timers need no other permission.
         user("overdue-timers", "^overdue[.]commands$", NOTHING),
         user("overdue-relay", "^overdue[.](lanes|events)$", NOTHING),
         user(
@@ -62,8 +63,8 @@ pub fn users() -> [BrokerUser; 6] {
             "^overdue[.](lanes|parked)$",
             "^overdue[.]v1[.]webhook[.]",
         ),
-        // The commands `topology`, `doctor` and `parked` use this one. Binding a queue needs the rights to write to it
-        // and to read the exchange.
+        // The commands `topology`, `doctor` and `parked` use this one. Binding a queue needs the permissions to write
+        // to it and to read the exchange.
         BrokerUser {
             configure: ALL,
             tags: "monitoring",
@@ -77,5 +78,6 @@ pub fn users() -> [BrokerUser; 6] {
 pub fn user_definitions(vhost: &str) -> Value {
     let permissions = users().map(|user| user.permission(user.name, vhost));
     let users = users().map(|user| json!({ "name": user.name, "password_hash": "", "tags": user.tags }));
+
     json!({ "users": users, "permissions": permissions })
 }

@@ -13,9 +13,9 @@ use crate::{Broker, BrokerError, Management, QueueState, Topology};
 /// The result of a check.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Verification {
-    /// The faults. If there are none, everything that was checked is correct.
+    /// The problems. If there are none, everything that was checked is correct.
     pub findings: Vec<Finding>,
-    /// Notes about the broker that are not faults by themselves.
+    /// Notes about the broker that are not problems by themselves.
     pub notes: Vec<Finding>,
     /// Checks that could not be made, with the reason.
     pub unchecked: Vec<String>,
@@ -28,9 +28,10 @@ pub struct Verification {
 /// Command that creates all missing objects.
 const DECLARE: &str = "overdue topology declare";
 
-/// Warning before the commands that delete a queue, as a comment of the shell. RabbitMQ counts unacknowledged messages
+/// Shell comment that is printed before the commands that delete a queue. RabbitMQ counts unacknowledged messages
 /// only every five seconds, so a queue that is in use may seem empty.
-const STOP_FIRST: &str = "# stop all processes of Overdue first, and verify again if any ran: messages that they had not acknowledged return to the queue, and messages that they publish while it is replaced are lost";
+const STOP_FIRST: &str = "# stop all processes of Overdue first, and verify again if any ran: messages that \
+    they had not acknowledged return to the queue, and messages that they publish while it is replaced are lost";
 
 /// Compares the live broker with the topology, without a change to it. AMQP shows which objects exist and whether their
 /// arguments are right. The management API adds bindings, policies that change the dead-lettering, the broker's version
@@ -45,10 +46,12 @@ pub async fn verify(
         None => None,
     };
     let loaded = state.as_ref().and_then(|state| state.as_ref().ok());
+
     let mut verification = inspect(broker, "verify", async |inspection| {
         verify_by_amqp(&inspection, topology, loaded).await
     })
     .await?;
+
     match state {
         Some(Ok(state)) => verify_state(topology, broker, &state, &mut verification),
         // A check that the user has requested and that failed must not count as passed.
@@ -64,6 +67,7 @@ pub async fn verify(
             ));
         }
     }
+
     if verification
         .findings
         .iter()
@@ -71,6 +75,7 @@ pub async fn verify(
     {
         verification.commands.push(DECLARE.to_owned());
     }
+
     Ok(verification)
 }
 
@@ -79,12 +84,13 @@ fn verify_state(topology: &Topology, broker: &Broker, state: &BrokerState, verif
     verification.findings.extend(state.compare(topology));
     verification
         .notes
-        .extend(state.notes(topology, &quoted(broker.vhost())));
+        .extend(state.notes(topology, &shell_quote(broker.vhost())));
     verification
         .left_over
         .extend(state.left_over(topology).map(|queue| left_over(broker, queue)));
+
     if state.feature_flags.is_none() {
-        let advice = "the user has no right to list them; older brokers require the tag `administrator`";
+        let advice = "the user has no permission to list them; older brokers require the tag `administrator`";
         verification.unchecked.push(format!("feature flags: {advice}"));
     }
 }
@@ -98,16 +104,18 @@ fn left_over(broker: &Broker, queue: &QueueState) -> Finding {
         }
         Some(0) => format!(
             "it is empty: once no process runs with its settings, and none will start with them, run `{}`",
-            delete(broker, &queue.name)
+            delete_command(broker, &queue.name)
         ),
         Some(messages) if is_due_queue(&queue.name) => format!(
-            "{messages} messages wait in it: run a worker with the earlier settings until it is empty, then verify again"
+            "{messages} messages wait in it: run a worker with the earlier settings until it is empty, then \
+             verify again"
         ),
         Some(messages) => {
             format!("{messages} messages wait in it and leave when they expire: verify again later")
         }
         None => "RabbitMQ has not counted its messages yet: verify again in a minute".to_owned(),
     };
+
     Finding::new(
         format!("queue {}", queue.name),
         "belongs to other settings, or to another version",
@@ -116,12 +124,15 @@ fn left_over(broker: &Broker, queue: &QueueState) -> Finding {
 }
 
 /// Returns the command that deletes a queue.
-fn delete(broker: &Broker, queue: &str) -> String {
-    format!("rabbitmqctl --vhost {} delete_queue {queue}", quoted(broker.vhost()))
+fn delete_command(broker: &Broker, queue: &str) -> String {
+    format!(
+        "rabbitmqctl --vhost {} delete_queue {queue}",
+        shell_quote(broker.vhost())
+    )
 }
 
-/// Returns a word as it must stand in a shell's command.
-fn quoted(word: &str) -> String {
+/// Quotes a word for a shell command, if necessary.
+fn shell_quote(word: &str) -> String {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "/_.-".contains(c);
     if word.chars().all(is_plain) {
         word.to_owned()
@@ -131,13 +142,15 @@ fn quoted(word: &str) -> String {
 }
 
 /// Checks that all objects exist and have the right arguments. A passive declaration shows whether an object exists. An
-/// active one of an existing object changes nothing, but is refused if the arguments differ.
+/// active one of an existing object changes nothing, but is rejected if the arguments differ.
 async fn verify_by_amqp(
     inspection: &Inspection<'_>,
     topology: &Topology,
     state: Option<&BrokerState>,
 ) -> Result<Verification, BrokerError> {
-    let (mut findings, mut commands) = (Vec::new(), Vec::new());
+    let mut findings = Vec::new();
+    let mut commands = Vec::new();
+
     for exchange in &topology.exchanges {
         let declare = async |channel: &Channel| {
             find_exchange(exchange.name, channel).await?;
@@ -146,9 +159,11 @@ async fn verify_by_amqp(
         let Err(error) = inspection.attempt(declare).await? else {
             continue;
         };
+
         let replace = || format!("delete it and run `{DECLARE}`");
         findings.push(object_finding(format!("exchange {}", exchange.name), error, replace)?);
     }
+
     for queue in &topology.queues {
         let mut ready = 0;
         let declare = async |channel: &Channel| {
@@ -158,26 +173,28 @@ async fn verify_by_amqp(
         let Err(error) = inspection.attempt(declare).await? else {
             continue;
         };
+
         // A queue with other arguments must be deleted and declared again, but not while it has messages. Only the
         // management API (`state`) can show that it is empty, because AMQP counts neither unacknowledged messages nor
         // expired ones that the next queue has not accepted.
-        let replace = || match state
-            .and_then(|state| state.messages(&queue.name))
-            .map(|all| all.max(ready))
-        {
+        let total = state.and_then(|state| state.messages(&queue.name));
+        let replace = || match total.map(|total| total.max(ready)) {
             Some(0) => {
-                commands.push(delete(inspection.broker, &queue.name));
+                commands.push(delete_command(inspection.broker, &queue.name));
                 format!("stop all processes, delete the queue, which is empty, and run `{DECLARE}`")
             }
             Some(messages) => format!(
-                "{messages} messages wait in it: stop the relays, so that new ones wait in the outbox, and verify again when it is empty"
+                "{messages} messages wait in it: stop the relays, so that new ones wait in the outbox, and \
+                 verify again when it is empty"
             ),
             None => format!(
-                "stop all processes, delete the queue once the management API shows that it is empty, and run `{DECLARE}`"
+                "stop all processes, delete the queue once the management API shows that it is empty, and \
+                 run `{DECLARE}`"
             ),
         };
         findings.push(object_finding(format!("queue {}", queue.name), error, replace)?);
     }
+
     if !commands.is_empty() {
         commands.insert(0, STOP_FIRST.to_owned());
     }
@@ -188,7 +205,7 @@ async fn verify_by_amqp(
     })
 }
 
-/// Returns the finding for a refused declaration. `replace` is called for an object with other arguments, and returns
+/// Returns the finding for a rejected declaration. `replace` is called for an object with other arguments, and returns
 /// the advice.
 fn object_finding(
     object: String,
@@ -206,5 +223,6 @@ fn object_finding(
         ),
         other => return Err(other),
     };
+
     Ok(Finding::new(object, problem, advice))
 }

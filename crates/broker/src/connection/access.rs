@@ -28,8 +28,8 @@ pub(crate) struct Access {
 const HEARTBEAT_S: u16 = 15;
 
 impl Access {
-    /// Reads the URL and the certificates that it names. `ca_file` contains authorities that are trusted in addition to
-    /// those in the URL's `cacertfile`.
+    /// Reads the URL and the certificates that it names. `ca_file` contains CA certificates that are trusted in
+    /// addition to those in the URL's `cacertfile`.
     pub(crate) fn new(url: &SecretString, ca_file: Option<&PathBuf>) -> Result<Self, BrokerError> {
         let AmqpUrl {
             mut uri,
@@ -39,24 +39,26 @@ impl Access {
             connect_timeout,
         } = url.expose_secret().parse().map_err(BrokerError::BadUrl)?;
         uri.query.heartbeat.get_or_insert(HEARTBEAT_S);
+
         let mut tls = Tls::default();
-        let authorities = [url_ca_file.as_ref(), ca_file].into_iter().flatten();
-        for file in authorities.clone() {
+        let ca_files = [url_ca_file.as_ref(), ca_file].into_iter().flatten();
+        for file in ca_files.clone() {
             tls.trust(file)?;
         }
         if let Some((certificate, key)) = &identity_files {
             tls.identify(certificate, key)?;
         }
         if uri.scheme == AMQPScheme::AMQPS {
-            tls.check_authorities()?;
+            tls.check_ca_certificates()?;
         }
+
         let identity = identity_files.iter().flat_map(|(certificate, key)| [certificate, key]);
-        let files = authorities.chain(identity);
-        // `tls` has just read these files without an error. A file that has vanished since counts as empty.
-        let files = files.map(|file| std::fs::read(file).unwrap_or_default());
-        let sources = std::iter::once(url.expose_secret().as_bytes().to_vec())
-            .chain(files)
-            .collect();
+        let mut sources = vec![url.expose_secret().as_bytes().to_vec()];
+        for file in ca_files.chain(identity) {
+            // `tls` has just read these files without an error. A file that has vanished since counts as empty.
+            sources.push(std::fs::read(file).unwrap_or_default());
+        }
+
         Ok(Self {
             uri,
             nodes,

@@ -17,7 +17,7 @@ pub(crate) struct AmqpUrl {
     pub(crate) uri: AMQPUri,
     /// Hosts and ports of the nodes of a cluster.
     pub(crate) hosts: Vec<(String, u16)>,
-    /// `cacertfile`: authorities (PEM) that may sign the broker's certificate, in addition to the system's.
+    /// `cacertfile`: CA certificates (PEM) that may sign the broker's certificate, in addition to the system's.
     pub(crate) ca_file: Option<PathBuf>,
     /// `certfile`, `keyfile`: the client's certificate and its private key (PEM).
     pub(crate) identity_files: Option<(PathBuf, PathBuf)>,
@@ -38,6 +38,7 @@ impl FromStr for AmqpUrl {
                     .to_owned(),
             );
         }
+
         let (text, others) = without_other_hosts(text);
         let url: Url = text.parse().map_err(|error: url::ParseError| error.to_string())?;
         let scheme = match url.scheme() {
@@ -49,6 +50,7 @@ impl FromStr for AmqpUrl {
         if url.fragment().is_some() {
             return Err("write # in the name of a virtual host as %23".to_owned());
         }
+
         let mut hosts = vec![(host.clone(), port)];
         for other in others {
             let url: Url = format!("amqp://{other}")
@@ -56,6 +58,7 @@ impl FromStr for AmqpUrl {
                 .map_err(|error| format!("the host {other:?}: {error}"))?;
             hosts.push(host_and_port(&url, &scheme)?);
         }
+
         // RabbitMQ's clients have the same defaults.
         let user = if url.username().is_empty() {
             "guest"
@@ -66,16 +69,22 @@ impl FromStr for AmqpUrl {
             username: decoded(user, "user")?,
             password: decoded(url.password().unwrap_or("guest"), "password")?,
         };
+
         let vhost = match url.path().strip_prefix('/') {
             None => "/".to_owned(),
             Some("") => {
-                return Err("the name of the virtual host after the last slash is empty; leave the slash out for the virtual host /".to_owned());
+                return Err(
+                    "the name of the virtual host after the last slash is empty; leave the slash out for the \
+                     virtual host /"
+                        .to_owned(),
+                );
             }
             Some(path) if path.contains('/') => {
                 return Err("write a slash in the name of a virtual host as %2F".to_owned());
             }
             Some(path) => decoded(path, "virtual host")?,
         };
+
         let query = AMQPQueryString::default();
         let uri = AMQPUri {
             scheme,
@@ -90,6 +99,7 @@ impl FromStr for AmqpUrl {
             identity_files: None,
             connect_timeout: None,
         };
+
         parsed.read_parameters(&url)?;
         Ok(parsed)
     }
@@ -98,7 +108,9 @@ impl FromStr for AmqpUrl {
 impl AmqpUrl {
     fn read_parameters(&mut self, url: &Url) -> Result<(), String> {
         let query = &mut self.uri.query;
-        let (mut certificate, mut key) = (None, None);
+        let mut certificate = None;
+        let mut key = None;
+
         for (name, value) in url.query_pairs() {
             match name.as_ref() {
                 "heartbeat" => query.heartbeat = Some(number(&name, &value)?),
@@ -126,33 +138,35 @@ impl AmqpUrl {
                 other => return Err(format!("the parameter {other} is not supported")),
             }
         }
+
         self.identity_files = match (certificate, key) {
             (None, None) => None,
             (Some(certificate), Some(key)) => Some((certificate, key)),
             _ => return Err("certfile and keyfile must be given together".to_owned()),
         };
         if (self.ca_file.is_some() || self.identity_files.is_some()) && self.uri.scheme == AMQPScheme::AMQP {
-            return Err("certificates need TLS: begin the URL with amqps://".to_owned());
+            return Err("certificates need TLS: start the URL with amqps://".to_owned());
         }
+
         Ok(())
     }
 }
 
 /// Returns the start and the end of the part with user, password and hosts.
 fn authority(text: &str) -> (usize, usize) {
-    let start = text.find("://").map_or(0, |colon| colon + 3);
-    (
-        start,
-        text[start..]
-            .find(['/', '?', '#'])
-            .map_or(text.len(), |length| start + length),
-    )
+    let start = text.find("://").map_or(0, |colon| colon + "://".len());
+    let end = text[start..]
+        .find(['/', '?', '#'])
+        .map_or(text.len(), |length| start + length);
+
+    (start, end)
 }
 
 /// Returns the part after the hosts: virtual host and parameters. If a password contains an unescaped `/`, `?` or `#`,
-/// the result begins at that character.
+/// the result starts at that character.
 fn after_hosts(text: &str) -> &str {
-    &text[authority(text).1..]
+    let (_, end) = authority(text);
+    &text[end..]
 }
 
 /// Returns the URL with the first host alone, and the other hosts.
@@ -161,6 +175,7 @@ fn without_other_hosts(text: &str) -> (String, Vec<&str>) {
     let hosts_start = text[start..end].rfind('@').map_or(start, |at| start + at + 1);
     let mut all = text[hosts_start..end].split(',');
     let first = all.next().unwrap_or_default();
+
     (
         format!("{}{first}{}", &text[..hosts_start], &text[end..]),
         all.collect(),
@@ -174,12 +189,14 @@ fn host_and_port(url: &Url, scheme: &AMQPScheme) -> Result<(String, u16), String
         Some(Host::Ipv6(ip)) => ip.to_string(),
         None => return Err("the host is missing".to_owned()),
     };
+
     Ok((host, url.port().unwrap_or_else(|| scheme.default_port())))
 }
 
 fn decoded(text: &str, part: &str) -> Result<String, String> {
-    let text = percent_decode_str(text).decode_utf8();
-    text.map(|text| text.into_owned())
+    percent_decode_str(text)
+        .decode_utf8()
+        .map(|text| text.into_owned())
         .map_err(|_| format!("the {part} is not UTF-8"))
 }
 
@@ -206,24 +223,26 @@ mod tests {
             ("amqps://[2001:db8::7]/shop", "2001:db8::7", 5671),
         ] {
             let authority = parsed(url).uri.authority;
-            assert_eq!((authority.host.as_str(), authority.port), (host, port), "{url}");
+            assert_eq!(authority.host.as_str(), host, "{url}");
+            assert_eq!(authority.port, port, "{url}");
         }
     }
 
     #[test]
     fn the_nodes_of_a_cluster_are_separated_by_commas() {
         let url = parsed("amqps://a,b:p@one,two:5673,[::3],4.example:1/shop?heartbeat=7");
+
         let hosts = url
             .hosts
             .iter()
             .map(|(host, port)| (host.as_str(), *port))
             .collect::<Vec<_>>();
         assert_eq!(hosts, [("one", 5671), ("two", 5673), ("::3", 5671), ("4.example", 1)]);
-        assert_eq!(
-            (url.uri.authority.userinfo.username.as_str(), url.uri.vhost.as_str()),
-            ("a,b", "shop")
-        );
+        assert_eq!(url.uri.authority.userinfo.username.as_str(), "a,b");
+        assert_eq!(url.uri.vhost.as_str(), "shop");
+
         assert_eq!(parsed("amqp://one").hosts, [("one".to_owned(), 5672)]);
+
         for bad in ["amqp://one,/shop", "amqp://one,two:x/shop", "amqp://,two/shop"] {
             assert!(bad.parse::<AmqpUrl>().is_err(), "{bad}");
         }
@@ -233,25 +252,28 @@ mod tests {
     fn user_password_and_virtual_host_are_decoded() {
         let uri = parsed("amqp://a%40b:p%2Fw@h/%2Fshop").uri;
         let AMQPUserInfo { username, password } = uri.authority.userinfo;
-        assert_eq!(
-            (username.as_str(), password.as_str(), uri.vhost.as_str()),
-            ("a@b", "p/w", "/shop")
-        );
+        assert_eq!(username.as_str(), "a@b");
+        assert_eq!(password.as_str(), "p/w");
+        assert_eq!(uri.vhost.as_str(), "/shop");
         assert_eq!(parsed("amqp://h").uri.vhost, "/");
     }
 
     #[test]
-    fn parameters_are_read_or_refused_by_name() {
+    fn supported_parameters_are_parsed() {
         let url = parsed(
-            "amqps://h/v?cacertfile=ca.pem&certfile=me.pem&keyfile=me.key&verify=verify_peer&auth_mechanism=EXTERNAL&heartbeat=7&connection_timeout=1500",
+            "amqps://h/v?cacertfile=ca.pem&certfile=me.pem&keyfile=me.key&verify=verify_peer\
+             &auth_mechanism=EXTERNAL&heartbeat=7&connection_timeout=1500",
         );
+
         assert_eq!(url.ca_file, Some("ca.pem".into()));
         assert_eq!(url.identity_files, Some(("me.pem".into(), "me.key".into())));
         assert_eq!(url.connect_timeout, Some(Duration::from_millis(1500)));
-        assert_eq!(
-            (url.uri.query.heartbeat, url.uri.query.auth_mechanism),
-            (Some(7), Some(SASLMechanism::External))
-        );
+        assert_eq!(url.uri.query.heartbeat, Some(7));
+        assert_eq!(url.uri.query.auth_mechanism, Some(SASLMechanism::External));
+    }
+
+    #[test]
+    fn errors_name_the_invalid_part_but_never_the_password() {
         for (url, word) in [
             ("amqp://h/v?colour=red", "colour"),
             ("amqp://h/v?heartbeat=soon", "heartbeat=soon"),
@@ -270,7 +292,8 @@ mod tests {
             ("amqp://u:1,secret#x@h", "%23"),
         ] {
             let error = url.parse::<AmqpUrl>().unwrap_err();
-            assert!(error.contains(word) && !error.contains("ret"), "{url}: {error}");
+            assert!(error.contains(word), "{url}: {error}");
+            assert!(!error.contains("ret"), "{url}: {error}");
         }
     }
 }

@@ -27,8 +27,7 @@ pub struct BrokerSettings {
     /// `amqp://user:password@host:port/vhost`, or `amqps://` for TLS. The nodes of a cluster are separated by commas.
     /// Certificates are query parameters, as in RabbitMQ's own clients: `cacertfile`, `certfile`, `keyfile`.
     pub url: SecretString,
-    /// File with certificates (PEM) of authorities that may sign the broker's, in addition to the system's and to
-    /// `cacertfile`.
+    /// File with CA certificates (PEM) that are trusted in addition to the system's and to `cacertfile`.
     pub ca_file: Option<PathBuf>,
     /// Name of the connections in RabbitMQ's lists, for example `overdue-worker`.
     pub name: String,
@@ -73,6 +72,7 @@ impl Broker {
                 format!("{host}:{port}")
             }
         };
+
         Ok(Self {
             node: Arc::new(AtomicUsize::new(std::process::id() as usize % access.nodes.len())),
             connect_timeout: access.connect_timeout.unwrap_or(CONNECT_TIMEOUT),
@@ -124,6 +124,7 @@ impl Broker {
             None => self.settings.url.clone(),
         };
         let access = Access::new(&url, self.settings.ca_file.as_ref()).ok()?;
+
         // A new URL with another virtual host is ignored, because the messages there belong to another deployment.
         (access.sources != tried.sources && access.uri.vhost == self.vhost).then_some(access)
     }
@@ -164,6 +165,7 @@ impl Broker {
                 .await
                 .map(SharedConnection::new)
         };
+
         let connection = slot.connection(SharedConnection::is_usable, connect).await?;
         if connection.is_blocked() {
             return Err(BrokerError::Blocked);
@@ -171,9 +173,10 @@ impl Broker {
         if let Ok(channel) = self.channel(&connection.connection).await {
             return Ok(SharedChannel { connection, channel });
         }
+
         // No channel could be opened: the connection may be dead, or have as many channels as the broker allows. It is
         // marked as suspect, so that the second attempt uses a new connection.
-        connection.suspect();
+        connection.mark_suspect();
         let connection = slot.connection(SharedConnection::is_usable, connect).await?;
         let channel = self.channel(&connection.connection).await?;
         Ok(SharedChannel { connection, channel })
@@ -188,7 +191,7 @@ impl Broker {
             .await
     }
 
-    /// Tries each node in turn. If all fail, it returns the error of the last one. The refusal of a node takes
+    /// Tries each node in turn. If all fail, it returns the error of the last one. The rejection of a node takes
     /// precedence over nodes that do not respond, because all nodes have the same users.
     async fn connect_to_any(
         &self,
@@ -196,22 +199,26 @@ impl Broker {
         purpose: &str,
         frame_bytes_max: Option<u32>,
     ) -> Result<Connection, BrokerError> {
-        let (first, nodes) = (self.node.load(Ordering::Relaxed), &access.nodes);
+        let first = self.node.load(Ordering::Relaxed);
+        let nodes = &access.nodes;
         let mut failure: Option<BrokerError> = None;
+
         for node in (first..first + nodes.len()).map(|node| node % nodes.len()) {
             let mut uri = access.uri.clone();
             uri.query.frame_max = uri.query.frame_max.or(frame_bytes_max);
             (uri.authority.host, uri.authority.port) = nodes[node].clone();
-            let was_refused = failure.as_ref().is_some_and(|failure| !failure.is_outage());
+
+            let was_rejected = failure.as_ref().is_some_and(|failure| !failure.is_outage());
             match self.connect_to(uri, &access.tls, purpose).await {
                 Ok(connection) => {
                     self.node.store(node, Ordering::Relaxed);
                     return Ok(connection);
                 }
-                Err(error) if error.is_outage() && was_refused => {}
+                Err(error) if error.is_outage() && was_rejected => {}
                 Err(error) => failure = Some(error),
             }
         }
+
         Err(failure.unwrap_or_else(|| BrokerError::BadUrl("the host is missing".to_owned())))
     }
 
@@ -223,9 +230,10 @@ impl Broker {
             let guard = FrameGuard::new(uri.query.frame_max.unwrap_or(0));
             Ok(guarded_stream::connect(&uri, &tls, guard).await?)
         };
+
         // Boxed, because each caller's future would otherwise contain this large one, and take seconds longer to
         // compile.
-        self.in_time(Connection::connector(uri, guarded_runtime(), dial, properties).boxed())
+        self.with_timeout(Connection::connector(uri, guarded_runtime(), dial, properties).boxed())
             .await
     }
 
@@ -238,12 +246,12 @@ impl Broker {
     }
 
     pub(crate) async fn channel(&self, connection: &Connection) -> Result<Channel, BrokerError> {
-        self.in_time(connection.create_channel()).await
+        self.with_timeout(connection.create_channel()).await
     }
 
-    async fn in_time<T>(&self, step: impl Future<Output = Result<T, lapin::Error>>) -> Result<T, BrokerError> {
+    async fn with_timeout<T>(&self, step: impl Future<Output = Result<T, lapin::Error>>) -> Result<T, BrokerError> {
         match timeout(self.connect_timeout, step).await {
-            Ok(done) => done.map_err(|error| self.error(&error)),
+            Ok(result) => result.map_err(|error| self.error(&error)),
             Err(_) => Err(BrokerError::Timeout {
                 address: self.address.clone(),
                 timeout_ms: self.connect_timeout.as_millis(),

@@ -16,11 +16,11 @@ pub enum BrokerError {
     BadCertificates {
         /// Path of the file.
         path: String,
-        /// Reason in words.
+        /// Description of the error.
         reason: String,
     },
     /// The broker did not reply in time.
-    #[error("the broker at {address} did not answer within {timeout_ms} ms")]
+    #[error("the broker at {address} did not respond within {timeout_ms} ms")]
     Timeout {
         /// Host and port.
         address: String,
@@ -35,7 +35,7 @@ pub enum BrokerError {
         /// Error of the operating system.
         reason: String,
     },
-    /// The broker's certificate is not trusted, or it refused this client's.
+    /// The broker's certificate is not trusted, or it rejected this client's.
     #[error("cannot reach the broker at {address}: {reason}")]
     NotTrusted {
         /// Host and port.
@@ -43,22 +43,25 @@ pub enum BrokerError {
         /// Error of TLS.
         reason: String,
     },
-    /// The broker refused the login, or the user lacks a right.
+    /// The broker rejected the login, or the user lacks a permission.
     #[error("the broker refused access: {0}")]
     AccessRefused(String),
     /// The virtual host, the user or the node has as many connections as the broker allows.
     #[error(
-        "the broker accepts no more connections: {0}. A process of Overdue needs up to {CONNECTIONS_MAX} connections: close some of other programs, run fewer processes, or raise the limit"
+        "the broker accepts no more connections: {0}. A process of Overdue needs up to {CONNECTIONS_MAX} \
+         connections: close some of other programs, run fewer processes, or raise the limit"
     )]
     ConnectionLimit(String),
     /// The virtual host has as many queues as the broker allows.
     #[error(
-        "the broker accepts no more queues: {0}. Raise the limit, or begin OVERDUE_PAYMENT_TIMEOUTS with `few,` for every process and command; docs/operations.md#small-rabbitmq-plans has the numbers"
+        "the broker accepts no more queues: {0}. Raise the limit, or start OVERDUE_PAYMENT_TIMEOUTS with `few,` \
+         for every process and command; docs/operations.md#small-rabbitmq-plans has the numbers"
     )]
     QueueLimit(String),
     /// An object of the topology is missing, or has other arguments.
     #[error(
-        "the broker's topology does not match: {0}; `overdue topology verify` lists the differences, `overdue topology declare` creates missing objects"
+        "the broker's topology does not match: {0}; `overdue topology verify` lists the differences, `overdue \
+         topology declare` creates missing objects"
     )]
     Topology(String),
     /// The broker accepts no messages at the moment.
@@ -70,7 +73,7 @@ pub enum BrokerError {
 }
 
 /// Number of connections that a process with all roles needs: for consumers, for publishers, for events, and for a
-/// check. After a queue has refused messages or not responded, the relay opens more (`SeparatePublisher`).
+/// check. After a queue has rejected messages or not responded, the relay opens more (`SeparatePublisher`).
 const CONNECTIONS_MAX: usize = 4;
 
 impl BrokerError {
@@ -93,7 +96,8 @@ impl BrokerError {
                 }
             }
             ErrorKind::IOError(io) => {
-                let (address, reason) = (address.to_owned(), io.to_string());
+                let address = address.to_owned();
+                let reason = io.to_string();
                 match io.kind() {
                     // Errors of rustls have this kind.
                     io::ErrorKind::InvalidData => Self::NotTrusted { address, reason },
@@ -101,7 +105,7 @@ impl BrokerError {
                 }
             }
             ErrorKind::ParsingError(_) => Self::Protocol(format!(
-                "the reply of {address} is not AMQP; if the port expects TLS, begin the URL with amqps://"
+                "the reply of {address} is not AMQP; if the port expects TLS, start the URL with amqps://"
             )),
             _ => Self::Protocol(error.to_string()),
         }
@@ -139,45 +143,53 @@ mod tests {
 
     use super::*;
 
+    fn io_error(kind: io::ErrorKind) -> ErrorKind {
+        ErrorKind::IOError(Arc::new(kind.into()))
+    }
+
+    fn amqp_error(kind: impl Into<AMQPErrorKind>, text: &str) -> ErrorKind {
+        ErrorKind::ProtocolError(AMQPError::new(kind.into(), text.into()))
+    }
+
     #[test]
-    fn only_a_broker_that_is_unavailable_for_a_while_counts_as_an_outage() {
-        let io = |kind: io::ErrorKind| ErrorKind::IOError(Arc::new(kind.into()));
-        let amqp = |kind: AMQPErrorKind, text: &str| ErrorKind::ProtocolError(AMQPError::new(kind, text.into()));
-        let (not_found, refused) = (AMQPSoftError::NOTFOUND.into(), AMQPSoftError::ACCESSREFUSED.into());
-        let missing = "NOT_FOUND - no queue 'overdue.v1.parked' in vhost 'shop'";
-        let silent = "NOT_FOUND - failed to perform operation on queue 'a' in vhost 'b' due to timeout";
-        let down = "INTERNAL_ERROR - access to vhost 'a' refused for user 'b': vhost 'a' is down";
-        for (kind, is_outage) in [
-            (io(io::ErrorKind::ConnectionRefused), true),
-            (io(io::ErrorKind::UnexpectedEof), true),
-            (io(io::ErrorKind::InvalidData), false),
-            (ErrorKind::MissingHeartbeatError, true),
-            (ErrorKind::InvalidConnectionState(ConnectionState::Closed), true),
-            (amqp(AMQPHardError::INTERNALERROR.into(), down), true),
-            (
-                amqp(
-                    AMQPHardError::CONNECTIONFORCED.into(),
-                    "CONNECTION_FORCED - broker forced connection closure",
-                ),
-                true,
+    fn temporary_unavailability_is_an_outage() {
+        let no_leader = "NOT_FOUND - failed to perform operation on queue 'a' in vhost 'b' due to timeout";
+        let vhost_down = "INTERNAL_ERROR - access to vhost 'a' refused for user 'b': vhost 'a' is down";
+
+        for kind in [
+            io_error(io::ErrorKind::ConnectionRefused),
+            io_error(io::ErrorKind::UnexpectedEof),
+            ErrorKind::MissingHeartbeatError,
+            ErrorKind::InvalidConnectionState(ConnectionState::Closed),
+            amqp_error(AMQPHardError::INTERNALERROR, vhost_down),
+            amqp_error(
+                AMQPHardError::CONNECTIONFORCED,
+                "CONNECTION_FORCED - broker forced connection closure",
             ),
-            (
-                amqp(
-                    AMQPHardError::NOTALLOWED.into(),
-                    "NOT_ALLOWED - connection limit (1) is reached",
-                ),
-                true,
+            amqp_error(
+                AMQPHardError::NOTALLOWED,
+                "NOT_ALLOWED - connection limit (1) is reached",
             ),
-            (
-                amqp(AMQPHardError::NOTALLOWED.into(), "NOT_ALLOWED - vhost shop not found"),
-                false,
-            ),
-            (amqp(refused, "ACCESS_REFUSED - Login was refused"), false),
-            (amqp(not_found, missing), false),
-            (amqp(AMQPSoftError::NOTFOUND.into(), silent), true),
+            amqp_error(AMQPSoftError::NOTFOUND, no_leader),
         ] {
             let error = BrokerError::from_lapin(&kind.clone().into(), "here");
-            assert_eq!(error.is_outage(), is_outage, "{kind:?}: {error}");
+            assert!(error.is_outage(), "{kind:?}: {error}");
+        }
+    }
+
+    #[test]
+    fn configuration_errors_are_not_outages() {
+        for kind in [
+            io_error(io::ErrorKind::InvalidData),
+            amqp_error(AMQPHardError::NOTALLOWED, "NOT_ALLOWED - vhost shop not found"),
+            amqp_error(AMQPSoftError::ACCESSREFUSED, "ACCESS_REFUSED - Login was refused"),
+            amqp_error(
+                AMQPSoftError::NOTFOUND,
+                "NOT_FOUND - no queue 'overdue.v1.parked' in vhost 'shop'",
+            ),
+        ] {
+            let error = BrokerError::from_lapin(&kind.clone().into(), "here");
+            assert!(!error.is_outage(), "{kind:?}: {error}");
         }
     }
 }

@@ -55,14 +55,17 @@ pub(crate) fn guarded_runtime() -> GuardedRuntime {
 /// Connects, with TLS for `amqps://`.
 pub(crate) async fn connect(uri: &AMQPUri, tls: &Tls, guard: FrameGuard) -> io::Result<AsyncTcpStream<GuardedStream>> {
     let runtime = Runtime::tokio_current();
-    let (host, port) = (uri.authority.host.clone(), uri.authority.port);
+    let host = uri.authority.host.clone();
+    let port = uri.authority.port;
     let plain = runtime
         .tcp_connect(runtime.to_socket_addrs((host.clone(), port)))
         .await?;
+
     let inner: Box<dyn Duplex> = match uri.scheme {
         AMQPScheme::AMQP => Box::new(plain),
         AMQPScheme::AMQPS => Box::new(tls.secure(&host, plain).await?),
     };
+
     // The stream is `Plain` for the library even with TLS, because the guard needs the decrypted bytes, so TLS lies
     // below it.
     Ok(AsyncTcpStream::Plain(GuardedStream::new(inner, guard)))
@@ -83,20 +86,24 @@ impl GuardedStream {
 impl AsyncRead for GuardedStream {
     fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut [u8]) -> Poll<io::Result<usize>> {
         let this = self.get_mut();
+
         // The guard outputs nothing while a frame is incomplete, so the socket may have to be read several times.
         while this.consumed == this.guarded.len() {
             this.guarded.clear();
             this.consumed = 0;
+
             let count = ready!(Pin::new(&mut this.inner).poll_read(context, &mut this.read))?;
             if count == 0 {
                 return Poll::Ready(Ok(0));
             }
             this.guard.filter(&this.read[..count], &mut this.guarded);
         }
+
         let waiting = &this.guarded[this.consumed..];
         let count = waiting.len().min(buffer.len());
         buffer[..count].copy_from_slice(&waiting[..count]);
         this.consumed += count;
+
         Poll::Ready(Ok(count))
     }
 }

@@ -12,4 +12,4 @@ pub(crate) mod guarded_stream;
 pub(crate) mod shared;
 pub(crate) mod tls;
 
-pub(crate) use shared::close;
+pub(crate) use shared::{REPLY_SUCCESS, close};

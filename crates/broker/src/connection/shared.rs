@@ -1,13 +1,14 @@
 //! Connections that the consumers of a process share, and those that its publishers share, because hosted brokers allow
-//! only a few connections. Each consumer and publisher has a channel of its own, with its own prefetch, confirms and
+//! only a few connections. Each consumer and publisher has a dedicated channel, with its own prefetch, confirms and
 //! errors.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use lapin::{Channel, Connection};
+use parking_lot::Mutex;
 use tokio::time::{Instant, timeout};
 
 use super::error::BrokerError;
@@ -40,17 +41,15 @@ pub(crate) struct SharedChannel {
     pub(crate) channel: Channel,
 }
 
-/// Maximum time to close a channel. The connection may be dead without a sign of it.
+/// AMQP's reply code for a normal close.
+pub(crate) const REPLY_SUCCESS: u16 = 200;
+
+/// Maximum time to close a channel. The connection may be dead without any error.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl SharedConnections {
     pub(crate) fn slot(&self, purpose: &'static str) -> Slot<SharedConnection> {
-        self.0
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .entry(purpose)
-            .or_default()
-            .clone()
+        self.0.lock().entry(purpose).or_default().clone()
     }
 }
 
@@ -79,15 +78,18 @@ impl<C> Slot<C> {
     ) -> Result<Arc<C>, BrokerError> {
         let called_at = Instant::now();
         let mut state = self.0.lock().await;
+
         if let Some(connection) = state.connection.upgrade().filter(|connection| is_usable(connection)) {
             return Ok(connection);
         }
+
         // An attempt that failed while this caller waited for the lock also counts as this caller's attempt.
         if let Some((at, error)) = &state.failure
             && *at > called_at
         {
             return Err(error.clone());
         }
+
         match connect().await {
             Ok(connection) => {
                 let connection = Arc::new(connection);
@@ -125,7 +127,7 @@ impl SharedConnection {
 
     /// Makes new channels use another connection. Those that are open stay, and fail by themselves if this one is dead.
     /// A blocked connection is kept, because each new one would be blocked as well.
-    pub(crate) fn suspect(&self) {
+    pub(crate) fn mark_suspect(&self) {
         if !self.is_blocked() {
             self.is_suspect.store(true, Ordering::Relaxed);
         }
@@ -137,10 +139,15 @@ impl SharedChannel {
     /// only dropped, because the broker would probably not reply.
     pub(crate) async fn close(self) {
         let Self { connection, channel } = self;
-        if connection.is_usable() && timeout(CLOSE_TIMEOUT, channel.close(200, "OK".into())).await.is_err() {
-            connection.suspect();
+        if connection.is_usable()
+            && timeout(CLOSE_TIMEOUT, channel.close(REPLY_SUCCESS, "OK".into()))
+                .await
+                .is_err()
+        {
+            connection.mark_suspect();
         }
         drop(channel);
+
         if let Some(last) = Arc::into_inner(connection).filter(SharedConnection::is_usable) {
             close(&last.connection).await;
         }
@@ -150,7 +157,7 @@ impl SharedChannel {
 /// Closes a connection. It waits at most two seconds for the broker's reply, because the connection may already be
 /// dead.
 pub(crate) async fn close(connection: &Connection) {
-    let _ = timeout(CLOSE_TIMEOUT, connection.close(200, "OK".into())).await;
+    let _ = timeout(CLOSE_TIMEOUT, connection.close(REPLY_SUCCESS, "OK".into())).await;
 }
 
 #[cfg(test)]
@@ -162,8 +169,10 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn all_who_need_a_connection_share_one_attempt() {
-        let (slot, attempts) = (Slot::<u32>::default(), Cell::new(0));
+    async fn concurrent_callers_share_one_connection_attempt() {
+        // Numbers stand in for connections. Those below 10 are usable.
+        let slot = Slot::<u32>::default();
+        let attempts = Cell::new(0);
         let open = async |outcome: Result<u32, BrokerError>| {
             let connect = async || {
                 attempts.set(attempts.get() + 1);
@@ -172,23 +181,26 @@ mod tests {
             };
             slot.connection(|number| *number < 10, connect).await
         };
-        let refused = join_all((0..9).map(|_| open(Err(BrokerError::Blocked)))).await;
-        assert!(refused.iter().all(Result::is_err));
+
+        let failures = join_all((0..9).map(|_| open(Err(BrokerError::Blocked)))).await;
+        assert!(failures.iter().all(Result::is_err));
         assert_eq!(
             attempts.get(),
             1,
             "a broker that is down is not tried once per consumer"
         );
+
         let shared = join_all((0..9).map(|_| open(Ok(7)))).await;
         assert!(shared.iter().all(|connection| **connection.as_ref().unwrap() == 7));
         assert_eq!(attempts.get(), 2);
+
         drop(shared);
         let unusable = open(Ok(10)).await.unwrap();
-        assert_eq!((*unusable, attempts.get()), (10, 3), "nobody used the last one");
-        assert_eq!(
-            (*open(Ok(8)).await.unwrap(), attempts.get()),
-            (8, 4),
-            "an unusable one is replaced"
-        );
+        assert_eq!(*unusable, 10);
+        assert_eq!(attempts.get(), 3, "the previous connection was dropped");
+
+        let replacement = open(Ok(8)).await.unwrap();
+        assert_eq!(*replacement, 8);
+        assert_eq!(attempts.get(), 4, "an unusable connection is replaced");
     }
 }

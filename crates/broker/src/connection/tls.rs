@@ -15,31 +15,36 @@ use crate::BrokerError;
 /// Certificates and keys, read from files.
 #[derive(Clone, Default)]
 pub(crate) struct Tls {
-    /// Certificates of authorities (PEM), in addition to the system's and those of the process.
-    authorities: Vec<u8>,
+    /// CA certificates (PEM), in addition to the system's and those of the process.
+    ca_certificates: Vec<u8>,
     /// Certificate and private key of the client (PEM).
     identity: Option<(Vec<u8>, Vec<u8>)>,
 }
 
 impl Tls {
-    /// Adds certificates of authorities.
+    /// Adds the CA certificates in this file.
     pub(crate) fn trust(&mut self, file: &Path) -> Result<(), BrokerError> {
         let pem = read(file)?;
         if std::str::from_utf8(&pem).is_err() {
-            return Err(bad(file, "it is not in PEM form"));
+            return Err(certificate_error(file, "it is not in PEM form"));
         }
-        self.authorities.extend(pem);
-        // The next file must begin on a new line.
-        self.authorities.push(b'\n');
+
+        self.ca_certificates.extend(pem);
+        // The next file must start on a new line.
+        self.ca_certificates.push(b'\n');
         Ok(())
     }
 
-    /// Checks that there are authorities that could vouch for the broker.
-    pub(crate) fn check_authorities(&self) -> Result<(), BrokerError> {
-        match self.authorities.is_empty() && !ca::exist() {
-            true => Err(bad(Path::new("the system's store"), &ca::NoCaCertificates.to_string())),
-            false => Ok(()),
+    /// Checks that there is at least one CA certificate with which to verify the broker.
+    pub(crate) fn check_ca_certificates(&self) -> Result<(), BrokerError> {
+        if self.ca_certificates.is_empty() && !ca::exist() {
+            return Err(certificate_error(
+                Path::new("the system's store"),
+                &ca::NoCaCertificates.to_string(),
+            ));
         }
+
+        Ok(())
     }
 
     /// Sets the certificate that the client presents to the broker.
@@ -58,13 +63,16 @@ impl Tls {
     }
 
     fn connector(&self) -> io::Result<RustlsConnector> {
-        let named = [certificates(&self.authorities)?, ca::installed().to_vec()].concat();
-        // A failure to load the system's certificates is ignored, because the authorities from files may suffice.
+        let configured = [certificates(&self.ca_certificates)?, ca::installed().to_vec()].concat();
+
+        // A failure to load the system's certificates is ignored, because the CA certificates from files may suffice.
         let mut config = RustlsConnectorConfig::new_with_native_certs().unwrap_or_default();
-        config.add_parsable_certificates(named);
+        config.add_parsable_certificates(configured);
+
         let Some((certificate, key)) = &self.identity else {
             return config.connector_with_no_client_auth();
         };
+
         let key = PrivateKeyDer::from_pem_slice(key).map_err(invalid)?;
         config.connector_with_single_cert(certificates(certificate)?, key)
     }
@@ -81,10 +89,10 @@ fn invalid(error: rustls_connector::rustls_pki_types::pem::Error) -> io::Error {
 }
 
 fn read(file: &Path) -> Result<Vec<u8>, BrokerError> {
-    text::read_bytes(file).map_err(|error| bad(file, &error.to_string()))
+    text::read_bytes(file).map_err(|error| certificate_error(file, &error.to_string()))
 }
 
-fn bad(file: &Path, reason: &str) -> BrokerError {
+fn certificate_error(file: &Path, reason: &str) -> BrokerError {
     BrokerError::BadCertificates {
         path: file.display().to_string(),
         reason: reason.to_owned(),

@@ -1,5 +1,5 @@
 //! Conversion of AMQP properties and headers to JSON, and of headers back, so that a parked message can be stored in
-//! PostgreSQL and published again. Texts, whole numbers, booleans, lists and null keep their form, but whole numbers
+//! PostgreSQL and published again. Strings, integers, booleans, lists and null keep their form, but integers
 //! return with 64 bits. Each other value is written as `{"type": …, "value": …}`, with AMQP's letter for its type.
 
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
@@ -18,7 +18,8 @@ pub(crate) fn json_of_headers(table: &FieldTable) -> Map<String, Value> {
 
 /// Converts all properties except the headers to JSON, by their names in AMQP.
 pub(crate) fn json_of_properties(properties: &BasicProperties) -> Map<String, Value> {
-    let mut all = Map::new();
+    let mut object = Map::new();
+
     let texts = [
         ("content-type", properties.content_type()),
         ("content-encoding", properties.content_encoding()),
@@ -32,9 +33,10 @@ pub(crate) fn json_of_properties(properties: &BasicProperties) -> Map<String, Va
     ];
     for (name, text) in texts {
         if let Some(text) = text {
-            all.insert(name.to_owned(), json_of_bytes('S', text.as_str().as_bytes()));
+            object.insert(name.to_owned(), json_of_bytes('S', text.as_str().as_bytes()));
         }
     }
+
     let numbers = [
         ("delivery-mode", properties.delivery_mode().map(u64::from)),
         ("priority", properties.priority().map(u64::from)),
@@ -42,10 +44,11 @@ pub(crate) fn json_of_properties(properties: &BasicProperties) -> Map<String, Va
     ];
     for (name, number) in numbers {
         if let Some(number) = number {
-            all.insert(name.to_owned(), json!(number));
+            object.insert(name.to_owned(), json!(number));
         }
     }
-    all
+
+    object
 }
 
 /// Converts headers back from JSON.
@@ -89,7 +92,9 @@ fn json_to_value(value: &Value) -> AMQPValue {
         Value::String(text) => AMQPValue::LongString(text.as_str().into()),
         Value::Array(values) => {
             let mut array = FieldArray::default();
-            values.iter().for_each(|value| array.push(json_to_value(value)));
+            for value in values {
+                array.push(json_to_value(value));
+            }
             AMQPValue::FieldArray(array)
         }
         Value::Object(typed) => json_to_typed_value(typed),
@@ -101,11 +106,12 @@ fn json_to_value(value: &Value) -> AMQPValue {
 fn json_to_typed_value(typed: &Map<String, Value>) -> AMQPValue {
     let value = typed.get("value").unwrap_or(&Value::Null);
     let text = value.as_str().unwrap_or_default();
+
     match typed.get("type").and_then(Value::as_str).unwrap_or_default() {
         "f" => AMQPValue::Float(text.parse().unwrap_or(f32::NAN)),
         "d" => AMQPValue::Double(text.parse().unwrap_or(f64::NAN)),
         "D" => {
-            let part = |place: usize| value.get(place).and_then(Value::as_u64).unwrap_or(0);
+            let part = |index: usize| value.get(index).and_then(Value::as_u64).unwrap_or(0);
             let scale = u8::try_from(part(0)).unwrap_or(0);
             AMQPValue::DecimalValue(DecimalValue {
                 scale,
@@ -120,7 +126,7 @@ fn json_to_typed_value(typed: &Map<String, Value>) -> AMQPValue {
     }
 }
 
-/// Converts bytes to a text if PostgreSQL can store it, and otherwise to hexadecimal digits.
+/// Converts bytes to a string if PostgreSQL can store it, and otherwise to hexadecimal digits.
 fn json_of_bytes(letter: char, bytes: &[u8]) -> Value {
     match std::str::from_utf8(bytes) {
         Ok(text) if !text.contains('\0') => json!(text),
@@ -148,6 +154,7 @@ mod tests {
         let mut list = FieldArray::default();
         list.push(AMQPValue::LongString("a".into()));
         list.push(AMQPValue::Void);
+
         let mut table = FieldTable::default();
         for (name, value) in [
             ("text", AMQPValue::LongString("grüße".into())),
@@ -164,6 +171,7 @@ mod tests {
         ] {
             table.insert(name.into(), value);
         }
+
         let json = json_of_headers(&table);
         assert!(
             !serde_json::to_string(&json).unwrap().contains("\\u0000"),
@@ -183,6 +191,7 @@ mod tests {
             .with_app_id("shop".into())
             .with_priority(9)
             .with_timestamp(7);
+
         let json = Value::Object(json_of_properties(&properties));
         let expected = json!({
             "content-type": "text/plain", "content-encoding": "gzip", "type": "order", "reply-to": "answers",

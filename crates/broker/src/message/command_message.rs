@@ -80,6 +80,7 @@ impl CommandMessage {
             Ok((commands, bad_entries)) => (Ok(commands), bad_entries),
             Err(error) => (Err(error), Vec::new()),
         };
+
         let Delivery {
             data: body,
             properties,
@@ -134,6 +135,7 @@ impl CommandMessage {
     pub fn requeued_command(&self, command: &Command, attempts: &Attempts) -> OutgoingMessage {
         let mut headers = republished_headers(self.properties.headers().as_ref());
         insert_attempts(&mut headers, ATTEMPT_HEADER, attempts);
+
         republished(
             COMMANDS_EXCHANGE,
             String::new(),
@@ -146,7 +148,8 @@ impl CommandMessage {
     /// Returns a message to be parked with this reason. `body` is its JSON body, or `None` to keep the original body.
     fn parked_with(&self, body: Option<Vec<u8>>, reason: ParkReason, detail: &str) -> OutgoingMessage {
         let headers = parked_headers(self.properties.headers().as_ref(), reason, detail);
-        // The routing key is the name of the queue of commands. By this key, `OutgoingMessage::requeued` recognises a
+
+        // The routing key is the name of the commands queue. By this key, `OutgoingMessage::requeued` recognises a
         // command when an operator requeues the parked message.
         republished(
             PARKED_EXCHANGE,
@@ -190,6 +193,7 @@ fn decode(body: &[u8]) -> Result<Decoded, DecodeError> {
         #[serde(borrow)]
         cancel: Option<&'a RawValue>,
     }
+
     if body.len() > BODY_BYTES_MAX {
         return Err(DecodeError::TooLarge(body.len()));
     }
@@ -199,15 +203,12 @@ fn decode(body: &[u8]) -> Result<Decoded, DecodeError> {
         DecodeError::OtherForm => DecodeError::UnknownVersion("missing".to_owned()),
         error => error,
     })?;
-    let entries = |list: Option<&'_ RawValue>| -> Result<Vec<Box<RawValue>>, DecodeError> {
-        list.map_or(Ok(Vec::new()), |list| {
-            serde_json::from_str(list.get()).map_err(|_| illegal_list())
-        })
-    };
+
     let lists = [
-        (CommandList::Arm, entries(parts.arm)?),
-        (CommandList::Cancel, entries(parts.cancel)?),
+        (CommandList::Arm, list_entries(parts.arm)?),
+        (CommandList::Cancel, list_entries(parts.cancel)?),
     ];
+
     let count = lists.iter().map(|(_, entries)| entries.len()).sum();
     if count == 0 {
         return Err(illegal_list());
@@ -217,7 +218,9 @@ fn decode(body: &[u8]) -> Result<Decoded, DecodeError> {
             "{count} commands; at most {ORDERS_MAX} fit into a message"
         )));
     }
-    let (mut commands, mut bad_entries) = (Vec::with_capacity(count), Vec::new());
+
+    let mut commands = Vec::with_capacity(count);
+    let mut bad_entries = Vec::new();
     for (list, entries) in lists {
         for json in entries {
             match decode_command(list, json.get()) {
@@ -226,7 +229,16 @@ fn decode(body: &[u8]) -> Result<Decoded, DecodeError> {
             }
         }
     }
+
     Ok((commands, bad_entries))
+}
+
+/// Splits a JSON list into its entries. A missing list counts as empty.
+fn list_entries(list: Option<&RawValue>) -> Result<Vec<Box<RawValue>>, DecodeError> {
+    match list {
+        Some(list) => serde_json::from_str(list.get()).map_err(|_| illegal_list()),
+        None => Ok(Vec::new()),
+    }
 }
 
 fn illegal_list() -> DecodeError {
@@ -245,9 +257,11 @@ fn decode_command(list: CommandList, json: &str) -> Result<Command, DecodeError>
         data: Option<&'a RawValue>,
         version: Option<i64>,
     }
+
     let illegal = |reason: String| DecodeError::IllegalCommand(reason);
     let fields: Fields<'_> = serde_json::from_str(json).map_err(|error| illegal(error.to_string()))?;
     let id = TimerId::new(&fields.kind, &fields.subject).map_err(BadTimeoutId::Timer)?;
+
     let action = match list {
         CommandList::Cancel => CommandAction::Cancel,
         CommandList::Arm => {
@@ -256,8 +270,10 @@ fn decode_command(list: CommandList, json: &str) -> Result<Command, DecodeError>
                 .parse()
                 .map_err(|error: order::BadDeadline| illegal(error.to_string()))?;
             check_timer_due(due).map_err(|error| illegal(error.to_string()))?;
+
             let data = fields.data.map(|data| data.get().to_owned());
-            if let Some(bytes) = data.as_ref().map(String::len).filter(|bytes| *bytes > DATA_BYTES_MAX) {
+            let bytes = data.as_ref().map_or(0, String::len);
+            if bytes > DATA_BYTES_MAX {
                 return Err(illegal(format!(
                     "`data` has {bytes} bytes, at most {DATA_BYTES_MAX} are allowed"
                 )));
@@ -265,6 +281,7 @@ fn decode_command(list: CommandList, json: &str) -> Result<Command, DecodeError>
             CommandAction::Arm { due, data }
         }
     };
+
     Ok(Command {
         id,
         action,
@@ -280,20 +297,29 @@ mod tests {
     use super::*;
 
     #[test]
-    fn commands_are_read_and_bad_ones_do_not_spoil_their_neighbours() {
-        let body = br#"{"v":1,"arm":[{"kind":"sms","subject":"1","due":"2026-11-22T08:30:00Z","data":{"a": 1},"version":7},
-            {"kind":"sms","subject":"2"},{"kind":"SMS","subject":"3","due":"2026-11-22T08:30:00Z"},7,
-            {"kind":"sms","subject":"4","due":"9999-01-01T00:00:00Z"}],"cancel":[{"kind":"sms","subject":"5","more":[]},{"subject":"6"}]}"#;
+    fn invalid_commands_do_not_affect_the_valid_ones() {
+        let body = br#"{
+            "v": 1,
+            "arm": [
+                {"kind":"sms","subject":"1","due":"2026-11-22T08:30:00Z","data":{"a": 1},"version":7},
+                {"kind":"sms","subject":"2"},
+                {"kind":"SMS","subject":"3","due":"2026-11-22T08:30:00Z"},
+                7,
+                {"kind":"sms","subject":"4","due":"9999-01-01T00:00:00Z"}
+            ],
+            "cancel": [{"kind":"sms","subject":"5","more":[]}, {"subject":"6"}]
+        }"#;
+
         let (commands, bad_entries) = decode(body).unwrap();
         let names: Vec<(String, Option<i64>)> = commands.iter().map(|it| (it.id.to_string(), it.version)).collect();
         assert_eq!(names, [("sms:1".to_owned(), Some(7)), ("sms:5".to_owned(), None)]);
+
         let CommandAction::Arm { data, .. } = &commands[0].action else {
             panic!("the first command arms a timer")
         };
-        assert_eq!(
-            (data.as_deref(), &commands[1].action),
-            (Some(r#"{"a": 1}"#), &CommandAction::Cancel)
-        );
+        assert_eq!(data.as_deref(), Some(r#"{"a": 1}"#));
+        assert_eq!(&commands[1].action, &CommandAction::Cancel);
+
         let codes: Vec<&str> = bad_entries.iter().map(|(_, bad)| bad.error.reason().code()).collect();
         assert_eq!(
             codes,
@@ -305,13 +331,12 @@ mod tests {
                 "illegal_command"
             ]
         );
+
         for (list, entry) in &bad_entries {
-            let alone = decode(&body_of(*list, entry.json.get())).unwrap();
-            assert_eq!(
-                (alone.0.len(), &alone.1[0].1.error),
-                (0, &entry.error),
-                "alone it fails alike"
-            );
+            let (valid, invalid) = decode(&body_of(*list, entry.json.get())).unwrap();
+            let (_, isolated) = &invalid[0];
+            assert!(valid.is_empty());
+            assert_eq!(isolated.error, entry.error, "the entry has the same error on its own");
         }
     }
 

@@ -24,6 +24,7 @@ pub(crate) fn compression_of(properties: &BasicProperties) -> Option<String> {
         .headers()
         .as_ref()
         .and_then(|headers| text(headers, COMPRESSION_HEADER));
+
     // The header counts only if it holds a media type, as Celery's does, because other publishers may use the same name
     // for something else.
     by_header
@@ -40,10 +41,11 @@ pub(crate) fn decompressed<'a>(compression: Option<&str>, body: &'a [u8]) -> Res
         .next()
         .unwrap_or_default();
     let name = name.trim().to_ascii_lowercase();
+
     let mut output = Vec::new();
     // The output is cut one byte after the maximum, by which the caller recognises a body that is too large.
     let limit = BODY_BYTES_MAX as u64 + 1;
-    let read = match name.as_str() {
+    let result = match name.as_str() {
         // The body's first bytes decide the format, because Celery's library kombu labels zlib as `application/x-gzip`.
         "gzip" | "x-gzip" | "application/x-gzip" | "application/gzip" | "deflate" | "zlib" => {
             if body.starts_with(&GZIP_MAGIC) {
@@ -61,16 +63,22 @@ pub(crate) fn decompressed<'a>(compression: Option<&str>, body: &'a [u8]) -> Res
         }
         _ => return Ok(Cow::Borrowed(body)),
     };
-    read.map_err(|error| DecodeError::NotCompressed(name, error.to_string()))?;
+
+    result.map_err(|error| DecodeError::NotCompressed(name, error.to_string()))?;
     Ok(Cow::Owned(output))
 }
 
 /// First bytes of gzip's format.
 const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 
-/// Returns true if the body begins with a header of zlib (<https://www.rfc-editor.org/rfc/rfc1950#section-2.2>).
+/// Returns true if the body starts with a header of zlib (<https://www.rfc-editor.org/rfc/rfc1950#section-2.2>).
 fn has_zlib_header(body: &[u8]) -> bool {
-    matches!(body, [method, flags, ..] if method & 0x0f == 8 && u16::from_be_bytes([*method, *flags]).is_multiple_of(31))
+    const METHOD_DEFLATE: u8 = 8;
+
+    let &[method, flags, ..] = body else { return false };
+    let has_valid_checksum = u16::from_be_bytes([method, flags]).is_multiple_of(31);
+
+    method & 0x0f == METHOD_DEFLATE && has_valid_checksum
 }
 
 #[cfg(test)]
@@ -83,16 +91,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_body_is_decompressed_as_its_properties_say() {
+    fn body_is_decompressed_according_to_its_encoding() {
         let mut gzip = GzEncoder::new(Vec::new(), Compression::default());
         gzip.write_all(b"842317").unwrap();
         let gzip = gzip.finish().unwrap();
+
         let mut zlib = ZlibEncoder::new(Vec::new(), Compression::default());
         zlib.write_all(b"842317").unwrap();
         let zlib = zlib.finish().unwrap();
+
         let mut raw = DeflateEncoder::new(Vec::new(), Compression::default());
         raw.write_all(b"842317").unwrap();
         let raw = raw.finish().unwrap();
+
         for (encoding, body) in [
             (Some("gzip"), &gzip[..]),
             (Some("GZIP"), &gzip),
@@ -108,10 +119,18 @@ mod tests {
         ] {
             assert_eq!(*decompressed(encoding, body).unwrap(), *b"842317", "{encoding:?}");
         }
+    }
+
+    #[test]
+    fn plain_body_that_is_marked_as_compressed_is_an_error() {
         assert!(matches!(
             decompressed(Some("gzip"), b"842317"),
             Err(DecodeError::NotCompressed(..))
         ));
+    }
+
+    #[test]
+    fn unsupported_compression_is_an_error() {
         let zstd = b"\x28\xb5\x2f\xfd\x04\x58\x31\x00\x00842317";
         assert!(matches!(
             decompressed(Some("zstd"), zstd),
@@ -123,6 +142,7 @@ mod tests {
     fn decompression_stops_once_a_body_is_too_large() {
         let mut bomb = GzEncoder::new(Vec::new(), Compression::default());
         bomb.write_all(&vec![b'9'; 100 * BODY_BYTES_MAX]).unwrap();
+
         assert_eq!(
             decompressed(Some("gzip"), &bomb.finish().unwrap()).unwrap().len(),
             BODY_BYTES_MAX + 1

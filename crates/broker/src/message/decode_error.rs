@@ -17,7 +17,7 @@ pub enum DecodeError {
     /// The body is not UTF-8.
     #[error("the body is not UTF-8: byte {0} is invalid")]
     NotUtf8(usize),
-    /// The body begins like JSON, but has none of the supported forms.
+    /// The body starts like JSON, but has none of the supported forms.
     #[error("the body is not JSON of a supported form: line {line}, column {column}")]
     NotJson {
         /// Line at which the parser stopped, from 1.
@@ -30,7 +30,8 @@ pub enum DecodeError {
     UnknownVersion(String),
     /// The object has neither a version nor a field that names its order.
     #[error(
-        "this object is not of the form {{\"v\":1,\"orders\":[…]}}; if one of its fields holds the order's ID, name that field in OVERDUE_ORDER_ID_FIELD of the workers"
+        "this object is not of the form {{\"v\":1,\"orders\":[…]}}; if one of its fields holds the order's ID, \
+         name that field in OVERDUE_ORDER_ID_FIELD of the workers"
     )]
     OtherForm,
     /// The body is not compressed in the way that the message names. The second text is the decoder's reason.
@@ -39,9 +40,10 @@ pub enum DecodeError {
     /// The body is compressed in a way that is not supported.
     #[error("the body is compressed with {0}, which is not supported: use gzip, in Celery task_compression = 'gzip'")]
     OtherCompression(String),
-    /// Java has serialised an object of this class, which is not a text, a whole number or a UUID.
+    /// Java has serialised an object of this class, which is not a string, an integer or a UUID.
     #[error(
-        "the body is {0}, serialised by Java. Publish the ID itself, as text: in Spring, convertAndSend(exchange, key, order.getId().toString())"
+        "the body is {0}, serialised by Java. Publish the ID itself, as text: in Spring, \
+         convertAndSend(exchange, key, order.getId().toString())"
     )]
     JavaSerialized(String),
     /// `orders` is missing, empty or not a list.

@@ -16,7 +16,7 @@ pub struct Event<'a> {
     pub id: &'a str,
     /// The deployment that publishes the event: a URI reference.
     pub source: &'a str,
-    /// The name of an [`order::EventKind`], or `timer.` and the kind of a timer. The field is a text and not an enum,
+    /// The name of an [`order::EventKind`], or `timer.` and the kind of a timer. The field is a string and not an enum,
     /// so that a relay can also publish the events of a newer version.
     pub kind: &'a str,
     /// The order, or the subject of a timer.
@@ -62,9 +62,11 @@ impl From<Event<'_>> for OutgoingMessage {
             traceparent: event.traceparent.map(TraceParent::as_str),
             data: event.data,
         };
-        // Texts and valid JSON can always be serialised.
+
+        // Strings and valid JSON can always be serialised.
         let body = serde_json::to_vec(&body).unwrap_or_default();
         let properties = BasicProperties::default().with_content_type("application/cloudevents+json".into());
+
         Self {
             exchange: EVENTS_EXCHANGE,
             routing_key: event.kind.to_owned(),

@@ -11,7 +11,7 @@ use trace::TraceParent;
 /// Number of attempts that did not settle the orders of a message.
 pub(crate) const ATTEMPT_HEADER: &str = "x-overdue-attempt";
 
-/// Results of the last attempts: a list of texts.
+/// Results of the last attempts: a list of strings.
 pub(crate) const HISTORY_HEADER: &str = "x-overdue-history";
 
 /// Time at which a message is to leave its lane, in milliseconds since 1970 by the database's clock.
@@ -56,12 +56,12 @@ pub(crate) fn with_headers(properties: BasicProperties, change: impl FnOnce(&mut
     properties.with_headers(headers)
 }
 
-/// Sets a header to a text.
+/// Sets a header to a string.
 pub(crate) fn insert_text(headers: &mut FieldTable, name: &'static str, text: &str) {
     headers.insert(name.into(), AMQPValue::LongString(text.into()));
 }
 
-/// Returns a header if it is a text.
+/// Returns a header if it is a string.
 pub(crate) fn text(headers: &FieldTable, name: &str) -> Option<String> {
     match headers.inner().get(name) {
         Some(AMQPValue::LongString(text)) => Some(text.to_string()),
@@ -78,6 +78,7 @@ pub(crate) fn last_dead_lettering(headers: &FieldTable) -> Option<&FieldTable> {
     let AMQPValue::FieldTable(last) = deaths.as_slice().first()? else {
         return None;
     };
+
     Some(last)
 }
 
@@ -108,6 +109,7 @@ pub(crate) fn traceparent(properties: &BasicProperties) -> Option<TraceParent> {
 pub(crate) fn insert_attempts(headers: &mut FieldTable, name: &'static str, attempts: &Attempts) {
     if attempts.made > 0 {
         headers.insert(name.into(), AMQPValue::LongUInt(attempts.made));
+
         let history: Vec<AMQPValue> = attempts
             .history
             .iter()
@@ -137,6 +139,7 @@ pub(crate) fn attempts(headers: &FieldTable, name: &str) -> Attempts {
         AMQPValue::LongString(line) => Some(line.to_string().chars().take(LINE_CHARACTERS_MAX).collect()),
         _ => None,
     });
+
     Attempts {
         made: count(headers, name).unwrap_or(0),
         history: lines.take(Attempts::HISTORY_MAX).collect(),
@@ -154,9 +157,11 @@ mod tests {
             history: vec!["2026-11-22T08:30:00Z user_paying".to_owned()],
         };
         let mut headers = FieldTable::default();
+
         insert_attempts(&mut headers, ATTEMPT_HEADER, &three);
         assert_eq!(attempts(&headers, ATTEMPT_HEADER), three);
         assert_eq!(attempts(&headers, ATTEMPTS_MADE_HEADER).made, 0);
+
         insert_text(&mut headers, ATTEMPT_HEADER, "three");
         insert_text(&mut headers, HISTORY_HEADER, "long ago");
         assert_eq!(attempts(&headers, ATTEMPT_HEADER), Attempts::default());

@@ -17,12 +17,13 @@ impl FromStr for IdFields {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let names: Vec<String> = text.split(',').map(|name| name.trim().to_owned()).collect();
-        match names.iter().any(String::is_empty) {
-            true => Err(
+        if names.iter().any(String::is_empty) {
+            return Err(
                 "it must be the name of a field, such as orderId, or a JSON pointer, such as /data/orderId".to_owned(),
-            ),
-            false => Ok(Self(names.into())),
+            );
         }
+
+        Ok(Self(names.into()))
     }
 }
 
@@ -31,20 +32,26 @@ impl IdFields {
     /// `[[842317], {}, {…}]`.
     pub(crate) fn id_in(&self, json: &str) -> Option<String> {
         self.0.iter().find_map(|name| {
-            let Some(pointer) = name.strip_prefix('/') else {
-                return Some(id_of(field(json, name)?)?.into_owned());
+            let value = match name.strip_prefix('/') {
+                Some(pointer) => follow_pointer(json, pointer)?,
+                None => field(json, name)?,
             };
-            // A JSON pointer writes `/` in a name as `~1`, and `~` as `~0`.
-            let names = pointer
-                .split('/')
-                .map(|name| name.replace("~1", "/").replace("~0", "~"));
-            let mut value = json;
-            for name in names {
-                value = field(value, &name)?.get();
-            }
-            Some(id_of(serde_json::from_str(value).ok()?)?.into_owned())
+
+            id_of(value).map(Cow::into_owned)
         })
     }
+}
+
+/// Returns the value at a JSON pointer, which is given without its leading slash.
+fn follow_pointer<'a>(json: &'a str, pointer: &str) -> Option<&'a RawValue> {
+    let mut value = json;
+    for segment in pointer.split('/') {
+        // A JSON pointer writes `/` in a name as `~1`, and `~` as `~0`.
+        let name = segment.replace("~1", "/").replace("~0", "~");
+        value = field(value, &name)?.get();
+    }
+
+    serde_json::from_str(value).ok()
 }
 
 /// Returns the value of this name in an object, or at this index of a list. The raw text keeps all digits of a number.
@@ -53,16 +60,18 @@ fn field<'a>(json: &'a str, name: &str) -> Option<&'a RawValue> {
         let entries: Vec<&'a RawValue> = serde_json::from_str(json).ok()?;
         return entries.get(name.parse::<usize>().ok()?).copied();
     }
+
     let fields: HashMap<Cow<'a, str>, &'a RawValue> = serde_json::from_str(json).ok()?;
     fields.get(name).copied()
 }
 
-/// Returns an ID that is a JSON text or a whole number of any length.
+/// Returns an ID that is a JSON string or an integer of any length.
 pub(crate) fn id_of(value: &RawValue) -> Option<Cow<'_, str>> {
     let json = value.get();
     if json.starts_with('"') {
         return serde_json::from_str(json).ok();
     }
+
     is_whole_number(json).then_some(Cow::Borrowed(json))
 }
 

@@ -37,12 +37,14 @@ impl OutgoingMessage {
     #[must_use]
     pub fn bare_timeout(kind: TimeoutKind, order: &OrderId, hop: Hop, shard: Shard) -> Self {
         let key = routing_key(hop, kind, shard);
-        // An ID that begins like JSON is wrapped in a JSON list, so that it is read back unchanged. A JSON string would
+
+        // An ID that starts like JSON is wrapped in a JSON list, so that it is read back unchanged. A JSON string would
         // not protect it, because `wire::decode` parses a string that contains JSON again.
         let (body, content_type) = match order.as_str() {
             id if id.starts_with(['{', '[', '"']) => (json!([id]).to_string(), "application/json"),
             id => (id.to_owned(), "text/plain"),
         };
+
         Self::to_lanes(key, body.into_bytes(), content_type).expiring(hop)
     }
 
@@ -128,6 +130,7 @@ mod tests {
         for text in ["842317", "[A]-1001", "[842317]", "{\"id\":7}", "\"7\"", "\"7"] {
             let id = OrderId::new(text).unwrap();
             let message = OutgoingMessage::bare_timeout(TimeoutKind::Payment, &id, Hop::Now, Shard::FIRST);
+
             let read = wire::decode(TimeoutKind::Payment, message.body(), &IdFields::default()).unwrap();
             assert_eq!(read.ids, [TimeoutId::from(id)], "{text}");
         }

@@ -50,54 +50,43 @@ impl ParkedMessage {
     pub(crate) fn read(delivery: Delivery, id_fields: &IdFields) -> Self {
         let headers = delivery.properties.headers().clone().unwrap_or_default();
         let death = last_dead_lettering(&headers);
-        let death_queue = death
-            .as_ref()
-            .and_then(|death| text(death, "queue"))
-            .unwrap_or_default();
-        let endpoint = endpoint_of_queue(&death_queue);
-        let left_consumed_queue = is_due_queue(&death_queue) || death_queue == COMMANDS_QUEUE || endpoint.is_some();
+        let death_queue = death.and_then(|death| text(death, "queue")).unwrap_or_default();
+        let left_consumed_queue =
+            is_due_queue(&death_queue) || death_queue == COMMANDS_QUEUE || endpoint_of_queue(&death_queue).is_some();
+
         // Two kinds of messages arrive through the exchange of parked messages: those that Overdue has parked, and
         // those that the broker has dead-lettered from a consumed queue, as at the delivery limit. Overdue's headers
         // (reason, detail, attempts) are trusted only in the first kind, because a foreign publisher may have set them
         // in any other message.
         let is_from_overdue = delivery.exchange.as_str() == PARKED_EXCHANGE && !left_consumed_queue;
-        let is_command = death_queue == COMMANDS_QUEUE
-            // A command also arrives here, through the alternate exchange, if the queue of commands is not bound.
-            || delivery.exchange.as_str() == COMMANDS_EXCHANGE;
-        // The stored key must lead back to the message's queue when an operator requeues it. Commands and events get a
-        // new key, because a command's own key is chosen by its sender, and an event's key is its type.
-        let routing_key = match endpoint {
-            Some(endpoint) => webhook_key(REQUEUE_LANE, endpoint),
-            None if is_command => COMMANDS_QUEUE.to_owned(),
-            None => without_nul(delivery.routing_key.as_str()),
-        };
-        let reason = text(&headers, REASON_HEADER)
-            .filter(|_| is_from_overdue)
-            .unwrap_or_else(|| {
-                let death_reason = death.as_ref().and_then(|death| text(death, "reason"));
-                reason_of_broker(death_reason, &routing_key)
-            });
-        let time = match death.as_ref().and_then(|death| death.inner().get("time")) {
+        let trusted_headers = is_from_overdue.then_some(&headers);
+
+        let routing_key = requeue_key(&delivery, &death_queue);
+        let death_reason = death.and_then(|death| text(death, "reason"));
+        let reason = trusted_headers
+            .and_then(|headers| text(headers, REASON_HEADER))
+            .unwrap_or_else(|| reason_of_broker(death_reason, &routing_key));
+        let detail = trusted_headers.and_then(|headers| text(headers, DETAIL_HEADER));
+
+        let mut attempts = trusted_headers
+            .map(|headers| attempts(headers, ATTEMPTS_MADE_HEADER))
+            .unwrap_or_default();
+        attempts.history = attempts.history.iter().map(|line| without_nul(line)).collect();
+
+        let time = match death.and_then(|death| death.inner().get("time")) {
             Some(AMQPValue::Timestamp(seconds)) if !is_from_overdue => Some(*seconds),
             _ => *delivery.properties.timestamp(),
         };
+
         let kind = kind_and_shard(&routing_key).map_or(TimeoutKind::Payment, |(kind, _)| kind);
         let compression = compression_of(&delivery.properties);
-        let mut attempts = if is_from_overdue {
-            attempts(&headers, ATTEMPTS_MADE_HEADER)
-        } else {
-            Attempts::default()
-        };
-        attempts.history = attempts.history.iter().map(|line| without_nul(line)).collect();
+        let content = read_body(kind, &delivery.data, compression.as_deref(), id_fields);
+
         Self {
             reason: without_nul(&reason),
-            detail: text(&headers, DETAIL_HEADER)
-                .filter(|_| is_from_overdue)
-                .map(|detail| without_nul(&detail)),
+            detail: detail.as_deref().map(without_nul),
             parked_at: time.and_then(|time| OffsetDateTime::from_unix_timestamp(time.cast_signed()).ok()),
-            ids: read_body(kind, &delivery.data, compression.as_deref(), id_fields)
-                .map(|decoded| decoded.ids)
-                .unwrap_or_default(),
+            ids: content.map(|decoded| decoded.ids).unwrap_or_default(),
             attempts,
             routing_key,
             properties: json_of_properties(&delivery.properties),
@@ -107,7 +96,7 @@ impl ParkedMessage {
         }
     }
 
-    /// Returns a copy of this message for the queue `overdue.v1.unreadable`, where it goes if the database refuses to
+    /// Returns a copy of this message for the queue `overdue.v1.unreadable`, where it goes if the database rejects to
     /// store it.
     #[must_use]
     pub fn unreadable(&self) -> OutgoingMessage {
@@ -138,15 +127,15 @@ impl OutgoingMessage {
             (LANES_EXCHANGE, webhook_key(REQUEUE_LANE, endpoint))
         } else {
             // The message goes to the first shard, which always exists, whereas its own shard may have been removed.
-            (
-                LANES_EXCHANGE,
-                routing_key(REQUEUE_LANE, kind_and_shard(key)?.0, Shard::FIRST),
-            )
+            let (kind, _) = kind_and_shard(key)?;
+            (LANES_EXCHANGE, routing_key(REQUEUE_LANE, kind, Shard::FIRST))
         };
-        let of_parking = [REASON_HEADER, DETAIL_HEADER, ATTEMPTS_MADE_HEADER];
+
+        let parking_headers = [REASON_HEADER, DETAIL_HEADER, ATTEMPTS_MADE_HEADER];
         let headers = without_headers(&republished_headers(Some(&json_to_headers(headers))), |name| {
-            is_dead_letter_header(name) || name == "x-delivery-count" || of_parking.contains(&name)
+            is_dead_letter_header(name) || name == "x-delivery-count" || parking_headers.contains(&name)
         });
+
         let text = |name: &str| properties.get(name).and_then(Value::as_str);
         let mut requeued = BasicProperties::default().with_headers(headers);
         if let Some(value) = text("content-type") {
@@ -161,6 +150,7 @@ impl OutgoingMessage {
         if let Some(value) = text("type") {
             requeued = requeued.with_type(value.into());
         }
+
         Ok(Self {
             exchange,
             routing_key,
@@ -169,6 +159,21 @@ impl OutgoingMessage {
             mandatory: true,
         })
     }
+}
+
+/// Returns the routing key that leads back to the message's queue when an operator requeues it. Commands and events
+/// get a new key, because a command's own key is chosen by its sender, and an event's key is its type.
+fn requeue_key(delivery: &Delivery, death_queue: &str) -> String {
+    if let Some(endpoint) = endpoint_of_queue(death_queue) {
+        return webhook_key(REQUEUE_LANE, endpoint);
+    }
+
+    // A command is also parked, through the alternate exchange, if the commands queue is not bound.
+    if death_queue == COMMANDS_QUEUE || delivery.exchange.as_str() == COMMANDS_EXCHANGE {
+        return COMMANDS_QUEUE.to_owned();
+    }
+
+    without_nul(delivery.routing_key.as_str())
 }
 
 /// Returns the reason of a message that the broker itself has parked. Without a death, the message fitted no lane. With

@@ -25,6 +25,7 @@ const DETAIL_CHARACTERS_MAX: usize = 2_000;
 fn republished_properties(original: &BasicProperties, mut headers: FieldTable) -> BasicProperties {
     let number = |number: Option<u64>| number.map(|number| number.to_string());
     let text = |text: &Option<ShortString>| text.as_ref().map(|text| text.as_str().to_owned());
+
     // `queues/confirms.rs` sets this `app_id` on each message of Overdue, whose properties need not be preserved.
     let is_foreign = original.app_id().as_ref().is_none_or(|app| app.as_str() != "overdue");
     let mut as_headers = vec![(ORIGINAL_ID_HEADER, text(original.message_id()))];
@@ -41,11 +42,15 @@ fn republished_properties(original: &BasicProperties, mut headers: FieldTable) -
             ("x-overdue-original-timestamp", number(*original.timestamp())),
         ]);
     }
+
     for (name, value) in as_headers {
-        if let Some(value) = value.filter(|_| !headers.contains_key(name)) {
+        if let Some(value) = value
+            && !headers.contains_key(name)
+        {
             insert_text(&mut headers, name, &value);
         }
     }
+
     let mut properties = BasicProperties::default().with_headers(headers);
     if let Some(content_type) = original.content_type() {
         properties = properties.with_content_type(content_type.clone());
@@ -59,6 +64,7 @@ fn republished_properties(original: &BasicProperties, mut headers: FieldTable) -
     if let Some(kind) = original.kind() {
         properties = properties.with_type(kind.clone());
     }
+
     properties
 }
 
@@ -77,6 +83,7 @@ pub(crate) fn republished(
             .with_content_type("application/json".into())
             .with_content_encoding("utf-8".into()),
     };
+
     OutgoingMessage {
         exchange,
         routing_key,
@@ -96,6 +103,7 @@ pub(crate) fn republished(
 pub(crate) fn republished_headers(original: Option<&FieldTable>) -> FieldTable {
     let mut kept = FieldTable::default();
     let Some(original) = original else { return kept };
+
     let smaller = (size_of_table(original) > HEADER_BYTES_MAX).then(|| smallest_headers(original, HEADER_BYTES_MAX));
     for (name, value) in smaller.as_ref().unwrap_or(original).inner() {
         let name = match name.as_str() {
@@ -107,6 +115,7 @@ pub(crate) fn republished_headers(original: Option<&FieldTable>) -> FieldTable {
         };
         kept.insert(name, value.clone());
     }
+
     kept
 }
 
@@ -117,6 +126,7 @@ pub(crate) fn parked_headers(original: Option<&FieldTable>, reason: ParkReason, 
     insert_text(&mut headers, REASON_HEADER, reason.code());
     let detail: String = detail.chars().take(DETAIL_CHARACTERS_MAX).collect();
     insert_text(&mut headers, DETAIL_HEADER, &detail);
+
     headers
 }
 
@@ -145,9 +155,11 @@ pub(crate) fn is_dead_letter_header(name: &str) -> bool {
 pub(crate) fn fit_into_frame(properties: BasicProperties, frame_bytes_max: u32) -> BasicProperties {
     // Each of the other properties has at most 255 bytes.
     const OTHERS_BYTES_MAX: usize = 4 * 1024;
+
     let room = usize::try_from(frame_bytes_max)
         .unwrap_or(usize::MAX)
         .saturating_sub(OTHERS_BYTES_MAX);
+
     match properties.headers() {
         Some(headers) if size_of_table(headers) > room => {
             let headers = smallest_headers(headers, room);
@@ -165,6 +177,7 @@ fn smallest_headers(headers: &FieldTable, bytes_max: usize) -> FieldTable {
         .map(|(name, value)| (name, value, size_of(name, value)))
         .collect();
     by_size.sort_by_key(|(.., size)| *size);
+
     let mut kept = FieldTable::default();
     insert_text(&mut kept, LEFT_OUT_HEADER, "too large");
     let mut bytes = size_of_table(&kept);
@@ -175,6 +188,7 @@ fn smallest_headers(headers: &FieldTable, bytes_max: usize) -> FieldTable {
         }
         kept.insert(name.clone(), value.clone());
     }
+
     kept
 }
 
@@ -190,16 +204,18 @@ fn size_of(name: &ShortString, value: &AMQPValue) -> usize {
 
 fn size_of_value(value: &AMQPValue) -> usize {
     const TYPE_AND_LENGTH: usize = 5;
-    TYPE_AND_LENGTH
-        + match value {
-            AMQPValue::ShortString(text) => text.as_str().len(),
-            AMQPValue::LongString(text) => text.len(),
-            AMQPValue::ByteArray(bytes) => bytes.len(),
-            AMQPValue::FieldArray(values) => values.as_slice().iter().map(size_of_value).sum(),
-            AMQPValue::FieldTable(table) => size_of_table(table),
-            // All other types are numbers of at most eight bytes.
-            _ => 8,
-        }
+
+    let content_bytes = match value {
+        AMQPValue::ShortString(text) => text.as_str().len(),
+        AMQPValue::LongString(text) => text.len(),
+        AMQPValue::ByteArray(bytes) => bytes.len(),
+        AMQPValue::FieldArray(values) => values.as_slice().iter().map(size_of_value).sum(),
+        AMQPValue::FieldTable(table) => size_of_table(table),
+        // All other types are numbers of at most eight bytes.
+        _ => 8,
+    };
+
+    TYPE_AND_LENGTH + content_bytes
 }
 
 #[cfg(test)]
@@ -214,25 +230,34 @@ mod tests {
         insert_text(&mut original, "CC", "elsewhere");
         insert_text(&mut original, "x-opt-delivery-time", "32503680000000");
         insert_text(&mut original, "tenant", "shop-7");
+
         let kept = republished_headers(Some(&original));
         assert!(!kept.contains_key("x-opt-delivery-time"));
-        assert!(!kept.contains_key("CC") && kept.contains_key("x-overdue-original-cc") && kept.contains_key("tenant"));
+        assert!(!kept.contains_key("CC"));
+        assert!(kept.contains_key("x-overdue-original-cc"));
+        assert!(kept.contains_key("tenant"));
 
         insert_text(&mut original, "note", &"x".repeat(HEADER_BYTES_MAX));
         let kept = republished_headers(Some(&original));
-        assert!(!kept.contains_key("note") && kept.contains_key("tenant") && kept.contains_key(LEFT_OUT_HEADER));
+        assert!(!kept.contains_key("note"));
+        assert!(kept.contains_key("tenant"));
+        assert!(kept.contains_key(LEFT_OUT_HEADER));
+
         let properties = fit_into_frame(BasicProperties::default().with_headers(original), 8 * 1024);
         let small = properties.headers().clone().unwrap();
-        assert!(!small.contains_key("note") && small.contains_key("tenant") && size_of_table(&small) < 4 * 1024);
+        assert!(!small.contains_key("note"));
+        assert!(small.contains_key("tenant"));
+        assert!(size_of_table(&small) < 4 * 1024);
     }
 
     #[test]
-    fn a_message_that_is_handled_again_does_not_seem_to_go_in_a_circle() {
+    fn retries_do_not_keep_dead_letter_headers() {
         let mut original = FieldTable::default();
         original.insert("x-death".into(), AMQPValue::FieldArray(Vec::new().into()));
         for name in ["x-first-death-queue", "x-last-death-reason", "x-death-note"] {
             insert_text(&mut original, name, "expired");
         }
+
         let kept: Vec<String> = retry_headers(Some(&original))
             .inner()
             .keys()
@@ -250,6 +275,7 @@ mod tests {
             .with_headers(headers.clone())
             .with_content_encoding("binary".into());
         assert_eq!(compression_of(&properties).as_deref(), Some("application/x-gzip"));
+
         let OutgoingMessage { properties, .. } = republished(
             "",
             String::new(),
@@ -257,6 +283,7 @@ mod tests {
             headers,
             Some(b"{}".to_vec()),
         );
+
         assert_eq!(compression_of(&properties).as_deref(), Some("utf-8"));
         assert!(properties.headers().as_ref().unwrap().contains_key("task"));
     }
@@ -268,6 +295,7 @@ mod tests {
             .headers()
             .clone()
             .unwrap();
+
         let second = BasicProperties::default().with_message_id("second".into());
         let headers = republished_properties(&second, headers).headers().clone().unwrap();
         assert_eq!(text(&headers, ORIGINAL_ID_HEADER).as_deref(), Some("first"));

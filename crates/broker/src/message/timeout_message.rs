@@ -52,8 +52,9 @@ impl TimeoutMessage {
     pub(crate) fn read(delivery: Delivery, queue: &str, route: (TimeoutKind, Shard), id_fields: &IdFields) -> Self {
         let key = delivery.routing_key.as_str().to_owned();
         let mut message = Self::with_body(key, delivery.data, delivery.properties, queue, route, id_fields);
-        // Foreign publishers have no right to publish to `overdue.lanes` (`check/users.rs`). A message is therefore
-        // Overdue's if it came directly from that exchange, or from one of the lanes behind it.
+
+        // Foreign publishers have no permission to publish to `overdue.lanes` (`check/users.rs`). A message is
+        // therefore Overdue's if it came directly from that exchange, or from one of the lanes behind it.
         message.is_from_overdue = delivery.exchange.as_str() == LANES_EXCHANGE
             || last_delay_queue(&message.properties).is_some_and(|queue| is_lane_queue(&queue));
         message.earlier_deliveries = if delivery.redelivered {
@@ -62,6 +63,7 @@ impl TimeoutMessage {
             0
         };
         message.tag = DeliveryTag(delivery.delivery_tag);
+
         message
     }
 
@@ -80,7 +82,7 @@ impl TimeoutMessage {
         )
     }
 
-    /// Makes a test's message one that only a relay or a worker can have published.
+    /// Makes a test message one that only a relay or a worker can have published.
     #[must_use]
     pub fn from_overdue(self, tag: DeliveryTag) -> Self {
         Self {
@@ -90,7 +92,7 @@ impl TimeoutMessage {
         }
     }
 
-    /// Makes a test's message one of Overdue's that was to leave its lane at this time.
+    /// Makes a test message one of Overdue's that was to leave its lane at this time.
     #[must_use]
     pub fn leaving_lane_at(mut self, instant: OffsetDateTime) -> Self {
         self.is_from_overdue = true;
@@ -98,7 +100,7 @@ impl TimeoutMessage {
         self
     }
 
-    /// Makes a test's message one of Overdue's whose orders had this number of attempts.
+    /// Makes a test message one of Overdue's whose orders had this number of attempts.
     #[must_use]
     pub fn after_attempts(mut self, made: u32) -> Self {
         self.is_from_overdue = true;
@@ -128,21 +130,21 @@ impl TimeoutMessage {
         } else {
             kind_and_shard(&routing_key)
         };
+
         let content = match &route {
             Ok((kind, _)) => read_body(*kind, &body, compression_of(&properties).as_deref(), id_fields),
             Err(unknown) => Err(DecodeError::UnknownKind(unknown.clone())),
         };
-        let route = route.unwrap_or(route_of_queue);
-        let tag = DeliveryTag(0);
+
         Self {
             content,
-            route,
+            route: route.unwrap_or(route_of_queue),
             body,
             routing_key,
             properties,
             is_from_overdue: false,
             earlier_deliveries: 0,
-            tag,
+            tag: DeliveryTag(0),
         }
     }
 
@@ -178,9 +180,11 @@ impl TimeoutMessage {
     /// by its trusted header `x-overdue-until` (see `leaves_lane_at`). The deadlines of foreign publishers are ignored.
     #[must_use]
     pub fn deadlines(&self) -> Option<impl Iterator<Item = (&TimeoutId, Deadline)>> {
-        let content = self.content.as_ref().ok().filter(|_| self.leaves_lane_at().is_some())?;
+        let content = self.content.as_ref().ok()?;
         let deadlines = content.deadlines.as_ref()?;
-        Some(content.ids.iter().zip(deadlines.iter().copied()))
+        let is_trusted = self.leaves_lane_at().is_some();
+
+        is_trusted.then(|| content.ids.iter().zip(deadlines.iter().copied()))
     }
 
     /// Returns the number of orders that the message names, or one if it cannot be read.
@@ -211,7 +215,7 @@ impl TimeoutMessage {
     #[must_use]
     pub fn overtaking_app_id(&self) -> Option<&str> {
         let has_overtaken = self.properties.priority().is_some_and(|priority| priority > 4);
-        has_overtaken.then(|| self.properties.app_id().as_ref().map_or("", |app| app.as_str()))
+        has_overtaken.then(|| self.app_id())
     }
 
     /// Returns the `app_id` of the publisher if the message was delayed twice: by a lane, and by the header
@@ -220,7 +224,11 @@ impl TimeoutMessage {
     pub fn delaying_app_id(&self) -> Option<&str> {
         let headers = self.properties.headers().as_ref()?;
         let is_delayed = headers.contains_key(DELIVERY_TIME_HEADER) && last_delay_queue(&self.properties).is_some();
-        is_delayed.then(|| self.properties.app_id().as_ref().map_or("", |app| app.as_str()))
+        is_delayed.then(|| self.app_id())
+    }
+
+    fn app_id(&self) -> &str {
+        self.properties.app_id().as_ref().map_or("", |app| app.as_str())
     }
 
     /// Returns the kind of timeout.
@@ -244,8 +252,10 @@ impl TimeoutMessage {
         let has_untrusted_deadlines = has_deadlines && self.deadlines().is_none();
         let keeps_body = self.has_one_entry() && !has_untrusted_deadlines;
         let body = if keeps_body { None } else { Some(wire::encode_ids(ids)) };
+
         let mut headers = retry_headers(self.properties.headers().as_ref());
         insert_attempts(&mut headers, ATTEMPT_HEADER, attempts);
+
         let (kind, shard) = self.route;
         republished(
             LANES_EXCHANGE,
@@ -296,6 +306,7 @@ impl TimeoutMessage {
     fn parked_with(&self, body: Option<Vec<u8>>, reason: ParkReason, detail: &str) -> OutgoingMessage {
         let mut headers = parked_headers(self.properties.headers().as_ref(), reason, detail);
         insert_attempts(&mut headers, ATTEMPTS_MADE_HEADER, &self.attempts());
+
         republished(
             PARKED_EXCHANGE,
             self.routing_key.clone(),
@@ -308,7 +319,8 @@ impl TimeoutMessage {
 
 /// Returns the queue in which the message waited last, or `None` if it went directly to the due queue.
 fn last_delay_queue(properties: &BasicProperties) -> Option<String> {
-    text(last_dead_lettering(properties.headers().as_ref()?)?, "queue")
+    let headers = properties.headers().as_ref()?;
+    text(last_dead_lettering(headers)?, "queue")
 }
 
 /// Returns the number of earlier deliveries, which a quorum queue writes into a header
@@ -333,7 +345,8 @@ mod tests {
     fn message(routing_key: &str) -> TimeoutMessage {
         let route = (TimeoutKind::Gateway, Shard::named("1"));
         let properties = BasicProperties::default();
-        let (key, body) = (routing_key.to_owned(), b"842317".to_vec());
+        let key = routing_key.to_owned();
+        let body = b"842317".to_vec();
         TimeoutMessage::with_body(key, body, properties, QUEUE, route, &IdFields::default())
     }
 
@@ -343,6 +356,7 @@ mod tests {
             lane: "5s".parse().unwrap(),
             wait_ms: 4_000,
         };
+
         for (received_key, delayed_key) in [
             ("30m.gateway.1", "5s.gateway.1"),
             ("30m.payment", "5s.payment"),
@@ -380,17 +394,19 @@ mod tests {
                     AMQPValue::FieldArray(vec![AMQPValue::FieldTable(death)].into()),
                 );
             }
+
             let mut message = message("30m.payment");
             message.properties = BasicProperties::default()
                 .with_headers(headers)
                 .with_app_id("shop-7".into());
             message.delaying_app_id().map(str::to_owned)
         };
+
         assert_eq!(delaying_app_id("x-opt-delivery-time", true), Some("shop-7".to_owned()));
         assert_eq!(
             delaying_app_id("x-opt-delivery-time", false),
             None,
-            "the time is all that delays it"
+            "the message did not wait in a lane"
         );
         assert_eq!(delaying_app_id("x-opt-note", true), None);
     }
@@ -404,10 +420,9 @@ mod tests {
                 .with_app_id("shop-7".into());
             message.overtaking_app_id().map(str::to_owned)
         };
-        assert_eq!(
-            (overtaking_app_id(4), overtaking_app_id(5)),
-            (None, Some("shop-7".to_owned()))
-        );
+
+        assert_eq!(overtaking_app_id(4), None);
+        assert_eq!(overtaking_app_id(5), Some("shop-7".to_owned()));
         assert_eq!(message("30m.payment").overtaking_app_id(), None);
     }
 }

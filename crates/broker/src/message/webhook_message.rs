@@ -33,7 +33,7 @@ pub struct WebhookMessage {
 }
 
 /// The attributes of a CloudEvent that are needed here. Each may be missing, because programs other than Overdue can
-/// also publish to the exchange of events.
+/// also publish to the events exchange.
 #[derive(Debug, Default, Deserialize)]
 struct EventHead {
     id: Option<String>,
@@ -55,8 +55,9 @@ impl WebhookMessage {
             .headers()
             .as_ref()
             .map_or_else(Attempts::default, |headers| attempts(headers, ATTEMPT_HEADER));
-        // A body that is not a CloudEvent is delivered all the same, and has no attributes.
+        // A body that is not a CloudEvent is delivered anyway, and has no attributes.
         let event = serde_json::from_slice(&body).unwrap_or_default();
+
         Self {
             endpoint: endpoint.to_owned(),
             event,
@@ -71,16 +72,20 @@ impl WebhookMessage {
     /// message in which it first arrived, or a hash of its bytes.
     #[must_use]
     pub fn event_id(&self) -> String {
-        let of_message = || {
-            let first = self
-                .properties
-                .headers()
-                .as_ref()
-                .and_then(|headers| text(headers, ORIGINAL_ID_HEADER));
-            first.or_else(|| self.properties.message_id().as_ref().map(|id| id.as_str().to_owned()))
-        };
-        let of_bytes = || HEXLOWER.encode(&Sha256::digest(&self.body));
-        self.event.id.clone().or_else(of_message).unwrap_or_else(of_bytes)
+        if let Some(id) = &self.event.id {
+            return id.clone();
+        }
+
+        if let Some(headers) = self.properties.headers()
+            && let Some(original_id) = text(headers, ORIGINAL_ID_HEADER)
+        {
+            return original_id;
+        }
+
+        match self.properties.message_id() {
+            Some(id) => id.as_str().to_owned(),
+            None => HEXLOWER.encode(&Sha256::digest(&self.body)),
+        }
     }
 
     /// Returns the event's order, or the subject of its timer.
@@ -133,6 +138,7 @@ impl WebhookMessage {
         let mut headers = self.retry_headers();
         insert_attempts(&mut headers, ATTEMPT_HEADER, attempts);
         insert_time(&mut headers, UNTIL_HEADER, leaves_lane_at);
+
         self.republished(LANES_EXCHANGE, hop, headers).expiring(hop)
     }
 
@@ -149,6 +155,7 @@ impl WebhookMessage {
     pub fn parked(&self, reason: ParkReason, detail: &str, attempts: &Attempts) -> OutgoingMessage {
         let mut headers = self.with_event(parked_headers(self.properties.headers().as_ref(), reason, detail));
         insert_attempts(&mut headers, ATTEMPTS_MADE_HEADER, attempts);
+
         // The parked message gets a routing key with the endpoint's name, so that the event returns to that endpoint
         // when an operator requeues it.
         self.republished(PARKED_EXCHANGE, REQUEUE_LANE, headers)
@@ -168,6 +175,7 @@ impl WebhookMessage {
             EVENT_HEADER,
             self.event.kind.as_deref().unwrap_or_default(),
         );
+
         if self.event.id.is_none() {
             insert_text(&mut headers, ORIGINAL_ID_HEADER, &self.event_id());
         }

@@ -2,10 +2,10 @@
 //!
 //! There are two forms: a bare order ID in UTF-8 (`842317`), or
 //! `{"v":1,"orders":[{"id":"842317","due":"2026-11-22T08:30:00Z"}]}`. `due` is optional, and ignored if it is invalid.
-//! An entry for a timer has the timer's name as its ID (`receipt:842317`). Workers hold Overdue's own messages until
+//! An entry for a timer has the timer's name as its ID (`receipt:842317`). Workers buffer Overdue's own messages until
 //! `due`, but the deadline in the order store decides.
 //!
-//! The forms that frameworks write are also supported: an ID as a JSON text or number, or in a list; an ID after a
+//! The forms that frameworks write are also supported: an ID as a JSON string or number, or in a list; an ID after a
 //! byte-order mark or before a line end; an object of the shop's own ([`IdFields`]); and a value that Java has
 //! serialised.
 
@@ -69,37 +69,32 @@ pub fn encode(ids: &[(TimeoutId, Deadline)]) -> Vec<u8> {
         "{} orders in one message",
         ids.len()
     );
-    json(
-        ids.iter()
-            .map(|(id, due)| Entry {
-                id: id.as_str(),
-                due: Some(due.to_string()),
-            })
-            .collect(),
-    )
+
+    let entries = ids.iter().map(|(id, due)| Entry {
+        id: id.as_str(),
+        due: Some(due.to_string()),
+    });
+    encode_envelope(entries.collect())
 }
 
 /// Writes a body that names these orders, or timers, without their deadlines.
 #[must_use]
 pub fn encode_ids(ids: &[TimeoutId]) -> Vec<u8> {
-    json(
-        ids.iter()
-            .map(|id| Entry {
-                id: id.as_str(),
-                due: None,
-            })
-            .collect(),
-    )
+    let entries = ids.iter().map(|id| Entry {
+        id: id.as_str(),
+        due: None,
+    });
+    encode_envelope(entries.collect())
 }
 
 /// Writes a body of entries that are kept byte for byte, so that bad entries can be parked as they arrived.
 #[must_use]
 pub fn encode_entries(entries: &[&RawValue]) -> Vec<u8> {
-    json(entries.to_vec())
+    encode_envelope(entries.to_vec())
 }
 
-fn json<E: Serialize>(orders: Vec<E>) -> Vec<u8> {
-    // Texts and valid JSON can always be serialised.
+fn encode_envelope<E: Serialize>(orders: Vec<E>) -> Vec<u8> {
+    // Strings and valid JSON can always be serialised.
     serde_json::to_vec(&Envelope { v: VERSION, orders }).unwrap_or_default()
 }
 
@@ -115,28 +110,31 @@ pub fn read_body(
 }
 
 /// Reads the decompressed body of a message of this kind. `fields` are the fields in which a shop's own objects name
-/// their order. Single bad entries are not an error: they are returned beside the good ones.
+/// their order. Single bad entries are not an error: they are returned alongside the good ones.
 pub fn decode(kind: TimeoutKind, body: &[u8], fields: &IdFields) -> Result<Decoded, DecodeError> {
     if body.len() > BODY_BYTES_MAX {
         return Err(DecodeError::TooLarge(body.len()));
     }
+
     if let Some(id) = java_id(body) {
         return decode_id(kind, &id?);
     }
+
     let text = std::str::from_utf8(body).map_err(|error| DecodeError::NotUtf8(error.valid_up_to()))?;
     decode_text(kind, text, fields)
 }
 
 fn decode_text(kind: TimeoutKind, text: &str, fields: &IdFields) -> Result<Decoded, DecodeError> {
-    // No ID begins or ends with white space, a byte-order mark, or the NUL that ends a text in C.
+    // No ID starts or ends with white space, a byte-order mark, or the NUL that ends a string in C.
     let text = text.trim_matches(|c: char| c.is_whitespace() || matches!(c, '\u{feff}' | '\0'));
+
     match text.as_bytes().first() {
         Some(b'{') => decode_object(kind, text, fields),
         Some(b'[') => match fields.id_in(text) {
             Some(id) => decode_id(kind, &id),
             None => decode_entries(kind, raw(text)?, fields),
         },
-        // Some frameworks write texts as JSON, and others encode JSON as a JSON text.
+        // Some frameworks write strings as JSON, and others encode JSON as a JSON string.
         Some(b'"') => match serde_json::from_str::<String>(text) {
             Ok(text) if text.starts_with(['{', '[']) => decode_text(kind, &text, fields),
             Ok(text) => decode_id(kind, &text),
@@ -160,15 +158,18 @@ fn decode_object(kind: TimeoutKind, text: &str, fields: &IdFields) -> Result<Dec
         #[serde(borrow)]
         orders: Option<&'a RawValue>,
     }
+
     let error = match envelope(text) {
         Ok(Parts { orders: Some(orders) }) => return decode_entries(kind, orders, fields),
         Ok(Parts { orders: None }) => DecodeError::NoOrders,
         Err(error @ (DecodeError::OtherForm | DecodeError::UnknownVersion(_))) => error,
         Err(error) => return Err(error),
     };
+
     // The object is not a valid message of version 1, but it may be in the shop's own format, even if it has a field
     // `v`. `error` is returned only if none of the configured fields holds an ID.
-    decode_id(kind, &fields.id_in(text).ok_or(error)?)
+    let id = fields.id_in(text).ok_or(error)?;
+    decode_id(kind, &id)
 }
 
 fn decode_entries(kind: TimeoutKind, entries: &RawValue, fields: &IdFields) -> Result<Decoded, DecodeError> {
@@ -179,7 +180,9 @@ fn decode_entries(kind: TimeoutKind, entries: &RawValue, fields: &IdFields) -> R
     if entries.len() > ORDERS_MAX {
         return Err(DecodeError::TooManyOrders(entries.len()));
     }
-    let (mut ids, mut deadlines) = (Vec::with_capacity(entries.len()), Vec::with_capacity(entries.len()));
+
+    let mut ids = Vec::with_capacity(entries.len());
+    let mut deadlines = Vec::with_capacity(entries.len());
     let mut bad_entries = Vec::new();
     for entry in &entries {
         match decode_entry(kind, entry, fields) {
@@ -193,6 +196,7 @@ fn decode_entries(kind: TimeoutKind, entries: &RawValue, fields: &IdFields) -> R
             }),
         }
     }
+
     let deadlines = (deadlines.len() == entries.len()).then_some(deadlines);
     Ok(Decoded {
         ids,
@@ -220,6 +224,7 @@ pub(crate) fn envelope<'a, P: Deserialize<'a>>(text: &'a str) -> Result<P, Decod
         #[serde(borrow)]
         v: Option<&'a RawValue>,
     }
+
     let version: Version<'a> = serde_json::from_str(text).map_err(|error| not_json(&error))?;
     match version.v.map(RawValue::get) {
         Some(version) if version.parse() == Ok(VERSION) => serde_json::from_str(text).map_err(|error| not_json(&error)),
@@ -240,19 +245,25 @@ fn decode_entry(
         #[serde(borrow)]
         due: Option<&'a RawValue>,
     }
+
     if let Some(id) = id_of(entry) {
         return Ok((TimeoutId::parse(kind, &id)?, None));
     }
+
     let parts: Parts<'_> = serde_json::from_str(entry.get()).map_err(|_| DecodeError::MalformedEntry)?;
     // The `id` of a shop's own object may be that of another thing, so the configured fields take precedence.
-    let id = fields
-        .id_in(entry.get())
-        .or_else(|| Some(id_of(parts.id?)?.into_owned()));
-    let id = id.ok_or(DecodeError::MalformedEntry)?;
-    let deadline = parts
-        .due
-        .and_then(|due| serde_json::from_str::<Cow<'_, str>>(due.get()).ok()?.parse().ok());
+    let id = match fields.id_in(entry.get()) {
+        Some(id) => Cow::Owned(id),
+        None => parts.id.and_then(id_of).ok_or(DecodeError::MalformedEntry)?,
+    };
+    let deadline = parts.due.and_then(decode_deadline);
+
     Ok((TimeoutId::parse(kind, &id)?, deadline))
+}
+
+fn decode_deadline(due: &RawValue) -> Option<Deadline> {
+    let text: Cow<'_, str> = serde_json::from_str(due.get()).ok()?;
+    text.parse().ok()
 }
 
 #[cfg(test)]

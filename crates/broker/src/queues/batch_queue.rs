@@ -21,7 +21,7 @@ pub struct BatchQueue<M> {
     tag: fn(&M) -> u64,
 }
 
-/// A consumer of the queue of commands about timers.
+/// A consumer of the commands queue about timers.
 pub type CommandQueue = BatchQueue<CommandMessage>;
 
 /// A consumer of the parked queue.
@@ -67,17 +67,22 @@ impl<M> BatchQueue<M> {
     ///
     /// The future is cancel-safe: dropping it loses no message.
     pub async fn receive(&mut self) -> Option<Vec<M>> {
-        let (mut next, mut bytes, mut messages) = (Some(self.subscription.next().await?), 0, Vec::new());
-        while let Some(delivery) = next {
+        let mut delivery = self.subscription.next().await?;
+        let mut messages = Vec::new();
+        let mut bytes = 0;
+
+        loop {
             bytes += delivery.data.len();
             messages.push((self.read)(delivery, self.subscription.broker.id_fields()));
-            next = if bytes < self.batch_bytes {
-                self.subscription.next().now_or_never().flatten()
-            } else {
-                None
-            };
+            if bytes >= self.batch_bytes {
+                return Some(messages);
+            }
+
+            match self.subscription.next().now_or_never().flatten() {
+                Some(next) => delivery = next,
+                None => return Some(messages),
+            }
         }
-        Some(messages)
     }
 
     /// Like [`Self::receive`], but returns no messages if none arrives within `wait`.
@@ -90,6 +95,7 @@ impl<M> BatchQueue<M> {
         let Some(last) = messages.last().map(self.tag) else {
             return Ok(());
         };
+
         self.subscription.ack_up_to(last).await
     }
 

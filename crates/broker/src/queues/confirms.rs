@@ -12,15 +12,16 @@ use uuid::Uuid;
 use crate::message::republish::fit_into_frame;
 use crate::{Broker, BrokerError, OutgoingMessage};
 
-/// The reason why a message does not count as published. It may have arrived all the same, so publish it again:
+/// The reason why a message does not count as published. It may have arrived anyway, so publish it again:
 /// duplicates are harmless.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum PublishError {
     /// No queue is bound for this exchange and routing key.
     #[error("no queue is bound for {0}")]
     Unroutable(String),
-    /// The broker refused the message, for example because a queue is full.
-    #[error("the broker refused the message")]
+    /// The broker rejected the message, for example because a queue is full.
+    #[error("the broker rejected the message")]
+    // RENAME: Rejected
     Refused,
     /// The broker did not confirm the message in time. If it has confirmed others, a queue of this message does not
     /// respond, for example because most of its nodes are down.
@@ -48,7 +49,7 @@ const UNCONFIRMED_MAX: usize = 1024;
 const WRITTEN_TOGETHER: usize = 30;
 
 /// Makes the broker confirm the messages of a new channel.
-pub(super) async fn confirm_messages(broker: &Broker, channel: &Channel) -> Result<(), BrokerError> {
+pub(super) async fn enable_confirms(broker: &Broker, channel: &Channel) -> Result<(), BrokerError> {
     channel
         .confirm_select(ConfirmSelectOptions::default())
         .await
@@ -67,6 +68,7 @@ pub(super) async fn publish_on(
         while batch.confirms.len() + group.len() > UNCONFIRMED_MAX {
             batch.confirm_next(broker).await?;
         }
+
         // The group is published concurrently, because each publish completes only when its frames are written. The
         // order of the messages is kept, because `join_all` polls the futures in order, and the first poll queues the
         // frames.
@@ -79,6 +81,7 @@ pub(super) async fn publish_on(
             batch.add_sent(message_id, confirm.map_err(|error| broker.error(&error))?);
         }
     }
+
     while !batch.confirms.is_empty() {
         batch.confirm_next(broker).await?;
     }
@@ -101,10 +104,13 @@ async fn publish_one(
         mandatory: message.mandatory,
         ..BasicPublishOptions::default()
     };
-    let (exchange, key) = (message.exchange.into(), message.routing_key.as_str().into());
+
+    let exchange = message.exchange.into();
+    let key = message.routing_key.as_str().into();
     let confirm = channel
         .basic_publish(exchange, key, options, &message.body, properties)
         .await;
+
     (message_id, confirm)
 }
 
@@ -145,6 +151,7 @@ impl Batch {
             return Ok(());
         };
         let confirmation = confirm.await.map_err(|error| broker.error(&error))?;
+
         self.confirms.pop_front();
         self.record_confirm(self.confirmed, confirmation);
         self.confirmed += 1;
@@ -158,14 +165,12 @@ impl Batch {
             // `NotRequested` means that the channel is not in confirm mode, which would be a bug here.
             Confirmation::Nack(_) | Confirmation::NotRequested => Err(PublishError::Refused),
         });
-        if let Some(message) = confirmation.take_message() {
-            let id = message
-                .delivery
-                .properties
-                .message_id()
-                .as_ref()
-                .map(|id| id.as_str().to_owned());
-            self.returned.extend(id.and_then(|id| self.positions.get(&id).copied()));
+
+        if let Some(returned) = confirmation.take_message()
+            && let Some(id) = returned.delivery.properties.message_id()
+            && let Some(returned_position) = self.positions.get(id.as_str())
+        {
+            self.returned.push(*returned_position);
         }
     }
 
@@ -179,6 +184,7 @@ impl Batch {
                 _ => self.results[position] = Some(Err(error.clone())),
             }
         }
+
         let unsent = if let PublishError::Unconfirmed(ms) = error {
             &PublishError::Unsent(*ms)
         } else {
@@ -195,6 +201,7 @@ impl Batch {
             let route = format!("{} with key {}", message.exchange, message.routing_key);
             self.results[position] = Some(Err(PublishError::Unroutable(route)));
         }
+
         // Every message has a result here. If one had none, it would count as not published.
         self.results
             .into_iter()

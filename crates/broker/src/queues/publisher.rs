@@ -1,16 +1,16 @@
-//! The usual publisher: it sends batches of messages on one channel of a shared connection, within a time limit.
+//! The default publisher: it sends batches of messages on one channel of a shared connection, within a time limit.
 
 use std::time::Duration;
 
 use tokio::time::timeout;
 
-use super::confirms::{Batch, confirm_messages, publish_on};
+use super::confirms::{Batch, enable_confirms, publish_on};
 use crate::connection::shared::SharedChannel;
 use crate::{Broker, BrokerError, OutgoingMessage, PublishError};
 
 /// Publishes messages and reports for each whether the broker has accepted it.
 ///
-/// Publishers have other connections than consumers, because a broker that blocks publishers (for lack of memory or
+/// Publishers and consumers use separate connections, because a broker that blocks publishers (for lack of memory or
 /// disk) must not stop acknowledgements. Publishers with the same purpose share one. Each has its own channel, so that
 /// the confirms of two batches cannot mix. A broken channel or connection is replaced at the next call.
 pub struct Publisher {
@@ -24,7 +24,7 @@ pub struct Publisher {
 const BLOCKED_WAIT: Duration = Duration::from_secs(1);
 
 impl Publisher {
-    /// The usual maximum time until the broker has confirmed a call's messages.
+    /// Default time limit for the broker to confirm a call's messages.
     pub const CONFIRM_TIMEOUT: Duration = Duration::from_secs(10);
 
     /// The usual `purpose`. Publishers that pass it share one connection. A publisher that could delay the others, such
@@ -58,6 +58,7 @@ impl Publisher {
         if messages.is_empty() {
             return Vec::new();
         }
+
         if self.is_blocked() {
             // Nothing is sent on a blocked connection. The messages would wait in its buffers and arrive when the block
             // ends, as duplicates of those that the caller has retried meanwhile.
@@ -66,11 +67,13 @@ impl Publisher {
                 return vec![Err(PublishError::Blocked); messages.len()];
             }
         }
+
         match timeout(self.confirm_timeout, self.channel()).await {
             Ok(Ok(_)) => {}
             Ok(Err(error)) => return vec![Err(error.into()); messages.len()],
             Err(_) => return vec![Err(PublishError::Unsent(self.confirm_timeout.as_millis())); messages.len()],
         }
+
         let mut batch = Batch::new(messages.len());
         match timeout(limit, self.publish_batch(messages, &mut batch)).await {
             Ok(Ok(())) => {}
@@ -85,11 +88,14 @@ impl Publisher {
                 // The confirms did not arrive in time. The channel is abandoned, because its late confirms would be
                 // mistaken for those of the next call. The connection is marked as suspect, so that the next call opens
                 // another, because the broker stops reading from it while a queue does not respond.
-                self.open.iter().for_each(|open| open.connection.suspect());
+                if let Some(open) = &self.open {
+                    open.connection.mark_suspect();
+                }
                 self.abandon_channel();
                 batch.fail_rest(&PublishError::Unconfirmed(limit.as_millis()));
             }
         }
+
         batch.into_results(messages)
     }
 
@@ -108,8 +114,10 @@ impl Publisher {
     ) -> Result<(), PublishError> {
         let messages: Vec<OutgoingMessage> = items.iter().map(message).collect();
         let results = self.publish(&messages).await;
+
         let mut is_published = results.iter().map(Result::is_ok);
         items.retain(|_| !is_published.next().unwrap_or(false));
+
         results.into_iter().collect()
     }
 
@@ -151,10 +159,11 @@ impl Publisher {
             Some(open) => open,
             None => {
                 let open = self.broker.publisher_channel(self.purpose).await?;
-                confirm_messages(&self.broker, &open.channel).await?;
+                enable_confirms(&self.broker, &open.channel).await?;
                 open
             }
         };
+
         Ok(self.open.insert(open))
     }
 }

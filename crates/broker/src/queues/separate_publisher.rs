@@ -1,5 +1,5 @@
 //! A publisher with one channel per group of messages. The relay uses it for lanes and for events, so that a queue that
-//! does not respond cannot hold up the messages for other queues.
+//! does not respond cannot delay the messages for other queues.
 
 use std::time::Duration;
 
@@ -7,12 +7,12 @@ use futures_util::future::join_all;
 use lapin::Connection;
 use tokio::time::timeout;
 
-use super::confirms::{Batch, confirm_messages, publish_on};
-use crate::connection::close;
+use super::confirms::{Batch, enable_confirms, publish_on};
+use crate::connection::{REPLY_SUCCESS, close};
 use crate::{Broker, OutgoingMessage, PublishError};
 
 /// Publisher of messages that must not wait for each other. RabbitMQ handles nothing else on a channel for over a
-/// minute after a message for a quorum queue without a leader, so each group of messages has a channel of its own.
+/// minute after a message for a quorum queue without a leader, so each group of messages has a dedicated channel.
 pub struct SeparatePublisher {
     broker: Broker,
     purpose: &'static str,
@@ -20,8 +20,8 @@ pub struct SeparatePublisher {
 }
 
 /// Time that a connection stays open after a queue did not respond. Within this time (`net_ticktime` plus five seconds,
-/// and a reserve), RabbitMQ gives up on that queue and passes the message on to the other bound queues.
-const OPEN_AFTER_SILENCE: Duration = Duration::from_secs(75);
+/// and a margin), RabbitMQ gives up on that queue and passes the message on to the other bound queues.
+const CLOSE_DELAY: Duration = Duration::from_secs(75);
 
 impl SeparatePublisher {
     /// Creates a publisher that connects at its first call. `purpose` is shown in RabbitMQ's list of connections.
@@ -41,50 +41,41 @@ impl SeparatePublisher {
         limit: Duration,
         groups: &[Vec<OutgoingMessage>],
     ) -> Vec<Vec<Result<(), PublishError>>> {
-        let all = |error: &PublishError| {
-            groups
-                .iter()
-                .map(|group| vec![Err(error.clone()); group.len()])
-                .collect()
-        };
         if groups.iter().all(Vec::is_empty) {
             return vec![Vec::new(); groups.len()];
         }
-        let connection = match self
-            .connection
-            .take()
-            .filter(|connection| connection.status().connected())
-        {
-            Some(connection) => connection,
-            None => match self.broker.connect_to_publish(self.purpose).await {
+
+        let connection = match self.connection.take() {
+            Some(connection) if connection.status().connected() => connection,
+            _ => match self.broker.connect_to_publish(self.purpose).await {
                 Ok(connection) => connection,
-                Err(error) => return all(&PublishError::Broker(error)),
+                Err(error) => return fail_all(groups, &PublishError::Broker(error)),
             },
         };
-        let results: Vec<Vec<Result<(), PublishError>>> = match connection.status().blocked() {
-            true => all(&PublishError::Blocked),
-            false => {
-                join_all(
-                    groups
-                        .iter()
-                        .map(|group| publish_group(&self.broker, &connection, limit, group)),
-                )
-                .await
-            }
+
+        let results = if connection.status().blocked() {
+            fail_all(groups, &PublishError::Blocked)
+        } else {
+            let publishing = groups
+                .iter()
+                .map(|group| publish_group(&self.broker, &connection, limit, group));
+            join_all(publishing).await
         };
+
         // A connection with an unconfirmed message is closed later, in the background. The next call opens a new one.
-        if results
+        let any_unconfirmed = results
             .iter()
             .flatten()
-            .any(|result| matches!(result, Err(PublishError::Unconfirmed(_))))
-        {
+            .any(|result| matches!(result, Err(PublishError::Unconfirmed(_))));
+        if any_unconfirmed {
             tokio::spawn(async move {
-                tokio::time::sleep(OPEN_AFTER_SILENCE).await;
+                tokio::time::sleep(CLOSE_DELAY).await;
                 close(&connection).await;
             });
         } else {
             self.connection = Some(connection);
         }
+
         results
     }
 
@@ -96,6 +87,13 @@ impl SeparatePublisher {
     }
 }
 
+fn fail_all(groups: &[Vec<OutgoingMessage>], error: &PublishError) -> Vec<Vec<Result<(), PublishError>>> {
+    groups
+        .iter()
+        .map(|group| vec![Err(error.clone()); group.len()])
+        .collect()
+}
+
 async fn publish_group(
     broker: &Broker,
     connection: &Connection,
@@ -105,10 +103,11 @@ async fn publish_group(
     if messages.is_empty() {
         return Vec::new();
     }
+
     let mut batch = Batch::new(messages.len());
     let published = timeout(limit, async {
         let channel = broker.channel(connection).await?;
-        confirm_messages(broker, &channel).await?;
+        enable_confirms(broker, &channel).await?;
         publish_on(
             &channel,
             broker,
@@ -117,13 +116,16 @@ async fn publish_group(
             &mut batch,
         )
         .await?;
-        let _ = channel.close(200, "OK".into()).await;
+
+        let _ = channel.close(REPLY_SUCCESS, "OK".into()).await;
         Ok(())
     });
+
     match published.await {
         Ok(Ok(())) => {}
         Ok(Err(error)) => batch.fail_rest(&PublishError::Broker(error)),
         Err(_) => batch.fail_rest(&PublishError::Unconfirmed(limit.as_millis())),
     }
+
     batch.into_results(messages)
 }

@@ -24,9 +24,9 @@ pub struct Session {
     arrived: Vec<TimeoutMessage>,
     /// Messages that were received and not acknowledged, with the time of receipt.
     unacked: BTreeMap<DeliveryTag, Instant>,
-    /// The longest time between receipt and acknowledgement among the messages of the last call to `ack`. `end_of` uses
-    /// it to recognise that the broker's consumer timeout has ended the session.
-    held: Duration,
+    /// The longest time between receipt and acknowledgement among the messages of the last call to `ack`. `explain_end`
+    /// uses it to recognise that the broker's consumer timeout has ended the session.
+    last_ack_delay: Duration,
     /// `None` while the session lasts.
     end: Option<SessionEnd>,
 }
@@ -34,7 +34,8 @@ pub struct Session {
 /// The reason for the end of a session.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SessionEnd {
-    /// The reason in words.
+    /// Description of the reason, for the log.
+    // RENAME: reason
     pub why: String,
     /// The broker's limit for the time until a message is acknowledged, if that limit has ended the session, or may
     /// have.
@@ -45,11 +46,11 @@ pub struct SessionEnd {
 const REASON_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Time for which `receive` sleeps before it checks for further messages.
-const GATHER: Duration = Duration::from_millis(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 /// If the broker ends a subscription without a reason, and a message was unacknowledged for longer than this, the
 /// consumer timeout is the presumed cause. RabbitMQ checks that timeout once per minute.
-const HELD_FOR_LONG: Duration = Duration::from_mins(1);
+const CONSUMER_TIMEOUT_MIN: Duration = Duration::from_mins(1);
 
 impl Session {
     /// Subscribes to the due queue of this kind and shard. `prefetch` is the maximum number of
@@ -75,23 +76,24 @@ impl Session {
         prefetch: u16,
     ) -> Result<Self, BrokerError> {
         let subscription = Subscription::open(broker, &queue, prefetch).await?;
-        let (arrived, unacked) = (Vec::new(), BTreeMap::new());
+
         Ok(Self {
             subscription,
             queue,
             route,
-            arrived,
-            unacked,
-            held: Duration::ZERO,
+            arrived: Vec::new(),
+            unacked: BTreeMap::new(),
+            last_ack_delay: Duration::ZERO,
             end: None,
         })
     }
 
-    /// Waits for a message and receives with it the others that have arrived, or arrive within `linger`, until the
-    /// messages name `orders_max` orders or more. If all messages name the deadlines of their orders, which the worker
-    /// can then hold until they are due, the call continues beyond `orders_max` up to `ahead_max` orders, but does not
-    /// wait for these additional messages. Returns `None` if the session has ended, because the queue was deleted or
-    /// the connection was lost.
+    /// Waits for a message, then collects further ones for up to `linger`, until the batch has `orders_max` orders.
+    ///
+    /// If all messages include their deadlines, the worker can buffer them until they are due. The batch may then grow
+    /// to `ahead_max` orders, but only with messages that have already arrived.
+    ///
+    /// Returns `None` if the session has ended, because the queue was deleted or the connection was lost.
     ///
     /// The future is cancel-safe: if it is dropped, the next call returns the messages that had arrived.
     pub async fn receive(
@@ -104,25 +106,29 @@ impl Session {
             let first = self.next().await?;
             self.arrived.push(self.read(first));
         }
+
         let mut orders: usize = self.arrived.iter().map(TimeoutMessage::order_count).sum();
         let mut all_have_deadlines = self.arrived.iter().all(|message| message.deadlines().is_some());
         let linger_end = Instant::now() + linger;
+
         while orders < orders_max || (all_have_deadlines && orders < ahead_max) {
             let delivery = match self.next().now_or_never() {
                 Some(delivery) => delivery,
                 None if orders >= orders_max || Instant::now() >= linger_end => break,
                 None => {
                     // The task sleeps instead of awaiting the next message, so that it is not woken once per message.
-                    sleep_until(linger_end.min(Instant::now() + GATHER)).await;
+                    sleep_until(linger_end.min(Instant::now() + POLL_INTERVAL)).await;
                     continue;
                 }
             };
             let Some(delivery) = delivery else { break };
+
             let message = self.read(delivery);
             orders += message.order_count();
             all_have_deadlines &= message.deadlines().is_some();
             self.arrived.push(message);
         }
+
         let now = Instant::now();
         self.unacked
             .extend(self.arrived.iter().map(|message| (message.tag(), now)));
@@ -139,17 +145,20 @@ impl Session {
     /// confirmed. If the session has ended meanwhile, the broker delivers the messages again.
     pub async fn ack(&mut self, tags: &[DeliveryTag]) -> Result<(), BrokerError> {
         let received_at = tags.iter().filter_map(|tag| self.unacked.remove(tag));
-        self.held = received_at.map(|at| at.elapsed()).max().unwrap_or_default();
+        self.last_ack_delay = received_at.map(|at| at.elapsed()).max().unwrap_or_default();
+
         // One acknowledgement covers all messages before the first that stays unacknowledged. The others need one each.
         let first_unacked = self.unacked.first_key_value().map(|(tag, _)| *tag);
         let is_before = |tag: &&DeliveryTag| first_unacked.is_none_or(|first| **tag < first);
         let (before, others): (Vec<&DeliveryTag>, Vec<&DeliveryTag>) = tags.iter().partition(is_before);
+
         if let Some(last) = before.into_iter().max() {
             self.subscription.ack_up_to(last.0).await?;
         }
         for tag in others {
             self.subscription.ack(tag.0).await?;
         }
+
         Ok(())
     }
 
@@ -162,25 +171,22 @@ impl Session {
     async fn next(&mut self) -> Option<Delivery> {
         let delivery = self.subscription.next().await;
         if delivery.is_none() && self.end.is_none() {
-            self.end = self.subscription.end.as_ref().map(|end| self.end_of(end));
+            self.end = self.subscription.end.as_ref().map(|end| self.explain_end(end));
         }
+
         delivery
     }
 
-    fn end_of(&self, end: &SubscriptionEnd) -> SessionEnd {
+    fn explain_end(&self, end: &SubscriptionEnd) -> SessionEnd {
         match end {
-            // RabbitMQ 4.3 and later end only the subscription if messages were held for too long, and give no reason.
+            // RabbitMQ 4.3 and later enforce the consumer timeout by cancelling the subscription, without a reason.
             SubscriptionEnd::Cancelled => {
-                let held = self
-                    .unacked
-                    .values()
-                    .map(Instant::elapsed)
-                    .max()
-                    .unwrap_or_default()
-                    .max(self.held);
+                let oldest_unacked = self.unacked.values().map(Instant::elapsed).max().unwrap_or_default();
+                let longest_delay = oldest_unacked.max(self.last_ack_delay);
+
                 SessionEnd {
                     why: NO_REASON.to_owned(),
-                    consumer_timeout: (held > HELD_FOR_LONG).then_some(held),
+                    consumer_timeout: (longest_delay > CONSUMER_TIMEOUT_MIN).then_some(longest_delay),
                 }
             }
             SubscriptionEnd::Closed(reason) => SessionEnd {
@@ -193,15 +199,16 @@ impl Session {
     /// Returns the reason for the end after [`Session::ack`] has failed. The AMQP library reports the broker's reason
     /// only in the stream of deliveries, so this reads the stream to its end.
     pub async fn end_after(&mut self, error: &BrokerError) -> SessionEnd {
-        // Messages that arrive meanwhile are dropped here, and delivered again to the next session.
-        let ended = timeout(REASON_TIMEOUT, async { while self.next().await.is_some() {} }).await;
-        ended.map_or_else(
-            |_| SessionEnd {
+        // The remaining messages are dropped here, and redelivered to the next session.
+        let drain = async { while self.next().await.is_some() {} };
+
+        match timeout(REASON_TIMEOUT, drain).await {
+            Ok(()) => self.end(),
+            Err(_) => SessionEnd {
                 why: error.to_string(),
                 consumer_timeout: None,
             },
-            |()| self.end(),
-        )
+        }
     }
 
     /// Returns the reason for the end after [`Session::receive`] has returned `None`.
@@ -219,7 +226,7 @@ impl Session {
     }
 }
 
-/// Returns the limit that RabbitMQ names when it considers messages lost
+/// Parses the consumer timeout from the reason with which RabbitMQ closed a channel
 /// (<https://www.rabbitmq.com/docs/consumers#acknowledgement-timeout>).
 fn consumer_timeout(reason: &str) -> Option<Duration> {
     let (_, after) = reason.split_once("Timeout value used: ")?;
@@ -233,7 +240,9 @@ mod tests {
 
     #[test]
     fn the_limit_is_read_from_the_brokers_reason() {
-        let reason = "AMQP: PRECONDITION_FAILED - delivery acknowledgement on channel 1 timed out. Timeout value used: 10000 ms. This timeout value can be configured";
+        let reason = "AMQP: PRECONDITION_FAILED - delivery acknowledgement on channel 1 timed out. Timeout \
+            value used: 10000 ms. This timeout value can be configured";
+
         assert_eq!(consumer_timeout(reason), Some(Duration::from_secs(10)));
         assert_eq!(consumer_timeout(NO_REASON), None);
     }

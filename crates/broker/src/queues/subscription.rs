@@ -13,7 +13,7 @@ use uuid::Uuid;
 use crate::connection::shared::SharedChannel;
 use crate::{Broker, BrokerError};
 
-/// A consumer of one queue, with a channel of its own. Messages that were not acknowledged return to
+/// A consumer of one queue, with a dedicated channel. Messages that were not acknowledged return to
 /// the queue when the subscription is closed, or when the program dies.
 pub(crate) struct Subscription {
     pub(super) broker: Broker,
@@ -48,7 +48,7 @@ const CONSUMER_TIMEOUT_MS: i64 = 30 * 60 * 1000;
 /// library may never return.
 const ACK_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Maximum time to cancel the consumer. The connection may be dead without a sign of it.
+/// Maximum time to cancel the consumer. The connection may be dead without any error.
 const CANCEL_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Subscription {
@@ -58,10 +58,12 @@ impl Subscription {
         let shared = broker.consumer_channel().await?;
         let channel = &shared.channel;
         let error = |error: lapin::Error| broker.error(&error);
+
         channel
             .basic_qos(prefetch, BasicQosOptions::default())
             .await
             .map_err(error)?;
+
         let tag = format!("{CONSUMER_TAG}{}", Uuid::now_v7());
         let mut arguments = FieldTable::default();
         arguments.insert("x-consumer-timeout".into(), AMQPValue::LongLongInt(CONSUMER_TIMEOUT_MS));
@@ -74,6 +76,7 @@ impl Subscription {
             )
             .await
             .map_err(error)?;
+
         Ok(Self {
             broker: broker.clone(),
             shared,
@@ -89,13 +92,16 @@ impl Subscription {
         if self.end.is_some() {
             return None;
         }
+
         // The stream always ends after an error, so both mean the end of the subscription.
-        self.end = Some(match self.consumer.next().await {
+        let end = match self.consumer.next().await {
             Some(Ok(delivery)) => return Some(delivery),
             Some(Err(error)) => SubscriptionEnd::Closed(self.broker.error(&error).to_string()),
             None if self.shared.channel.status().connected() => SubscriptionEnd::Cancelled,
             None => SubscriptionEnd::Closed(NO_REASON.to_owned()),
-        });
+        };
+
+        self.end = Some(end);
         None
     }
 
@@ -112,10 +118,10 @@ impl Subscription {
     async fn ack_with(&self, tag: u64, options: BasicAckOptions) -> Result<(), BrokerError> {
         match timeout(ACK_TIMEOUT, self.shared.channel.basic_ack(tag, options)).await {
             Ok(acked) => acked.map_err(|error| self.broker.error(&error)),
-            Err(_) => {
-                let (address, timeout_ms) = (self.broker.address().to_owned(), ACK_TIMEOUT.as_millis());
-                Err(BrokerError::Timeout { address, timeout_ms })
-            }
+            Err(_) => Err(BrokerError::Timeout {
+                address: self.broker.address().to_owned(),
+                timeout_ms: ACK_TIMEOUT.as_millis(),
+            }),
         }
     }
 
@@ -126,8 +132,9 @@ impl Subscription {
             .channel
             .basic_cancel(self.consumer.tag(), BasicCancelOptions::default());
         if timeout(CANCEL_TIMEOUT, cancel).await.is_err() {
-            self.shared.connection.suspect();
+            self.shared.connection.mark_suspect();
         }
+
         self.shared.close().await;
     }
 }

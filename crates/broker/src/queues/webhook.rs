@@ -25,7 +25,8 @@ impl WebhookQueue {
     ///
     /// The future is cancel-safe: dropping it loses no event.
     pub async fn receive(&mut self) -> Option<WebhookMessage> {
-        Some(WebhookMessage::read(self.subscription.next().await?, &self.endpoint))
+        let delivery = self.subscription.next().await?;
+        Some(WebhookMessage::read(delivery, &self.endpoint))
     }
 
     /// Acknowledges an event. If that fails, the broker delivers the event again.

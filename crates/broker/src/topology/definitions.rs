@@ -15,17 +15,20 @@ impl Topology {
                 "durable": true, "auto_delete": false, "internal": false, "arguments": exchange.arguments,
             })
         });
+
         let queues = self.queues.iter().map(|queue| {
             json!({
                 "name": queue.name, "vhost": vhost, "durable": true, "auto_delete": false, "arguments": queue.arguments,
             })
         });
+
         let bindings = self.bindings.iter().map(|binding| {
             json!({
                 "source": binding.source, "vhost": vhost, "destination": binding.queue,
                 "destination_type": "queue", "routing_key": binding.routing_key, "arguments": {},
             })
         });
+
         json!({
             "vhosts": [{ "name": vhost }],
             "exchanges": exchanges.collect::<Vec<_>>(),

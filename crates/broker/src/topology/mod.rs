@@ -1,5 +1,5 @@
 //! The topology: all exchanges, queues and bindings, with their names, types and arguments. They are defined in this
-//! file alone, except the mark of the owner (`check/owner.rs`). `routing` forms the names of queues and the routing
+//! file, except for the ownership marker (`check/owner.rs`). `routing` builds the names of queues and the routing
 //! keys, `role` lists the objects that each role uses, and `definitions` exports the topology as JSON.
 //! `rabbitmq/README.md` draws it and explains each argument.
 //!
@@ -24,7 +24,7 @@ use self::routing::{
 /// Routes the messages of foreign publishers into their lanes, by keys of the form `<lane>.<kind>`. A message that fits
 /// no lane is parked, because few publishers set `mandatory` and would notice its loss. Foreign messages have their own
 /// lanes and due queues, because on RabbitMQ 4 messages with a higher priority overtake others
-/// (<https://www.rabbitmq.com/docs/quorum-queues#priorities>). No argument or right prevents the overtaking. Classic
+/// (<https://www.rabbitmq.com/docs/quorum-queues#priorities>). No argument or permission prevents that. Classic
 /// queues ignore priorities by default, but cannot serve as lanes, because they may lose messages when they dead-letter
 /// them.
 pub const DELAY_EXCHANGE: &str = "overdue.delay";
@@ -33,7 +33,7 @@ pub const DELAY_EXCHANGE: &str = "overdue.delay";
 /// went to the parked queue would count as published.
 pub const LANES_EXCHANGE: &str = "overdue.lanes";
 /// Routes messages that leave a lane into their due queue. They keep their routing key. A message whose due queue is
-/// missing is parked, because it would otherwise stay in its lane and could hold up the messages behind it.
+/// missing is parked, because it would otherwise stay in its lane and could delay the messages behind it.
 pub const DUE_EXCHANGE: &str = "overdue.due";
 /// Routes foreign publishers' messages that leave a lane into their due queue.
 pub const FOREIGN_DUE_EXCHANGE: &str = "overdue.due.foreign";
@@ -43,7 +43,7 @@ pub const PARKED_EXCHANGE: &str = "overdue.parked";
 pub const UNROUTABLE_EXCHANGE: &str = "overdue.unroutable";
 /// Routes events to the queues of their subscribers.
 pub const EVENTS_EXCHANGE: &str = "overdue.events";
-/// Routes parked messages that the database refuses to store into `UNREADABLE_QUEUE`.
+/// Routes parked messages that the database rejects to store into `UNREADABLE_QUEUE`.
 pub const UNREADABLE_EXCHANGE: &str = "overdue.unreadable";
 /// Routes commands about timers, with any key, into their queue.
 pub const COMMANDS_EXCHANGE: &str = "overdue.commands";
@@ -51,11 +51,11 @@ pub const COMMANDS_EXCHANGE: &str = "overdue.commands";
 pub const COMMANDS_QUEUE: &str = "overdue.v1.commands";
 /// Queue of parked messages. Workers consume it and store the messages in the table `parked`.
 pub const PARKED_QUEUE: &str = "overdue.v1.parked";
-/// Queue of parked messages that the database refuses to store. Nothing consumes it.
+/// Queue of parked messages that the database rejects to store. Nothing consumes it.
 pub const UNREADABLE_QUEUE: &str = "overdue.v1.unreadable";
 
 /// Number of returns to its due queue after which the broker parks a message, so that a message that kills its worker
-/// cannot do so for ever. 20 is also the default of RabbitMQ 4.0
+/// cannot do so forever. 20 is also the default of RabbitMQ 4.0
 /// (<https://www.rabbitmq.com/docs/quorum-queues#poison-message-handling>).
 pub const DELIVERY_LIMIT: i64 = 20;
 
@@ -112,48 +112,24 @@ impl Topology {
     /// Creates the topology with these lanes, without endpoints.
     #[must_use]
     pub fn new(lanes: &Lanes) -> Self {
-        let (queues, bindings, retired, due_queues) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
         let mut topology = Self {
             exchanges: exchanges(),
-            queues,
-            bindings,
-            retired,
-            due_queues,
+            queues: Vec::new(),
+            bindings: Vec::new(),
+            retired: Vec::new(),
+            due_queues: Vec::new(),
             webhook_queues: Vec::new(),
         };
+
         for shard in lanes.shards().iter() {
-            for lane in lanes.ours() {
-                let queue = lane_queue(lane, shard);
-                topology.add_lane(LANES_EXCHANGE, DUE_EXCHANGE, &queue, lane, shard);
-                topology.retired.extend(earlier_bindings(&queue, lane, shard));
-                if shard == Shard::FIRST {
-                    // Events whose delivery has failed wait for their retry in the lanes of the first shard.
-                    topology.bind(LANES_EXCHANGE, &queue, webhook_key(lane, "*"));
-                }
-            }
-            for lane in lanes.foreign() {
-                let queue = foreign_lane_queue(lane, shard);
-                topology.add_lane(DELAY_EXCHANGE, FOREIGN_DUE_EXCHANGE, &queue, lane, shard);
-                let earlier_queue = earlier_foreign_lane_queue(lane, shard);
-                topology.retired.extend(foreign_bindings(&earlier_queue, lane, shard));
-            }
-            for kind in TimeoutKind::ALL {
-                let queue = due_queue(kind, shard);
-                topology.add_queue(&queue, due_arguments());
-                // `*` matches exactly one word, so the keys of one shard never match those of another.
-                topology.bind(DUE_EXCHANGE, &queue, routing_key('*', kind, shard));
-                // A message that need not wait (`Hop::Now`) goes directly to the due queue.
-                topology.bind(LANES_EXCHANGE, &queue, routing_key(Hop::Now, kind, shard));
-                topology.due_queues.push(queue);
-                let queue = foreign_due_queue(kind, shard);
-                topology.add_queue(&queue, foreign_due_arguments());
-                topology.bind(FOREIGN_DUE_EXCHANGE, &queue, routing_key('*', kind, shard));
-                topology.due_queues.push(queue);
-            }
+            topology.add_lanes(lanes, shard);
+            topology.add_due_queues(shard);
         }
+
         topology.add_queue(COMMANDS_QUEUE, due_arguments());
         topology.bind(COMMANDS_EXCHANGE, COMMANDS_QUEUE, String::new());
         topology.due_queues.push(COMMANDS_QUEUE.to_owned());
+
         for queue in [PARKED_QUEUE, UNREADABLE_QUEUE] {
             topology.add_queue(
                 queue,
@@ -163,6 +139,7 @@ impl Topology {
         topology.bind(UNREADABLE_EXCHANGE, UNREADABLE_QUEUE, String::new());
         topology.bind(PARKED_EXCHANGE, PARKED_QUEUE, String::new());
         topology.bind(UNROUTABLE_EXCHANGE, PARKED_QUEUE, String::new());
+
         topology
     }
 
@@ -175,11 +152,13 @@ impl Topology {
             for kind in types {
                 self.bind(EVENTS_EXCHANGE, &queue, kind.clone());
             }
+
             // Failed events return through a lane.
             self.bind(DUE_EXCHANGE, &queue, webhook_key('*', endpoint));
             self.bind(LANES_EXCHANGE, &queue, webhook_key(Hop::Now, endpoint));
             self.webhook_queues.push(queue);
         }
+
         self
     }
 
@@ -187,9 +166,50 @@ impl Topology {
         self.queues.iter().any(|queue| queue.name == name)
     }
 
+    /// Adds the lanes of a shard, both Overdue's own and those of foreign publishers.
+    fn add_lanes(&mut self, lanes: &Lanes, shard: Shard) {
+        for lane in lanes.ours() {
+            let queue = lane_queue(lane, shard);
+            self.add_lane(LANES_EXCHANGE, DUE_EXCHANGE, &queue, lane, shard);
+            self.retired.extend(earlier_bindings(&queue, lane, shard));
+
+            if shard == Shard::FIRST {
+                // Events whose delivery has failed wait for their retry in the lanes of the first shard.
+                self.bind(LANES_EXCHANGE, &queue, webhook_key(lane, "*"));
+            }
+        }
+
+        for lane in lanes.foreign() {
+            let queue = foreign_lane_queue(lane, shard);
+            self.add_lane(DELAY_EXCHANGE, FOREIGN_DUE_EXCHANGE, &queue, lane, shard);
+
+            let earlier_queue = earlier_foreign_lane_queue(lane, shard);
+            self.retired.extend(foreign_bindings(&earlier_queue, lane, shard));
+        }
+    }
+
+    /// Adds two due queues per kind: one for Overdue's own messages and one for those of foreign publishers.
+    fn add_due_queues(&mut self, shard: Shard) {
+        for kind in TimeoutKind::ALL {
+            let queue = due_queue(kind, shard);
+            self.add_queue(&queue, due_arguments());
+            // `*` matches exactly one word, so the keys of one shard never match those of another.
+            self.bind(DUE_EXCHANGE, &queue, routing_key('*', kind, shard));
+            // A message that need not wait (`Hop::Now`) goes directly to the due queue.
+            self.bind(LANES_EXCHANGE, &queue, routing_key(Hop::Now, kind, shard));
+            self.due_queues.push(queue);
+
+            let foreign_queue = foreign_due_queue(kind, shard);
+            self.add_queue(&foreign_queue, foreign_due_arguments());
+            self.bind(FOREIGN_DUE_EXCHANGE, &foreign_queue, routing_key('*', kind, shard));
+            self.due_queues.push(foreign_queue);
+        }
+    }
+
     /// Adds a lane, which `source` feeds and whose messages go to the exchange `due`.
     fn add_lane(&mut self, source: &'static str, due: &'static str, queue: &str, lane: Lane, shard: Shard) {
         self.add_queue(queue, lane_arguments(lane, due));
+
         // Only keys with a supported kind are bound, so that a message of any other kind is parked at entry. A worker
         // would notice the unknown kind only after the message has waited.
         for kind in TimeoutKind::ALL {
@@ -216,6 +236,7 @@ impl Topology {
 fn exchanges() -> Vec<Exchange> {
     let parks_unroutable = || json!({ "alternate-exchange": UNROUTABLE_EXCHANGE });
     let exchange = |name, kind, arguments| Exchange { name, kind, arguments };
+
     vec![
         exchange(UNROUTABLE_EXCHANGE, "fanout", json!({})),
         exchange(PARKED_EXCHANGE, "fanout", json!({})),
@@ -232,18 +253,19 @@ fn exchanges() -> Vec<Exchange> {
 /// Returns the bindings of a lane of Overdue's own that `declare` removes, because earlier versions have created them:
 /// one per kind to `overdue.delay`, and those with a wildcard as the kind to `overdue.delay` and `overdue.lanes`.
 fn earlier_bindings(queue: &str, lane: Lane, shard: Shard) -> Vec<Binding> {
-    let binding = |source, routing_key| Binding {
-        source,
-        queue: queue.to_owned(),
-        routing_key,
-    };
-    let of_every_kind = ["*", "#"].into_iter().flat_map(|word| {
-        [DELAY_EXCHANGE, LANES_EXCHANGE].map(|source| binding(source, routing_key(lane, word, shard)))
-    });
-    foreign_bindings(queue, lane, shard)
-        .into_iter()
-        .chain(of_every_kind)
-        .collect()
+    let mut bindings = Vec::from(foreign_bindings(queue, lane, shard));
+
+    for wildcard in ["*", "#"] {
+        for source in [DELAY_EXCHANGE, LANES_EXCHANGE] {
+            bindings.push(Binding {
+                source,
+                queue: queue.to_owned(),
+                routing_key: routing_key(lane, wildcard, shard),
+            });
+        }
+    }
+
+    bindings
 }
 
 /// Returns the bindings through which foreign publishers' messages of each kind enter a lane.
@@ -315,6 +337,7 @@ mod tests {
         let is_lane = |queue: &&Queue| queue.name.contains(".delay.") || queue.name.contains(".foreign.");
         let lanes: Vec<_> = topology.queues.iter().filter(is_lane).collect();
         assert_eq!(lanes.len(), Lanes::LADDER.len() + 1 + Lanes::FOREIGN.len() + 1);
+
         for queue in lanes {
             let argument = |name: &str| queue.arguments.get(name);
             assert_eq!(argument("x-queue-type"), Some(&json!("quorum")));
@@ -338,20 +361,23 @@ mod tests {
                 .iter()
                 .any(|binding| binding.source == source && binding.routing_key == key)
         };
+
         for kind in TimeoutKind::ALL {
             for (source, lanes) in [(DELAY_EXCHANGE, &Lanes::FOREIGN[..]), (LANES_EXCHANGE, &Lanes::LADDER)] {
                 for lane in lanes {
                     assert!(bound(source, &format!("{lane}.{kind}")), "{source} {lane}.{kind}");
                 }
             }
-            assert!(bound(DUE_EXCHANGE, &format!("*.{kind}")) && bound(LANES_EXCHANGE, &format!("now.{kind}")));
+            assert!(bound(DUE_EXCHANGE, &format!("*.{kind}")));
+            assert!(bound(LANES_EXCHANGE, &format!("now.{kind}")));
         }
-        let any = |binding: &&Binding| binding.routing_key.ends_with('*');
+
+        let ends_with_wildcard = |binding: &&Binding| binding.routing_key.ends_with('*');
         assert!(
             topology
                 .bindings
                 .iter()
-                .filter(any)
+                .filter(ends_with_wildcard)
                 .all(|it| it.routing_key.ends_with(".webhook.*")),
             "a message of an unknown kind enters a lane"
         );
@@ -368,10 +394,17 @@ mod tests {
                 .map(|binding| &binding.queue)
                 .collect()
         };
-        let (ours, foreign) = (fed_by(LANES_EXCHANGE), fed_by(DELAY_EXCHANGE));
-        assert!(!foreign.is_empty() && foreign.iter().all(|queue| !ours.contains(queue)));
-        let (ours, foreign) = ([ours, fed_by(DUE_EXCHANGE)].concat(), fed_by(FOREIGN_DUE_EXCHANGE));
-        assert!(!foreign.is_empty() && foreign.iter().all(|queue| !ours.contains(queue)));
+
+        let ours = fed_by(LANES_EXCHANGE);
+        let foreign = fed_by(DELAY_EXCHANGE);
+        assert!(!foreign.is_empty());
+        assert!(foreign.iter().all(|queue| !ours.contains(queue)));
+
+        let ours = [ours, fed_by(DUE_EXCHANGE)].concat();
+        let foreign = fed_by(FOREIGN_DUE_EXCHANGE);
+        assert!(!foreign.is_empty());
+        assert!(foreign.iter().all(|queue| !ours.contains(queue)));
+
         assert!(
             topology
                 .retired

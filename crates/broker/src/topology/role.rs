@@ -30,7 +30,7 @@ impl BrokerRole {
     fn consumes(self, topology: &Topology, queue: &String) -> bool {
         match self {
             Self::Relay => false,
-            // `due_queues` includes the queue of commands.
+            // `due_queues` includes the commands queue.
             Self::Worker => queue == PARKED_QUEUE || topology.due_queues.contains(queue),
             Self::Webhooks => topology.webhook_queues.contains(queue),
         }
@@ -44,12 +44,14 @@ impl Topology {
     #[must_use]
     pub fn used_by(&self, roles: &[BrokerRole]) -> Self {
         let mut used = self.clone();
+
         used.exchanges
             .retain(|exchange| roles.iter().any(|role| role.exchanges().contains(&exchange.name)));
         used.queues
             .retain(|queue| is_lane_queue(&queue.name) || roles.iter().any(|role| role.consumes(self, &queue.name)));
         used.bindings.clear();
         used.retired.clear();
+
         used
     }
 }

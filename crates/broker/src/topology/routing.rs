@@ -41,7 +41,7 @@ pub fn due_queue(kind: TimeoutKind, shard: Shard) -> String {
 /// Returns the due queue of this kind and shard for foreign publishers' messages, which may have priorities: for
 /// example `overdue.v1.due.payment.0` for the first shard and `overdue.v1.due.payment.01` for the second.
 ///
-/// No shard's number begins with 0, so the name differs from those of `due_queue`. The suffix is a number so that a
+/// No shard's number starts with 0, so the name differs from those of `due_queue`. The suffix is a number so that a
 /// RabbitMQ user whose permissions cover the numbered due queues may read this queue too.
 #[must_use]
 pub fn foreign_due_queue(kind: TimeoutKind, shard: Shard) -> String {
@@ -54,7 +54,7 @@ pub(crate) fn is_due_queue(name: &str) -> bool {
 }
 
 /// Returns the first three words of a queue's name, such as `overdue.v1.delay`, which all queues of the same use share.
-/// A RabbitMQ user has rights to all queues of such a group or to none.
+/// A RabbitMQ user has permissions on all queues of such a group or on none.
 pub(crate) fn group_of_queue(name: &str) -> &str {
     name.match_indices('.').nth(2).map_or(name, |(end, _)| &name[..end])
 }
@@ -65,7 +65,7 @@ pub(crate) fn routing_key(lane: impl Display, kind: impl Display, shard: Shard) 
     format!("{lane}.{kind}{shard}")
 }
 
-/// Returns true if a pattern of a topic exchange matches a routing key: `*` stands for one word, and `#` for any number
+/// Returns true if a pattern of a topic exchange matches a routing key: `*` matches one word, and `#` for any number
 /// (<https://www.rabbitmq.com/tutorials/amqp-concepts#exchange-topic>).
 #[must_use]
 pub fn topic_matches(pattern: &str, key: &str) -> bool {
@@ -77,10 +77,10 @@ pub fn topic_matches(pattern: &str, key: &str) -> bool {
             _ => false,
         }
     }
-    words_match(
-        &pattern.split('.').collect::<Vec<_>>(),
-        &key.split('.').collect::<Vec<_>>(),
-    )
+
+    let pattern: Vec<&str> = pattern.split('.').collect();
+    let key: Vec<&str> = key.split('.').collect();
+    words_match(&pattern, &key)
 }
 
 /// Prefix of the names of endpoints' queues.
@@ -116,14 +116,16 @@ pub(crate) fn endpoint_of_key(routing_key: &str) -> Option<&str> {
 /// Returns the kind of timeout and the shard that a routing key names. A message that was published directly to a due
 /// queue has the name of that queue as its key.
 pub(crate) fn kind_and_shard(routing_key: &str) -> Result<(TimeoutKind, Shard), UnknownKind> {
-    let after_lane = || routing_key.split_once('.').map(|(_, rest)| rest);
-    let mut words = routing_key
-        .strip_prefix(DUE_QUEUES)
-        .or_else(after_lane)
-        .unwrap_or_default()
-        .split('.');
+    let suffix = match routing_key.strip_prefix(DUE_QUEUES) {
+        Some(suffix) => suffix,
+        None => routing_key.split_once('.').map_or("", |(_lane, suffix)| suffix),
+    };
+
+    let mut words = suffix.split('.');
     let kind = words.next().unwrap_or_default().parse()?;
-    Ok((kind, words.next().map_or(Shard::FIRST, Shard::named)))
+    let shard = words.next().map_or(Shard::FIRST, Shard::named);
+
+    Ok((kind, shard))
 }
 
 #[cfg(test)]

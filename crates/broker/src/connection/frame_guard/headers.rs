@@ -16,10 +16,12 @@ struct Headers<'a> {
 /// there are no headers, or if the properties do not fit even without them.
 pub(super) fn without_largest_headers(properties: &[u8], bytes_max: usize) -> Option<Vec<u8>> {
     let Headers { before, entries, after } = Headers::find(properties)?;
-    let mut note = Vec::new();
-    add_text(&mut note, LEFT_OUT_HEADER, "too large");
+
+    let mut marker = Vec::new();
+    add_text(&mut marker, LEFT_OUT_HEADER, "too large");
     // The length of the table takes 4 bytes.
-    let mut room = bytes_max.checked_sub(before.len() + 4 + note.len() + after.len())?;
+    let mut room = bytes_max.checked_sub(before.len() + 4 + marker.len() + after.len())?;
+
     let mut by_size: Vec<usize> = (0..entries.len()).collect();
     by_size.sort_by_key(|&index| entries[index].len());
     let mut is_kept = vec![false; entries.len()];
@@ -27,14 +29,18 @@ pub(super) fn without_largest_headers(properties: &[u8], bytes_max: usize) -> Op
         let Some(rest) = room.checked_sub(entries[index].len()) else {
             break;
         };
-        (room, is_kept[index]) = (rest, true);
+        room = rest;
+        is_kept[index] = true;
     }
-    let kept = entries
-        .iter()
-        .zip(is_kept)
-        .filter(|(_, is_kept)| *is_kept)
-        .flat_map(|(entry, _)| *entry);
-    let table: Vec<u8> = kept.copied().chain(note).collect();
+
+    let mut table = Vec::new();
+    for (entry, is_kept) in entries.iter().zip(is_kept) {
+        if is_kept {
+            table.extend_from_slice(entry);
+        }
+    }
+    table.extend(marker);
+
     Some([before, &length(&table), &table, after].concat())
 }
 
@@ -47,6 +53,7 @@ impl<'a> Headers<'a> {
         if flags & FLAG_HEADERS == 0 {
             return None;
         }
+
         // Bits 15 and 14 are the flags of the content type and the content encoding.
         for bit in [15, 14] {
             if flags & (1 << bit) != 0 {
@@ -54,14 +61,16 @@ impl<'a> Headers<'a> {
             }
         }
         let before = &properties[..properties.len() - rest.0.len()];
+
         let mut table = Reader(rest.long()?);
         let mut entries = Vec::new();
         while !table.0.is_empty() {
-            let begins = table.0;
+            let entry_start = table.0;
             table.text()?;
             table.value(DEPTH_MAX)?;
-            entries.push(&begins[..begins.len() - table.0.len()]);
+            entries.push(&entry_start[..entry_start.len() - table.0.len()]);
         }
+
         Some(Self {
             before,
             entries,

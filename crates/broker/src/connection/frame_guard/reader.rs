@@ -16,6 +16,11 @@ impl<'a> Reader<'a> {
         Some(taken)
     }
 
+    pub(super) fn skip(&mut self, count: usize) -> Option<()> {
+        self.take(count)?;
+        Some(())
+    }
+
     pub(super) fn u8(&mut self) -> Option<u8> {
         self.take(1).map(|bytes| bytes[0])
     }
@@ -52,38 +57,37 @@ impl<'a> Reader<'a> {
             entries.text()?;
             entries.value(depth)?;
         }
+
         Some(())
     }
 
     /// Skips a value: a letter for its type, and then its bytes. All types that RabbitMQ uses are supported
     /// (<https://www.rabbitmq.com/amqp-0-9-1-errata#section_3>).
     pub(super) fn value(&mut self, depth: u32) -> Option<()> {
-        let bytes = match self.u8()? {
-            b'V' => 0,
-            b't' | b'b' | b'B' => 1,
-            b's' | b'u' | b'U' => 2,
-            b'I' | b'i' | b'f' => 4,
-            b'D' => 5,
-            b'l' | b'L' | b'd' | b'T' => 8,
-            b'S' | b'x' => {
-                self.long()?;
-                0
-            }
-            b'F' => {
-                self.table(depth.checked_sub(1)?)?;
-                0
-            }
-            b'A' => {
-                let depth = depth.checked_sub(1)?;
-                let mut values = Reader(self.long()?);
-                while !values.0.is_empty() {
-                    values.value(depth)?;
-                }
-                0
-            }
-            _ => return None,
-        };
-        self.take(bytes).map(drop)
+        match self.u8()? {
+            // Void.
+            b'V' => Some(()),
+            // Booleans, numbers and timestamps have a fixed size.
+            b't' | b'b' | b'B' => self.skip(1),
+            b's' | b'u' | b'U' => self.skip(2),
+            b'I' | b'i' | b'f' => self.skip(4),
+            b'D' => self.skip(5),
+            b'l' | b'L' | b'd' | b'T' => self.skip(8),
+            // Long string or byte array.
+            b'S' | b'x' => self.long().map(|_| ()),
+            b'F' => self.table(depth.checked_sub(1)?),
+            b'A' => self.array(depth.checked_sub(1)?),
+            _ => None,
+        }
+    }
+
+    fn array(&mut self, depth: u32) -> Option<()> {
+        let mut values = Reader(self.long()?);
+        while !values.0.is_empty() {
+            values.value(depth)?;
+        }
+
+        Some(())
     }
 }
 
@@ -101,7 +105,7 @@ pub(super) fn add_bytes(table: &mut Vec<u8>, name: &str, bytes: &[u8]) {
     table.extend_from_slice(bytes);
 }
 
-/// Appends an entry to a table: a text.
+/// Appends an entry to a table: a string.
 pub(super) fn add_text(table: &mut Vec<u8>, name: &str, text: &str) {
     add_bytes(table, name, text.as_bytes());
 }

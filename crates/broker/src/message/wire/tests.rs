@@ -19,6 +19,7 @@ fn id(text: &str) -> TimeoutId {
 fn a_timer_is_named_by_kind_and_subject() {
     let timer = |body: &str| decode(TimeoutKind::Timer, body.as_bytes(), &IdFields::default());
     let decoded = timer(r#"{"v":1,"orders":[{"id":"receipt:842317"},{"id":"842317"}]}"#).unwrap();
+
     assert_eq!(decoded.ids, [TimeoutId::Timer("receipt:842317".parse().unwrap())]);
     assert_eq!(decoded.bad_entries[0].error.reason().code(), "illegal_timer_id");
     assert_eq!(timer("payment:842317").unwrap_err().reason().code(), "illegal_timer_id");
@@ -65,30 +66,36 @@ fn each_error_has_its_code() {
     assert_eq!(code(b"84\xff"), "not_utf8");
     assert_eq!(code(b"{\"v\":1,"), "not_json");
     assert_eq!(code(b"{\"v\":1,\"v\":1}"), "not_json");
+
     assert_eq!(code(br#"{"v":2,"letters":"abc"}"#), "unknown_version");
     assert_eq!(code(br#"{"v":"1","orders":[{"id":"1"}]}"#), "unknown_version");
     assert_eq!(code(br#"{"orders":[{"id":"1"}]}"#), "unknown_version");
+
     assert_eq!(code(br#"{"v":1}"#), "no_orders");
     assert_eq!(code(br#"{"v":1,"orders":[]}"#), "no_orders");
     assert_eq!(code(br#"{"v":1,"orders":"1"}"#), "no_orders");
     let many = format!(r#"{{"v":1,"orders":[{}]}}"#, vec![r#"{"id":"1"}"#; 257].join(","));
     assert_eq!(code(many.as_bytes()), "too_many_orders");
+
     assert_eq!(code(b"[]"), "no_orders");
     assert_eq!(code(b"[1"), "not_json");
     assert_eq!(code(b"\"842317"), "not_json");
     assert_eq!(code(b"{1}"), "not_json");
     assert_eq!(code(b"\xac\xed\x00\x05sr\x00\x07shop.Id"), "java_serialized");
+
     for text in ["", " ", "12\n3", "12\t3", "\"\"", "\" 842317\"", &"9".repeat(129)] {
         assert_eq!(code(text.as_bytes()), "illegal_order_id", "{text:?}");
     }
 }
 
 #[test]
-fn a_bad_entry_does_not_spoil_its_neighbours() {
+fn invalid_entries_do_not_affect_the_valid_ones() {
     let body =
         br#"{"v":1,"orders":[{"id":"a"},{"id":"b\nb"},{"id":7.0},true,{"id":"c","due":"soon"},{"id":"d"},null]}"#;
+
     let decoded = read(body).unwrap();
     assert_eq!(decoded.ids, [id("a"), id("c"), id("d")]);
+
     let bad: Vec<_> = decoded
         .bad_entries
         .iter()
@@ -105,14 +112,16 @@ fn a_bad_entry_does_not_spoil_its_neighbours() {
     );
 }
 
+/// Returns the first ID in a body, read with these ID fields, or the code of the error.
+fn read_with_fields(fields: &str, body: &str) -> Result<String, &'static str> {
+    let decoded = decode(TimeoutKind::Payment, body.as_bytes(), &fields.parse().unwrap());
+    decoded
+        .map(|decoded| decoded.ids[0].to_string())
+        .map_err(|error| error.reason().code())
+}
+
 #[test]
-fn an_object_of_the_shops_own_is_read_by_the_field_that_names_its_order() {
-    let read = |fields: &str, body: &str| {
-        let decoded = decode(TimeoutKind::Payment, body.as_bytes(), &fields.parse().unwrap());
-        decoded
-            .map(|decoded| decoded.ids[0].to_string())
-            .map_err(|error| error.reason().code())
-    };
+fn custom_objects_are_read_through_the_configured_id_field() {
     let nested = r#"{"event":"created","data":{"order/no":12345678901234567890123,"lines":[]}}"#;
     for (fields, body, id) in [
         ("orderId", r#"{"orderId":842317,"amount":7}"#, "842317"),
@@ -131,8 +140,12 @@ fn an_object_of_the_shops_own_is_read_by_the_field_that_names_its_order() {
         ("orderId", r#"{"v":1,"orders":[{"id":"842317"}]}"#, "842317"),
         ("orders", r#"{"v":1,"orders":[{"id":"842317"}]}"#, "842317"),
     ] {
-        assert_eq!(read(fields, body).unwrap(), id, "{fields} in {body}");
+        assert_eq!(read_with_fields(fields, body).unwrap(), id, "{fields} in {body}");
     }
+}
+
+#[test]
+fn custom_objects_without_a_valid_id_are_rejected() {
     for (fields, body, code) in [
         ("id", r#"{"orderId":842317}"#, "unknown_version"),
         ("orderId", r#"{"orderId":{"id":842317}}"#, "unknown_version"),
@@ -141,8 +154,12 @@ fn an_object_of_the_shops_own_is_read_by_the_field_that_names_its_order() {
         ("orderId", r#"{"orderId":""}"#, "illegal_order_id"),
         ("orderId", r#"{"v":2,"orders":["842317"]}"#, "unknown_version"),
     ] {
-        assert_eq!(read(fields, body), Err(code), "{fields} in {body}");
+        assert_eq!(read_with_fields(fields, body), Err(code), "{fields} in {body}");
     }
+}
+
+#[test]
+fn empty_id_field_names_are_rejected() {
     for bad in ["", " ", "a,,b"] {
         assert!(bad.parse::<IdFields>().is_err(), "{bad:?}");
     }
@@ -154,6 +171,7 @@ fn the_largest_message_can_be_read() {
     // A quotation mark takes two bytes in JSON.
     let orders = vec![(OrderId::new(&"\"".repeat(OrderId::LENGTH_MAX)).unwrap().into(), due); ORDERS_MAX];
     assert_eq!(read(&encode(&orders)).unwrap().ids.len(), ORDERS_MAX);
+
     let timer = TimerId::new(&"k".repeat(TimerId::KIND_LENGTH_MAX), &"\"".repeat(OrderId::LENGTH_MAX)).unwrap();
     let timers = vec![(TimeoutId::Timer(timer), due); ORDERS_MAX];
     assert_eq!(
@@ -171,6 +189,7 @@ proptest! {
         let due: Deadline = "2026-11-22T08:30:00Z".parse().unwrap();
         let orders: Vec<_> = ids.iter().map(|text| (id(text), due)).collect();
         let decoded = read(&encode(&orders)).unwrap();
+
         prop_assert_eq!(decoded.ids.iter().map(TimeoutId::as_str).collect::<Vec<_>>(), ids);
         prop_assert!(decoded.bad_entries.is_empty());
     }
