@@ -3,7 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use sqlx::PgConnection;
+use sqlx::postgres::PgRow;
+use sqlx::{FromRow, PgConnection, Row};
 
 /// Timeouts and events in the outbox that have not been sent yet.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
@@ -16,44 +17,52 @@ pub struct Backlog {
     pub oldest_age_s: f64,
 }
 
+impl FromRow<'_, PgRow> for Backlog {
+    fn from_row(row: &PgRow) -> Result<Self, sqlx::Error> {
+        Ok(Self {
+            timeouts: row.try_get("timeouts")?,
+            events: row.try_get("events")?,
+            oldest_age_s: row.try_get("oldest_age_s")?,
+        })
+    }
+}
+
 /// Returns the current backlog of the outbox.
 pub async fn backlog(connection: &mut PgConnection) -> Result<Backlog, sqlx::Error> {
-    let (timeouts, events, oldest_age_s) = sqlx::query_as(
-        "select count(*) filter (where event is null), coalesce(sum(events) filter (where event is not null), 0)::bigint,
-                coalesce(extract(epoch from clock_timestamp() - min(created_at)), 0)::float8
+    sqlx::query_as(
+        "select count(*) filter (where event is null) as timeouts,
+                coalesce(sum(events) filter (where event is not null), 0)::bigint as events,
+                coalesce(extract(epoch from clock_timestamp() - min(created_at)), 0)::float8 as oldest_age_s
          from outbox",
     )
     .fetch_one(connection)
-    .await?;
-    Ok(Backlog {
-        timeouts,
-        events,
-        oldest_age_s,
-    })
+    .await
 }
 
 /// Returns two counts of the outbox: the number of events per type that wait because a queue did not accept them, and
 /// the backlog of all other rows.
+// RENAME: rejected_events
 pub async fn refused_events(connection: &mut PgConnection) -> Result<(BTreeMap<String, i64>, Backlog), sqlx::Error> {
-    let rows: Vec<(Option<String>, i64, i64, f64)> = sqlx::query_as(
-        "select refused_type, count(*) filter (where event is null), coalesce(sum(events) filter (where event is not null), 0)::bigint,
-                extract(epoch from clock_timestamp() - min(created_at))::float8
+    let rows = sqlx::query(
+        "select refused_type,
+                count(*) filter (where event is null) as timeouts,
+                coalesce(sum(events) filter (where event is not null), 0)::bigint as events,
+                extract(epoch from clock_timestamp() - min(created_at))::float8 as oldest_age_s
          from outbox group by refused_type",
     )
     .fetch_all(connection)
     .await?;
-    let (mut refused, mut others) = (BTreeMap::new(), Backlog::default());
-    for (refused_type, timeouts, events, oldest_age_s) in rows {
-        match refused_type {
-            Some(event_type) => drop(refused.insert(event_type, events)),
-            None => {
-                others = Backlog {
-                    timeouts,
-                    events,
-                    oldest_age_s,
-                }
-            }
+
+    let mut rejected = BTreeMap::new();
+    let mut others = Backlog::default();
+    for row in rows {
+        let backlog = Backlog::from_row(&row)?;
+        if let Some(event_type) = row.try_get::<Option<String>, _>("refused_type")? {
+            rejected.insert(event_type, backlog.events);
+        } else {
+            others = backlog;
         }
     }
-    Ok((refused, others))
+
+    Ok((rejected, others))
 }

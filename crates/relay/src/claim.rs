@@ -7,6 +7,7 @@
 //! The statements truncate `order_id` and clamp `due_at` to the years 2000 to 9000, because any service may write rows,
 //! and a value such as `infinity` would make the whole claim unreadable.
 
+use std::fmt::Display;
 use std::time::Duration;
 
 use database::ServerTime;
@@ -89,6 +90,16 @@ pub(crate) struct UnsendableRow {
     pub(crate) detail: String,
 }
 
+impl UnsendableRow {
+    pub(crate) fn new(id: i64, reason: ParkReason, error: &impl Display) -> Self {
+        Self {
+            id,
+            reason,
+            detail: error.to_string(),
+        }
+    }
+}
+
 /// Result of claiming timeouts.
 pub(crate) struct ClaimedTimeouts {
     /// Number of claimed rows, valid or not.
@@ -105,7 +116,8 @@ pub(crate) struct ClaimedTimeouts {
 macro_rules! event_columns {
     () => {
         "o.id, left(o.order_id, 200) as order_id,
-         greatest(least(o.due_at, '9000-01-01Z'), '2000-01-01Z') as due_at, o.event, o.event_id, greatest(o.events, 1) as events, o.data::text, o.traceparent,
+         greatest(least(o.due_at, '9000-01-01Z'), '2000-01-01Z') as due_at,
+         o.event, o.event_id, greatest(o.events, 1) as events, o.data::text, o.traceparent,
          extract(epoch from clock_timestamp() - o.created_at)::float8 as age_s, clock_timestamp() as claimed_at"
     };
 }
@@ -133,7 +145,8 @@ pub(crate) async fn claim_timeouts(
                and ($4::bigint is null or due_at < clock_timestamp() + $4 * interval '1 millisecond')
              order by id limit $1 for update skip locked))
          returning o.id, o.kind, left(o.order_id, 200) as order_id,
-             greatest(least(o.due_at, '9000-01-01Z'), '2000-01-01Z') as due_at, o.traceparent, clock_timestamp() as now",
+             greatest(least(o.due_at, '9000-01-01Z'), '2000-01-01Z') as due_at,
+             o.traceparent, clock_timestamp() as now",
     )
     .bind(i64::try_from(count_max).unwrap_or(i64::MAX))
     .bind(milliseconds(lease))
@@ -141,57 +154,46 @@ pub(crate) async fn claim_timeouts(
     .bind(due_within.map(milliseconds))
     .fetch_all(connection)
     .await?;
+
     // The time is not used if no row was claimed.
     let now = ServerTime::from(rows.last().map_or(OffsetDateTime::UNIX_EPOCH, |row| row.now));
-    let last_row = rows.iter().map(|row| row.id).max();
-    let timeouts = Vec::with_capacity(rows.len());
     let mut claimed = ClaimedTimeouts {
         count: rows.len(),
-        last_row,
-        timeouts,
+        last_row: rows.iter().map(|row| row.id).max(),
+        timeouts: Vec::with_capacity(rows.len()),
         unsendable: Vec::new(),
         now,
     };
+
     for row in rows {
         match validate(row) {
             Ok(timeout) => claimed.timeouts.push(timeout),
             Err(row) => claimed.unsendable.push(row),
         }
     }
+
     Ok(claimed)
 }
 
 /// Validates a row. Any service may write to the outbox, and a checkout must not fail because of an invalid value, so
 /// the values are checked here instead of by the table.
 fn validate(row: TimeoutRow) -> Result<ClaimedTimeout, UnsendableRow> {
-    let TimeoutRow {
-        id: row,
-        kind,
-        order_id,
-        due_at,
-        traceparent,
-        ..
-    } = row;
-    let unsendable = |reason, detail: String| UnsendableRow {
-        id: row,
-        reason,
-        detail,
-    };
-    let kind: TimeoutKind = kind
-        .parse()
-        .map_err(|error: order::UnknownKind| unsendable(ParkReason::UnknownKind, error.to_string()))?;
-    let illegal = |error: BadTimeoutId| match error {
-        BadTimeoutId::Order(error) => unsendable(ParkReason::IllegalOrderId, error.to_string()),
-        BadTimeoutId::Timer(error) => unsendable(ParkReason::IllegalTimerId, error.to_string()),
-    };
-    let id = TimeoutId::parse(kind, &order_id).map_err(illegal)?;
-    let traceparent = traceparent.and_then(|text| text.parse().ok());
+    let kind = row
+        .kind
+        .parse::<TimeoutKind>()
+        .map_err(|error| UnsendableRow::new(row.id, ParkReason::UnknownKind, &error))?;
+
+    let id = TimeoutId::parse(kind, &row.order_id).map_err(|error| match error {
+        BadTimeoutId::Order(error) => UnsendableRow::new(row.id, ParkReason::IllegalOrderId, &error),
+        BadTimeoutId::Timer(error) => UnsendableRow::new(row.id, ParkReason::IllegalTimerId, &error),
+    })?;
+
     Ok(ClaimedTimeout {
-        row,
+        row: row.id,
         kind,
         id,
-        due: Deadline::at(due_at),
-        traceparent,
+        due: Deadline::at(row.due_at),
+        traceparent: row.traceparent.and_then(|text| text.parse().ok()),
     })
 }
 
@@ -200,6 +202,7 @@ pub(crate) async fn park(connection: &mut PgConnection, rows: &[UnsendableRow]) 
     let ids: Vec<i64> = rows.iter().map(|row| row.id).collect();
     let reasons: Vec<&str> = rows.iter().map(|row| row.reason.code()).collect();
     let details: Vec<&str> = rows.iter().map(|row| row.detail.as_str()).collect();
+
     sqlx::query(include_str!("park.sql"))
         .bind(ids)
         .bind(reasons)
@@ -212,9 +215,12 @@ pub(crate) async fn park(connection: &mut PgConnection, rows: &[UnsendableRow]) 
 /// Releases rows that could not be parked, for another attempt. The delay grows with the age of the row.
 pub(crate) async fn postpone(connection: &mut PgConnection, rows: &[i64]) -> Result<(), sqlx::Error> {
     let statement = "update outbox
-                     set claimed_until = clock_timestamp() + greatest(least(clock_timestamp() - created_at, interval '5 min'), interval '5 s')
+                     set claimed_until = clock_timestamp()
+                         + greatest(least(clock_timestamp() - created_at, interval '5 min'), interval '5 s')
                      where id = any($1)";
-    sqlx::query(statement).bind(rows).execute(connection).await.map(drop)
+
+    sqlx::query(statement).bind(rows).execute(connection).await?;
+    Ok(())
 }
 
 /// Claims rows whose events have too much data for a message, so that they can be parked. `claim_events` skips such
@@ -228,7 +234,8 @@ pub(crate) async fn claim_oversized_events(
         "update outbox set claimed_until = clock_timestamp() + $2 * interval '1 millisecond'
          where ctid = any(array(
              select ctid from outbox
-             where event is not null and refused_type is null and (claimed_until is null or claimed_until < clock_timestamp())
+             where event is not null and refused_type is null
+               and (claimed_until is null or claimed_until < clock_timestamp())
                and pg_column_size(data) > 8192 and octet_length(data::text) > $1
              order by id limit 16 for update skip locked))
          returning id, octet_length(data::text)::bigint",
@@ -237,6 +244,7 @@ pub(crate) async fn claim_oversized_events(
     .bind(milliseconds(lease))
     .fetch_all(connection)
     .await?;
+
     let unsendable = |(id, bytes): (i64, i64)| UnsendableRow {
         id,
         reason: ParkReason::EventTooLarge,
@@ -254,13 +262,14 @@ pub(crate) async fn claim_events(
     lease: Duration,
 ) -> Result<Vec<ClaimedEvent>, sqlx::Error> {
     // A row may hold many events. `before` is the number of events in the unclaimed rows ahead of a row, so the
-    // subquery finds the last row that begins below `events_max`. The test of `data` skips the rows that
+    // subquery finds the last row that starts below `events_max`. The test of `data` skips the rows that
     // `claim_oversized_events` takes.
     sqlx::query_as(concat!(
         "update outbox o set claimed_until = clock_timestamp() + $2 * interval '1 millisecond'
          where o.ctid = any(array(
              select ctid from outbox
-             where event is not null and refused_type is null and id > $4 and (claimed_until is null or claimed_until < clock_timestamp())
+             where event is not null and refused_type is null and id > $4
+               and (claimed_until is null or claimed_until < clock_timestamp())
                and (pg_column_size(data) <= 8192 or octet_length(data::text) <= $3)
                and id <= (
                    select max(id) from (
@@ -296,9 +305,9 @@ pub(crate) async fn newest_timeout(connection: &mut PgConnection) -> Result<i64,
     sqlx::query_scalar(newest).fetch_one(connection).await
 }
 
-/// Notes in `watched_orders` that the orders of these published rows have a timeout, which the report of a watch shows.
-/// An order that was already seen overdue (`was_due`) is left unchanged: the end of an order also adds a row to the
-/// outbox, and that row must not count as its timeout. The worker decides that case when it reads the order
+/// Records in `watched_orders` that the orders of these published rows have a timeout, which the report of a watch
+/// shows. An order that was already seen overdue (`was_due`) is left unchanged: the end of an order also adds a row to
+/// the outbox, and that row must not count as its timeout. The worker decides that case when it reads the order
 /// (`store/src/watch/record_readings.sql`).
 pub(crate) async fn record_watched(connection: &mut PgConnection, rows: &[i64]) -> Result<(), sqlx::Error> {
     if !rows.is_empty() {

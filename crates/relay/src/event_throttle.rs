@@ -24,8 +24,10 @@ impl EventThrottle {
     /// Records the backlog after a full batch: the age of its oldest event, and the ID of the newest row in the outbox.
     pub(crate) fn record_backlog(&mut self, oldest_age: Duration, newest: i64) {
         self.oldest_age = oldest_age;
+
         if newest > self.newest {
-            (self.newest, self.newer_found_at) = (newest, Some(Instant::now()));
+            self.newest = newest;
+            self.newer_found_at = Some(Instant::now());
         }
     }
 
@@ -36,11 +38,13 @@ impl EventThrottle {
     /// Returns the pause after a full batch that took this long. A growing backlog means that orders are being settled:
     /// events then use a tenth of the time, or half of it once the oldest has waited for long. Without new events there
     /// is no pause.
-    pub(crate) fn pause_after(&self, took: Duration) -> Duration {
-        match (self.is_growing(), self.oldest_age < YIELDING_AGE_MAX) {
-            (true, true) => took * 9,
-            (true, false) => took,
-            (false, _) => Duration::ZERO,
+    pub(crate) fn pause_after(&self, elapsed: Duration) -> Duration {
+        if !self.is_growing() {
+            Duration::ZERO
+        } else if self.oldest_age < YIELDING_AGE_MAX {
+            elapsed * 9
+        } else {
+            elapsed
         }
     }
 }
@@ -51,29 +55,34 @@ mod tests {
 
     #[test]
     fn the_backlog_counts_as_growing_between_two_batches_of_orders() {
-        let mut events = EventThrottle::default();
-        assert!(!events.is_growing());
-        events.record_backlog(Duration::ZERO, 7);
-        events.record_backlog(Duration::ZERO, 7);
+        let mut throttle = EventThrottle::default();
+        assert!(!throttle.is_growing());
+
+        throttle.record_backlog(Duration::ZERO, 7);
+        throttle.record_backlog(Duration::ZERO, 7);
         assert!(
-            events.is_growing(),
+            throttle.is_growing(),
             "a single batch without a new event does not end the growth"
         );
-        events.newer_found_at = Instant::now().checked_sub(GROWTH_INTERVAL_MAX);
-        events.record_backlog(Duration::ZERO, 7);
-        assert!(!events.is_growing());
-        events.record_backlog(Duration::ZERO, 8);
-        assert!(events.is_growing());
+
+        throttle.newer_found_at = Instant::now().checked_sub(GROWTH_INTERVAL_MAX);
+        throttle.record_backlog(Duration::ZERO, 7);
+        assert!(!throttle.is_growing());
+
+        throttle.record_backlog(Duration::ZERO, 8);
+        assert!(throttle.is_growing());
     }
 
     #[test]
-    fn events_yield_to_orders_that_are_being_settled_but_not_for_ever() {
-        let mut events = EventThrottle::default();
-        let pause = |events: &EventThrottle| events.pause_after(Duration::from_millis(50)).as_millis();
-        assert_eq!(pause(&events), 0);
-        events.record_backlog(Duration::ZERO, 7);
-        assert_eq!(pause(&events), 450);
-        events.record_backlog(YIELDING_AGE_MAX, 8);
-        assert_eq!(pause(&events), 50);
+    fn pause_is_long_while_the_backlog_grows_and_shorter_once_events_are_old() {
+        let mut throttle = EventThrottle::default();
+        let pause = |throttle: &EventThrottle| throttle.pause_after(Duration::from_millis(50)).as_millis();
+        assert_eq!(pause(&throttle), 0);
+
+        throttle.record_backlog(Duration::ZERO, 7);
+        assert_eq!(pause(&throttle), 450);
+
+        throttle.record_backlog(YIELDING_AGE_MAX, 8);
+        assert_eq!(pause(&throttle), 50);
     }
 }

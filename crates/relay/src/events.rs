@@ -12,7 +12,7 @@ use crate::claim::{ClaimedEvent, UnsendableRow};
 use crate::publication::Publication;
 use crate::trail::TrailEntry;
 
-/// Event type of rows that hold a list of events. Each event still gets a message of its own, because otherwise every
+/// Event type of rows that contain a list of events. Each event still gets a separate message, because otherwise every
 /// consumer would have to support lists.
 const BATCH: &str = "batch";
 
@@ -38,74 +38,70 @@ pub(crate) fn publications(
     source: &str,
     with_trail: bool,
 ) -> (Vec<Publication>, Vec<UnsendableRow>) {
-    let (mut publications, mut unsendable) = (Vec::with_capacity(claimed.len()), Vec::new());
+    let mut publications = Vec::with_capacity(claimed.len());
+    let mut unsendable = Vec::new();
+
     for row in claimed {
-        let mut trail = Vec::new();
-        match messages(row, source, with_trail.then_some(&mut trail)) {
-            Ok(messages) => publications.push(Publication {
-                rows: vec![row.id],
-                messages,
-                trail,
-                probe: None,
-            }),
-            Err((reason, detail)) => unsendable.push(UnsendableRow {
-                id: row.id,
-                reason,
-                detail,
-            }),
+        match publication(row, source, with_trail) {
+            Ok(publication) => publications.push(publication),
+            Err(row) => unsendable.push(row),
         }
     }
+
     (publications, unsendable)
 }
 
-/// Returns one message per event of the row, or the reason and the detail with which the row is to be parked.
-fn messages(
-    row: &ClaimedEvent,
-    source: &str,
-    mut trail: Option<&mut Vec<TrailEntry>>,
-) -> Result<Vec<OutgoingMessage>, (ParkReason, String)> {
-    let not_json = |error: serde_json::Error| (ParkReason::NotJson, error.to_string());
-    let traceparent = row
-        .traceparent
-        .as_ref()
-        .and_then(|text| text.parse::<TraceParent>().ok());
-    let mut message = |kind: &str, id: &str, order: &str, time, data: &RawValue| {
-        if let Some(trail) = trail.as_deref_mut() {
+/// Returns a publication with one message per event of the row. Fails if any of the events is invalid.
+fn publication(row: &ClaimedEvent, source: &str, with_trail: bool) -> Result<Publication, UnsendableRow> {
+    let traceparent: Option<TraceParent> = row.traceparent.as_ref().and_then(|text| text.parse().ok());
+    let mut messages = Vec::new();
+    let mut trail = Vec::new();
+
+    let mut add_event = |kind: &str, id: &str, order_id: &str, time, data: &RawValue| {
+        let subject =
+            OrderId::new(order_id).map_err(|error| UnsendableRow::new(row.id, ParkReason::IllegalOrderId, &error))?;
+        messages.push(OutgoingMessage::from(Event {
+            id,
+            source,
+            kind,
+            subject: &subject,
+            time,
+            data,
+            traceparent: traceparent.as_ref(),
+        }));
+
+        if with_trail {
             trail.push(TrailEntry {
-                subject: order.to_owned(),
+                subject: order_id.to_owned(),
                 detail: kind.to_owned(),
                 at: row.claimed_at,
             });
         }
-        let order = OrderId::new(order).map_err(|error| (ParkReason::IllegalOrderId, error.to_string()))?;
-        Ok(Event {
-            id,
-            source,
-            kind,
-            subject: &order,
-            time,
-            data,
-            traceparent: traceparent.as_ref(),
+        Ok(())
+    };
+
+    if row.event == BATCH {
+        let entries: Vec<BatchEntry<'_>> = parse_data(row)?;
+        for entry in entries {
+            let time = entry
+                .time
+                .parse::<Deadline>()
+                .map_err(|error| UnsendableRow::new(row.id, ParkReason::NotJson, &error))?;
+            add_event(&entry.event, &entry.id, &entry.order_id, time, entry.data)?;
         }
-        .into())
-    };
-    if row.event != BATCH {
-        let data = serde_json::from_str(&row.data).map_err(not_json)?;
-        return Ok(vec![message(
-            &row.event,
-            &row.event_id,
-            &row.order_id,
-            Deadline::at(row.due_at),
-            data,
-        )?]);
+    } else {
+        let data = parse_data(row)?;
+        add_event(&row.event, &row.event_id, &row.order_id, Deadline::at(row.due_at), data)?;
     }
-    let entries: Vec<BatchEntry<'_>> = serde_json::from_str(&row.data).map_err(not_json)?;
-    let mut entry_message = |entry: &BatchEntry<'_>| {
-        let time = entry
-            .time
-            .parse()
-            .map_err(|error: order::BadDeadline| (ParkReason::NotJson, error.to_string()))?;
-        message(&entry.event, &entry.id, &entry.order_id, time, entry.data)
-    };
-    entries.iter().map(&mut entry_message).collect()
+
+    Ok(Publication {
+        rows: vec![row.id],
+        messages,
+        trail,
+        probe: None,
+    })
+}
+
+fn parse_data<'a, T: Deserialize<'a>>(row: &'a ClaimedEvent) -> Result<T, UnsendableRow> {
+    serde_json::from_str(&row.data).map_err(|error| UnsendableRow::new(row.id, ParkReason::NotJson, &error))
 }

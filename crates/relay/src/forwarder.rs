@@ -1,15 +1,15 @@
 use std::time::{Duration, Instant};
 
-use broker::{PublishError, Publisher};
+use broker::{OutgoingMessage, PublishError, Publisher};
 use database::{DatabaseError, SqlxConnection, SqlxPool};
 use order::EventKind;
 use tokio_util::sync::CancellationToken;
 
 use crate::RelayMetrics;
-use crate::event_sender::{EventSender, SentMessage};
+use crate::event_sender::EventSender;
 use crate::outbox::{Batch, BatchSize, Outbox};
 use crate::pace::Pace;
-use crate::publication::{Publication, PublicationResults, SentPublication};
+use crate::publication::{PublicationResults, SentMessage, SentPublication};
 use crate::row_kind::RowKind;
 use crate::statement::StatementError;
 use crate::timeout_sender::TimeoutSender;
@@ -17,9 +17,9 @@ use crate::timeout_sender::TimeoutSender;
 /// Loop that sends the outbox rows of one kind. Each pass claims a batch, publishes it, and deletes or releases its
 /// rows.
 ///
-/// Timeouts and events have separate forwarders, so that no timeout waits for an event that the broker refuses, or
-/// behind a large backlog of events. Each forwarder has a channel of its own, because the broker may close a channel
-/// over a refused event, and the outstanding confirms of that channel are then lost.
+/// Timeouts and events have separate forwarders, so that no timeout waits for an event that the broker rejects, or
+/// behind a large backlog of events. Each forwarder has a dedicated channel, because the broker may close a channel
+/// over a rejected event, and the outstanding confirms of that channel are then lost.
 pub(crate) struct Forwarder {
     outbox: Outbox,
     sender: Sender,
@@ -31,14 +31,14 @@ pub(crate) struct Forwarder {
     metrics: RelayMetrics,
 }
 
-/// Maximum wait for confirms while some events are refused, because the next batch waits meanwhile.
+/// Maximum wait for confirms while some events are rejected, because the wait delays the next batch.
 const SHORT_CONFIRM_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Publisher of a forwarder.
 pub(crate) enum Sender {
     Timeouts(Box<TimeoutSender>),
     Events(Box<Publisher>),
-    RefusedEvents(Box<EventSender>),
+    RejectedEvents(Box<EventSender>),
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -49,6 +49,21 @@ enum RelayError {
     Statement(#[from] StatementError),
     #[error(transparent)]
     Publish(#[from] PublishError),
+}
+
+impl Sender {
+    /// Publishes the messages, of which the first `retried` were sent before. `limit` is the maximum wait for the
+    /// confirms of events. The sender of timeouts chooses its own limit.
+    async fn publish(&mut self, limit: Duration, messages: &[OutgoingMessage], retried: usize) -> Vec<SentMessage> {
+        match self {
+            Self::Timeouts(sender) => sender.publish(messages).await,
+            Self::Events(publisher) => {
+                let results = publisher.publish_within(limit, messages).await;
+                results.into_iter().map(SentMessage::on_shared_channel).collect()
+            }
+            Self::RejectedEvents(sender) => sender.publish(limit, messages, retried).await,
+        }
+    }
 }
 
 impl Forwarder {
@@ -71,6 +86,7 @@ impl Forwarder {
 
     pub(crate) async fn run(mut self, shutdown: CancellationToken) {
         let mut pace = Pace::new();
+
         while !shutdown.is_cancelled() {
             let started = Instant::now();
             let wait = match self.pass().await {
@@ -84,15 +100,17 @@ impl Forwarder {
                     delay
                 }
             };
+
             tokio::select! {
                 () = tokio::time::sleep(wait) => {}
                 () = shutdown.cancelled() => {}
             }
         }
+
         match self.sender {
             Sender::Timeouts(sender) => sender.close().await,
             Sender::Events(publisher) => publisher.close().await,
-            Sender::RefusedEvents(sender) => sender.publisher.close().await,
+            Sender::RejectedEvents(sender) => sender.publisher.close().await,
         }
     }
 
@@ -103,6 +121,7 @@ impl Forwarder {
             self.connection = None;
             return Ok(BatchSize::Empty);
         }
+
         let mut connection = match self.connection.take() {
             Some(connection) => connection,
             None => self.pool.get().await?,
@@ -114,8 +133,10 @@ impl Forwarder {
                 return Err(error.into());
             }
         };
+
         let mut results = self.publish(&mut batch).await;
         results.postponed.append(&mut batch.postponed);
+
         // A statement failed after rows were claimed. The connection may be dead, so another one records the results.
         if batch.failure.is_some() {
             connection.discard();
@@ -125,22 +146,32 @@ impl Forwarder {
             connection.discard();
             return Err(error.into());
         }
+
         // A connection that depends on row-level security returns to the pool, which checks that the policies are
         // unchanged.
         if !connection.relies_on_policies() {
             self.connection = Some(connection);
         }
+
+        self.count_published(&results);
+
+        if let Some(error) = batch.failure {
+            return Err(error.into());
+        }
+        if let Some(error) = results.failure {
+            return Err(error.into());
+        }
+        Ok(batch.size)
+    }
+
+    fn count_published(&self, results: &PublicationResults) {
         match self.outbox.row_kind() {
             RowKind::Timeouts => self.metrics.orders.inc_by(results.published.len() as u64),
-            RowKind::Events | RowKind::RefusedEvents => self.metrics.events.inc_by(results.published_messages as u64),
+            RowKind::Events | RowKind::RejectedEvents => self.metrics.events.inc_by(results.published_messages as u64),
         };
+
         let paid = results.accepted_keys.get(EventKind::OrderPaid.as_str());
         self.metrics.paid_events.inc_by(paid.copied().unwrap_or(0) as u64);
-        match (batch.failure, results.failure) {
-            (Some(error), _) => Err(error.into()),
-            (None, Some(error)) => Err(error.into()),
-            (None, None) => Ok(batch.size),
-        }
     }
 
     /// Publishes the messages of all publications as one list, and then assigns the results back to their rows.
@@ -149,61 +180,32 @@ impl Forwarder {
         if batch.publications.is_empty() {
             return results;
         }
-        let kind = self.outbox.row_kind();
-        let repeated = batch
-            .publications
-            .iter()
-            .take(batch.repeated)
-            .map(|publication| publication.messages.len())
-            .sum();
-        let (mut sources, mut messages) = (Vec::with_capacity(batch.publications.len()), Vec::new());
-        for Publication {
-            rows,
-            messages: own,
-            trail,
-            probe,
-        } in batch.publications.drain(..)
-        {
-            sources.push((rows, own.len(), trail, probe));
-            messages.extend(own);
+
+        let mut messages = Vec::new();
+        let mut message_counts = Vec::with_capacity(batch.publications.len());
+        for publication in &mut batch.publications {
+            message_counts.push(publication.messages.len());
+            messages.append(&mut publication.messages);
         }
-        // New events get a short wait while a queue refuses events. A batch that repeats events gets the full wait,
-        // because its result shows whether the queue has recovered.
-        let is_wait_short = repeated == 0 && self.outbox.has_refused_events();
-        let limit = if is_wait_short {
-            SHORT_CONFIRM_TIMEOUT.min(self.confirm_timeout)
-        } else {
-            self.confirm_timeout
-        };
-        let sent: Vec<SentMessage> = match &mut self.sender {
-            Sender::Timeouts(sender) => sender.publish(&messages).await,
-            Sender::Events(publisher) => {
-                let results = publisher.publish_within(limit, &messages).await;
-                results.into_iter().map(|result| (result, false)).collect()
-            }
-            Sender::RefusedEvents(sender) => sender.publish(limit, &messages, repeated).await,
-        };
-        let (mut sent, mut offset) = (sent.into_iter(), 0);
-        for (row_ids, count, trail, probe) in sources {
-            let (own, is_routed): (Vec<Result<(), PublishError>>, Vec<bool>) = sent.by_ref().take(count).unzip();
-            let failures = own.iter().filter(|result| result.is_err()).count();
+
+        let retried_messages = message_counts.iter().take(batch.retried).sum();
+        let limit = self.confirm_limit(retried_messages);
+        let sent = self.sender.publish(limit, &messages, retried_messages).await;
+
+        let kind = self.outbox.row_kind();
+        let mut offset = 0;
+        for (publication, count) in batch.publications.drain(..).zip(message_counts) {
+            let range = offset..offset + count;
+            offset = range.end;
+            let publication = SentPublication::new(publication, &messages[range.clone()], &sent[range]);
+
+            let failures = publication.errors().count();
             self.metrics.messages.inc_by((count - failures) as u64);
             self.metrics.failures.inc_by(failures as u64);
-            let is_routed = is_routed.into_iter().all(|is_routed| is_routed);
-            let messages = &messages[offset..offset + count];
-            results.add(
-                kind,
-                SentPublication {
-                    rows: row_ids,
-                    messages,
-                    trail,
-                    probe,
-                    results: own,
-                    is_routed,
-                },
-            );
-            offset += count;
+
+            results.add(kind, publication);
         }
+
         tracing::debug!(
             rows = ?kind,
             sent = results.published.len(),
@@ -211,5 +213,15 @@ impl Forwarder {
             "rows of the outbox were published"
         );
         results
+    }
+
+    /// Returns the maximum wait for confirms. New events get a short wait while a queue rejects events. A batch with
+    /// retries gets the full wait, because its result shows whether the queue has recovered.
+    fn confirm_limit(&self, retried_messages: usize) -> Duration {
+        if retried_messages == 0 && self.outbox.has_rejected_events() {
+            SHORT_CONFIRM_TIMEOUT.min(self.confirm_timeout)
+        } else {
+            self.confirm_timeout
+        }
     }
 }

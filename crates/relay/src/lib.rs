@@ -1,6 +1,6 @@
 //! The relay sends timeouts and events from the outbox to RabbitMQ and deletes the rows that the broker has confirmed.
-//! `Relay` runs three loops, the forwarders: for timeouts, for events, and for events that a queue has refused.
-//! `forwarder.rs` shows the steps of a pass, `outbox.rs` the choice of the rows.
+//! `Relay` runs three loops, the forwarders: for timeouts, for events, and for events that a queue has rejected.
+//! Read `forwarder.rs` for the steps of a pass, `outbox.rs` for the choice of rows, and `rejected/mod.rs` for retries.
 
 mod backlog;
 mod claim;
@@ -15,9 +15,7 @@ mod pace;
 mod parker;
 mod publication;
 mod queue_watch;
-mod refused_events;
-mod refused_rows;
-mod refused_types;
+mod rejected;
 mod relay;
 mod row_kind;
 mod settings;

@@ -8,7 +8,7 @@ pub struct RelayMetrics {
     pub orders: Counter,
     /// Events that the broker has confirmed.
     pub events: Counter,
-    /// Those of the events that have the type `order.paid`, for the console.
+    /// Confirmed events of the type `order.paid`, for the console.
     pub paid_events: Counter,
     /// Messages with timeouts or events that the broker has confirmed.
     pub messages: Counter,

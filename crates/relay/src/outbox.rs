@@ -1,7 +1,7 @@
 //! Chooses the rows that a forwarder sends next (`claim`), and deletes or releases them after they were published
-//! (`record`). The module `refused` has the methods for events that a queue does not accept.
+//! (`record`). The module `retry` has the methods for events that a queue rejects.
 
-mod refused;
+mod retry;
 
 use std::time::{Duration, Instant};
 
@@ -10,14 +10,14 @@ use sqlx::PgConnection;
 use trace::Throttle;
 
 use crate::claim::{
-    ClaimedTimeouts, claim_events, claim_oversized_events, claim_timeouts, delete, newest_event, newest_timeout,
-    record_watched, release,
+    ClaimedEvent, ClaimedTimeouts, claim_events, claim_oversized_events, claim_timeouts, delete, newest_event,
+    newest_timeout, record_watched, release,
 };
 use crate::event_throttle::EventThrottle;
 use crate::outbox_cursor::OutboxCursor;
 use crate::parker::ParkingQueue;
 use crate::publication::{Publication, PublicationResults};
-use crate::refused_events::RefusedEvents;
+use crate::rejected::RejectedEvents;
 use crate::row_kind::RowKind;
 use crate::statement::{StatementError, within};
 use crate::trail::{self, TrailEntry, TrailLimit};
@@ -35,7 +35,7 @@ pub(crate) struct Outbox {
     has_backlog: bool,
     event_throttle: EventThrottle,
     parking: ParkingQueue,
-    refused: RefusedEvents,
+    rejected: RejectedEvents,
     trail: TrailLimit,
     warnings: Throttle,
 }
@@ -54,10 +54,10 @@ pub(crate) struct Batch {
     pub(crate) size: BatchSize,
     last_row: Option<i64>,
     pub(crate) publications: Vec<Publication>,
-    /// Claimed rows that are sent later, because many events of refused types wait already.
+    /// Claimed rows that are sent later, because many events of rejected types wait already.
     pub(crate) postponed: Vec<i64>,
-    /// Number of publications that were refused before. They are the first ones.
-    pub(crate) repeated: usize,
+    /// Number of publications, at the start of the list, that are retries of rejected events.
+    pub(crate) retried: usize,
     /// Error of a statement that failed after some rows had been claimed. Those rows are still sent, because otherwise
     /// no relay could send them until their lease ends.
     pub(crate) failure: Option<StatementError>,
@@ -70,10 +70,10 @@ const BATCH_EVENTS: usize = 512;
 /// bulk job that has armed very many orders with later deadlines.
 const DUE_SOON: Duration = Duration::from_mins(1);
 
-/// Delay before a timeout is sent again that its lane refused.
-const REFUSED_RETRY_DELAY: Duration = Duration::from_secs(2);
+/// Delay before a timeout that its lane rejected is retried.
+const REJECTED_RETRY_DELAY: Duration = Duration::from_secs(2);
 
-/// Delay before a timeout is sent again that its lane did not confirm. Each attempt holds up the others.
+/// Delay before a timeout that its lane did not confirm is retried. Each attempt delays the other timeouts.
 const POSTPONED_DELAY: Duration = Duration::from_secs(10);
 
 impl Outbox {
@@ -82,7 +82,7 @@ impl Outbox {
         lanes: Lanes,
         settings: RelaySettings,
         parking: ParkingQueue,
-        refused: RefusedEvents,
+        rejected: RejectedEvents,
         trail: TrailLimit,
     ) -> Self {
         Self {
@@ -94,7 +94,7 @@ impl Outbox {
             has_backlog: false,
             event_throttle: EventThrottle::default(),
             parking,
-            refused,
+            rejected,
             trail,
             warnings: Throttle::default(),
         }
@@ -105,34 +105,36 @@ impl Outbox {
     }
 
     /// Returns the pause after a full batch that took this long. Only events need one.
-    pub(crate) fn pause_after(&self, took: Duration) -> Duration {
-        self.event_throttle.pause_after(took)
+    pub(crate) fn pause_after(&self, elapsed: Duration) -> Duration {
+        self.event_throttle.pause_after(elapsed)
     }
 
-    /// Returns true if some events are refused at present.
-    pub(crate) fn has_refused_events(&self) -> bool {
-        self.refused.with_types(|types| !types.is_empty())
+    /// Returns true if some events are rejected.
+    pub(crate) fn has_rejected_events(&self) -> bool {
+        self.rejected.with_schedule(|schedule| !schedule.is_empty())
     }
 
     /// Returns true if there may be rows to claim.
     pub(crate) fn is_due(&self) -> bool {
-        self.kind != RowKind::RefusedEvents || self.refused.is_due(Instant::now())
+        self.kind != RowKind::RejectedEvents || self.rejected.is_due(Instant::now())
     }
 
     /// Claims the next batch.
     pub(crate) async fn claim(&mut self, connection: &mut PgConnection) -> Result<Batch, StatementError> {
-        if self.kind == RowKind::RefusedEvents {
-            return self.claim_refused_events(connection).await;
+        if self.kind == RowKind::RejectedEvents {
+            return self.claim_retry_batch(connection).await;
         }
         if self.kind == RowKind::Events {
-            self.load_refused_types(connection).await?;
+            self.load_rejected_types(connection).await?;
         }
+
         let started = Instant::now();
         let above = self.cursor.start_scan(started);
         let batch = match self.kind {
             RowKind::Timeouts => self.claim_timeouts(connection, above).await?,
-            RowKind::Events | RowKind::RefusedEvents => self.claim_events(connection, above).await?,
+            RowKind::Events | RowKind::RejectedEvents => self.claim_events(connection, above).await?,
         };
+
         if batch.failure.is_none() {
             self.cursor
                 .finish_scan(Instant::now(), started.elapsed(), batch.last_row);
@@ -146,32 +148,27 @@ impl Outbox {
         } else {
             Vec::new()
         };
-        // The flag stays set if the claim below fails, so that the next pass begins with the timeouts that are due
+
+        // The flag stays set if the claim below fails, so that the next pass starts with the timeouts that are due
         // soon.
         self.has_backlog = true;
-        let (count_max, lease) = (self.settings.claim_orders_max, self.settings.lease);
+        let count_max = self.settings.claim_orders_max;
+        let lease = self.settings.lease;
         let claimed = match self
             .run(claim_timeouts(connection, above, None, count_max, lease))
             .await
         {
             Ok(claimed) => claimed,
             Err(error) if publications.is_empty() => return Err(error),
-            Err(error) => {
-                let batch = Batch::new(BatchSize::Partial, None, publications);
-                return Ok(Batch {
-                    failure: Some(error),
-                    ..batch
-                });
-            }
+            Err(error) => return Ok(Batch::interrupted(publications, error)),
         };
-        let (count, last_row) = (claimed.count, claimed.last_row);
-        self.has_backlog = count >= count_max;
+
+        let size = BatchSize::of(claimed.count, count_max);
+        let last_row = claimed.last_row;
+        self.has_backlog = claimed.count >= count_max;
         publications.extend(self.timeout_publications(claimed));
-        Ok(Batch::new(
-            BatchSize::new(count, self.has_backlog),
-            last_row,
-            publications,
-        ))
+
+        Ok(Batch::new(size, last_row, publications))
     }
 
     /// Claims timeouts that are due within `DUE_SOON`. `above` is the position of the main cursor, up to which rows
@@ -185,10 +182,13 @@ impl Outbox {
         let started = Instant::now();
         let above = self.due_soon_cursor.start_scan(started).max(above);
         let newest = self.run(newest_timeout(connection)).await?;
-        let (count_max, lease) = (self.settings.claim_orders_max, self.settings.lease);
+
+        let count_max = self.settings.claim_orders_max;
+        let lease = self.settings.lease;
         let claimed = self
             .run(claim_timeouts(connection, above, Some(DUE_SOON), count_max, lease))
             .await?;
+
         // A full claim may have left out rows behind its last one.
         let last_read = if claimed.count < count_max {
             newest
@@ -197,6 +197,7 @@ impl Outbox {
         };
         self.due_soon_cursor
             .finish_scan(Instant::now(), started.elapsed(), Some(last_read));
+
         Ok(self.timeout_publications(claimed))
     }
 
@@ -208,42 +209,66 @@ impl Outbox {
             ..
         } = claimed;
         self.parking.add(unsendable);
+
         let with_trail = self.trail.admits(timeouts.len());
         timeouts::publications(timeouts, &self.lanes, self.settings.window, now.now(), with_trail)
     }
 
-    /// Claims a batch of events. Events of types that a queue refuses at present are handed over to the forwarder of
-    /// refused events.
+    /// Claims a batch of events. Events of types that a queue rejects are handed over to the forwarder of
+    /// rejected events.
     async fn claim_events(&mut self, connection: &mut PgConnection, above: i64) -> Result<Batch, StatementError> {
         let claimed = self
             .run(claim_events(connection, above, BATCH_EVENTS, self.settings.lease))
             .await?;
-        let events: usize = claimed.iter().map(|row| row.events).sum();
-        let is_full = events >= BATCH_EVENTS;
-        let failure = if is_full {
-            let oldest_age = claimed.iter().map(|row| row.age).max().unwrap_or_default();
-            let newest = self.run(newest_event(connection)).await;
-            newest
-                .map(|newest| self.event_throttle.record_backlog(oldest_age, newest))
-                .err()
+        let size = BatchSize::of(event_count(&claimed), BATCH_EVENTS);
+
+        let failure = if size == BatchSize::Full {
+            self.measure_backlog(connection, &claimed).await.err()
         } else if self.cursor.is_full_scan() {
             // Oversized events can wait until the others have been sent.
-            let oversized = self.run(claim_oversized_events(connection, self.settings.lease)).await;
-            oversized.map(|oversized| self.parking.add(oversized)).err()
+            self.park_oversized_events(connection).await.err()
         } else {
             None
         };
-        let with_trail = self.trail.admits(events);
-        let (mut publications, unsendable) = events::publications(&claimed, &self.settings.event_source, with_trail);
-        self.parking.add(unsendable);
-        let postponed = self.refused.take_from(&mut publications);
+
+        let mut publications = self.event_publications(&claimed);
+        let postponed = self.rejected.hand_over(&mut publications);
         let last_row = claimed.iter().map(|event| event.id).max();
-        let batch = Batch::new(BatchSize::new(claimed.len(), is_full), last_row, publications);
+
         Ok(Batch {
             postponed,
             failure,
-            ..batch
+            ..Batch::new(size, last_row, publications)
         })
+    }
+
+    async fn measure_backlog(
+        &mut self,
+        connection: &mut PgConnection,
+        claimed: &[ClaimedEvent],
+    ) -> Result<(), StatementError> {
+        let oldest_age = claimed.iter().map(|row| row.age).max().unwrap_or_default();
+        let newest = self.run(newest_event(connection)).await?;
+
+        self.event_throttle.record_backlog(oldest_age, newest);
+        Ok(())
+    }
+
+    async fn park_oversized_events(&self, connection: &mut PgConnection) -> Result<(), StatementError> {
+        let oversized = self
+            .run(claim_oversized_events(connection, self.settings.lease))
+            .await?;
+        self.parking.add(oversized);
+        Ok(())
+    }
+
+    /// Turns claimed events into messages, and parks the invalid rows.
+    fn event_publications(&self, claimed: &[ClaimedEvent]) -> Vec<Publication> {
+        let with_trail = self.trail.admits(event_count(claimed));
+        let (publications, unsendable) = events::publications(claimed, &self.settings.event_source, with_trail);
+
+        self.parking.add(unsendable);
+        publications
     }
 
     /// Deletes the rows that were published, and releases the others for a later attempt.
@@ -256,9 +281,10 @@ impl Outbox {
             self.run(record_watched(connection, &results.published)).await?;
         }
         self.run(delete(connection, &results.published)).await?;
-        self.keep_refused_events(connection, results).await?;
+        self.mark_rejected_events(connection, results).await?;
+
         for (rows, delay) in [
-            (&results.refused, REFUSED_RETRY_DELAY),
+            (&results.rejected, REJECTED_RETRY_DELAY),
             (&results.postponed, POSTPONED_DELAY),
             (&results.unpublished, Duration::ZERO),
         ] {
@@ -266,19 +292,34 @@ impl Outbox {
             self.due_soon_cursor.rewind_to(rows);
             self.run(release(connection, rows, delay)).await?;
         }
-        self.log_refusals(results);
+
+        match self.kind {
+            RowKind::Timeouts => self.log_rejected_timeouts(results),
+            RowKind::Events | RowKind::RejectedEvents => self.update_retry_schedule(results),
+        }
+
         self.write_trail(connection, &results.trail).await
     }
 
-    /// Adds the entries to the trail. The trail is only information for people, so its errors do not stop the relay.
+    /// Logs the lanes that rejected a timeout, at most every ten seconds per lane.
+    fn log_rejected_timeouts(&self, results: &PublicationResults) {
+        for (key, error) in &results.rejected_keys {
+            if let Some(more) = self.warnings.lets_through(key) {
+                tracing::warn!(%error, key, more, "a message was not accepted; its rows stay in the outbox");
+            }
+        }
+    }
+
+    /// Adds the entries to the trail. The trail is only informational, so its errors do not stop the relay.
     async fn write_trail(&self, connection: &mut PgConnection, entries: &[TrailEntry]) -> Result<(), StatementError> {
         let step = if self.kind == RowKind::Timeouts {
             "relayed"
         } else {
             "announced"
         };
+
         match self.run(trail::write(connection, step, entries)).await {
-            Err(error) if error.is_refusal() => {
+            Err(error) if error.is_rejection() => {
                 self.trail.pause();
                 if let Some(more) = self.warnings.lets_through("trail") {
                     tracing::warn!(%error, more, "the history of published orders cannot be recorded");
@@ -289,9 +330,14 @@ impl Outbox {
         }
     }
 
+    /// Runs a statement with the relay's time limit.
     async fn run<T>(&self, statement: impl Future<Output = Result<T, sqlx::Error>>) -> Result<T, StatementError> {
         within(self.settings.answer_timeout, statement).await
     }
+}
+
+fn event_count(rows: &[ClaimedEvent]) -> usize {
+    rows.iter().map(|row| row.events).sum()
 }
 
 impl Batch {
@@ -301,18 +347,28 @@ impl Batch {
             last_row,
             publications,
             postponed: Vec::new(),
-            repeated: 0,
+            retried: 0,
             failure: None,
+        }
+    }
+
+    /// Returns a batch of the rows that were claimed before a statement failed.
+    fn interrupted(publications: Vec<Publication>, error: StatementError) -> Self {
+        Self {
+            failure: Some(error),
+            ..Self::new(BatchSize::Partial, None, publications)
         }
     }
 }
 
 impl BatchSize {
-    fn new(rows: usize, is_full: bool) -> Self {
-        match rows {
-            0 => Self::Empty,
-            _ if is_full => Self::Full,
-            _ => Self::Partial,
+    fn of(count: usize, count_max: usize) -> Self {
+        if count == 0 {
+            Self::Empty
+        } else if count >= count_max {
+            Self::Full
+        } else {
+            Self::Partial
         }
     }
 }

@@ -15,7 +15,7 @@ pub(crate) struct Pace {
 }
 
 impl Pace {
-    /// Wait while there is work. Rows gather meanwhile, because a scan costs the same however few it finds.
+    /// Wait while there is work. It lets rows accumulate, because a scan costs the same however few it finds.
     pub(crate) const BUSY: Duration = Duration::from_millis(100);
 
     /// Maximum wait while there is no work. It delays no deadline, because a message states when its orders are due.
@@ -35,6 +35,7 @@ impl Pace {
             BatchSize::Full | BatchSize::Partial => Self::BUSY,
             BatchSize::Empty => (self.wait * 3 / 2).min(Self::IDLE),
         };
+
         if size == BatchSize::Full {
             Duration::ZERO
         } else {
@@ -66,6 +67,7 @@ mod tests {
             let mut pace = Pace::new();
             let longest = (0..20).map(|_| pace.after_failure()).max();
             assert!(longest > Some(Duration::from_secs(4)), "{longest:?}");
+
             pace.after(size);
             assert!(pace.after_failure() < Duration::from_secs(1), "{size:?}");
         }

@@ -8,12 +8,12 @@ use trace::Throttle;
 use crate::claim::{UnsendableRow, park, postpone};
 use crate::statement::{StatementError, within};
 
-/// Moves rows of the outbox that cannot be sent to the parked messages. It has a database connection of its own, so that
-/// a lock on that table, or a slow trigger, holds up no other row.
+/// Moves outbox rows that cannot be sent to the parked messages. It has a dedicated database connection, so that a
+/// lock on that table, or a slow trigger, does not delay other rows.
 pub(crate) struct Parker {
     rows: mpsc::Receiver<Vec<UnsendableRow>>,
     pool: SqlxPool,
-    answer_timeout: Duration,
+    response_timeout: Duration,
     warnings: Throttle,
 }
 
@@ -32,9 +32,9 @@ enum ParkError {
 /// Capacity of the parker's queue, in lists of rows. Each list comes from one claim.
 const CLAIMS_MAX: usize = 16;
 
-/// Number of refused statements after which the remaining rows are no longer divided. Twenty halvings find one row among
-/// a million.
-const REFUSALS_MAX: usize = 20;
+/// Number of rejected statements after which the remaining rows are no longer divided. Twenty halvings find one row
+/// among a million.
+const REJECTIONS_MAX: usize = 20;
 
 impl ParkingQueue {
     /// Hands the rows to the parker without waiting. If its queue is full, the rows stay in the outbox, and are claimed
@@ -47,17 +47,16 @@ impl ParkingQueue {
 }
 
 impl Parker {
-    pub(crate) fn new(pool: SqlxPool, answer_timeout: Duration) -> (ParkingQueue, Self) {
+    pub(crate) fn new(pool: SqlxPool, response_timeout: Duration) -> (ParkingQueue, Self) {
         let (sender, rows) = mpsc::channel(CLAIMS_MAX);
-        (
-            ParkingQueue(sender),
-            Self {
-                rows,
-                pool,
-                answer_timeout,
-                warnings: Throttle::default(),
-            },
-        )
+        let parker = Self {
+            rows,
+            pool,
+            response_timeout,
+            warnings: Throttle::default(),
+        };
+
+        (ParkingQueue(sender), parker)
     }
 
     pub(crate) async fn run(mut self, shutdown: CancellationToken) {
@@ -68,24 +67,28 @@ impl Parker {
                 }
             }
         };
+
         shutdown.run_until_cancelled(park_all).await;
     }
 
-    /// Parks the rows. If the database refuses the statement, the rows are halved again and again to isolate the ones
-    /// at fault. Those stay in the outbox and are tried again later.
+    /// Parks the rows. If the database rejects the statement, the rows are bisected to isolate the ones that cause the
+    /// error. Those stay in the outbox and are retried later.
     async fn park(&self, rows: &[UnsendableRow]) -> Result<(), ParkError> {
         let mut connection = self.pool.get().await?;
-        let (mut parts, mut unparked, mut refusals) = (vec![rows], Vec::new(), Vec::new());
+        let mut parts = vec![rows];
+        let mut unparked = Vec::new();
+        let mut errors = Vec::new();
+
         while let Some(part) = parts.pop() {
-            match within(self.answer_timeout, park(&mut connection, part)).await {
+            match within(self.response_timeout, park(&mut connection, part)).await {
                 Ok(()) => self.log_parked(part),
-                Err(error) if !error.is_refusal() => {
+                Err(error) if !error.is_rejection() => {
                     connection.discard();
                     return Err(error.into());
                 }
                 Err(error) => {
-                    refusals.push(error);
-                    if part.len() == 1 || refusals.len() > REFUSALS_MAX {
+                    errors.push(error);
+                    if part.len() == 1 || errors.len() > REJECTIONS_MAX {
                         unparked.extend(part.iter().map(|row| row.id));
                     } else {
                         let (first, second) = part.split_at(part.len() / 2);
@@ -94,10 +97,12 @@ impl Parker {
                 }
             }
         }
-        if let Some(error) = refusals.pop() {
+
+        if let Some(error) = errors.pop() {
             self.warn(unparked.len(), &error.into());
-            within(self.answer_timeout, postpone(&mut connection, &unparked)).await?;
+            within(self.response_timeout, postpone(&mut connection, &unparked)).await?;
         }
+
         Ok(())
     }
 
@@ -105,13 +110,24 @@ impl Parker {
         if let Some(UnsendableRow { detail, reason, .. }) = rows.first()
             && let Some(more) = self.warnings.lets_through(reason.code())
         {
-            tracing::error!(rows = rows.len(), %reason, detail, more, "rows of the outbox cannot be sent; they are parked");
+            tracing::error!(
+                rows = rows.len(),
+                %reason,
+                detail,
+                more,
+                "rows of the outbox cannot be sent; they are parked"
+            );
         }
     }
 
     fn warn(&self, rows: usize, error: &ParkError) {
-        if let Some(more) = self.warnings.lets_through("refused") {
-            tracing::warn!(%error, rows, more, "rows of the outbox can neither be sent nor parked; they are tried again later");
+        if let Some(more) = self.warnings.lets_through("rejected") {
+            tracing::warn!(
+                %error,
+                rows,
+                more,
+                "rows of the outbox can neither be sent nor parked; they are tried again later"
+            );
         }
     }
 }

@@ -12,14 +12,14 @@ use crate::forwarder::{Forwarder, Sender};
 use crate::outbox::Outbox;
 use crate::parker::Parker;
 use crate::queue_watch::QueueWatch;
-use crate::refused_events::RefusedEvents;
+use crate::rejected::RejectedEvents;
 use crate::row_kind::RowKind;
 use crate::timeout_sender::TimeoutSender;
 use crate::trail::TrailLimit;
 use crate::{RelayMetrics, RelaySettings};
 
-/// Process part that sends the outbox to RabbitMQ: it claims rows, publishes their messages, waits for the confirms and
-/// deletes the rows. Several relays may run at the same time.
+/// Sends the outbox to RabbitMQ: claims rows, publishes their messages, waits for the confirms and deletes the rows.
+/// Several relays may run at the same time.
 ///
 /// If a relay dies between confirm and delete, its claim expires and another relay sends the same rows again. Consumers
 /// tolerate the duplicates.
@@ -41,14 +41,13 @@ impl Relay {
     /// Creates a relay. It does nothing until [`Relay::run`] is called.
     #[must_use]
     pub fn new(pool: SqlxPool, broker: Broker, lanes: Lanes, settings: RelaySettings) -> Self {
-        let (metrics, trail) = (RelayMetrics::default(), TrailLimit::default());
         Self {
             pool,
             broker,
             lanes,
             settings,
-            metrics,
-            trail,
+            metrics: RelayMetrics::default(),
+            trail: TrailLimit::default(),
             management: None,
         }
     }
@@ -69,56 +68,68 @@ impl Relay {
         self.metrics.clone()
     }
 
-    /// Runs the relay until `shutdown`, then finishes the messages on their way. While the database or the broker is
-    /// down, it retries with back-off.
+    /// Runs the relay until `shutdown`, then finishes the batches in flight. While the database or the broker is down,
+    /// it retries with backoff.
     pub async fn run(self, shutdown: CancellationToken) {
         let (parking, parker) = Parker::new(self.pool.clone(), self.settings.answer_timeout);
-        let refused = RefusedEvents::default();
-        let vhost = self.broker.vhost().to_owned();
-        let watch = self.management.clone().map(|management| {
-            let (vhost, refused) = (vhost.clone(), refused.clone());
-            QueueWatch {
-                management,
-                vhost,
-                refused,
-            }
-            .run(shutdown.clone())
-        });
-        let publisher = |purpose| Publisher::new(self.broker.clone(), purpose, self.settings.confirm_timeout);
-        let separate = |purpose| SeparatePublisher::new(self.broker.clone(), purpose);
-        let timeouts = TimeoutSender::new(
-            publisher(Publisher::SHARED),
-            separate("lanes"),
-            self.settings.confirm_timeout,
-        );
-        let refused_events = EventSender {
-            publisher: separate("refused events"),
-            management: self.management.clone(),
-            vhost,
-            refused: refused.clone(),
-            may_send_directly: true,
-            silent_queues: BTreeMap::new(),
-        };
-        let forward = |kind, sender| {
-            let (lanes, settings) = (self.lanes.clone(), self.settings.clone());
+        let rejected = RejectedEvents::default();
+
+        let run_forwarder = |kind, sender| {
             let outbox = Outbox::new(
                 kind,
-                lanes,
-                settings,
+                self.lanes.clone(),
+                self.settings.clone(),
                 parking.clone(),
-                refused.clone(),
+                rejected.clone(),
                 self.trail.clone(),
             );
-            let (confirm_timeout, pool) = (self.settings.confirm_timeout, self.pool.clone());
-            Forwarder::new(outbox, sender, confirm_timeout, pool, self.metrics.clone()).run(shutdown.clone())
+            let forwarder = Forwarder::new(
+                outbox,
+                sender,
+                self.settings.confirm_timeout,
+                self.pool.clone(),
+                self.metrics.clone(),
+            );
+            forwarder.run(shutdown.clone())
         };
+
+        let queue_watch = self.management.clone().map(|management| QueueWatch {
+            management,
+            vhost: self.broker.vhost().to_owned(),
+            rejected: rejected.clone(),
+        });
+
         join5(
-            forward(RowKind::Timeouts, Sender::Timeouts(Box::new(timeouts))),
-            forward(RowKind::Events, Sender::Events(Box::new(publisher("events")))),
-            forward(RowKind::RefusedEvents, Sender::RefusedEvents(Box::new(refused_events))),
+            run_forwarder(RowKind::Timeouts, self.timeout_sender()),
+            run_forwarder(RowKind::Events, self.event_sender()),
+            run_forwarder(RowKind::RejectedEvents, self.rejected_event_sender(&rejected)),
             parker.run(shutdown.clone()),
-            OptionFuture::from(watch),
+            OptionFuture::from(queue_watch.map(|watch| watch.run(shutdown.clone()))),
         )
         .await;
+    }
+
+    fn timeout_sender(&self) -> Sender {
+        let shared = Publisher::new(self.broker.clone(), Publisher::SHARED, self.settings.confirm_timeout);
+        let per_lane = SeparatePublisher::new(self.broker.clone(), "lanes");
+        let sender = TimeoutSender::new(shared, per_lane, self.settings.confirm_timeout);
+
+        Sender::Timeouts(Box::new(sender))
+    }
+
+    fn event_sender(&self) -> Sender {
+        let publisher = Publisher::new(self.broker.clone(), "events", self.settings.confirm_timeout);
+        Sender::Events(Box::new(publisher))
+    }
+
+    fn rejected_event_sender(&self, rejected: &RejectedEvents) -> Sender {
+        Sender::RejectedEvents(Box::new(EventSender {
+            publisher: SeparatePublisher::new(self.broker.clone(), "rejected events"),
+            management: self.management.clone(),
+            vhost: self.broker.vhost().to_owned(),
+            rejected: rejected.clone(),
+            may_send_directly: true,
+            unresponsive_queues: BTreeMap::new(),
+        }))
     }
 }

@@ -3,6 +3,6 @@
 pub(crate) enum RowKind {
     Timeouts,
     Events,
-    /// Events of types that a queue does not accept.
-    RefusedEvents,
+    /// Events of types that a queue rejects. Their forwarder is called the retry forwarder.
+    RejectedEvents,
 }

@@ -18,11 +18,11 @@ pub struct RelaySettings {
     pub lease: Duration,
     /// Maximum number of timeouts that are claimed at a time.
     pub claim_orders_max: usize,
-    /// Time after which a database connection that does not answer counts as dead. It must be longer than the
+    /// Time after which a database connection that does not respond counts as dead. It must be longer than the
     /// connection's statement timeout.
     pub answer_timeout: Duration,
-    /// True during a watch, in which Overdue changes no orders. Before the relay deletes the row of a timeout, it then
-    /// notes in `watched_orders` that the order has had one.
+    /// True in watch mode, in which Overdue changes no orders. Before the relay deletes the row of a timeout, it then
+    /// records in `watched_orders` that the order had a timeout.
     pub is_watching: bool,
 }
 

@@ -5,13 +5,13 @@ use std::time::Duration;
 pub(crate) enum StatementError {
     #[error("database: {0}")]
     Database(#[from] sqlx::Error),
-    #[error("the database did not answer within {0} ms")]
+    #[error("the database did not respond within {0} ms")]
     TimedOut(u128),
 }
 
 impl StatementError {
-    /// Returns true if the database has answered that it refuses the statement, so that the connection still works.
-    pub(crate) fn is_refusal(&self) -> bool {
+    /// Returns true if the database responded with an error, which means that the connection still works.
+    pub(crate) fn is_rejection(&self) -> bool {
         matches!(self, Self::Database(error) if error.as_database_error().is_some())
     }
 }
@@ -21,6 +21,8 @@ pub(crate) async fn within<T>(
     limit: Duration,
     statement: impl Future<Output = Result<T, sqlx::Error>>,
 ) -> Result<T, StatementError> {
-    let result = tokio::time::timeout(limit, statement).await;
-    Ok(result.map_err(|_| StatementError::TimedOut(limit.as_millis()))??)
+    match tokio::time::timeout(limit, statement).await {
+        Ok(result) => result.map_err(StatementError::Database),
+        Err(_) => Err(StatementError::TimedOut(limit.as_millis())),
+    }
 }

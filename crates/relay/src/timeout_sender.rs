@@ -3,21 +3,27 @@ use std::time::Duration;
 
 use broker::{OutgoingMessage, PublishError, Publisher, SeparatePublisher};
 
-use crate::event_sender::SentMessage;
+use crate::publication::SentMessage;
 
 /// Sends timeouts to their lanes. If a lane does not respond, RabbitMQ handles nothing else on the same channel, so
-/// each lane then gets a channel of its own.
+/// each lane then gets a separate channel.
 pub(crate) struct TimeoutSender {
     publisher: Publisher,
     separate: SeparatePublisher,
     /// Maximum time that the broker may take to confirm a batch.
     confirm_timeout: Duration,
-    /// Maximum wait for confirms while each lane has a channel of its own. `None` means that all lanes respond, and
-    /// share the channel of `publisher`.
-    short_timeout: Option<Duration>,
+    mode: Mode,
 }
 
-/// Initial value of `short_timeout`. It is short, because the next batch waits for the lane that does not respond.
+#[derive(Clone, Copy)]
+enum Mode {
+    /// All lanes respond, and share the channel of `publisher`.
+    SharedChannel,
+    /// The last batch had an unconfirmed message. The next one waits at most `limit` for its confirms.
+    ChannelPerLane { limit: Duration },
+}
+
+/// Initial limit of [`Mode::ChannelPerLane`]. It is short, because each batch waits for the unresponsive lane.
 const SHORT_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl TimeoutSender {
@@ -26,45 +32,63 @@ impl TimeoutSender {
             publisher,
             separate,
             confirm_timeout,
-            short_timeout: None,
+            mode: Mode::SharedChannel,
         }
     }
 
-    /// Returns the result of each message with its flag `is_routed` (`SentMessage`). The flag is false on the shared
-    /// channel, where a message may be stuck behind that of another lane. An unconfirmed message switches to a channel
-    /// per lane, and a batch without one switches back.
+    /// Publishes the messages and returns their results in the same order.
     pub(crate) async fn publish(&mut self, messages: &[OutgoingMessage]) -> Vec<SentMessage> {
-        let is_unconfirmed = |(result, _): &SentMessage| matches!(result, Err(PublishError::Unconfirmed(_)));
-        let Some(limit) = self.short_timeout else {
-            let results = self.publisher.publish(messages).await;
-            let sent: Vec<SentMessage> = results.into_iter().map(|result| (result, false)).collect();
-            self.short_timeout = sent.iter().any(is_unconfirmed).then_some(SHORT_TIMEOUT);
-            return sent;
+        let sent = match self.mode {
+            Mode::SharedChannel => {
+                let results = self.publisher.publish(messages).await;
+                results.into_iter().map(SentMessage::on_shared_channel).collect()
+            }
+            Mode::ChannelPerLane { limit } => self.publish_by_lane(limit, messages).await,
         };
-        let sent = self.publish_by_lane(limit, messages).await;
-        self.short_timeout = match sent.iter().any(is_unconfirmed) {
-            false => None,
-            true if sent.iter().any(|(result, _)| result.is_ok()) => Some(SHORT_TIMEOUT),
-            // No lane has confirmed, so the whole broker may be slow, and the next batch gets more time.
-            true => Some(limit * 2),
-        }
-        .map(|limit| limit.min(self.confirm_timeout));
+
+        self.mode = self.next_mode(&sent);
         sent
     }
 
+    fn next_mode(&self, sent: &[SentMessage]) -> Mode {
+        if !sent.iter().any(SentMessage::is_unconfirmed) {
+            return Mode::SharedChannel;
+        }
+
+        let any_confirmed = sent.iter().any(|message| message.result.is_ok());
+        let limit = match self.mode {
+            Mode::SharedChannel => SHORT_TIMEOUT,
+            Mode::ChannelPerLane { .. } if any_confirmed => SHORT_TIMEOUT.min(self.confirm_timeout),
+            // No lane has confirmed, so the whole broker may be slow, and the next batch gets more time.
+            Mode::ChannelPerLane { limit } => (limit * 2).min(self.confirm_timeout),
+        };
+
+        Mode::ChannelPerLane { limit }
+    }
+
     async fn publish_by_lane(&mut self, limit: Duration, messages: &[OutgoingMessage]) -> Vec<SentMessage> {
-        let mut places: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
-        for (place, message) in messages.iter().enumerate() {
-            places.entry(message.routing_key()).or_default().push(place);
+        let mut indexes_by_lane: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
+        for (index, message) in messages.iter().enumerate() {
+            indexes_by_lane.entry(message.routing_key()).or_default().push(index);
         }
-        let lane = |places: &Vec<usize>| places.iter().map(|place| messages[*place].clone()).collect();
-        let lanes: Vec<Vec<OutgoingMessage>> = places.values().map(lane).collect();
-        let results = self.separate.publish(limit, &lanes).await;
-        // `Unsent` is a placeholder, which the loop replaces for every message.
-        let mut sent = vec![(Err(PublishError::Unsent(0)), true); messages.len()];
-        for (place, result) in places.into_values().flatten().zip(results.into_iter().flatten()) {
-            sent[place].0 = result;
+
+        let groups: Vec<Vec<OutgoingMessage>> = indexes_by_lane
+            .values()
+            .map(|indexes| indexes.iter().map(|index| messages[*index].clone()).collect())
+            .collect();
+        let results = self.separate.publish(limit, &groups).await;
+
+        // Put the results back into the order of `messages`.
+        let placeholder = SentMessage {
+            result: Err(PublishError::Unsent(0)),
+            is_routed: true,
+        };
+        let mut sent = vec![placeholder; messages.len()];
+        let indexes = indexes_by_lane.into_values().flatten();
+        for (index, result) in indexes.zip(results.into_iter().flatten()) {
+            sent[index].result = result;
         }
+
         sent
     }
 

@@ -23,15 +23,15 @@ pub(crate) fn publications(
 ) -> Vec<Publication> {
     let mut routes: BTreeMap<(TimeoutKind, Shard), Vec<ClaimedTimeout>> = BTreeMap::new();
     for timeout in claimed {
-        routes
-            .entry((timeout.kind, lanes.shards().of(timeout.id.as_str())))
-            .or_default()
-            .push(timeout);
+        let shard = lanes.shards().of(timeout.id.as_str());
+        routes.entry((timeout.kind, shard)).or_default().push(timeout);
     }
+
     let mut publications = Vec::new();
     for ((kind, shard), timeouts) in routes {
         for group in coalesce(timeouts, |timeout| timeout.due, now, window, wire::ORDERS_MAX) {
             let message = message(&group, kind, shard, lanes, now);
+
             let entry = |timeout: &ClaimedTimeout| TrailEntry {
                 subject: timeout.id.to_string(),
                 detail: trail_detail(timeout, &message),
@@ -42,6 +42,7 @@ pub(crate) fn publications(
             } else {
                 Vec::new()
             };
+
             publications.push(Publication {
                 rows: group.into_iter().map(|timeout| timeout.row).collect(),
                 messages: vec![message],
@@ -50,11 +51,12 @@ pub(crate) fn publications(
             });
         }
     }
+
     publications
 }
 
-/// Returns the message for a group. If the worker keeps messages of this kind until they are due (`is_held`), the
-/// message arrives before the group's first deadline. Otherwise it arrives after the last.
+/// Returns the message for a group. If the worker buffers messages of this kind until they are due, the message
+/// arrives before the group's first deadline. Otherwise it arrives after the last.
 fn message(
     group: &[ClaimedTimeout],
     kind: TimeoutKind,
@@ -62,18 +64,22 @@ fn message(
     lanes: &Lanes,
     now: OffsetDateTime,
 ) -> OutgoingMessage {
-    let remaining =
-        |timeout: Option<&ClaimedTimeout>| timeout.map_or(Duration::ZERO, |timeout| timeout.due.remaining(now));
     let orders: Vec<_> = group.iter().map(|timeout| (timeout.id.clone(), timeout.due)).collect();
     let parents: Vec<Option<TraceParent>> = group.iter().map(|timeout| timeout.traceparent.clone()).collect();
+
     let span = tracing::info_span!(target: trace::TARGET, "send timeout", orders = orders.len());
     trace::follow(&span, &parents);
-    let hop = match kind.is_held() {
-        true => lanes.choose(remaining(group.first())),
-        false => lanes.at_least(remaining(group.last())),
+
+    let remaining = |timeout: &ClaimedTimeout| timeout.due.remaining(now);
+    let hop = if kind.is_held() {
+        lanes.choose(group.first().map_or(Duration::ZERO, remaining))
+    } else {
+        lanes.at_least(group.last().map_or(Duration::ZERO, remaining))
     };
-    let message = OutgoingMessage::timeout(kind, &orders, hop, shard).leaving_lane_at(now + hop.wait());
-    message.with_trace(trace::onward(&span, &parents).as_ref())
+
+    OutgoingMessage::timeout(kind, &orders, hop, shard)
+        .leaving_lane_at(now + hop.wait())
+        .with_trace(trace::onward(&span, &parents).as_ref())
 }
 
 fn trail_detail(timeout: &ClaimedTimeout, message: &OutgoingMessage) -> String {
@@ -83,6 +89,7 @@ fn trail_detail(timeout: &ClaimedTimeout, message: &OutgoingMessage) -> String {
     } else {
         format!("by the lane {lane}")
     };
+
     format!("{route}; due at {}", timeout.due)
 }
 
@@ -104,6 +111,7 @@ mod tests {
         };
         let id = TimeoutId::parse(kind, &name).unwrap();
         let due = Deadline::at(now() + Duration::from_millis(due_in_ms));
+
         ClaimedTimeout {
             row,
             kind,
@@ -121,6 +129,7 @@ mod tests {
                 .iter()
                 .all(|publication| publication.trail.len() == publication.rows.len())
         );
+
         let rows_and_key = |it: Publication| (it.rows, it.messages[0].routing_key().to_owned());
         publications.into_iter().map(rows_and_key).collect()
     }
@@ -134,6 +143,7 @@ mod tests {
             timeout(4, TimeoutKind::Payment, 40_000),
             timeout(5, TimeoutKind::Payment, 9_000),
         ];
+
         // Payment timeouts may arrive early and take the shorter lane; queries to a gateway must not.
         let expected = [
             (vec![5], "now.payment"),
@@ -156,6 +166,7 @@ mod tests {
             timeout(1, TimeoutKind::Payment, 5_000),
         ];
         let lanes = Lanes::standard(&[]).sharded(Shards::new(4).unwrap());
+
         let expected = [(vec![0], "now.payment.1"), (vec![1], "now.payment.3")];
         assert_eq!(
             grouped(claimed, &lanes),

@@ -2,10 +2,11 @@
 //! In a burst some entries are left out, because sending must not wait for them.
 
 use std::num::NonZeroU32;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use governor::{DefaultDirectRateLimiter, Quota, RateLimiter};
+use parking_lot::Mutex;
 use sqlx::{Connection as _, PgConnection};
 use time::OffsetDateTime;
 
@@ -32,7 +33,7 @@ pub(crate) struct TrailEntry {
 const ENTRIES_PER_SECOND: NonZeroU32 = NonZeroU32::new(100).unwrap();
 const ENTRIES_PER_BURST: NonZeroU32 = NonZeroU32::new(1_000).unwrap();
 
-/// Pause after an error, so that timeouts do not wait again and again for a table that somebody has locked.
+/// Pause after an error, so that timeouts do not repeatedly wait for a locked table.
 const PAUSE: Duration = Duration::from_secs(30);
 
 impl Default for TrailLimit {
@@ -48,20 +49,20 @@ impl Default for TrailLimit {
 impl TrailLimit {
     /// Returns true if this number of entries may be written now: all of them, or none.
     pub(crate) fn admits(&self, count: usize) -> bool {
-        if self.paused_until().is_some_and(|until| Instant::now() < until) {
+        if self.0.paused_until.lock().is_some_and(|until| Instant::now() < until) {
             return false;
         }
-        let count = u32::try_from(count).ok().and_then(NonZeroU32::new);
-        count.is_some_and(|count| matches!(self.0.rate.check_n(count), Ok(Ok(()))))
+
+        let Some(count) = u32::try_from(count).ok().and_then(NonZeroU32::new) else {
+            return false;
+        };
+
+        matches!(self.0.rate.check_n(count), Ok(Ok(())))
     }
 
     /// Stops all entries for a while, after an error.
     pub(crate) fn pause(&self) {
-        *self.paused_until() = Some(Instant::now() + PAUSE);
-    }
-
-    fn paused_until(&self) -> MutexGuard<'_, Option<Instant>> {
-        self.0.paused_until.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.0.paused_until.lock() = Some(Instant::now() + PAUSE);
     }
 }
 
@@ -74,14 +75,14 @@ pub(crate) async fn write(
     if entries.is_empty() {
         return Ok(());
     }
-    let (subjects, details): (Vec<&str>, Vec<&str>) = entries
-        .iter()
-        .map(|entry| (entry.subject.as_str(), entry.detail.as_str()))
-        .unzip();
+
+    let subjects: Vec<&str> = entries.iter().map(|entry| entry.subject.as_str()).collect();
+    let details: Vec<&str> = entries.iter().map(|entry| entry.detail.as_str()).collect();
     let times: Vec<OffsetDateTime> = entries.iter().map(|entry| entry.at).collect();
     let insert = "insert into order_trail (subject, step, actor, detail, at)
                   select subject, $1, 'relay', detail, at
                   from unnest($2::text[], $3::text[], $4::timestamptz[]) as entries (subject, detail, at)";
+
     let mut transaction = connection.begin().await?;
     sqlx::query("set local lock_timeout = '100ms'")
         .execute(&mut *transaction)
@@ -93,6 +94,7 @@ pub(crate) async fn write(
         .bind(times)
         .execute(&mut *transaction)
         .await?;
+
     transaction.commit().await
 }
 
@@ -103,8 +105,12 @@ mod tests {
     #[test]
     fn entries_above_the_limit_are_left_out_as_a_whole() {
         let limit = TrailLimit::default();
-        let admitted = [0, 900, 200, 8_192, 90].map(|count| limit.admits(count));
-        assert_eq!(admitted, [false, true, false, false, true]);
+
+        assert!(!limit.admits(0));
+        assert!(limit.admits(900));
+        assert!(!limit.admits(200), "only 100 entries of the burst are left");
+        assert!(!limit.admits(8_192));
+        assert!(limit.admits(90));
     }
 
     #[test]
@@ -112,7 +118,8 @@ mod tests {
         let limit = TrailLimit::default();
         limit.clone().pause();
         assert!(!limit.admits(1));
-        *limit.paused_until() = Some(Instant::now());
+
+        *limit.0.paused_until.lock() = Some(Instant::now());
         assert!(limit.admits(1));
     }
 }
