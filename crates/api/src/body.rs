@@ -32,14 +32,14 @@ pub(crate) struct CreateOrder {
     pub(crate) payment_timeout_s: Option<u64>,
     /// Seconds before the deadline at which the order gets the event `order.expiring`: a number, or a list of up to
     /// eight. With null, it gets none. Default: `OVERDUE_REMIND_BEFORE`.
-    #[serde(default, deserialize_with = "present")]
+    #[serde(default, deserialize_with = "null_as_no_reminders")]
     pub(crate) remind_before_s: Option<RemindBefore>,
     /// Treatment of a payment that arrives after the order has closed. Default: `OVERDUE_LATE_PAYMENTS`.
     #[cfg_attr(test, schema(pattern = "^(refund|accept)$"))]
     pub(crate) late_payments: Option<String>,
 }
 
-/// Seconds from a reminder to the deadline, or from several.
+/// Reminder times, in seconds before the deadline.
 #[derive(Debug, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(
@@ -55,10 +55,9 @@ pub(crate) enum RemindBefore {
 
 /// Reads a null as an empty list, which means no reminders. It must differ from a missing field, which means the
 /// default reminders.
-fn present<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<RemindBefore>, D::Error> {
-    Ok(Some(
-        Option::deserialize(deserializer)?.unwrap_or(RemindBefore::Several(Vec::new())),
-    ))
+fn null_as_no_reminders<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<RemindBefore>, D::Error> {
+    let reminders = Option::deserialize(deserializer)?.unwrap_or(RemindBefore::Several(Vec::new()));
+    Ok(Some(reminders))
 }
 
 /// Attempt to pay an order.
@@ -88,9 +87,9 @@ pub(crate) struct Pay {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Close {
-    /// Role of the person, such as `merchant`, `customer` or `support`.
+    /// Role of the operator, such as `merchant`, `customer` or `support`.
     pub(crate) operator_type: String,
-    /// Person who closes the order.
+    /// Operator who closes the order.
     pub(crate) operator: String,
     /// Reason, which is kept in the order's log.
     pub(crate) reason: String,
@@ -108,9 +107,9 @@ pub(crate) struct DecidePayment {
     pub(crate) amount_minor: Option<i64>,
     /// Reason, which is kept in the order's log or with the refund.
     pub(crate) reason: String,
-    /// Role of the person, such as `merchant` or `support`.
+    /// Role of the operator, such as `merchant` or `support`.
     pub(crate) operator_type: String,
-    /// Person who decides.
+    /// Operator who decides.
     pub(crate) operator: String,
 }
 
@@ -124,9 +123,9 @@ pub(crate) struct Extend {
     pub(crate) payment_deadline: String,
     /// Reason, which is kept in the order's log.
     pub(crate) reason: Option<String>,
-    /// Role of the person who extends the deadline.
+    /// Role of the operator who extends the deadline.
     pub(crate) operator_type: Option<String>,
-    /// Person who extends the deadline.
+    /// Operator who extends the deadline.
     pub(crate) operator: Option<String>,
 }
 
@@ -190,7 +189,7 @@ pub struct TimerList {
 }
 
 /// Default time for the payment of an order.
-const PAYMENT_TIMEOUT: Duration = Duration::from_mins(30);
+const DEFAULT_PAYMENT_TIMEOUT: Duration = Duration::from_mins(30);
 
 impl CreateOrder {
     /// Returns the settings in which the request overrides the defaults: reminders and the treatment of late payments.
@@ -201,6 +200,7 @@ impl CreateOrder {
             RemindBefore::Several(seconds) => ReminderTimes::new(seconds.iter().copied().map(Duration::from_secs)),
         });
         let treatment = self.late_payments.as_deref().map(str::parse::<LatePayments>);
+
         Ok(shop::OrderOptions {
             remind_before: times.transpose().map_err(|error| format!("remind_before_s: {error}"))?,
             late_payments: treatment.transpose().map_err(|error| error.to_string())?,
@@ -208,14 +208,16 @@ impl CreateOrder {
     }
 
     /// Converts the request into the new order that the crate `shop` stores. `id` is the validated form of `self.id`.
-    pub(crate) fn into_new(self, id: OrderId) -> shop::NewOrder {
+    pub(crate) fn into_new_order(self, id: OrderId) -> shop::NewOrder {
         shop::NewOrder {
             id,
             amount_minor: self.amount_minor,
             currency: self.currency,
             items: self.items,
             gateway: self.gateway,
-            payment_timeout: self.payment_timeout_s.map_or(PAYMENT_TIMEOUT, Duration::from_secs),
+            payment_timeout: self
+                .payment_timeout_s
+                .map_or(DEFAULT_PAYMENT_TIMEOUT, Duration::from_secs),
         }
     }
 }

@@ -12,8 +12,8 @@ use shop::{PaymentDecision, PgConnection};
 use store::Actor;
 
 use crate::body::{BeginPayment, Close, CreateOrder, DecidePayment, Extend, Pay};
-use crate::idempotency::{JsonResponse, once, require_key};
-use crate::input::{PathOrder, invalid, operator, order_id, parse, parse_or_default, text};
+use crate::idempotency::{JsonResponse, require_key, run_once};
+use crate::input::{PathOrder, invalid, order_id, parse, parse_or_default, validate_operator, validate_text};
 use crate::orders::load;
 use crate::service::{OrderService, SETTLE_WAIT};
 use crate::transaction::in_transaction;
@@ -31,17 +31,21 @@ pub(crate) async fn create(
 ) -> Result<Response, Problem> {
     service.check_is_local()?;
     let order: CreateOrder = parse(&body)?;
-    once(&service.pool, &headers, "POST /orders", &body, async |request| {
+
+    run_once(&service.pool, &headers, "POST /orders", &body, async |claim| {
         let id = order_id(&order.id)?;
         if let Some(gateway) = &order.gateway {
             service.check_gateway(gateway, &id, id.as_str())?;
         }
+
         let options = order
             .options()
-            .map_err(|why| Problem::new(ProblemKind::InvalidOrder, why))?;
-        let new = order.into_new(id);
+            .map_err(|reason| Problem::new(ProblemKind::InvalidOrder, reason))?;
+        let new = order.into_new_order(id);
+
         let create = async |connection: &mut PgConnection| Ok(shop::create_with_in(connection, &new, &options).await?);
-        in_transaction(&service.pool, request.as_ref(), create).await?;
+        in_transaction(&service.pool, claim.as_ref(), create).await?;
+
         Ok(JsonResponse::new(StatusCode::CREATED, &load(&service, &new.id).await?))
     })
     .await
@@ -78,12 +82,14 @@ pub(crate) async fn begin_payment(request: ChangeRequest) -> Result<Response, Pr
     responses((status = 200, description = "The order is paid", body = shop::OrderView))))]
 pub(crate) async fn pay(request: ChangeRequest) -> Result<Response, Problem> {
     let Pay { transaction_id } = parse_or_default(&request.body)?;
-    let (id, transaction_id) = (&request.id, transaction_id.as_deref());
+    let id = &request.id;
+    let transaction_id = transaction_id.as_deref();
     if transaction_id.is_some_and(|id| !is_transaction_id(id)) {
         return Err(invalid(format!(
             "transaction_id must have 1 to {TRANSACTION_ID_BYTES_MAX} bytes and no control characters"
         )));
     }
+
     request
         .apply("pay", async |connection| {
             Ok(shop::pay_in(connection, id, transaction_id).await?)
@@ -112,10 +118,12 @@ pub(crate) async fn cancel(request: ChangeRequest) -> Result<Response, Problem> 
     responses((status = 200, description = "The payment was accepted, and the order is paid",
                body = shop::OrderView))))]
 pub(crate) async fn accept_payment(request: ChangeRequest) -> Result<Response, Problem> {
-    let (decision, rest_minor) = decision(&request.body)?;
+    let (decision, rest_minor) = parse_decision(&request.body)?;
+
     let accept = async |connection: &mut PgConnection| {
         Ok(shop::accept_rest_in(connection, &request.id, &decision, rest_minor).await?)
     };
+
     request.apply("accept-payment", accept).await
 }
 
@@ -125,40 +133,36 @@ pub(crate) async fn accept_payment(request: ChangeRequest) -> Result<Response, P
 #[cfg_attr(test, utoipa::path(post, path = "/orders/{id}/return-payment", request_body = DecidePayment,
     tag = "orders", security(("bearer" = [])),
     params(PathOrder, crate::parameters::KeyHeader<false>),
-    responses((status = 200, description = "The refund has begun", body = shop::OrderView))))]
+    responses((status = 200, description = "The refund has started", body = shop::OrderView))))]
 pub(crate) async fn return_payment(request: ChangeRequest) -> Result<Response, Problem> {
-    let (decision, None) = decision(&request.body)? else {
+    let (decision, rest_minor) = parse_decision(&request.body)?;
+    if rest_minor.is_some() {
         return Err(invalid(
             "amount_minor is only for accept-payment: a payment is refunded as a whole",
         ));
-    };
+    }
+
     let id = &request.id;
     // The response contains the order. It is loaded once before the refund, so that an order that cannot be loaded
     // fails the request before any money moves.
     load(&request.service, id).await?;
+
     let refund = async |connection: &mut PgConnection| Ok(shop::return_payment_in(connection, id, &decision).await?);
     request.apply("return-payment", refund).await
 }
 
 /// Parses the body of `accept-payment` or `return-payment`. Returns the operator's decision and `amount_minor`, which
 /// is the amount that is left of a payment after a partial refund at the gateway.
-fn decision(body: &[u8]) -> Result<(PaymentDecision, Option<i64>), Problem> {
-    let DecidePayment {
-        payment,
-        amount_minor,
-        reason,
-        operator_type,
-        operator: name,
-    } = parse(body)?;
-    let operator = operator(Some(operator_type), Some(name))?;
-    Ok((
-        PaymentDecision {
-            payment,
-            reason: text("reason", reason)?,
-            operator,
-        },
-        amount_minor,
-    ))
+fn parse_decision(body: &[u8]) -> Result<(PaymentDecision, Option<i64>), Problem> {
+    let body: DecidePayment = parse(body)?;
+
+    let operator = validate_operator(Some(body.operator_type), Some(body.operator))?;
+    let decision = PaymentDecision {
+        payment: body.payment,
+        reason: validate_text("reason", body.reason)?,
+        operator,
+    };
+    Ok((decision, body.amount_minor))
 }
 
 /// Moves the payment deadline of an order to a later time.
@@ -168,16 +172,19 @@ fn decision(body: &[u8]) -> Result<(PaymentDecision, Option<i64>), Problem> {
     responses((status = 200, description = "The order has the new deadline", body = shop::OrderView))))]
 pub(crate) async fn extend(request: ChangeRequest) -> Result<Response, Problem> {
     let body: Extend = parse(&request.body)?;
+
     let extend = async |connection: &mut PgConnection| {
-        let to: Deadline = body.payment_deadline.parse().map_err(invalid)?;
-        let operator = operator(body.operator_type.clone(), body.operator.clone())?;
-        let reason = text(
+        let deadline: Deadline = body.payment_deadline.parse().map_err(invalid)?;
+        let operator = validate_operator(body.operator_type.clone(), body.operator.clone())?;
+        let reason = validate_text(
             "reason",
             body.reason.clone().unwrap_or_else(|| "no reason given".to_owned()),
         )?;
-        shop::extend_in(connection, &request.id, to, &reason, operator.as_ref()).await?;
+
+        shop::extend_in(connection, &request.id, deadline, &reason, operator.as_ref()).await?;
         Ok(())
     };
+
     request.apply("extend", extend).await
 }
 
@@ -190,53 +197,50 @@ pub(crate) async fn extend(request: ChangeRequest) -> Result<Response, Problem> 
     params(PathOrder, crate::parameters::KeyHeader<true>),
     responses((status = 200, description = "The order is closed, or was paid meanwhile", body = shop::OrderView),
               (status = 202, description = "The order is being closed", body = shop::OrderView))))]
-pub(crate) async fn close(
-    ChangeRequest {
+pub(crate) async fn close(request: ChangeRequest) -> Result<Response, Problem> {
+    let ChangeRequest {
         service,
         id,
         headers,
         body,
-    }: ChangeRequest,
-) -> Result<Response, Problem> {
+    } = request;
     require_key(&headers)?;
     let close: Close = parse(&body)?;
-    once(
-        &service.pool,
-        &headers,
-        &format!("POST /orders/{id}/close"),
-        &body,
-        async |request| {
-            let operator = operator(Some(close.operator_type), Some(close.operator))?;
-            let reason = text("reason", close.reason)?;
-            // A close has two steps: a transaction makes the order due, and then the order is settled like any other that
-            // is past its deadline (`worker::PassiveClose`).
-            let make_due = async |connection: &mut PgConnection| {
-                Ok(shop::make_due_in(connection, &id, &reason, operator.as_ref()).await?)
-            };
-            match in_transaction(&service.pool, request.as_ref(), make_due).await {
-                Ok(_) => {
-                    let by = Actor {
-                        name: "api".to_owned(),
-                        reason,
-                        operator,
-                    };
-                    service.passive.settle_if_due(&id, Some(by), SETTLE_WAIT).await;
-                }
-                // The order's status decides below: `closed` is a success for the client, and any other is a conflict.
-                Err(problem) if problem.kind == ProblemKind::OrderNotPending => {}
-                Err(problem) => return Err(problem),
+
+    let target = format!("POST /orders/{id}/close");
+    run_once(&service.pool, &headers, &target, &body, async |claim| {
+        let operator = validate_operator(Some(close.operator_type), Some(close.operator))?;
+        let reason = validate_text("reason", close.reason)?;
+
+        // A close has two steps: a transaction makes the order due, and then the order is settled like any other that
+        // is past its deadline (`worker::PassiveClose`).
+        let make_due = async |connection: &mut PgConnection| {
+            Ok(shop::make_due_in(connection, &id, &reason, operator.as_ref()).await?)
+        };
+        match in_transaction(&service.pool, claim.as_ref(), make_due).await {
+            Ok(_) => {
+                let actor = Actor {
+                    name: "api".to_owned(),
+                    reason,
+                    operator,
+                };
+                service.passive.settle_if_due(&id, Some(actor), SETTLE_WAIT).await;
             }
-            let view = load(&service, &id).await?;
-            match view.status.as_str() {
-                "closed" => Ok(JsonResponse::new(StatusCode::OK, &view)),
-                "pending" => Ok(JsonResponse::new(StatusCode::ACCEPTED, &view)),
-                status => Err(Problem::new(
-                    ProblemKind::OrderNotPending,
-                    format!("order {id} is already {status}"),
-                )),
-            }
-        },
-    )
+            // The order's status decides below: `closed` is a success for the client, and any other is a conflict.
+            Err(problem) if problem.kind == ProblemKind::OrderNotPending => {}
+            Err(problem) => return Err(problem),
+        }
+
+        let view = load(&service, &id).await?;
+        match view.status.as_str() {
+            "closed" => Ok(JsonResponse::new(StatusCode::OK, &view)),
+            "pending" => Ok(JsonResponse::new(StatusCode::ACCEPTED, &view)),
+            status => Err(Problem::new(
+                ProblemKind::OrderNotPending,
+                format!("order {id} is already {status}"),
+            )),
+        }
+    })
     .await
 }
 
@@ -255,6 +259,7 @@ impl FromRequest<Arc<OrderService>> for ChangeRequest {
     async fn from_request(request: Request, service: &Arc<OrderService>) -> Result<Self, Response> {
         let (PathOrder(id), headers, body) = <(PathOrder, HeaderMap, Bytes)>::from_request(request, service).await?;
         service.check_is_local().map_err(IntoResponse::into_response)?;
+
         Ok(Self {
             service: Arc::clone(service),
             id,
@@ -278,23 +283,20 @@ impl ChangeRequest {
             headers,
             body,
         } = self;
-        once(
-            &service.pool,
-            headers,
-            &format!("POST /orders/{id}/{operation}"),
-            body,
-            async |request| {
-                if let Err(problem) = in_transaction(&service.pool, request.as_ref(), change).await {
-                    if problem.kind == ProblemKind::OrderOverdue {
-                        // The change was rejected because the order is past its deadline. The order is now closed in the
-                        // background, while the client receives the error at once.
-                        service.passive.settle_if_due(id, None, Duration::ZERO).await;
-                    }
-                    return Err(problem);
+
+        let target = format!("POST /orders/{id}/{operation}");
+        run_once(&service.pool, headers, &target, body, async |claim| {
+            if let Err(problem) = in_transaction(&service.pool, claim.as_ref(), change).await {
+                if problem.kind == ProblemKind::OrderOverdue {
+                    // The change was rejected because the order is past its deadline. The order is now closed in the
+                    // background, while the client receives the error immediately.
+                    service.passive.settle_if_due(id, None, Duration::ZERO).await;
                 }
-                Ok(JsonResponse::new(StatusCode::OK, &load(service, id).await?))
-            },
-        )
+                return Err(problem);
+            }
+
+            Ok(JsonResponse::new(StatusCode::OK, &load(service, id).await?))
+        })
         .await
     }
 }

@@ -32,9 +32,11 @@ pub(crate) struct ClientLimits<F> {
     pub(crate) idle: F,
 }
 
-/// Shows a [`ClientTimeout`] whether a request is being served. Clones belong to the same connection.
+/// Flag that is set while a request is being served. A connection's service and its [`ClientTimeout`] share it.
 #[derive(Clone, Default)]
-pub(crate) struct RequestState(Arc<AtomicBool>);
+pub(crate) struct RequestState {
+    is_serving: Arc<AtomicBool>,
+}
 
 /// Marks a request as being served until it is dropped.
 pub(crate) struct ServedRequest(RequestState);
@@ -53,14 +55,14 @@ enum Wait {
 impl RequestState {
     /// Marks a request as being served until the returned value is dropped.
     pub(crate) fn serve(&self) -> ServedRequest {
-        self.0.store(true, Ordering::Relaxed);
+        self.is_serving.store(true, Ordering::Relaxed);
         ServedRequest(self.clone())
     }
 }
 
 impl Drop for ServedRequest {
     fn drop(&mut self) {
-        self.0.0.store(false, Ordering::Relaxed);
+        self.0.is_serving.store(false, Ordering::Relaxed);
     }
 }
 
@@ -76,7 +78,7 @@ impl<S, F> ClientTimeout<S, F> {
         }
     }
 
-    fn start(&mut self, wait: Wait, timeout: Duration) {
+    fn start_timer(&mut self, wait: Wait, timeout: Duration) {
         self.wait = wait;
         self.timer.as_mut().reset(Instant::now() + timeout);
     }
@@ -86,22 +88,26 @@ impl<S: AsyncRead + Unpin, F: Fn() -> Duration + Unpin> AsyncRead for ClientTime
     fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let this = self.get_mut();
         let read = Pin::new(&mut this.stream).poll_read(context, buffer);
-        if this.requests.0.load(Ordering::Relaxed) {
+
+        if this.requests.is_serving.load(Ordering::Relaxed) {
             this.wait = Wait::Nothing;
             return read;
         }
+
         // The first bytes of a request start the timer for its head. Further bytes do not restart it.
         if read.is_ready() {
             if this.wait != Wait::Head {
-                this.start(Wait::Head, this.limits.head);
+                this.start_timer(Wait::Head, this.limits.head);
             }
             return read;
         }
-        // No bytes have arrived. If the last request has just ended, the idle time begins.
+
+        // No bytes have arrived. If the last request has just ended, the idle time starts.
         if this.wait == Wait::Nothing {
             let timeout = (this.limits.idle)();
-            this.start(Wait::Request, timeout);
+            this.start_timer(Wait::Request, timeout);
         }
+
         this.timer
             .as_mut()
             .poll(context)
@@ -112,7 +118,7 @@ impl<S: AsyncRead + Unpin, F: Fn() -> Duration + Unpin> AsyncRead for ClientTime
 impl<S: AsyncWrite + Unpin, F: Unpin> AsyncWrite for ClientTimeout<S, F> {
     fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let this = self.get_mut();
-        // The time between two requests begins when the response is written.
+        // The time between two requests starts when the response is written.
         this.wait = Wait::Nothing;
         Pin::new(&mut this.stream).poll_write(context, bytes)
     }
@@ -147,7 +153,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn further_bytes_of_a_head_do_not_extend_its_time() {
+    async fn more_header_bytes_do_not_restart_the_timeout() {
         let (mut client, server) = tokio::io::duplex(64);
         let limits = ClientLimits {
             head: Duration::from_hours(1),
@@ -155,10 +161,12 @@ mod tests {
         };
         let mut server = ClientTimeout::new(server, RequestState::default(), limits);
         let deadline = server.timer.deadline();
+
         for byte in *b"GET" {
             client.write_u8(byte).await.unwrap();
             assert_eq!(server.read_u8().await.unwrap(), byte);
         }
+
         assert_eq!(server.timer.deadline(), deadline);
     }
 }

@@ -36,7 +36,7 @@ use crate::{changes, health, metrics, notify, orders, timers};
         (name = "health", description = "Health and metrics of the process"),
     ),
     components(schemas(Problem)),
-    modifiers(&Bearer, &Texts, &Refusals),
+    modifiers(&Bearer, &StringLimits, &ErrorResponses),
 )]
 struct Document;
 
@@ -53,19 +53,21 @@ impl utoipa::Modify for Bearer {
     }
 }
 
-/// Adds the limits of IDs and logged texts to the schemas, as `input.rs` checks them.
-struct Texts;
+/// Adds the limits that `input.rs` enforces on IDs, operators and reasons to the schemas.
+struct StringLimits;
 
-impl utoipa::Modify for Texts {
+impl utoipa::Modify for StringLimits {
     fn modify(&self, document: &mut utoipa::openapi::OpenApi) {
         let Some(components) = &mut document.components else {
             return;
         };
+
         if let Some(RefOr::T(Schema::Object(order))) = components.schemas.get_mut("CreateOrder")
             && let Some(RefOr::T(Schema::Object(id))) = order.properties.get_mut("id")
         {
             id.pattern = Some(ID_PATTERN.to_owned());
         }
+
         for schema in ["Close", "Extend", "DecidePayment"].map(str::to_owned) {
             let Some(RefOr::T(Schema::Object(body))) = components.schemas.get_mut(&schema) else {
                 continue;
@@ -81,68 +83,70 @@ impl utoipa::Modify for Texts {
 }
 
 /// Adds the error responses (4XX and 5XX) to every operation on orders, timers and payments.
-struct Refusals;
+struct ErrorResponses;
 
-impl utoipa::Modify for Refusals {
+impl utoipa::Modify for ErrorResponses {
     fn modify(&self, document: &mut utoipa::openapi::OpenApi) {
-        let problem = || Content::new(Some(Ref::from_schema_name("Problem")));
-        let refusal = |text: &str| {
-            let response = ResponseBuilder::new()
-                .description(text)
-                .content("application/problem+json", problem());
-            RefOr::T(response.build())
-        };
-        let paths = document.paths.paths.values_mut();
-        let operations = paths.flat_map(|path| {
-            [&mut path.get, &mut path.put, &mut path.post, &mut path.delete]
-                .into_iter()
-                .flatten()
-        });
-        let is_health = |operation: &&mut Operation| operation.tags.iter().flatten().any(|tag| tag == "health");
-        for operation in operations.filter(|operation| !is_health(operation)) {
-            operation.responses.responses.extend([
-                (
-                    "4XX".to_owned(),
-                    refusal("The request was refused; `detail` has the reason"),
-                ),
-                ("5XX".to_owned(), refusal("The request failed; it may succeed later")),
-            ]);
+        for path in document.paths.paths.values_mut() {
+            let operations = [&mut path.get, &mut path.put, &mut path.post, &mut path.delete];
+            for operation in operations.into_iter().flatten() {
+                if operation.tags.iter().flatten().any(|tag| tag == "health") {
+                    continue;
+                }
+
+                add_error_response(operation, "4XX", "The request was rejected; `detail` has the reason");
+                add_error_response(operation, "5XX", "The request failed; it may succeed later");
+            }
         }
     }
 }
 
+fn add_error_response(operation: &mut Operation, status: &str, description: &str) {
+    let problem = Content::new(Some(Ref::from_schema_name("Problem")));
+    let response = ResponseBuilder::new()
+        .description(description)
+        .content("application/problem+json", problem)
+        .build();
+
+    operation
+        .responses
+        .responses
+        .insert(status.to_owned(), RefOr::T(response));
+}
+
 /// Environment variable that makes the test write the document; `make definitions` sets it.
-const WRITE: &str = "OVERDUE_WRITE_DEFINITIONS";
+const WRITE_VARIABLE: &str = "OVERDUE_WRITE_DEFINITIONS";
 
 /// Validates the description of this API, and those of the services that a shop may provide.
 #[test]
 fn all_documents_are_valid() {
-    let services = [
+    let api = Document::openapi().to_json().unwrap();
+    let documents = [
+        api.as_str(),
         include_str!("../../../docs/order-service.openapi.json"),
         include_str!("../../../docs/payment-service.openapi.json"),
     ];
-    for document in [Document::openapi().to_json().unwrap()]
-        .into_iter()
-        .chain(services.map(str::to_owned))
-    {
-        let document: Spec = serde_json::from_str(&document).unwrap();
-        let checked = document.validate(Options::empty(), None);
-        assert!(checked.is_ok(), "{}: {checked:?}", document.info.title);
+
+    for document in documents {
+        let document: Spec = serde_json::from_str(document).unwrap();
+        let result = document.validate(Options::empty(), None);
+        assert!(result.is_ok(), "{}: {result:?}", document.info.title);
     }
 }
 
 #[test]
-fn the_document_in_the_repository_is_of_this_code() {
-    let made = Document::openapi().to_pretty_json().unwrap() + "\n";
-    if std::env::var_os(WRITE).is_some() {
+fn checked_in_document_is_up_to_date() {
+    let generated = Document::openapi().to_pretty_json().unwrap() + "\n";
+
+    if std::env::var_os(WRITE_VARIABLE).is_some() {
         std::fs::write(
             concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/api.openapi.json"),
-            made,
+            generated,
         )
         .unwrap();
     } else {
         assert!(
-            made == crate::openapi::DOCUMENT,
+            generated == crate::openapi::DOCUMENT,
             "docs/api.openapi.json is old: run `make definitions`"
         );
     }

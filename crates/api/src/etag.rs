@@ -24,15 +24,16 @@ pub(crate) fn tagged(request: &HeaderMap, body: &impl Serialize) -> Response {
 /// Returns this JSON body with the given entity tag, or status 304 if the client already has it.
 pub(crate) fn tagged_as(request: &HeaderMap, tag: &str, body: String) -> Response {
     let headers = [(ETAG, tag), (CACHE_CONTROL, REVALIDATE)];
-    match matches_if_none_match(request, tag) {
-        true => (StatusCode::NOT_MODIFIED, headers).into_response(),
-        false => (headers, [(CONTENT_TYPE, "application/json")], body).into_response(),
+    if matches_if_none_match(request, tag) {
+        return (StatusCode::NOT_MODIFIED, headers).into_response();
     }
+
+    (headers, [(CONTENT_TYPE, "application/json")], body).into_response()
 }
 
-/// Serialises a body, with a line end for people who read it in a terminal.
+/// Serialises a body, with a trailing newline for terminals.
 pub(crate) fn json_line(body: &impl Serialize) -> String {
-    // The bodies of this API have only texts as keys, so serialising them cannot fail.
+    // All map keys in this API are strings, so serialising cannot fail.
     serde_json::to_string(body).unwrap_or_default() + "\n"
 }
 
@@ -51,7 +52,7 @@ pub(crate) fn matches_if_none_match(request: &HeaderMap, tag: &str) -> bool {
         .any(|listed| listed == "*" || listed.strip_prefix("W/").unwrap_or(listed) == tag)
 }
 
-/// Returns true if the request has `Cache-Control: no-cache`, so that a read replica must not answer it
+/// Returns true if the request has `Cache-Control: no-cache`, so that a read replica must not serve it
 /// (<https://www.rfc-editor.org/rfc/rfc9111#section-5.2.1.4>).
 pub(crate) fn requires_current_state(headers: &HeaderMap) -> bool {
     header_list(headers, CACHE_CONTROL).any(|directive| directive.eq_ignore_ascii_case("no-cache"))
@@ -59,11 +60,12 @@ pub(crate) fn requires_current_state(headers: &HeaderMap) -> bool {
 
 /// Returns the elements of a header whose values are separated by commas.
 fn header_list(headers: &HeaderMap, name: HeaderName) -> impl Iterator<Item = &str> {
-    let values = headers
+    headers
         .get_all(name)
         .into_iter()
-        .filter_map(|value| value.to_str().ok());
-    values.flat_map(|value| value.split(',')).map(str::trim)
+        .filter_map(|value| value.to_str().ok())
+        .flat_map(|value| value.split(','))
+        .map(str::trim)
 }
 
 #[cfg(test)]
@@ -71,29 +73,40 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_change_is_wanted_of_what_the_client_has_seen_only() {
-        let other = |wanted: Option<&str>, tag| {
-            fails_if_match(
-                &HeaderMap::from_iter(wanted.map(|wanted| (IF_MATCH, wanted.parse().unwrap()))),
-                tag,
-            )
-        };
-        assert!(!other(None, None) && !other(None, Some("\"7\"")), "any");
-        assert!(!other(Some("\"7\""), Some("\"7\"")) && !other(Some("\"6\", \"7\""), Some("\"7\"")));
-        assert!(!other(Some("*"), Some("\"7\"")) && other(Some("*"), None));
-        assert!(other(Some("\"6\""), Some("\"7\"")) && other(Some("W/\"7\""), Some("\"7\"")) && other(Some("7"), None));
+    fn request_without_if_match_always_passes() {
+        assert!(!fails_if_match(&HeaderMap::new(), None));
+        assert!(!fails_if_match(&HeaderMap::new(), Some("\"7\"")));
     }
 
     #[test]
-    fn what_the_client_has_is_not_sent_again() {
+    fn if_match_requires_the_current_strong_tag() {
+        let if_match = |value: &str| HeaderMap::from_iter([(IF_MATCH, value.parse().unwrap())]);
+        let current_tag = Some("\"7\"");
+
+        for value in ["\"7\"", "\"6\", \"7\"", "*"] {
+            assert!(!fails_if_match(&if_match(value), current_tag), "{value}");
+        }
+        for value in ["\"6\"", "W/\"7\""] {
+            assert!(fails_if_match(&if_match(value), current_tag), "{value}");
+        }
+
+        // Nothing matches a resource that does not exist.
+        for value in ["*", "7"] {
+            assert!(fails_if_match(&if_match(value), None), "{value}");
+        }
+    }
+
+    #[test]
+    fn matching_if_none_match_returns_304() {
         let first = tagged(&HeaderMap::new(), &"pending");
         let tag = first.headers()[ETAG].to_str().unwrap().to_owned();
-        let status = |known: &str, body: &str| {
-            let asked = HeaderMap::from_iter([(IF_NONE_MATCH, known.parse().unwrap())]);
-            tagged(&asked, &body).status()
+        let status = |cached_tag: &str, body: &str| {
+            let headers = HeaderMap::from_iter([(IF_NONE_MATCH, cached_tag.parse().unwrap())]);
+            tagged(&headers, &body).status()
         };
-        for known in [tag.clone(), format!("W/{tag}"), format!("\"x\", {tag}"), "*".to_owned()] {
-            assert_eq!(status(&known, "pending"), StatusCode::NOT_MODIFIED, "{known}");
+
+        for cached_tag in [tag.clone(), format!("W/{tag}"), format!("\"x\", {tag}"), "*".to_owned()] {
+            assert_eq!(status(&cached_tag, "pending"), StatusCode::NOT_MODIFIED, "{cached_tag}");
         }
         assert_eq!(status(&tag, "paid"), StatusCode::OK);
         assert_eq!(status("\"x\"", "pending"), StatusCode::OK);

@@ -16,6 +16,7 @@ pub(crate) async fn start() -> DatabaseUrl {
         "postgres://shop:secret@{}/shop?sslmode=disable",
         listener.local_addr().unwrap()
     );
+
     tokio::spawn(async move { while listener.accept().await.is_ok() {} });
     DatabaseUrl::parse(&url.into()).unwrap()
 }

@@ -18,7 +18,7 @@ use crate::{Problem, ProblemKind};
 /// shop's server respond if it uses them, and none of its parts reports a problem.
 pub struct Readiness {
     database: Client,
-    /// Name and check of a server that the process needs besides database and broker, such as the shop's database.
+    /// Name and check of a server that the process needs besidess database and broker, such as the shop's database.
     server: Option<(&'static str, ServerCheck)>,
     checks: Vec<ReadinessCheck>,
     state: Mutex<ReadinessState>,
@@ -47,6 +47,7 @@ impl Readiness {
     /// Creates the check for a process that needs this database, and this broker, if any. `checks` report further
     /// problems.
     #[must_use]
+    // RENAME: new
     pub fn of(database: Client, broker: Option<BrokerProbe>, checks: Vec<ReadinessCheck>) -> Self {
         Self {
             database,
@@ -68,11 +69,15 @@ impl Readiness {
 
     async fn check(&self) -> Result<(), String> {
         let ReadinessState { broker, last } = &mut *self.state.lock().await;
-        if let Some((_, result)) = last.as_ref().filter(|(at, _)| at.elapsed() < RESULT_VALID_FOR) {
+        if let Some((checked_at, result)) = last
+            && checked_at.elapsed() < RESULT_VALID_FOR
+        {
             return result.clone();
         }
+
         let result = self.check_servers(broker.as_mut()).await;
         *last = Some((Instant::now(), result.clone()));
+
         result
     }
 
@@ -81,13 +86,18 @@ impl Readiness {
         if let Some(difference) = probe("database", store::clock_difference(&self.database)).await? {
             return Err(difference.to_string());
         }
+
         if let Some(broker) = broker {
             probe("broker", broker.check()).await?;
         }
         if let Some((name, check)) = &self.server {
             probe(name, async { check().await.map_or(Ok(()), Err) }).await?;
         }
-        self.checks.iter().find_map(|check| check()).map_or(Ok(()), Err)
+
+        match self.checks.iter().find_map(|check| check()) {
+            Some(problem) => Err(problem),
+            None => Ok(()),
+        }
     }
 }
 
@@ -124,14 +134,13 @@ mod tests {
     use crate::failing_database::{self, POOL};
 
     #[tokio::test]
-    async fn a_result_is_reused_until_it_is_old() {
+    async fn readiness_is_cached_until_it_expires() {
         let database = Client::new(&failing_database::start().await, &POOL).unwrap();
         let readiness = Readiness::of(database, None, Vec::new());
         // A time in the future stays recent however slow the machine is.
-        let (recent, old) = (
-            Instant::now() + Duration::from_hours(1),
-            Instant::now() - RESULT_VALID_FOR,
-        );
+        let recent = Instant::now() + Duration::from_hours(1);
+        let old = Instant::now() - RESULT_VALID_FOR;
+
         for (checked_at, is_ready) in [(recent, true), (old, false)] {
             readiness.state.lock().await.last = Some((checked_at, Ok(())));
             assert_eq!(readiness.check().await.is_ok(), is_ready);

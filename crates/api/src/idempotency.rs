@@ -33,13 +33,13 @@ impl JsonResponse {
 
 impl IntoResponse for JsonResponse {
     fn into_response(self) -> Response {
-        let kind = if self.status.as_u16() < 400 {
+        let content_type = if self.status.as_u16() < 400 {
             "application/json"
         } else {
             PROBLEM_JSON
         };
-        // The line end is for people who read the response in a terminal.
-        (self.status, [(CONTENT_TYPE, kind)], self.body + "\n").into_response()
+        // The trailing newline is for terminals.
+        (self.status, [(CONTENT_TYPE, content_type)], self.body + "\n").into_response()
     }
 }
 
@@ -54,7 +54,7 @@ pub(crate) const KEY_BYTES_MAX: usize = 255;
 /// With `body` it forms the fingerprint that detects a key that is reused for another request. `work` receives the
 /// claim on the key (`Request`) and passes it to `in_transaction` in `transaction.rs`, which marks the change as made
 /// in the transaction that makes it.
-pub(crate) async fn once<F: Future<Output = Result<JsonResponse, Problem>>>(
+pub(crate) async fn run_once<F: Future<Output = Result<JsonResponse, Problem>>>(
     pool: &SqlxPool,
     headers: &HeaderMap,
     target: &str,
@@ -64,6 +64,7 @@ pub(crate) async fn once<F: Future<Output = Result<JsonResponse, Problem>>>(
     let Some(key) = key(headers)? else {
         return Ok(work(None).await?.into_response());
     };
+
     let fingerprint = fingerprint(target, body);
     let claim = claim_request(&mut *pool.get().await?, &key, &fingerprint, LEASE).await?;
     let request = match claim {
@@ -81,6 +82,7 @@ pub(crate) async fn once<F: Future<Output = Result<JsonResponse, Problem>>>(
             return Err(Problem::new(ProblemKind::IdempotencyKeyReused, detail));
         }
     };
+
     let response = match work(Some(request.clone())).await {
         // A server error is not stored as the response. The claim is released, so that the client can retry with the
         // same key.
@@ -91,6 +93,7 @@ pub(crate) async fn once<F: Future<Output = Result<JsonResponse, Problem>>>(
         Err(problem) => JsonResponse::new(problem.status(), &problem),
         Ok(response) => response,
     };
+
     finish_request(
         &mut *pool.get().await?,
         &request,
@@ -103,10 +106,12 @@ pub(crate) async fn once<F: Future<Output = Result<JsonResponse, Problem>>>(
 
 /// Returns an error if the request has no key, for requests that must not be repeated by accident.
 pub(crate) fn require_key(headers: &HeaderMap) -> Result<(), Problem> {
+    if key(headers)?.is_some() {
+        return Ok(());
+    }
+
     let detail = "this request needs the header Idempotency-Key: a unique value for each new request, such as a UUID";
-    key(headers)?
-        .map(drop)
-        .ok_or_else(|| Problem::new(ProblemKind::IdempotencyKeyMissing, detail))
+    Err(Problem::new(ProblemKind::IdempotencyKeyMissing, detail))
 }
 
 /// Returns the key of a request. The draft requires quotes around it, but many clients omit them.
@@ -114,29 +119,31 @@ fn key(headers: &HeaderMap) -> Result<Option<String>, Problem> {
     let Some(value) = headers.get("idempotency-key") else {
         return Ok(None);
     };
-    let bad = || {
+
+    let invalid_key = || {
         let detail = format!("the Idempotency-Key must be 1 to {KEY_BYTES_MAX} visible ASCII characters");
         Problem::new(ProblemKind::BadIdempotencyKey, detail)
     };
-    let text = value.to_str().map_err(|_| bad())?.trim();
+
+    let text = value.to_str().map_err(|_| invalid_key())?.trim();
     let key = text
         .strip_prefix('"')
         .and_then(|text| text.strip_suffix('"'))
         .unwrap_or(text);
     if key.is_empty() || key.len() > KEY_BYTES_MAX || !key.bytes().all(|byte| byte.is_ascii_graphic()) {
-        return Err(bad());
+        return Err(invalid_key());
     }
+
     Ok(Some(key.to_owned()))
 }
 
 fn fingerprint(target: &str, body: &[u8]) -> String {
-    HEXLOWER.encode(
-        &Sha256::new()
-            .chain_update(target)
-            .chain_update([0])
-            .chain_update(body)
-            .finalize(),
-    )
+    let digest = Sha256::new()
+        .chain_update(target)
+        .chain_update([0])
+        .chain_update(body)
+        .finalize();
+    HEXLOWER.encode(&digest)
 }
 
 #[cfg(test)]
@@ -146,30 +153,31 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_come_with_and_without_quotes() {
-        let with = |value: &str| {
+    fn keys_are_unquoted_and_validated() {
+        let parse_key = |value: &str| {
             let mut headers = HeaderMap::new();
             headers.insert("idempotency-key", HeaderValue::from_str(value).unwrap());
             key(&headers).map_err(|problem| problem.status().as_u16())
         };
-        assert_eq!(with("\"8e03978e\""), Ok(Some("8e03978e".to_owned())));
-        assert_eq!(with("8e03978e"), Ok(Some("8e03978e".to_owned())));
-        assert_eq!(with("\"\""), Err(400));
-        assert_eq!(with("two words"), Err(400));
-        assert_eq!(with(&"k".repeat(255)), Ok(Some("k".repeat(255))));
-        assert_eq!(with(&"k".repeat(256)), Err(400));
+
+        assert_eq!(parse_key("\"8e03978e\""), Ok(Some("8e03978e".to_owned())));
+        assert_eq!(parse_key("8e03978e"), Ok(Some("8e03978e".to_owned())));
+        assert_eq!(parse_key("\"\""), Err(400));
+        assert_eq!(parse_key("two words"), Err(400));
+        assert_eq!(parse_key(&"k".repeat(255)), Ok(Some("k".repeat(255))));
+        assert_eq!(parse_key(&"k".repeat(256)), Err(400));
         assert_eq!(key(&HeaderMap::new()).ok(), Some(None));
     }
 
     #[test]
     fn a_stored_error_has_the_media_type_of_problem_details() {
-        for (status, kind) in [
+        for (status, content_type) in [
             (StatusCode::CREATED, "application/json"),
             (StatusCode::BAD_REQUEST, PROBLEM_JSON),
         ] {
             assert_eq!(
                 JsonResponse::new(status, &()).into_response().headers()[CONTENT_TYPE],
-                kind
+                content_type
             );
         }
     }

@@ -15,7 +15,7 @@ use serde::de::DeserializeOwned;
 use crate::service::OrderService;
 use crate::{Problem, ProblemKind};
 
-/// Maximum length of a reason, or of an operator's name or role. These texts are stored in the table `order_log`.
+/// Maximum length of a reason, or of an operator's name or role. These strings are stored in the table `order_log`.
 pub(crate) const TEXT_CHARACTERS_MAX: usize = 500;
 
 /// Parses a JSON body. The error has the parser's message, which gives the position and may quote a value of the body.
@@ -42,22 +42,24 @@ pub(crate) fn order_id(text: &str) -> Result<OrderId, Problem> {
             "{text:?} cannot be part of a URL: an order ID must not be one or two dots"
         )));
     }
+
     OrderId::new(text).map_err(|error| illegal(error.to_string()))
 }
 
 /// Order ID from the path.
 pub(crate) struct PathOrder(pub(crate) OrderId);
 
-/// The only parameter of a path, as an unchecked text, such as the name of a gateway.
+/// The only parameter of a path, not validated, such as the name of a gateway.
 pub(crate) struct PathSegment(pub(crate) String);
 
 impl<S: Send + Sync> FromRequestParts<S> for PathSegment {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, Problem> {
-        let segment = Path::<String>::from_request_parts(parts, state).await;
-        let not_text = |_| Problem::new(ProblemKind::IllegalOrderId, "the path is not valid UTF-8").with_status_404();
-        segment.map(|Path(segment)| Self(segment)).map_err(not_text)
+        match Path::<String>::from_request_parts(parts, state).await {
+            Ok(Path(segment)) => Ok(Self(segment)),
+            Err(_) => Err(Problem::new(ProblemKind::IllegalOrderId, "the path is not valid UTF-8").with_status_404()),
+        }
     }
 }
 
@@ -67,11 +69,13 @@ impl FromRequestParts<Arc<OrderService>> for PathOrder {
     async fn from_request_parts(parts: &mut Parts, service: &Arc<OrderService>) -> Result<Self, Problem> {
         let PathSegment(segment) = PathSegment::from_request_parts(parts, service).await?;
         let id = order_id(&segment)?;
+
         // A client may write a UUID differently from the table `orders`, for example in capitals, so its stored
         // spelling is queried. Other IDs have only one spelling.
         if id.other_spellings().is_empty() {
             return Ok(Self(id));
         }
+
         Ok(Self(shop::stored_id(&mut *service.pool.get().await?, &id).await?))
     }
 }
@@ -87,11 +91,13 @@ impl<S: Send + Sync> FromRequestParts<S> for PathTimer {
         let segments = Path::<(String, String)>::from_request_parts(parts, state).await;
         let Path((kind, subject)) =
             segments.map_err(|_| illegal("the path is not valid UTF-8".to_owned()).with_status_404())?;
+
         if matches!(subject.as_str(), "." | "..") {
             return Err(illegal(format!(
                 "{subject:?} cannot be part of a URL: a subject must not be one or two dots"
             )));
         }
+
         TimerId::new(&kind, &subject)
             .map(Self)
             .map_err(|error| illegal(error.to_string()))
@@ -101,41 +107,50 @@ impl<S: Send + Sync> FromRequestParts<S> for PathTimer {
 /// Rejects a request whose body is not declared as JSON. A browser lets any web page send forms and plain text to
 /// another site, but JSON only after a CORS preflight, which this server does not grant.
 pub(crate) async fn require_json(request: Request, next: Next) -> Response {
-    let kind = request
+    let content_type = request
         .headers()
         .get(CONTENT_TYPE)
-        .and_then(|kind| kind.to_str().ok())
+        .and_then(|content_type| content_type.to_str().ok())
         .unwrap_or_default();
-    let essence = kind.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
-    let is_json = essence == "application/json" || (essence.starts_with("application/") && essence.ends_with("+json"));
+    let media_type = content_type
+        .split(';')
+        .next()
+        .unwrap_or_default()
+        .trim()
+        .to_ascii_lowercase();
+    let is_json =
+        media_type == "application/json" || (media_type.starts_with("application/") && media_type.ends_with("+json"));
+
     // An empty body needs no type. The size hint is exact, because `limits::buffer_body` has read the whole body.
     if is_json || request.body().size_hint().exact() == Some(0) {
         return next.run(request).await;
     }
+
     let detail = "send the body as JSON, with the header Content-Type: application/json";
     Problem::new(ProblemKind::UnsupportedMediaType, detail).into_response()
 }
 
 /// Checks the operator of a request. The role (`kind`) and the name must be given together, or not at all.
-pub(crate) fn operator(kind: Option<String>, name: Option<String>) -> Result<Option<Operator>, Problem> {
+pub(crate) fn validate_operator(kind: Option<String>, name: Option<String>) -> Result<Option<Operator>, Problem> {
     match (kind, name) {
         (None, None) => Ok(None),
         (Some(kind), Some(name)) => Ok(Some(Operator {
-            kind: text("operator_type", kind)?,
-            name: text("operator", name)?,
+            kind: validate_text("operator_type", kind)?,
+            name: validate_text("operator", name)?,
         })),
         _ => Err(invalid("give both operator_type and operator, or neither")),
     }
 }
 
-/// Checks a text that is stored in the table `order_log`. `name` is its field in the request, for the error.
-pub(crate) fn text(name: &str, value: String) -> Result<String, Problem> {
+/// Validates a string for the table `order_log`. `name` is its field in the request, for the error message.
+pub(crate) fn validate_text(name: &str, value: String) -> Result<String, Problem> {
     let length = value.chars().count();
     if value.trim().is_empty() || length > TEXT_CHARACTERS_MAX || value.chars().any(char::is_control) {
         return Err(invalid(format!(
             "{name} must have 1 to {TEXT_CHARACTERS_MAX} characters on one line"
         )));
     }
+
     Ok(value)
 }
 
@@ -155,13 +170,14 @@ mod tests {
     use super::*;
 
     /// Returns the status of a request that arms a timer.
-    async fn status(subject: &str, kind: &str, body: &'static str) -> u16 {
+    async fn status(subject: &str, content_type: &str, body: &'static str) -> u16 {
         let router = Router::new()
-            .route("/{kind}/{subject}", put(async |_: PathTimer| ()))
+            .route("/{content_type}/{subject}", put(async |_: PathTimer| ()))
             .layer(from_fn(require_json));
         let request = Request::put(format!("/sms/{subject}"))
-            .header(CONTENT_TYPE, kind)
+            .header(CONTENT_TYPE, content_type)
             .body(Body::from(body));
+
         TowerToHyperService::new(router)
             .call(request.unwrap())
             .await
@@ -172,19 +188,19 @@ mod tests {
 
     #[tokio::test]
     async fn a_body_must_be_declared_as_json_unless_it_is_empty() {
-        for (kind, body, expected) in [
+        for (content_type, body, expected) in [
             ("application/json", "{}", 200),
             ("application/cloudevents+json", "{}", 200),
             ("text/cloudevents+json", "{}", 415),
             ("application/xml", "{}", 415),
             ("application/xml", "", 200),
         ] {
-            assert_eq!(status("1", kind, body).await, expected, "{kind} {body}");
+            assert_eq!(status("1", content_type, body).await, expected, "{content_type} {body}");
         }
     }
 
     #[tokio::test]
-    async fn names_that_clients_remove_from_a_path_are_rejected() {
+    async fn dot_segments_are_rejected_as_ids() {
         for (name, expected) in [(".", 422), ("..", 422), ("...", 200)] {
             assert_eq!(status(name, "application/json", "{}").await, expected, "{name}");
             assert_eq!(order_id(name).is_ok(), expected == 200, "{name}");
@@ -192,10 +208,10 @@ mod tests {
     }
 
     #[test]
-    fn a_text_for_the_log_has_1_to_500_characters_on_one_line() {
-        assert!(text("reason", "茶".repeat(500)).is_ok());
+    fn logged_strings_have_1_to_500_characters_on_one_line() {
+        assert!(validate_text("reason", "茶".repeat(500)).is_ok());
         for value in ["", " ", "two\nlines", &"x".repeat(501)] {
-            assert!(text("reason", value.to_owned()).is_err(), "{value:?}");
+            assert!(validate_text("reason", value.to_owned()).is_err(), "{value:?}");
         }
     }
 }

@@ -1,6 +1,6 @@
 //! HTTP API of Overdue: orders for shops without an order service of their own, timers, notifications from payment
-//! gateways, health and metrics. Begin with [`router()`], which lists all routes; `changes.rs` and `orders.rs` hold the
-//! handlers for orders. [`serve`] runs the router on a [`Listener`], and [`serve_not_ready`] answers requests on the
+//! gateways, health and metrics. Start with [`router()`], which lists all routes; `changes.rs` and `orders.rs` hold the
+//! handlers for orders. [`serve`] runs the router on a [`Listener`], and [`serve_not_ready`] handles requests on the
 //! same port until the process is ready.
 
 mod auth;

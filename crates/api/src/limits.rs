@@ -38,17 +38,19 @@ const REQUEST_ID_BYTES_MAX: usize = 128;
 /// Gives each request an ID, the client's own or a new one. It is returned in the response and appears in all log lines
 /// about the request.
 pub(crate) async fn assign_request_id(mut request: Request, next: Next) -> Response {
-    let given = request
+    let client_id = request
         .headers()
         .get(REQUEST_ID)
         .filter(|id| is_request_id(id.as_bytes()))
         .cloned();
-    let id = given.unwrap_or_else(|| {
+    let id = client_id.unwrap_or_else(|| {
         let new = HeaderValue::try_from(Uuid::now_v7().to_string());
         new.unwrap_or(HeaderValue::from_static("unnamed"))
     });
+
     let span = tracing::info_span!("request", id = id.to_str().unwrap_or_default(), method = %request.method());
     request.extensions_mut().insert(LogSpan(span.clone()));
+
     let mut response = next.run(request).instrument(span).await;
     response.headers_mut().insert(REQUEST_ID, id);
     response
@@ -79,7 +81,9 @@ fn trace_span(request: &Request) -> Span {
         .headers()
         .get(trace::HEADER)
         .and_then(|value| value.to_str().ok()?.parse().ok());
-    let (method, path) = (request.method(), request.uri().path());
+    let method = request.method();
+    let path = request.uri().path();
+
     let span = tracing::info_span!(target: trace::TARGET, "request", %method, path);
     trace::follow(&span, &[parent]);
     span
@@ -108,10 +112,11 @@ pub(crate) async fn buffer_body(request: Request, next: Next) -> Response {
             Problem::new(ProblemKind::BodyTooSlow, detail)
         }
     };
+
     ([(CONNECTION, "close")], problem).into_response()
 }
 
-/// Handles the request in a task of its own, within the time limit. The task continues if the client disconnects or the
+/// Handles the request in a separate task, within the time limit. The task continues if the client disconnects or the
 /// time is up: stopping it half-way could leave a transaction open in the pool.
 pub(crate) async fn run_to_completion(request: Request, next: Next) -> Response {
     // A spawned task inherits no spans, so both are attached to it. The log span must enclose the current span, which
@@ -121,6 +126,7 @@ pub(crate) async fn run_to_completion(request: Request, next: Next) -> Response 
         .get::<LogSpan>()
         .map_or_else(Span::none, |span| span.0.clone());
     let task = tokio::spawn(next.run(request).in_current_span().instrument(span));
+
     match tokio::time::timeout(REQUEST_TIMEOUT, task).await {
         Ok(Ok(response)) => response,
         Ok(Err(error)) => {

@@ -10,6 +10,8 @@ use prometheus_client::registry::Registry;
 
 use crate::{Problem, ProblemKind};
 
+const OPENMETRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+
 /// Metrics of a process.
 pub struct Metrics(Registry);
 
@@ -28,14 +30,7 @@ impl Metrics {
 pub(crate) async fn metrics(State(metrics): State<Arc<Metrics>>) -> Response {
     let mut page = String::new();
     match text::encode(&mut page, &metrics.0) {
-        Ok(()) => (
-            [(
-                CONTENT_TYPE,
-                "application/openmetrics-text; version=1.0.0; charset=utf-8",
-            )],
-            page,
-        )
-            .into_response(),
+        Ok(()) => ([(CONTENT_TYPE, OPENMETRICS)], page).into_response(),
         Err(_) => Problem::new(ProblemKind::NoMetrics, "the metrics cannot be written").into_response(),
     }
 }

@@ -31,6 +31,7 @@ pub(crate) async fn notify(
     body: Bytes,
 ) -> Result<Response, Problem> {
     service.check_is_closing()?;
+
     match service.notifications.take(&gateway, &headers, &body).await {
         Ok(NotificationOutcome::Credited(id, PaymentOutcome::Unchanged)) => {
             // The notification is valid, but the order did not change, perhaps because a trigger of the shop prevented
@@ -43,20 +44,23 @@ pub(crate) async fn notify(
         }
         Ok(outcome) => {
             tracing::debug!(gateway, ?outcome, "a notification was accepted");
-            let (status, body) = match service.notifications.acknowledgement(&gateway, &body) {
-                Some(expected) => (
-                    StatusCode::from_u16(expected.status).unwrap_or(StatusCode::OK),
-                    expected.body,
-                ),
-                None => (StatusCode::NO_CONTENT, ""),
-            };
-            Ok(if body.is_empty() {
-                status.into_response()
-            } else {
-                (status, body).into_response()
-            })
+            Ok(acknowledge(&service, &gateway, &body))
         }
         Err(error) => Err(problem(&service, &gateway, &error)),
+    }
+}
+
+/// Returns the response that the gateway expects for an accepted notification, or else 204.
+fn acknowledge(service: &OrderService, gateway: &str, notification: &[u8]) -> Response {
+    let Some(expected) = service.notifications.acknowledgement(gateway, notification) else {
+        return StatusCode::NO_CONTENT.into_response();
+    };
+
+    let status = StatusCode::from_u16(expected.status).unwrap_or(StatusCode::OK);
+    if expected.body.is_empty() {
+        status.into_response()
+    } else {
+        (status, expected.body).into_response()
     }
 }
 
@@ -67,10 +71,11 @@ fn problem(service: &OrderService, gateway: &str, error: &NotificationError) -> 
             Problem::new(ProblemKind::UnknownGateway, error.to_string()).with_status_404()
         }
         NotificationError::Refused(fault) => {
-            // Anybody can send invalid notifications, so the warnings are limited.
+            // This route is public, so its warnings are rate-limited.
             if let Some(more) = service.warnings.lets_through(gateway) {
-                tracing::warn!(gateway, %fault, more, "a notification was refused");
+                tracing::warn!(gateway, %fault, more, "a notification was rejected");
             }
+
             Problem::new(
                 ProblemKind::NotificationRefused,
                 "the notification's signature or content is not valid",

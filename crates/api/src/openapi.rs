@@ -1,4 +1,4 @@
-//! The OpenAPI description of this API, which is compiled into the program.
+//! The OpenAPI description of this API, which is compiled into the binary.
 
 /// Document that the test in `description.rs` generates from the code.
 pub(crate) const DOCUMENT: &str = include_str!("../../../docs/api.openapi.json");

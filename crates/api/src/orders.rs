@@ -34,11 +34,13 @@ pub(crate) async fn show(
     if let Some(view) = replicated.filter(|view| !view.overdue) {
         return Ok(tagged(&headers, &view));
     }
+
     let mut view = load(&service, &id).await?;
     if view.overdue {
         service.passive.settle_if_due(&id, None, SETTLE_WAIT).await;
         view = load(&service, &id).await?;
     }
+
     Ok(tagged(&headers, &view))
 }
 
@@ -64,13 +66,12 @@ pub(crate) async fn timeline(
             entries.map_err(|error| service.not_found(error))?
         }
     };
-    Ok(tagged(
-        &headers,
-        &Timeline {
-            order_id: id.to_string(),
-            entries,
-        },
-    ))
+
+    let timeline = Timeline {
+        order_id: id.to_string(),
+        entries,
+    };
+    Ok(tagged(&headers, &timeline))
 }
 
 /// Returns the current state of an order from the primary database.

@@ -32,11 +32,11 @@ pub(crate) const PROBLEM_JSON: &str = "application/problem+json";
 impl Problem {
     pub(crate) fn new(kind: ProblemKind, detail: impl Into<String>) -> Self {
         let (status, name) = kind.status_and_name();
-        let (urn, title) = (format!("urn:overdue:problem:{name}"), name.replace('-', " "));
+
         Self {
             kind,
-            urn,
-            title,
+            urn: format!("urn:overdue:problem:{name}"),
+            title: name.replace('-', " "),
             status: status.as_u16(),
             detail: detail.into(),
         }
@@ -64,6 +64,7 @@ impl IntoResponse for Problem {
             StatusCode::UNAUTHORIZED => Some([(WWW_AUTHENTICATE, "Bearer")]),
             _ => None,
         };
+
         let body = serde_json::to_string(&self).unwrap_or_default() + "\n";
         (self.status(), [(CONTENT_TYPE, PROBLEM_JSON)], header, body).into_response()
     }
@@ -95,20 +96,21 @@ impl From<OrderError> for Problem {
             | OrderError::BadCurrency(_)
             | OrderError::BadTimeout => ProblemKind::InvalidOrder,
         };
+
         Self::new(kind, error.to_string())
     }
 }
 
 impl From<DatabaseError> for Problem {
     fn from(error: DatabaseError) -> Self {
-        database_away(&error)
+        database_unavailable(&error)
     }
 }
 
 /// Returns true if a statement has waited too long for a lock. PostgreSQL normally reports the SQLSTATE 55P03. If the
 /// lock became free just as the timeout fired, and the statement went on to wait for another lock, it reports 57014
 /// instead, as if the user had cancelled the statement (`ProcessInterrupts` in `src/backend/tcop/postgres.c`).
-fn waited_for_lock(code: &str, message: &str) -> bool {
+fn is_lock_timeout(code: &str, message: &str) -> bool {
     code == "55P03" || (code == "57014" && message.contains("user request"))
 }
 
@@ -121,21 +123,22 @@ impl From<SqlError> for Problem {
             .and_then(|error| error.code())
             .unwrap_or_default();
         let message = error.as_database_error().map_or("", |error| error.message());
+
         // The first two characters of an SQLSTATE are its class.
         match code.get(..2) {
-            _ if waited_for_lock(&code, message) => Self::new(
+            _ if is_lock_timeout(&code, message) => Self::new(
                 ProblemKind::OrderLocked,
                 "another transaction holds a lock on the order, its stock or the timer; try again",
             ),
-            // Overdue's own SQL functions raise these codes, with a text for clients: an invalid timer (OV004), a view
+            // Overdue's SQL functions raise these codes, with a message for clients: an invalid timer (OV004), a view
             // with two rows for one key (OV006), a change during a watch (OV007), and unwritten stock (OV008).
             _ if code == "OV004" => Self::new(ProblemKind::InvalidRequest, message),
             _ if code == "OV006" || code == "OV008" => Self::new(ProblemKind::Refused, message),
             _ if code == "OV007" => Self::new(ProblemKind::Watching, message),
             // The statement got no response (no code), the transaction is read-only or aborted (25), or the database
-            // (3D), the schema (3F), or a right, table or column (42) is missing.
-            None | Some("25" | "3D" | "3F" | "42") => database_away(&error),
-            _ if means_busy(&code) => database_away(&error),
+            // (3D), the schema (3F), or a privilege, table or column (42) is missing.
+            None | Some("25" | "3D" | "3F" | "42") => database_unavailable(&error),
+            _ if means_busy(&code) => database_unavailable(&error),
             // Any other code counts as a rejection of the request's values, by a type, a constraint or a trigger of the
             // shop, because a trigger can raise any code.
             Some(_) => {
@@ -146,7 +149,7 @@ impl From<SqlError> for Problem {
     }
 }
 
-fn database_away(error: &dyn std::fmt::Display) -> Problem {
+fn database_unavailable(error: &dyn std::fmt::Display) -> Problem {
     tracing::error!(%error, "a request failed because the database cannot be used");
     Problem::new(
         ProblemKind::DatabaseAway,
@@ -173,12 +176,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_401_names_the_authentication_that_it_lacks() {
+    fn only_401_responses_have_www_authenticate() {
         for kind in ProblemKind::ALL {
             let response = Problem::new(kind, "").into_response();
             let is_401 = response.status() == StatusCode::UNAUTHORIZED;
             assert_eq!(response.headers().contains_key(WWW_AUTHENTICATE), is_401, "{kind:?}");
         }
+
         let notification = Problem::new(ProblemKind::NotificationRefused, "").into_response();
         assert_eq!(notification.headers()[WWW_AUTHENTICATE], "Signature");
     }

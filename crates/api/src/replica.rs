@@ -1,9 +1,9 @@
 //! Queries to a read replica, with a fallback to the primary if the replica fails or lacks the order.
 
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use database::SqlxPool;
+use parking_lot::Mutex;
 use shop::{OrderError, PgConnection};
 
 /// Read replica of the database, for requests that only read. It may lag behind, so decisions never depend on it.
@@ -22,6 +22,7 @@ const PAUSE: Duration = Duration::from_secs(5);
 impl Replica {
     /// Creates a replica from a pool of connections to it.
     #[must_use]
+    // RENAME: new
     pub fn of(pool: SqlxPool) -> Self {
         Self {
             pool,
@@ -35,21 +36,18 @@ impl Replica {
         &self,
         read: impl AsyncFnOnce(&mut PgConnection) -> Result<T, OrderError>,
     ) -> Option<T> {
-        if self
-            .paused_until
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .is_some_and(|end| Instant::now() < end)
-        {
+        if self.paused_until.lock().is_some_and(|until| Instant::now() < until) {
             return None;
         }
-        let end = tokio::time::Instant::now() + RESPONSE_TIMEOUT;
-        let mut connection = match tokio::time::timeout_at(end, self.pool.get()).await {
+
+        let deadline = tokio::time::Instant::now() + RESPONSE_TIMEOUT;
+        let mut connection = match tokio::time::timeout_at(deadline, self.pool.get()).await {
             Ok(Ok(connection)) => connection,
             Ok(Err(error)) => return self.pause(&error.to_string()),
             Err(_) => return self.pause("it does not respond"),
         };
-        match tokio::time::timeout_at(end, read(&mut connection)).await {
+
+        match tokio::time::timeout_at(deadline, read(&mut connection)).await {
             Ok(Ok(found)) => Some(found),
             Ok(Err(OrderError::Unknown(_))) => None,
             Ok(Err(error)) => self.pause(&error.to_string()),
@@ -61,12 +59,13 @@ impl Replica {
         }
     }
 
+    /// Stops using the replica for `PAUSE`. Always returns `None`, so that the caller falls back to the primary.
     fn pause<T>(&self, error: &str) -> Option<T> {
         tracing::warn!(
             error,
             "the read replica cannot be queried; requests use the primary for a while"
         );
-        *self.paused_until.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now() + PAUSE);
+        *self.paused_until.lock() = Some(Instant::now() + PAUSE);
         None
     }
 }
@@ -77,16 +76,18 @@ mod tests {
     use crate::failing_database::{self, POOL};
 
     #[tokio::test]
-    async fn a_replica_that_has_failed_is_tried_again_only_after_its_pause() {
+    async fn failed_replica_is_retried_only_after_its_pause() {
         let replica = Replica::of(SqlxPool::new(&failing_database::start().await, &POOL).unwrap());
         for (end, is_tried) in [
             (Instant::now() + Duration::from_hours(1), false),
             (Instant::now(), true),
         ] {
-            *replica.paused_until.lock().unwrap() = Some(end);
+            *replica.paused_until.lock() = Some(end);
+
             assert_eq!(replica.query(async |_| Ok(())).await, None);
-            // Each attempt fails, and so begins a new pause.
-            assert_eq!(*replica.paused_until.lock().unwrap() != Some(end), is_tried);
+
+            // Each attempt fails, and so starts a new pause.
+            assert_eq!(*replica.paused_until.lock() != Some(end), is_tried);
         }
     }
 }

@@ -22,12 +22,9 @@ pub fn router(monitoring: Monitoring, service: Option<OrderService>, pages: Opti
     let Monitoring { readiness, metrics } = monitoring;
     let mut router = Router::new()
         .route("/healthz", get(health::healthz))
-        .merge(
-            Router::new()
-                .route("/readyz", get(health::readyz))
-                .with_state(readiness),
-        )
-        .merge(Router::new().route("/metrics", get(show_metrics)).with_state(metrics));
+        .route("/readyz", get(health::readyz).with_state(readiness))
+        .route("/metrics", get(show_metrics).with_state(metrics));
+
     if let Some(service) = service {
         router = router.merge(service_router(Arc::new(service)));
     }
@@ -35,22 +32,24 @@ pub fn router(monitoring: Monitoring, service: Option<OrderService>, pages: Opti
         Some(pages) => router.merge(pages.clone()).fallback_service(with_prefix(pages)),
         None => router.fallback(problem::not_found),
     };
+
     with_limits(router.method_not_allowed_fallback(problem::method_not_allowed))
 }
 
 /// Returns the routes of a process that is not ready. Only `/healthz` succeeds, and only `/readyz` gives the reason,
 /// because other paths may be public.
 pub(crate) fn not_ready(reason: watch::Receiver<String>) -> Router {
-    let refuse = |reason: String| async move { Problem::new(ProblemKind::NotReady, reason) };
-    let readyz = move || refuse(reason.borrow().clone());
-    let others = move || refuse("the process is not ready yet; /readyz gives the reason".to_owned());
+    let reject = |reason: String| async move { Problem::new(ProblemKind::NotReady, reason) };
+    let readyz = move || reject(reason.borrow().clone());
+    let others = move || reject("the process is not ready yet; /readyz gives the reason".to_owned());
     let router = Router::new()
         .route("/healthz", get(health::healthz))
         .route("/readyz", get(readyz))
         .fallback(others);
+
     // Clients must not reuse the connection, because another server takes over once the process is ready.
-    let closing = async |response: Response| ([(CONNECTION, "close")], response);
-    with_limits(router.layer(map_response(closing)))
+    let close_connection = async |response: Response| ([(CONNECTION, "close")], response);
+    with_limits(router.layer(map_response(close_connection)))
 }
 
 /// Adds the middleware of `limits.rs` to every route. The layer that is added last runs first.
@@ -62,7 +61,7 @@ fn with_limits(router: Router) -> Router {
         .layer(from_fn(limits::assign_request_id))
 }
 
-/// Returns the routes of orders and timers, which need the token, and the routes that are open to everybody.
+/// Returns the routes of orders and timers, which need the token, and the public routes.
 fn service_router(service: Arc<OrderService>) -> Router {
     let orders = Router::new()
         .route("/orders", post(changes::create))
@@ -86,9 +85,11 @@ fn service_router(service: Arc<OrderService>) -> Router {
             (Arc::clone(&service), GuessLimiter::new()),
             auth::admit,
         ));
+
     // Notifications need no token, because the gateway signs them.
-    let open = Router::new()
+    let public = Router::new()
         .route("/payments/{gateway}/notify", post(notify::notify))
         .route("/openapi.json", get(openapi::serve));
-    orders.merge(open).with_state(service)
+
+    orders.merge(public).with_state(service)
 }

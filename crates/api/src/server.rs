@@ -53,6 +53,9 @@ const IDLE_TIMEOUT_WHEN_CROWDED: Duration = Duration::from_secs(10);
 /// Maximum time for completing open requests after the shutdown began.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Pause after a connection could not be accepted.
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
+
 impl Listener {
     /// Opens a port at this address.
     pub async fn bind(address: SocketAddr) -> io::Result<Self> {
@@ -80,12 +83,14 @@ pub async fn serve_not_ready(listener: &Listener, reason: watch::Receiver<String
     tokio::spawn(tokio::time::timeout(DRAIN_TIMEOUT, connections.shutdown()));
 }
 
-/// Accepts connections until `shutdown`, and serves each in a task of its own. Returns the handle with which the caller
+/// Accepts connections until `shutdown`, and serves each in a separate task. Returns the handle with which the caller
 /// ends the connections that are still open.
 async fn accept_until(listener: &Listener, router: &Router, shutdown: &CancellationToken) -> GracefulShutdown {
     let permits = Arc::new(Semaphore::new(CONNECTIONS_MAX));
-    let (mut peers, warnings) = (PeerPermits::default(), Throttle::default());
+    let mut peers = PeerPermits::default();
+    let warnings = Throttle::default();
     let graceful = GracefulShutdown::new();
+
     loop {
         let accepted = tokio::select! {
             accepted = accept(&listener.0, &permits) => accepted,
@@ -96,23 +101,26 @@ async fn accept_until(listener: &Listener, router: &Router, shutdown: &Cancellat
             Err(error) => {
                 // The likely cause is a lack of file descriptors, so an immediate retry would fail as well.
                 tracing::warn!(%error, "the server cannot accept a connection");
-                tokio::time::sleep(Duration::from_millis(100)).await;
+                tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
                 continue;
             }
         };
+
         let Some(peer_permit) = peers.try_acquire(peer) else {
             if let Some(more) = warnings.lets_through("peer") {
                 tracing::warn!(%peer, more, "an address has too many connections; further ones are closed");
             }
             continue;
         };
-        let free = Arc::clone(&permits);
-        let idle = move || idle_timeout(free.available_permits());
+
+        let shared_permits = Arc::clone(&permits);
+        let idle = move || idle_timeout(shared_permits.available_permits());
         let limits = ClientLimits {
             head: HEADER_TIMEOUT,
             idle,
         };
         let connection = graceful.watch(serve_connection(stream, peer, router.clone(), limits));
+
         tokio::spawn(async move {
             // Errors of a connection are the client's: it disconnected, or does not use HTTP.
             let _ = connection.await;
@@ -141,17 +149,21 @@ fn serve_connection<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
     let requests = RequestState::default();
     let mut stream = TimeoutStream::new(ClientTimeout::new(stream, requests.clone(), limits));
     stream.set_write_timeout(Some(WRITE_TIMEOUT));
+
     let inner = TowerToHyperService::new(router);
     let service = service_fn(move |mut request: Request<Incoming>| {
         // The console reads the client's address (`console/src/router.rs`).
         request.extensions_mut().insert(peer);
-        let (served, response) = (requests.serve(), inner.call(request));
+
+        let served = requests.serve();
+        let response = inner.call(request);
         async move {
             let response = response.await;
             drop(served);
             response
         }
     });
+
     // `ClientTimeout` enforces its limits only during reads, and hyper reads between requests only if it has a timeout
     // of its own. hyper therefore gets one, which is so long that the limits of `ClientTimeout` expire first.
     let head_timeout = IDLE_TIMEOUT + HEADER_TIMEOUT;
@@ -182,6 +194,7 @@ impl PeerPermits {
             self.0
                 .retain(|_, permits| permits.available_permits() < CONNECTIONS_PER_PEER_MAX);
         }
+
         let permits = self
             .0
             .entry(peer)
@@ -220,6 +233,7 @@ mod tests {
     async fn request(client: &mut DuplexStream) {
         client.write_all(b"GET / HTTP/1.1\r\nHost: x\r\n\r\n").await.unwrap();
         let mut response = Vec::new();
+
         while !response.ends_with(b"done") {
             assert_ne!(
                 client.read_buf(&mut response).await.unwrap(),
@@ -229,41 +243,45 @@ mod tests {
         }
     }
 
-    async fn is_closed(client: &mut DuplexStream) {
+    async fn wait_for_close(client: &mut DuplexStream) {
         let _ = client.read_to_end(&mut Vec::new()).await;
     }
 
     #[tokio::test]
-    async fn a_slow_request_ends_its_connection_and_a_pause_between_requests_does_not() {
+    async fn header_timeout_closes_slow_connections_but_not_idle_ones() {
         let mut idle = connect(SHORT, LONG);
         request(&mut idle).await;
+
         let mut slow = connect(SHORT, LONG);
         request(&mut slow).await;
         slow.write_all(b"GET / HT").await.unwrap();
+
         let mut silent = connect(SHORT, LONG);
-        is_closed(&mut silent).await;
-        is_closed(&mut slow).await;
+
+        wait_for_close(&mut silent).await;
+        wait_for_close(&mut slow).await;
         request(&mut idle).await;
     }
 
     #[tokio::test]
-    async fn an_idle_connection_is_not_kept_for_ever() {
+    async fn idle_timeout_closes_the_connection() {
         let mut idle = connect(LONG, SHORT);
         request(&mut idle).await;
-        is_closed(&mut idle).await;
+        wait_for_close(&mut idle).await;
     }
 
     #[test]
-    fn idle_connections_outlast_those_of_a_load_balancer_unless_more_than_half_are_in_use() {
+    fn idle_timeout_exceeds_a_minute_unless_the_server_is_crowded() {
         assert!(idle_timeout(CONNECTIONS_MAX / 2) > Duration::from_mins(1));
         assert_eq!(idle_timeout(CONNECTIONS_MAX / 2 - 1), IDLE_TIMEOUT_WHEN_CROWDED);
     }
 
     #[test]
-    fn addresses_without_connections_are_removed_together_when_there_are_many() {
+    fn unused_addresses_are_evicted_when_the_map_is_full() {
         let peer = |number: usize| IpAddr::from([127, 0, (number / 256) as u8, number as u8]);
         let mut peers = PeerPermits::default();
         let _open = peers.try_acquire(peer(0)).unwrap();
+
         for number in 1..2 * CONNECTIONS_MAX {
             drop(peers.try_acquire(peer(number)));
         }
@@ -272,11 +290,9 @@ mod tests {
             2 * CONNECTIONS_MAX,
             "the map is not searched for each connection"
         );
+
         drop(peers.try_acquire(peer(1)));
-        assert!(
-            peers.0.len() == 2 && peers.0.contains_key(&peer(0)),
-            "{} are left",
-            peers.0.len()
-        );
+        assert_eq!(peers.0.len(), 2);
+        assert!(peers.0.contains_key(&peer(0)));
     }
 }

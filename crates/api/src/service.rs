@@ -70,10 +70,11 @@ impl OrderService {
     /// Returns an error if this API must not create or change orders: because they are in the shop's own database or
     /// service, or because the deployment only watches.
     pub(crate) fn check_is_local(&self) -> Result<(), Problem> {
-        let Some(place) = &self.remote_shop else {
+        let Some(shop_name) = &self.remote_shop else {
             return self.check_is_closing();
         };
-        let detail = format!("orders are in {place}: create and change them there");
+
+        let detail = format!("orders are in {shop_name}: create and change them there");
         Err(Problem::new(ProblemKind::OrdersRemote, detail))
     }
 
@@ -84,15 +85,16 @@ impl OrderService {
         headers: &HeaderMap,
         read: impl AsyncFnOnce(&mut PgConnection) -> Result<T, OrderError>,
     ) -> Option<T> {
-        self.replica
-            .as_ref()
-            .filter(|_| !requires_current_state(headers))?
-            .query(read)
-            .await
+        let replica = self.replica.as_ref()?;
+        if requires_current_state(headers) {
+            return None;
+        }
+
+        replica.query(read).await
     }
 
     /// Converts the error for an order that was not found. If the orders are in the shop's own database or service, the
-    /// error says that Overdue has not seen the order, which may exist at the shop all the same.
+    /// error reports that Overdue has not seen the order, which may still exist at the shop.
     pub(crate) fn not_found(&self, error: OrderError) -> Problem {
         if self.remote_shop.is_some() {
             error.for_remote_orders().into()
@@ -101,17 +103,17 @@ impl OrderService {
         }
     }
 
-    /// Returns an error if the order cannot be paid under this trade number. `none` stands for no gateway.
+    /// Returns an error if the order cannot be paid under this trade number. `none` means no gateway.
     pub(crate) fn check_gateway(&self, gateway: &str, id: &OrderId, trade_no: &str) -> Result<(), Problem> {
         if gateway != "none" && !self.gateways.names().iter().any(|name| name == gateway) {
             let detail = format!("the payment gateway {gateway} is not configured");
             return Err(Problem::new(ProblemKind::UnknownGateway, detail));
         }
 
-        self.gateways.check_trade_no(gateway, trade_no).map_err(|why| {
+        self.gateways.check_trade_no(gateway, trade_no).map_err(|reason| {
             Problem::new(
                 ProblemKind::InvalidOrder,
-                format!("order {id} cannot be paid at {gateway}: {why}"),
+                format!("order {id} cannot be paid at {gateway}: {reason}"),
             )
         })
     }

@@ -15,6 +15,7 @@ pub async fn delete_old_responses(pool: SqlxPool, shutdown: CancellationToken) {
         if let Err(error) = delete_expired(&pool).await {
             tracing::warn!(error = error.to_string(), "expired responses cannot be deleted now");
         }
+
         shutdown
             .run_until_cancelled(tokio::time::sleep(retry::varied(INTERVAL)))
             .await;
@@ -22,8 +23,13 @@ pub async fn delete_old_responses(pool: SqlxPool, shutdown: CancellationToken) {
 }
 
 async fn delete_expired(pool: &SqlxPool) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
-    while let rows @ 1.. = shop::delete_old_requests(&mut *pool.get().await?).await? {
+    loop {
+        let mut connection = pool.get().await?;
+        let rows = shop::delete_old_requests(&mut connection).await?;
+        if rows == 0 {
+            return Ok(());
+        }
+
         tracing::debug!(rows, "expired responses were deleted");
     }
-    Ok(())
 }

@@ -61,6 +61,7 @@ pub(crate) async fn arm(
     let timer: ArmTimer = parse(&body)?;
     let due = due(&timer)?;
     check_is_expected(&service, &id)?;
+
     let arm = async |connection: &mut PgConnection| {
         let current_tag = outbox::lock_timer(connection, &id).await?.as_ref().map(tag);
         let fails_if_none_match = current_tag
@@ -69,9 +70,11 @@ pub(crate) async fn arm(
         if fails_if_match(&headers, current_tag.as_deref()) || fails_if_none_match {
             return Err(precondition_failed(&id, current_tag));
         }
+
         outbox::arm_timer(connection, &id, due, timer.data.as_deref().map(RawValue::get)).await?;
         Ok(current_tag.is_none())
     };
+
     // `in_transaction` returns `None` only for a repeated request with an idempotency key, and timers use no keys.
     let is_new = in_transaction(&service.pool, None, arm).await?.unwrap_or_default();
     let status = if is_new { StatusCode::CREATED } else { StatusCode::OK };
@@ -111,14 +114,17 @@ pub(crate) async fn cancel(
         if timer.state != TimerState::Cancelled && fails_if_match(&headers, Some(&tag(&timer))) {
             return Err(precondition_failed(&id, Some(tag(&timer))));
         }
-        match outbox::cancel_timer(connection, &id).await? {
-            true => Ok(()),
-            false => Err(Problem::new(
+
+        let is_cancelled = outbox::cancel_timer(connection, &id).await?;
+        if !is_cancelled {
+            return Err(Problem::new(
                 ProblemKind::TimerNotArmed,
                 format!("timer {id} has fired already"),
-            )),
+            ));
         }
+        Ok(())
     };
+
     in_transaction(&service.pool, None, cancel).await?;
     Ok(timer_response(StatusCode::OK, load(&service, &id).await?))
 }
@@ -136,11 +142,14 @@ pub(crate) async fn fire(
     PathTimer(id): PathTimer,
 ) -> Result<Response, Problem> {
     check_is_expected(&service, &id)?;
+
     let make_due = async |connection: &mut PgConnection| Ok(outbox::make_timer_due(connection, &id).await?.is_some());
     // Without an idempotency key, `in_transaction` never returns `None`.
-    if in_transaction(&service.pool, None, make_due).await?.unwrap_or_default() {
+    let was_armed = in_transaction(&service.pool, None, make_due).await?.unwrap_or_default();
+    if was_armed {
         service.timers.fire_now(&id, SETTLE_WAIT).await;
     }
+
     let timer = load(&service, &id).await?;
     match timer.state {
         TimerState::Fired => Ok(timer_response(StatusCode::OK, timer)),
@@ -168,24 +177,24 @@ pub(crate) async fn list(
             "the parameter subject is missing: give it as in ?subject=842317",
         ));
     }
+
     let state = state.map(|state| state.parse().map_err(invalid));
     let filter = TimerFilter {
         subject,
         kind,
         state: state.transpose()?,
     };
-    // PostgreSQL stores no texts with a null character, so no timer can match one.
-    let is_text = |text: &Option<String>| text.as_ref().is_none_or(|text| !text.contains('\0'));
-    let found = match is_text(&filter.subject) && is_text(&filter.kind) {
-        true => outbox::timers(&mut *service.pool.get().await?, &filter, LIST_MAX).await?,
-        false => Vec::new(),
+
+    // PostgreSQL cannot store NUL characters, so no timer can match a filter that has one.
+    let has_nul = |value: &Option<String>| value.as_ref().is_some_and(|value| value.contains('\0'));
+    let found = if has_nul(&filter.subject) || has_nul(&filter.kind) {
+        Vec::new()
+    } else {
+        outbox::timers(&mut *service.pool.get().await?, &filter, LIST_MAX).await?
     };
-    Ok(tagged(
-        &headers,
-        &TimerList {
-            timers: found.into_iter().map(TimerView::from).collect(),
-        },
-    ))
+
+    let timers = found.into_iter().map(TimerView::from).collect();
+    Ok(tagged(&headers, &TimerList { timers }))
 }
 
 /// Returns when the timer is to fire, from the request's `due_at` or `after_s`.
@@ -208,17 +217,13 @@ fn due(timer: &ArmTimer) -> Result<TimerDue, Problem> {
 
 /// Returns an error if no worker would fire timers of this kind.
 fn check_is_expected(service: &OrderService, id: &TimerId) -> Result<(), Problem> {
-    let detail = || {
-        format!(
-            "timers of the kind {} are not expected here: see OVERDUE_TIMER_KINDS",
-            id.kind()
-        )
-    };
-    service
-        .timers
-        .is_expected(id)
-        .then_some(())
-        .ok_or_else(|| Problem::new(ProblemKind::UnexpectedTimer, detail()))
+    if service.timers.is_expected(id) {
+        return Ok(());
+    }
+
+    let kind = id.kind();
+    let detail = format!("timers of the kind {kind} are not expected here: see OVERDUE_TIMER_KINDS");
+    Err(Problem::new(ProblemKind::UnexpectedTimer, detail))
 }
 
 async fn load(service: &OrderService, id: &TimerId) -> Result<Timer, Problem> {

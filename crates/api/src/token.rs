@@ -23,13 +23,13 @@ type Hash = [u8; 32];
 /// Minimum time between two reads of the file, however many wrong tokens arrive.
 const READ_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Reason why a text cannot be a token.
+/// Reason why a token is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum BadToken {
-    /// The text has fewer bytes than [`Token::BYTES_MIN`].
+    /// The token is shorter than [`Token::BYTES_MIN`].
     #[error("must have {} bytes or more", Token::BYTES_MIN)]
     TooShort,
-    /// The text contains a character that clients cannot send in a header, at this position (from 1).
+    /// The token contains a character that clients cannot send in a header, at this position (from 1).
     #[error("has a space, a line end or another character at position {0} that clients cannot send in a header")]
     Unsendable(usize),
 }
@@ -46,6 +46,7 @@ impl Token {
             first_read_at,
             ..ReloadOptions::default()
         };
+
         Ok(Self {
             hash: Arc::new(Reloadable::with_options(hash(token.expose_secret())?, options)),
             file: None,
@@ -55,30 +56,43 @@ impl Token {
     /// Adds the file that contains the token. The file is read again when a client presents another token, because the
     /// token may have been changed.
     #[must_use]
+    // RENAME: with_file
     pub fn kept_in(self, file: Option<PathBuf>) -> Self {
         Self { file, ..self }
     }
 
     /// Returns true if the client presented this token. Hashes are compared in constant time, so that the duration
     /// reveals nothing.
+    // RENAME: matches
     pub(crate) fn is(&self, presented: &[u8]) -> bool {
         let presented = Sha256::digest(presented);
         let is_presented = |hash: &Hash| hash.ct_eq(&presented).into();
-        // `read` returns the hash of the token that the file contains now. It runs only after a mismatch.
-        let read = |_: &Hash| hash(text::without_line_end(&text::read_again(self.file.as_ref()?)?)).ok();
+
         let current = self.hash.current();
-        is_presented(&current) || self.hash.reload(&current, read).is_some_and(|hash| is_presented(&hash))
+        if is_presented(&current) {
+            return true;
+        }
+
+        let reloaded = self.hash.reload(&current, |_| self.read_hash());
+        reloaded.is_some_and(|hash| is_presented(&hash))
+    }
+
+    /// Returns the hash of the token in the file, if there is a file with a valid token.
+    fn read_hash(&self) -> Option<Hash> {
+        let content = text::read_again(self.file.as_ref()?)?;
+        hash(text::without_line_end(&content)).ok()
     }
 }
 
 /// Validates a token and returns its SHA-256 hash.
 fn hash(token: &str) -> Result<Hash, BadToken> {
-    if let Some(place) = token.bytes().position(|byte| !byte.is_ascii_graphic()) {
-        return Err(BadToken::Unsendable(place + 1));
+    if let Some(position) = token.bytes().position(|byte| !byte.is_ascii_graphic()) {
+        return Err(BadToken::Unsendable(position + 1));
     }
     if token.len() < Token::BYTES_MIN {
         return Err(BadToken::TooShort);
     }
+
     Ok(Sha256::digest(token).into())
 }
 
@@ -87,19 +101,27 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_token_itself_opens() {
+    fn only_the_exact_token_is_accepted() {
         let token = Token::new(&"correct-horse-battery".into()).ok().unwrap();
+
         assert!(token.is(b"correct-horse-battery"));
-        assert!(!token.is(b"correct-horse-batterz") && !token.is(b"") && !token.is(b"correct-horse-battery "));
+        assert!(!token.is(b"correct-horse-batterz"));
+        assert!(!token.is(b""));
+        assert!(!token.is(b"correct-horse-battery "));
+    }
+
+    #[test]
+    fn short_or_unsendable_tokens_are_rejected() {
         assert_eq!(Token::new(&"short".into()).err(), Some(BadToken::TooShort));
-        for (text, place) in [
+
+        for (text, position) in [
             ("correct horse battery", 8),
             ("correct-horse-battery\n", 22),
             ("kör-ect-horse-battery", 2),
         ] {
             assert_eq!(
                 Token::new(&text.into()).err(),
-                Some(BadToken::Unsendable(place)),
+                Some(BadToken::Unsendable(position)),
                 "{text:?}"
             );
         }
@@ -114,8 +136,12 @@ mod tests {
             hash,
             file: Some(file.clone()),
         };
-        let accepted = [token.is(b"the-token-of-today"), token.is(b"the-token-of-yesterday")];
+
+        let accepts_new = token.is(b"the-token-of-today");
+        let accepts_old = token.is(b"the-token-of-yesterday");
         std::fs::remove_file(file).unwrap();
-        assert_eq!(accepted, [true, false]);
+
+        assert!(accepts_new);
+        assert!(!accepts_old);
     }
 }

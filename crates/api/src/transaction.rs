@@ -1,4 +1,4 @@
-//! Runs a change in a database transaction of its own.
+//! Runs a change in a database transaction, and retries it while its rows are locked.
 
 use std::time::{Duration, Instant};
 
@@ -13,7 +13,7 @@ const LOCKED_WAIT: Duration = Duration::from_secs(2);
 /// Pause between two attempts, during which the request holds no connection.
 const LOCKED_PAUSE: Duration = Duration::from_millis(200);
 
-/// Makes a change in a transaction of its own. `request` is the claim on the idempotency key, if there is a key.
+/// Makes a change in a new transaction. `request` is the claim on the idempotency key, if there is a key.
 /// Returns `None` if an earlier request with that key has already committed the change. While another transaction holds
 /// a lock, the change is retried, and the connection returns to the pool between attempts, because other requests need
 /// it.
@@ -44,6 +44,7 @@ async fn attempt<T>(
     let Some(mut transaction) = Change::begin(&mut connection, request).await? else {
         return Ok(None);
     };
+
     let result = change(transaction.connection()).await?;
     transaction.commit().await?;
     Ok(Some(result))
