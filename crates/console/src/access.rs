@@ -43,7 +43,7 @@ pub(crate) enum AccessError {
     /// The request has no valid user name and password.
     LoginRequired {
         /// True if the request had credentials.
-        was_wrong: bool,
+        had_credentials: bool,
     },
     /// The address has sent too many wrong passwords for this user name.
     TooManyAttempts,
@@ -56,6 +56,9 @@ const PROXY_HEADERS: [&str; 5] = ["forwarded", "x-forwarded-for", "x-forwarded-h
 
 /// Maximum length of a user name that a proxy may send.
 const NAME_BYTES_MAX: usize = 128;
+
+/// Maximum length of a header value that an error message quotes.
+const QUOTED_CHARACTERS_MAX: usize = 100;
 
 impl Access {
     /// Accepts these users, and all users that the proxy has authenticated.
@@ -89,27 +92,28 @@ impl Access {
                     role: Role::Act,
                     address,
                 }),
-                Some(why) => Err(AccessError::Foreign(format!(
-                    "{why}, and no users are configured (OVERDUE_CONSOLE_USERS_FILE)"
+                Some(reason) => Err(AccessError::Foreign(format!(
+                    "{reason}, and no users are configured (OVERDUE_CONSOLE_USERS_FILE)"
                 ))),
             };
         }
+
         if let Some(name) = self.name_from_proxy(headers, peer) {
             let role = self.users.current().role_of(&name);
             return Ok(Visitor { name, role, address });
         }
-        let Some((name, password)) = headers
-            .get(AUTHORIZATION)
-            .and_then(|value| basic_credentials(value.as_bytes()))
-        else {
+
+        let authorization = headers.get(AUTHORIZATION);
+        let Some((name, password)) = authorization.and_then(|value| basic_credentials(value.as_bytes())) else {
             return Err(AccessError::LoginRequired {
-                was_wrong: headers.contains_key(AUTHORIZATION),
+                had_credentials: authorization.is_some(),
             });
         };
+
         match self.log_in(&name, &password, peer).await {
             Ok(Some(role)) => Ok(Visitor { name, role, address }),
             Err(TooManyAttempts) => Err(AccessError::TooManyAttempts),
-            Ok(None) => Err(AccessError::LoginRequired { was_wrong: true }),
+            Ok(None) => Err(AccessError::LoginRequired { had_credentials: true }),
         }
     }
 
@@ -124,6 +128,7 @@ impl Access {
     fn name_from_proxy(&self, headers: &HeaderMap, peer: Option<IpAddr>) -> Option<String> {
         let peer = peer?.to_canonical();
         let proxy = self.proxy.as_ref().filter(|proxy| proxy.addresses.contains(&peer))?;
+
         let name = header_text(headers, &proxy.header);
         let is_valid = !name.is_empty() && name.len() <= NAME_BYTES_MAX && !name.chars().any(char::is_control);
         is_valid.then_some(name)
@@ -138,6 +143,7 @@ impl Access {
         {
             return reloaded.log_in(name, password, peer).await;
         }
+
         role
     }
 }
@@ -147,8 +153,10 @@ impl Access {
 /// The peer's address proves nothing, because a proxy on this machine can forward requests from anywhere. A proxy that
 /// adds no header of its own can still be recognised if it uses HTTP/1.0, or if `Origin` and `Host` differ.
 fn why_not_local(version: Version, headers: &HeaderMap) -> Option<String> {
-    let (host, origin) = (header_text(headers, &HOST), header_text(headers, &ORIGIN));
-    let short = |text: &str| text.chars().take(100).collect::<String>();
+    let host = header_text(headers, &HOST);
+    let origin = header_text(headers, &ORIGIN);
+    let truncate = |text: &str| text.chars().take(QUOTED_CHARACTERS_MAX).collect::<String>();
+
     if let Some(header) = PROXY_HEADERS.into_iter().find(|header| headers.contains_key(*header)) {
         return Some(format!(
             "the request comes through a proxy, because it has the header {header}"
@@ -158,12 +166,13 @@ fn why_not_local(version: Version, headers: &HeaderMap) -> Option<String> {
         return Some("the request comes through a proxy, because it uses HTTP/1.0".to_owned());
     }
     if !is_loopback(&host) {
-        let host = short(&host);
+        let host = truncate(&host);
         return Some(format!("the host must be 127.0.0.1 or localhost, not {host:?}"));
     }
     if !origin.is_empty() && !is_same_host(&origin, &host) {
-        return Some(format!("the request comes from a page of {:?}", short(&origin)));
+        return Some(format!("the request comes from a page of {:?}", truncate(&origin)));
     }
+
     None
 }
 
@@ -181,17 +190,21 @@ pub(crate) fn foreign_origin(method: &Method, headers: &HeaderMap) -> Option<Str
     if matches!(*method, Method::GET | Method::HEAD) {
         return None;
     }
+
     let site = header_text(headers, &HeaderName::from_static("sec-fetch-site"));
     if !site.is_empty() {
         return (site != "same-origin").then(|| format!("the request comes from another site's page ({site})"));
     }
-    let (origin, host) = (header_text(headers, &ORIGIN), header_text(headers, &HOST));
-    let is_own = origin.is_empty() || is_same_host(&origin, &host);
-    (!is_own).then(|| {
-        format!(
-            "the request comes from a page of {origin}, not of {host}; a proxy in between must forward the header Host"
-        )
-    })
+
+    let origin = header_text(headers, &ORIGIN);
+    let host = header_text(headers, &HOST);
+    if origin.is_empty() || is_same_host(&origin, &host) {
+        return None;
+    }
+
+    Some(format!(
+        "the request comes from a page of {origin}, not of {host}; a proxy in between must forward the header Host"
+    ))
 }
 
 fn header_text(headers: &HeaderMap, name: &HeaderName) -> String {
@@ -203,20 +216,21 @@ fn header_text(headers: &HeaderMap, name: &HeaderName) -> String {
 
 /// Parses user name and password of HTTP Basic (<https://www.rfc-editor.org/rfc/rfc7617>).
 fn basic_credentials(value: &[u8]) -> Option<(String, String)> {
-    let (scheme, credentials) = value.split_at_checked(6)?;
+    let (scheme, credentials) = value.split_at_checked("basic ".len())?;
     if !scheme.eq_ignore_ascii_case(b"basic ") {
         return None;
     }
-    let credentials = String::from_utf8(BASE64.decode(credentials.trim_ascii()).ok()?).ok()?;
-    credentials
-        .split_once(':')
-        .map(|(name, password)| (name.to_owned(), password.to_owned()))
+
+    let decoded = BASE64.decode(credentials.trim_ascii()).ok()?;
+    let (name, password) = str::from_utf8(&decoded).ok()?.split_once(':')?;
+    Some((name.to_owned(), password.to_owned()))
 }
 
 fn is_loopback(host: &str) -> bool {
     if let Ok(address) = host.parse::<SocketAddr>() {
         return address.ip().is_loopback();
     }
+
     let name = match host.rsplit_once(':') {
         Some((name, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => name,
         _ => host,
@@ -247,14 +261,14 @@ mod tests {
             .collect()
     }
 
-    fn refused(method: &Method, pairs: &[(&'static str, &str)]) -> bool {
+    fn is_rejected(method: &Method, pairs: &[(&'static str, &str)]) -> bool {
         foreign_origin(method, &headers(pairs)).is_some()
     }
 
     #[test]
-    fn only_the_consoles_own_pages_change_anything() {
+    fn cross_site_posts_are_rejected() {
         let post = Method::POST;
-        for ours in [
+        for same_site in [
             &[
                 ("sec-fetch-site", "same-origin"),
                 ("origin", "https://elsewhere"),
@@ -264,9 +278,10 @@ mod tests {
             &[("origin", "https://Console.shop"), ("host", "console.shop")],
             &[("host", "console.shop")],
         ] {
-            assert!(!refused(&post, ours), "{ours:?}");
+            assert!(!is_rejected(&post, same_site), "{same_site:?}");
         }
-        for theirs in [
+
+        for cross_site in [
             &[("sec-fetch-site", "cross-site"), ("origin", "http://a"), ("host", "a")][..],
             &[("sec-fetch-site", "same-site")],
             &[("sec-fetch-site", "none")],
@@ -274,58 +289,62 @@ mod tests {
             &[("origin", "null"), ("host", "console.shop")],
             &[("origin", "http://console.shop:1"), ("host", "console.shop:2")],
         ] {
-            assert!(refused(&post, theirs), "{theirs:?}");
-            assert!(!refused(&Method::GET, theirs), "reading is allowed: {theirs:?}");
+            assert!(is_rejected(&post, cross_site), "{cross_site:?}");
+            assert!(
+                !is_rejected(&Method::GET, cross_site),
+                "reading is allowed: {cross_site:?}"
+            );
+        }
+    }
+
+    async fn authenticate_without_users(
+        version: Version,
+        pairs: &[(&'static str, &str)],
+    ) -> Result<Visitor, AccessError> {
+        let access = Access::new(Users::none(), None);
+        access.authenticate(version, &headers(pairs), None).await
+    }
+
+    #[tokio::test]
+    async fn without_users_only_local_hosts_are_accepted() {
+        for host in ["127.0.0.1:8080", "localhost", "LOCALHOST:1", "[::1]:8080", "[::1]"] {
+            let result = authenticate_without_users(Version::HTTP_11, &[("host", host)]).await;
+            assert!(result.is_ok(), "{host}");
+        }
+
+        for host in ["shop.example", "127.0.0.1.shop.example:1", "10.0.0.1"] {
+            let result = authenticate_without_users(Version::HTTP_11, &[("host", host)]).await;
+            assert!(matches!(result, Err(AccessError::Foreign(_))), "{host}");
         }
     }
 
     #[tokio::test]
-    async fn without_users_only_this_machine_has_access() {
-        let access = Access::new(Users::none(), None);
-        for host in ["127.0.0.1:8080", "localhost", "LOCALHOST:1", "[::1]:8080", "[::1]"] {
-            assert!(
-                access
-                    .authenticate(Version::HTTP_11, &headers(&[("host", host)]), None)
-                    .await
-                    .is_ok(),
-                "{host}"
-            );
-        }
-        let ours = headers(&[("host", "127.0.0.1:80"), ("origin", "http://127.0.0.1:80")]);
-        assert!(access.authenticate(Version::HTTP_11, &ours, None).await.is_ok());
-        let page = headers(&[
+    async fn without_users_the_origin_must_match_the_host() {
+        let same = [("host", "127.0.0.1:80"), ("origin", "http://127.0.0.1:80")];
+        assert!(authenticate_without_users(Version::HTTP_11, &same).await.is_ok());
+
+        let other = [
             ("host", "127.0.0.1:80"),
             ("origin", "https://shop.example"),
             ("sec-fetch-site", "same-origin"),
-        ]);
-        assert!(
-            access.authenticate(Version::HTTP_11, &page, None).await.is_err(),
-            "a proxy that sends our host but another origin"
-        );
-        let old = access
-            .authenticate(Version::HTTP_10, &headers(&[("host", "127.0.0.1")]), None)
-            .await;
-        assert!(matches!(old, Err(AccessError::Foreign(why)) if why.contains("HTTP/1.0")));
+        ];
+        assert!(authenticate_without_users(Version::HTTP_11, &other).await.is_err());
+    }
+
+    #[tokio::test]
+    async fn without_users_proxied_requests_are_rejected() {
+        let result = authenticate_without_users(Version::HTTP_10, &[("host", "127.0.0.1")]).await;
+        assert!(matches!(result, Err(AccessError::Foreign(reason)) if reason.contains("HTTP/1.0")));
+
         for header in PROXY_HEADERS {
-            let through = access
-                .authenticate(
-                    Version::HTTP_11,
-                    &headers(&[("host", "127.0.0.1"), (header, "10.0.0.9")]),
-                    None,
-                )
-                .await;
-            assert!(matches!(through, Err(AccessError::Foreign(_))), "{header}");
-        }
-        for host in ["shop.example", "127.0.0.1.shop.example:1", "10.0.0.1"] {
-            let refusal = access
-                .authenticate(Version::HTTP_11, &headers(&[("host", host)]), None)
-                .await;
-            assert!(matches!(refusal, Err(AccessError::Foreign(_))), "{host}");
+            let pairs = [("host", "127.0.0.1"), (header, "10.0.0.9")];
+            let result = authenticate_without_users(Version::HTTP_11, &pairs).await;
+            assert!(matches!(result, Err(AccessError::Foreign(_))), "{header}");
         }
     }
 
     #[tokio::test]
-    async fn only_the_proxys_address_makes_its_header_valid() {
+    async fn user_header_is_trusted_only_from_the_proxy_address() {
         let users = Users::parse("[alice]\nrole = \"act\"").unwrap();
         let proxy = TrustedProxy {
             header: HeaderName::from_static("x-forwarded-user"),
@@ -334,11 +353,14 @@ mod tests {
         let access = Access::new(users, Some(proxy));
         let named = headers(&[("x-forwarded-user", "alice")]);
         let from = |address: &str| Some(address.parse().unwrap());
+
         let visitor = access
             .authenticate(Version::HTTP_11, &named, from("10.0.0.5"))
             .await
             .unwrap();
-        assert_eq!((visitor.name.as_str(), visitor.role), ("alice", Role::Act));
+        assert_eq!(visitor.name, "alice");
+        assert_eq!(visitor.role, Role::Act);
+
         let other = access
             .authenticate(
                 Version::HTTP_11,
@@ -352,6 +374,7 @@ mod tests {
             Role::Look,
             "users who are not in the file have the role look"
         );
+
         for (headers, peer) in [
             (named.clone(), from("10.0.0.6")),
             (named, None),
@@ -359,16 +382,18 @@ mod tests {
         ] {
             assert_eq!(
                 access.authenticate(Version::HTTP_11, &headers, peer).await,
-                Err(AccessError::LoginRequired { was_wrong: false })
+                Err(AccessError::LoginRequired { had_credentials: false })
             );
         }
     }
 
     #[test]
     fn basic_credentials_are_parsed() {
-        let of = |text: &str| basic_credentials(format!("Basic {}", BASE64.encode(text.as_bytes())).as_bytes());
-        assert_eq!(of("alice:a:b"), Some(("alice".to_owned(), "a:b".to_owned())));
-        assert_eq!(of("alice"), None);
+        let parse_encoded =
+            |text: &str| basic_credentials(format!("Basic {}", BASE64.encode(text.as_bytes())).as_bytes());
+
+        assert_eq!(parse_encoded("alice:a:b"), Some(("alice".to_owned(), "a:b".to_owned())));
+        assert_eq!(parse_encoded("alice"), None);
         assert_eq!(basic_credentials(b"Bearer x"), None);
         assert_eq!(basic_credentials(b"Basic !"), None);
     }

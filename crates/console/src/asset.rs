@@ -1,4 +1,4 @@
-//! Style sheets, scripts and the icon. They are compiled into the program, so pages load nothing from other servers.
+//! Style sheets, scripts and the icon. They are compiled into the binary, so pages load nothing from other servers.
 
 use std::sync::LazyLock;
 
@@ -9,33 +9,40 @@ use http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use http::{HeaderName, StatusCode};
 use sha2::{Digest, Sha256};
 
-/// Name, media type and content of a file.
-type Asset = (&'static str, &'static str, &'static [u8]);
+struct Asset {
+    name: &'static str,
+    media_type: &'static str,
+    content: &'static [u8],
+}
 
 const ASSETS: [Asset; 4] = [
-    (
-        "console.css",
-        "text/css; charset=utf-8",
-        include_bytes!("../assets/console.css"),
-    ),
-    (
-        "console.js",
-        "text/javascript; charset=utf-8",
-        include_bytes!("../assets/console.js"),
-    ),
-    (
-        "htmx.min.js",
-        "text/javascript; charset=utf-8",
-        include_bytes!("../assets/htmx.min.js"),
-    ),
-    ("icon.svg", "image/svg+xml", include_bytes!("../assets/icon.svg")),
+    Asset {
+        name: "console.css",
+        media_type: "text/css; charset=utf-8",
+        content: include_bytes!("../assets/console.css"),
+    },
+    Asset {
+        name: "console.js",
+        media_type: "text/javascript; charset=utf-8",
+        content: include_bytes!("../assets/console.js"),
+    },
+    Asset {
+        name: "htmx.min.js",
+        media_type: "text/javascript; charset=utf-8",
+        content: include_bytes!("../assets/htmx.min.js"),
+    },
+    Asset {
+        name: "icon.svg",
+        media_type: "image/svg+xml",
+        content: include_bytes!("../assets/icon.svg"),
+    },
 ];
 
 /// Part of each link to a file. It changes with the files, so that a new page never gets an old style sheet.
 pub(crate) static VERSION: LazyLock<String> = LazyLock::new(|| {
     let digest = ASSETS
         .iter()
-        .fold(Sha256::new(), |digest, (_, _, bytes)| digest.chain_update(bytes));
+        .fold(Sha256::new(), |digest, asset| digest.chain_update(asset.content));
     HEXLOWER.encode(&digest.finalize()[..4])
 });
 
@@ -43,8 +50,8 @@ pub(crate) static VERSION: LazyLock<String> = LazyLock::new(|| {
 const CACHED: [(HeaderName, &str); 1] = [(CACHE_CONTROL, "public, max-age=3600")];
 
 pub(crate) async fn serve(Path(name): Path<String>) -> Response {
-    match ASSETS.iter().find(|(file, _, _)| *file == name) {
-        Some((_, media_type, bytes)) => (CACHED, [(CONTENT_TYPE, *media_type)], *bytes).into_response(),
+    match ASSETS.iter().find(|asset| asset.name == name) {
+        Some(asset) => (CACHED, [(CONTENT_TYPE, asset.media_type)], asset.content).into_response(),
         None => StatusCode::NOT_FOUND.into_response(),
     }
 }
@@ -56,8 +63,8 @@ mod tests {
     /// The digest is of htmx 4.0.1, as published on npm.
     #[test]
     fn third_party_files_are_unchanged() {
-        let (_, _, bytes) = ASSETS.iter().find(|(file, _, _)| *file == "htmx.min.js").unwrap();
+        let htmx = ASSETS.iter().find(|asset| asset.name == "htmx.min.js").unwrap();
         let digest = "a0abb04f2f45a1f89d1d4844023245537e5e6014c87b144553e0607b4cc32130";
-        assert_eq!(HEXLOWER.encode(&Sha256::digest(bytes)), digest);
+        assert_eq!(HEXLOWER.encode(&Sha256::digest(htmx.content)), digest);
     }
 }

@@ -15,7 +15,7 @@ use tokio_util::task::TaskTracker;
 use worker::PassiveClose;
 
 use crate::access::Access;
-use crate::refusal_limiter::RefusalLimiter;
+use crate::rejection_limiter::RejectionLimiter;
 use crate::report_cache::ReportCache;
 use crate::snapshot::{Queues, Snapshots};
 use crate::totals_cache::TotalsCache;
@@ -75,7 +75,7 @@ pub(crate) type ConsoleState = State<Arc<Console>>;
 pub(crate) struct Console {
     pub(crate) context: Context,
     pub(crate) snapshots: Arc<Snapshots>,
-    pub(crate) refusal_limiter: RefusalLimiter,
+    pub(crate) rejection_limiter: RejectionLimiter,
     pub(crate) watch_report: ReportCache,
     pub(crate) totals: TotalsCache,
     pub(crate) warnings: trace::Throttle,
@@ -86,13 +86,17 @@ impl Console {
         // Only the snapshots use the management API, so it moves there.
         let queues = match (context.management.take(), &context.broker) {
             (Some((management, vhost)), _) => Queues::Management(management, vhost),
-            (None, Some(broker)) => Queues::Amqp(Box::new((broker.clone(), context.topology.clone()))),
+            (None, Some(broker)) => Queues::Amqp {
+                broker: Box::new(broker.clone()),
+                topology: Box::new(context.topology.clone()),
+            },
             (None, None) => Queues::NotConfigured,
         };
+
         Self {
             snapshots: Arc::new(Snapshots::new(context.client.clone(), queues)),
             context,
-            refusal_limiter: RefusalLimiter::default(),
+            rejection_limiter: RejectionLimiter::default(),
             watch_report: ReportCache::default(),
             totals: TotalsCache::default(),
             warnings: trace::Throttle::default(),

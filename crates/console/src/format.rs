@@ -1,4 +1,4 @@
-//! Formatting of times, numbers, amounts, paths and untrusted texts for the pages.
+//! Formatting of times, numbers, amounts, paths and untrusted strings for the pages.
 
 use std::time::Duration;
 
@@ -17,30 +17,31 @@ use crate::text::{Language, Texts, fill};
 /// Characters that are percent-encoded: all but the unreserved (<https://www.rfc-editor.org/rfc/rfc3986#section-2.3>).
 const ENCODED: AsciiSet = NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
-const SHORT: &[FormatItem<'_>] = format_description!("[year]-[month]-[day] [hour]:[minute]:[second]");
+const DATE_TIME: &[FormatItem<'_>] = format_description!("[year]-[month]-[day] [hour]:[minute]:[second]");
 
 /// `Moment` is a time in UTC, in the forms that pages and their scripts need.
 pub(crate) struct Moment {
     /// RFC 3339, to the millisecond.
-    pub(crate) machine: String,
+    pub(crate) rfc3339: String,
     /// `2026-12-01 05:58:02`.
     pub(crate) utc: String,
     /// Time between the moment and now.
     pub(crate) distance: Duration,
     /// True if the moment is in the future.
-    pub(crate) is_ahead: bool,
+    pub(crate) is_future: bool,
 }
 
 impl Moment {
     pub(crate) fn of(at: OffsetDateTime, now: OffsetDateTime) -> Self {
         let at = at.to_offset(time::UtcOffset::UTC);
-        let whole = at.replace_millisecond(at.millisecond()).unwrap_or(at);
+        let truncated = at.replace_millisecond(at.millisecond()).unwrap_or(at);
         let distance = Duration::try_from((now - at).abs()).unwrap_or_default();
+
         Self {
-            machine: whole.format(&Rfc3339).unwrap_or_default(),
-            utc: at.format(SHORT).unwrap_or_default(),
+            rfc3339: truncated.format(&Rfc3339).unwrap_or_default(),
+            utc: at.format(DATE_TIME).unwrap_or_default(),
             distance,
-            is_ahead: at > now,
+            is_future: at > now,
         }
     }
 }
@@ -65,6 +66,7 @@ pub(crate) fn duration_in(span: Duration, language: Language) -> String {
     if language == Language::English {
         return text;
     }
+
     let (value, unit) = text.split_once(' ').unwrap_or((&text, ""));
     let unit = match unit {
         "ms" => "毫秒",
@@ -81,13 +83,15 @@ pub(crate) fn duration_in(span: Duration, language: Language) -> String {
 pub fn number(number: impl Into<i128>) -> String {
     let number: i128 = number.into();
     let digits = number.unsigned_abs().to_string();
+
     let mut grouped = String::new();
-    for (place, digit) in digits.chars().enumerate() {
-        if place > 0 && (digits.len() - place).is_multiple_of(3) {
+    for (index, digit) in digits.chars().enumerate() {
+        if index > 0 && (digits.len() - index).is_multiple_of(3) {
             grouped.push(',');
         }
         grouped.push(digit);
     }
+
     if number < 0 { format!("-{grouped}") } else { grouped }
 }
 
@@ -98,11 +102,18 @@ pub(crate) fn short_number(value: u64, language: Language) -> String {
         Language::English => [(MILLION * MILLION, "T"), (1_000 * MILLION, "B"), (MILLION, "M")],
         Language::Chinese => [(MILLION * MILLION, "万亿"), (100 * MILLION, "亿"), (10_000, "万")],
     };
-    match units.into_iter().find(|(unit, _)| value >= *unit) {
-        Some((unit, name)) if value >= 10 * MILLION => match value / unit {
-            whole @ 100.. => format!("{} {name}", number(whole)),
-            whole => format!("{whole}.{} {name}", value % unit * 10 / unit),
-        },
+
+    let unit = units.into_iter().find(|(unit, _)| value >= *unit);
+    match unit {
+        Some((unit, name)) if value >= 10 * MILLION => {
+            let whole = value / unit;
+            let tenths = value % unit * 10 / unit;
+            if whole >= 100 {
+                format!("{} {name}", number(whole))
+            } else {
+                format!("{whole}.{tenths} {name}")
+            }
+        }
         _ => number(value),
     }
 }
@@ -118,10 +129,10 @@ pub(crate) fn rate(per_second: f64, language: Language) -> String {
 }
 
 /// Returns a number of things that are counted only up to a bound: `10,000 or more`.
-pub(crate) fn count(count: Count, t: &Texts) -> String {
+pub(crate) fn count(count: Count, texts: &Texts) -> String {
     let counted = number(count.number);
     if count.is_more {
-        fill(t.or_more, &[&counted])
+        fill(texts.or_more, &[&counted])
     } else {
         counted
     }
@@ -137,8 +148,8 @@ pub(crate) fn group_size(counted: i64) -> Count {
 }
 
 /// Formats the number of parked messages of one reason, such as `12` or `1,000 or more`.
-pub(crate) fn messages(counted: i64, t: &Texts) -> String {
-    count(group_size(counted), t)
+pub(crate) fn messages(counted: i64, texts: &Texts) -> String {
+    count(group_size(counted), texts)
 }
 
 /// Returns an amount of money, given in the smallest unit of its currency.
@@ -159,39 +170,43 @@ pub(crate) fn encode(text: &str) -> String {
 /// browsers remove the segments `.` and `..` even if they are encoded, and some proxies decode an encoded slash.
 pub(crate) fn order_path(id: &str) -> String {
     let is_segment = !matches!(id, "" | "." | "..") && !id.contains('/');
-    format!(
-        "/console/orders{}{}",
-        if is_segment { "/" } else { "?order=" },
-        encode(id)
-    )
+    if is_segment {
+        format!("/console/orders/{}", encode(id))
+    } else {
+        format!("/console/orders?order={}", encode(id))
+    }
 }
 
-/// Makes an untrusted text, such as an order ID or a gateway's error, readable: control characters, invisible
+/// Makes an untrusted string, such as an order ID or a gateway's error, readable: control characters, invisible
 /// characters and those that change the reading direction become escapes. HTML is escaped by the templates, not here.
 pub(crate) fn plain(text: &str) -> String {
-    let shown = |c: char| match c {
+    let escape = |c: char| match c {
         '\n' | '\t' => c.to_string(),
         c if text::is_unprintable(c) => c.escape_unicode().to_string(),
         c => c.to_string(),
     };
-    text.chars().map(shown).collect()
+    text.chars().map(escape).collect()
 }
 
 /// Returns bytes as lines of sixteen, each with its offset, the bytes in hexadecimal, and as text.
 pub(crate) fn hex_dump(bytes: &[u8]) -> String {
-    let dump_line = |(place, line): (usize, &[u8])| {
+    const BYTES_PER_LINE: usize = 16;
+
+    let mut dump = String::new();
+    for (index, line) in bytes.chunks(BYTES_PER_LINE).enumerate() {
+        let offset = index * BYTES_PER_LINE;
         let hex: Vec<String> = line.iter().map(|byte| format!("{byte:02x}")).collect();
-        let visible = |byte: &u8| {
-            if (b' '..=b'~').contains(byte) {
-                char::from(*byte)
-            } else {
-                '.'
-            }
-        };
-        let text: String = line.iter().map(visible).collect();
-        format!("{:06x}  {:<47}  {text}\n", place * 16, hex.join(" "))
-    };
-    bytes.chunks(16).enumerate().map(dump_line).collect()
+        let text: String = line.iter().copied().map(printable_or_dot).collect();
+        dump += &format!("{offset:06x}  {:<47}  {text}\n", hex.join(" "));
+    }
+    dump
+}
+
+fn printable_or_dot(byte: u8) -> char {
+    match byte {
+        b' '..=b'~' => char::from(byte),
+        _ => '.',
+    }
 }
 
 #[cfg(test)]
@@ -205,6 +220,10 @@ mod tests {
             [number(0), number(999), number(1_000), number(-12_345)],
             ["0", "999", "1,000", "-12,345"]
         );
+    }
+
+    #[test]
+    fn amounts_have_the_decimals_of_their_currency() {
         assert_eq!(money(i64::MAX, "CNY"), "92,233,720,368,547,758.07 CNY");
         assert_eq!(
             [money(5, "CNY"), money(-5, "EUR"), money(1_999, "JPY")],
@@ -221,6 +240,7 @@ mod tests {
             [12_345_678, 1_234_567_890].map(|n| short_number(n, Language::Chinese)),
             ["1,234 万", "12.3 亿"]
         );
+
         for language in Language::ALL {
             assert!(
                 short_number(u64::MAX, language).chars().count() <= 13,
@@ -228,7 +248,11 @@ mod tests {
                 short_number(u64::MAX, language)
             );
         }
-        let rates = [0.0, 0.008, 0.05, 12.34, 99.96, 1_234.5, 5e7].map(|rate_| rate(rate_, Language::English));
+    }
+
+    #[test]
+    fn rates_are_rounded_but_never_to_zero() {
+        let rates = [0.0, 0.008, 0.05, 12.34, 99.96, 1_234.5, 5e7].map(|value| rate(value, Language::English));
         assert_eq!(rates, ["0", "< 0.1", "0.1", "12.3", "100.0", "1,235", "50.0 M"]);
     }
 
@@ -248,12 +272,16 @@ mod tests {
     fn moments_are_in_utc_with_their_distance() {
         let now = OffsetDateTime::UNIX_EPOCH + Duration::from_millis(1_700_000_000_123);
         let past = Moment::of(now - Duration::from_secs(200), now);
-        assert_eq!(
-            (past.utc.as_str(), duration(past.distance).as_str(), past.is_ahead),
-            ("2023-11-14 22:10:00", "3 min", false)
-        );
-        assert_eq!(past.machine, "2023-11-14T22:10:00.123Z");
-        assert!(Moment::of(now + Duration::from_secs(1), now).is_ahead);
+
+        assert_eq!(past.utc, "2023-11-14 22:10:00");
+        assert_eq!(duration(past.distance), "3 min");
+        assert!(!past.is_future);
+        assert_eq!(past.rfc3339, "2023-11-14T22:10:00.123Z");
+        assert!(Moment::of(now + Duration::from_secs(1), now).is_future);
+    }
+
+    #[test]
+    fn durations_use_the_largest_fitting_unit() {
         let spans =
             [5, 1_500, 90_000, 7_199_000, 90_000_000, 800_000_000].map(|ms| duration(Duration::from_millis(ms)));
         assert_eq!(duration_in(Duration::from_secs(200), Language::Chinese), "3 分钟");
@@ -267,6 +295,10 @@ mod tests {
             "000000  7b 22 76 22 3a 31 7d 00                          {\"v\":1}.\n"
         );
         assert_eq!(hex_dump(&[0; 17]).lines().count(), 2);
+    }
+
+    #[test]
+    fn unprintable_characters_are_escaped() {
         assert_eq!(plain("a\u{202e}b\u{0}c\nd"), "a\\u{202e}b\\u{0}c\nd");
     }
 }

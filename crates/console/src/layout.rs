@@ -14,14 +14,14 @@ use time::OffsetDateTime;
 use crate::console::Console;
 use crate::format::{Moment, encode, plain};
 use crate::page_request::{PageRequest, REFRESH_INTERVALS};
-use crate::snapshot::Snapshot;
+use crate::snapshot::{LastResponse, Snapshot};
 use crate::text::{Language, Texts, fill};
 
-/// `Layout` has what `base.html` needs. Pages call it `l` in their templates.
+/// Data for `base.html`. Every page has it in its field `layout`.
 pub(crate) struct Layout {
     pub(crate) request: PageRequest,
     /// Texts in the user's language.
-    pub(crate) t: &'static Texts,
+    pub(crate) texts: &'static Texts,
     pub(crate) title: String,
     pub(crate) snapshot: Snapshot,
     /// The database's time, or this machine's while the database has not responded.
@@ -38,7 +38,7 @@ pub(crate) struct Notice {
     /// State of the action as a word in the user's language.
     pub(crate) state: &'static str,
     pub(crate) text: String,
-    /// Items that are done, and all items.
+    /// Number of handled items, and the total.
     pub(crate) progress: Option<(i64, i64)>,
     /// ID of the action, if it can be undone.
     pub(crate) undo: Option<i64>,
@@ -48,6 +48,13 @@ pub(crate) struct Notice {
 pub(crate) struct MenuEntry {
     pub(crate) href: String,
     pub(crate) text: &'static str,
+    pub(crate) is_current: bool,
+}
+
+/// Link in the footer that selects a language or a refresh interval.
+pub(crate) struct FooterLink<T> {
+    pub(crate) choice: T,
+    pub(crate) href: String,
     pub(crate) is_current: bool,
 }
 
@@ -75,24 +82,25 @@ impl Layout {
     /// Creates the frame of a page. Its title is that of its entry in the menu.
     pub(crate) async fn new(console: &Console, request: PageRequest) -> Self {
         let snapshot = console.snapshots.latest().await;
-        let (t, now) = (request.texts(), time_of(&snapshot));
         let mut layout = Self {
-            t,
+            texts: request.texts(),
             title: String::new(),
+            now: database_time(&snapshot),
             snapshot,
-            now,
             notice: None,
             refreshes: true,
             request,
         };
-        layout.title = layout
-            .menu()
-            .iter()
-            .find(|entry| entry.is_current)
-            .map_or("", |entry| entry.text)
-            .to_owned();
+
+        if let Some(entry) = layout.menu().iter().find(|entry| entry.is_current) {
+            layout.title = entry.text.to_owned();
+        }
         layout.notice = layout.load_notice(console).await;
         layout
+    }
+
+    pub(crate) fn with_title(self, title: String) -> Self {
+        Self { title, ..self }
     }
 
     /// Returns the frame of a page that does not refresh itself.
@@ -104,8 +112,8 @@ impl Layout {
     }
 
     /// Returns the refresh interval in seconds; 0 means never.
-    pub(crate) fn every(&self) -> u32 {
-        if self.refreshes { self.request.every } else { 0 }
+    pub(crate) fn refresh_s(&self) -> u32 {
+        if self.refreshes { self.request.refresh_s } else { 0 }
     }
 
     /// Returns the notice for the action whose ID is in the query parameter `done`. The redirect after an action sets
@@ -113,6 +121,7 @@ impl Layout {
     async fn load_notice(&self, console: &Console) -> Option<Notice> {
         let id: i64 = self.request.query.optional("done")?.parse().ok()?;
         let row = OperatorActions::new(console.client()).get(id).await.ok()??;
+
         Some(self.notice(&row))
     }
 
@@ -126,6 +135,7 @@ impl Layout {
             .unwrap_or_default();
         let has_stopped = row.state != "begun" || row.is_abandoned();
         let can_be_undone = action.action == "parked.drop" && has_stopped && row.handled > 0;
+
         Notice {
             tone,
             state,
@@ -138,11 +148,11 @@ impl Layout {
     /// Returns the CSS class and the word for the state of an action.
     pub(crate) fn action_state(&self, row: &ActionRow) -> (&'static str, &'static str) {
         match row.state.as_str() {
-            "done" => ("good", self.t.action_done),
-            "failed" => ("bad", self.t.action_failed),
-            "refused" => ("bad", self.t.action_refused),
-            _ if row.is_abandoned() => ("bad", self.t.action_abandoned),
-            _ => ("plain", self.t.action_begun),
+            "done" => ("good", self.texts.action_done),
+            "failed" => ("bad", self.texts.action_failed),
+            "refused" => ("bad", self.texts.action_refused),
+            _ if row.is_abandoned() => ("bad", self.texts.action_abandoned),
+            _ => ("plain", self.texts.action_running),
         }
     }
 
@@ -151,21 +161,22 @@ impl Layout {
     }
 
     pub(crate) fn menu(&self) -> Vec<MenuEntry> {
-        let t = self.t;
+        let texts = self.texts;
         let pages = [
-            ("/console", t.now),
-            ("/console/lanes", t.lanes),
-            ("/console/orders", t.orders),
-            ("/console/parked", t.parked),
-            ("/console/refunds", t.refunds),
-            ("/console/gateways", t.gateways),
-            ("/console/processes", t.processes),
-            ("/console/timers", t.timers),
-            ("/console/doctor", t.doctor),
-            ("/console/audit", t.audit),
-            ("/console/watch", t.watch),
-            ("/console/actions", t.actions),
+            ("/console", texts.overview),
+            ("/console/lanes", texts.lanes),
+            ("/console/orders", texts.orders),
+            ("/console/parked", texts.parked),
+            ("/console/refunds", texts.refunds),
+            ("/console/gateways", texts.gateways),
+            ("/console/processes", texts.processes),
+            ("/console/timers", texts.timers),
+            ("/console/doctor", texts.doctor),
+            ("/console/audit", texts.audit),
+            ("/console/watch", texts.watch),
+            ("/console/actions", texts.actions),
         ];
+
         let path = self.request.path.trim_end_matches('/');
         let is_current = |page: &str| path == page || (page != "/console" && path.starts_with(&format!("{page}/")));
         pages
@@ -177,69 +188,65 @@ impl Layout {
             .into()
     }
 
-    /// Returns each language with the link that chooses it, and true if it is the current one.
-    pub(crate) fn languages(&self) -> Vec<(Language, String, bool)> {
+    pub(crate) fn languages(&self) -> Vec<FooterLink<Language>> {
         let back = encode(&self.request.path_with("done", ""));
-        let link = |language: Language| {
-            self.request
-                .link_to(&format!("/console/language?to={}&back={back}", language.code()))
-        };
+
         Language::ALL
-            .map(|language| (language, link(language), language == self.request.language))
-            .into()
+            .into_iter()
+            .map(|language| {
+                let path = format!("/console/language?to={}&back={back}", language.code());
+                FooterLink {
+                    choice: language,
+                    href: self.request.link_to(&path),
+                    is_current: language == self.request.language,
+                }
+            })
+            .collect()
     }
 
-    /// Returns text and link of each refresh interval, and true if it is the current one.
-    pub(crate) fn refresh_links(&self) -> Vec<(String, String, bool)> {
-        let link = |every: u32| {
-            let text = if every == 0 {
-                self.t.refresh_off.to_owned()
-            } else {
-                fill(self.t.seconds_short, &[&every])
-            };
-            (text, self.request.here_every(every), every == self.request.every)
-        };
-        REFRESH_INTERVALS.into_iter().map(link).collect()
+    pub(crate) fn refresh_links(&self) -> Vec<FooterLink<String>> {
+        REFRESH_INTERVALS
+            .into_iter()
+            .map(|seconds| FooterLink {
+                choice: match seconds {
+                    0 => self.texts.refresh_off.to_owned(),
+                    _ => fill(self.texts.seconds_short, &[&seconds]),
+                },
+                href: self.request.here_with_refresh(seconds),
+                is_current: seconds == self.request.refresh_s,
+            })
+            .collect()
     }
 
     pub(crate) fn user_and_role(&self) -> String {
-        let may = if self.request.may_act() {
-            self.t.may_act
+        let role = if self.request.may_act() {
+            self.texts.may_act
         } else {
-            self.t.may_look
+            self.texts.may_look
         };
-        fill(self.t.user_and_role, &[&self.request.visitor.name, &may])
+        fill(self.texts.user_and_role, &[&self.request.visitor.name, &role])
     }
 
     /// Returns the outages of PostgreSQL, RabbitMQ and the shop's database.
     pub(crate) fn outages(&self) -> Vec<Outage> {
-        let (database, queues) = (&self.snapshot.database, &self.snapshot.queues);
+        let Snapshot { database, queues } = &self.snapshot;
         // The snapshot notes outages and responses by this machine's clock, so `self.now`, which is the database's
         // time, does not fit here.
         let now = OffsetDateTime::now_utc();
-        let outage = |title, outage: &Option<(OffsetDateTime, String)>, shown: Option<OffsetDateTime>| {
-            let (since, error) = outage.clone()?;
-            let shown = shown.map(|at| Moment::of(at, now));
-            Some(Outage {
-                title,
-                error: plain(&error),
-                since: Moment::of(since, now),
-                shown,
-            })
-        };
-        let of_database = outage(
-            self.t.outage_database,
-            &database.outage,
-            database.last.as_ref().map(|(_, at)| *at),
-        );
-        let of_queues = outage(
-            self.t.outage_broker,
-            &queues.outage,
-            queues.last.as_ref().map(|(_, at)| *at),
-        );
-        let shop = database.value().and_then(|database| database.shop_outage.as_ref());
-        let of_shop = shop.and_then(|shop| outage(self.t.outage_shop, &Some((shop.since, shop.problem.clone())), None));
-        of_database.into_iter().chain(of_queues).chain(of_shop).collect()
+
+        let mut outages = Vec::new();
+        outages.extend(server_outage(self.texts.outage_database, database, now));
+        outages.extend(server_outage(self.texts.outage_broker, queues, now));
+
+        if let Some(shop) = database.value().and_then(|database| database.shop_outage.as_ref()) {
+            outages.push(Outage {
+                title: self.texts.outage_shop,
+                error: plain(&shop.problem),
+                since: Moment::of(shop.since, now),
+                shown: None,
+            });
+        }
+        outages
     }
 
     /// Returns true if the deployment only watches.
@@ -250,12 +257,12 @@ impl Layout {
             .is_some_and(|database| database.mode == Mode::Watching)
     }
 
-    /// Returns the text for a list without entries: `nothing`, or "not known" if the database has not responded yet.
-    pub(crate) fn empty<'a>(&self, nothing: &'a str) -> &'a str {
+    /// Returns the label for an empty list: `placeholder`, or "Unknown" if the database has not responded yet.
+    pub(crate) fn empty<'a>(&self, placeholder: &'a str) -> &'a str {
         if self.snapshot.database.last.is_some() {
-            nothing
+            placeholder
         } else {
-            self.t.not_known
+            self.texts.not_known
         }
     }
 
@@ -268,20 +275,33 @@ impl Layout {
     }
 }
 
+fn server_outage<T>(title: &'static str, response: &LastResponse<T>, now: OffsetDateTime) -> Option<Outage> {
+    let (since, error) = response.outage.as_ref()?;
+
+    Some(Outage {
+        title,
+        error: plain(error),
+        since: Moment::of(*since, now),
+        shown: response.last.as_ref().map(|(_, at)| Moment::of(*at, now)),
+    })
+}
+
 /// Returns the database's time: that of the snapshot plus the time since then.
-fn time_of(snapshot: &Snapshot) -> OffsetDateTime {
+fn database_time(snapshot: &Snapshot) -> OffsetDateTime {
     let local = OffsetDateTime::now_utc();
-    let last = snapshot.database.last.as_ref();
-    last.map_or(local, |(database, at)| database.overview.now + (local - *at))
+    match &snapshot.database.last {
+        Some((database, read_at)) => database.overview.now + (local - *read_at),
+        None => local,
+    }
 }
 
 /// Renders a page with the status 200.
 pub(crate) fn render(template: &impl Template) -> Response {
-    rendered(StatusCode::OK, template)
+    render_with_status(StatusCode::OK, template)
 }
 
 /// Renders a page with the given status.
-pub(crate) fn rendered(status: StatusCode, template: &impl Template) -> Response {
+pub(crate) fn render_with_status(status: StatusCode, template: &impl Template) -> Response {
     match template.render() {
         Ok(page) => (status, Html(page)).into_response(),
         Err(error) => {

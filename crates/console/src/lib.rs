@@ -5,7 +5,7 @@
 //! connections per server, so a few tabs with a stream each would block all others. An open stream would also delay a
 //! shutdown. There is no JSON API for the pages, because it would be a second interface to secure.
 //!
-//! Begin with [`router()`], which lists the path of every page. A page consists of `page/NAME.rs` and
+//! Start with [`router()`], which lists the path of every page. A page consists of `page/NAME.rs` and
 //! `templates/NAME.html`: for example `page/refunds.rs` and `templates/refunds.html`.
 //!
 //! | folder | contents |
@@ -26,7 +26,7 @@ mod page;
 mod page_request;
 mod parameters;
 mod reference;
-mod refusal_limiter;
+mod rejection_limiter;
 mod report_cache;
 mod router;
 #[cfg(test)]

@@ -21,7 +21,7 @@ pub(crate) struct PageRequest {
     requested: String,
     pub(crate) query: Parameters,
     /// Interval in seconds at which the page refreshes itself. 0 turns that off.
-    pub(crate) every: u32,
+    pub(crate) refresh_s: u32,
 }
 
 /// Refresh intervals that a user can choose, in seconds. The first is the default; 0 turns refreshing off.
@@ -37,8 +37,9 @@ impl PageRequest {
             .get("every")
             .parse()
             .ok()
-            .filter(|every| REFRESH_INTERVALS.contains(every));
-        let every = chosen.unwrap_or(REFRESH_INTERVALS[0]);
+            .filter(|refresh_s| REFRESH_INTERVALS.contains(refresh_s));
+        let refresh_s = chosen.unwrap_or(REFRESH_INTERVALS[0]);
+
         let path = uri.path().to_owned();
         Self {
             visitor,
@@ -46,7 +47,7 @@ impl PageRequest {
             requested: path.clone(),
             path,
             query,
-            every,
+            refresh_s,
         }
     }
 
@@ -81,24 +82,25 @@ impl PageRequest {
 
     /// As `link_to`, and adds the user's refresh interval unless it is the default. Pages use this for their links.
     pub(crate) fn link(&self, path: &str) -> String {
-        if self.every == REFRESH_INTERVALS[0] {
+        if self.refresh_s == REFRESH_INTERVALS[0] {
             return self.link_to(path);
         }
+
         let separator = if path.contains('?') { '&' } else { '?' };
-        self.link_to(&format!("{path}{separator}every={}", self.every))
+        self.link_to(&format!("{path}{separator}every={}", self.refresh_s))
     }
 
     /// Returns the link to this page.
     pub(crate) fn here(&self) -> String {
-        self.here_every(self.every)
+        self.here_with_refresh(self.refresh_s)
     }
 
     /// Returns the link to this page with a refresh interval. The default interval is left out.
-    pub(crate) fn here_every(&self, every: u32) -> String {
-        let value = if every == REFRESH_INTERVALS[0] {
+    pub(crate) fn here_with_refresh(&self, refresh_s: u32) -> String {
+        let value = if refresh_s == REFRESH_INTERVALS[0] {
             String::new()
         } else {
-            every.to_string()
+            refresh_s.to_string()
         };
         self.here_with("every", &value)
     }
@@ -110,10 +112,11 @@ impl PageRequest {
             // inserts the new content into the open page, where its relative links are resolved against that path.
             return format!("?{}", self.query.with(name, value));
         }
+
         self.link_to(&self.path_with(name, value))
     }
 
-    /// Returns the absolute path of this page, which begins with `/console`, with another value in its query.
+    /// Returns the absolute path of this page, which starts with `/console`, with another value in its query.
     pub(crate) fn path_with(&self, name: &str, value: &str) -> String {
         let query = self.query.with(name, value);
         if query.is_empty() {
@@ -126,22 +129,23 @@ impl PageRequest {
 
 /// Returns the language that the user has chosen, or else the one that the browser prefers.
 pub(crate) fn language(headers: &HeaderMap) -> Language {
-    let cookies = headers
+    if let Some(language) = language_from_cookie(headers) {
+        return language;
+    }
+
+    let accepted = headers.get(ACCEPT_LANGUAGE).and_then(|value| value.to_str().ok());
+    Language::preferred(accepted.unwrap_or_default())
+}
+
+fn language_from_cookie(headers: &HeaderMap) -> Option<Language> {
+    let (_, code) = headers
         .get_all(COOKIE)
         .iter()
         .filter_map(|value| value.to_str().ok())
-        .flat_map(|value| value.split(';'));
-    let mut pairs = cookies.filter_map(|cookie| cookie.trim().split_once('='));
-    let chosen = pairs
-        .find(|(name, _)| *name == LANGUAGE_COOKIE)
-        .and_then(|(_, code)| Language::parse(code));
-    let accepted = || {
-        headers
-            .get(ACCEPT_LANGUAGE)
-            .and_then(|value| value.to_str().ok())
-            .unwrap_or_default()
-    };
-    chosen.unwrap_or_else(|| Language::preferred(accepted()))
+        .flat_map(|value| value.split(';'))
+        .filter_map(|cookie| cookie.trim().split_once('='))
+        .find(|(name, _)| *name == LANGUAGE_COOKIE)?;
+    Language::parse(code)
 }
 
 #[cfg(test)]
@@ -164,25 +168,33 @@ mod tests {
     #[test]
     fn links_keep_the_refresh_interval() {
         let default = request("/console", &[]);
-        assert_eq!(
-            (default.every, default.link("/console/lanes"), default.here()),
-            (2, "console/lanes".to_owned(), "?".to_owned())
-        );
+        assert_eq!(default.refresh_s, 2);
+        assert_eq!(default.link("/console/lanes"), "console/lanes");
+        assert_eq!(default.here(), "?");
+
         let slow = request("/console/parked?reason=a%20b&every=15", &[]);
         assert_eq!(slow.link("/console/parked?x=1"), "parked?x=1&every=15");
         assert_eq!(slow.here(), "?reason=a+b&every=15");
         assert_eq!(slow.here_with("every", ""), "?reason=a+b");
+    }
+
+    #[test]
+    fn error_pages_link_to_the_page_with_the_form() {
         let failed = request("/console/act/parked-drop", &[]).with_page("/console/parked?reason=a");
         assert_eq!(
             failed.here(),
             "../parked?reason=a",
             "the page of an action cannot be opened"
         );
-        assert_eq!(request("/console?every=1", &[]).every, 2, "other intervals are ignored");
     }
 
     #[test]
-    fn the_chosen_language_has_precedence_over_the_browsers() {
+    fn unsupported_refresh_intervals_are_ignored() {
+        assert_eq!(request("/console?every=1", &[]).refresh_s, 2);
+    }
+
+    #[test]
+    fn language_cookie_overrides_accept_language() {
         let chinese = ("accept-language", "zh-CN");
         assert_eq!(request("/console", &[chinese]).language, Language::Chinese);
         assert_eq!(

@@ -7,22 +7,18 @@ use url::form_urlencoded::{Serializer, parse};
 pub(crate) struct Parameters(Vec<(String, String)>);
 
 impl Parameters {
-    /// Parses a query or the body of a form. Zero bytes are removed, because PostgreSQL rejects texts that contain
-    /// them.
+    /// Parses a query or the body of a form. NUL characters are removed, because PostgreSQL rejects them.
     pub(crate) fn parse(text: &[u8]) -> Self {
-        Self(
-            parse(text)
-                .map(|(name, value)| (name.into_owned(), value.replace('\0', "")))
-                .collect(),
-        )
+        let pairs = parse(text).map(|(name, value)| (name.into_owned(), value.replace('\0', "")));
+        Self(pairs.collect())
     }
 
-    /// Returns the first value of this name without surrounding blanks, or an empty text.
+    /// Returns the first value of this name, trimmed, or an empty string.
     pub(crate) fn get(&self, name: &str) -> &str {
         self.exact(name).unwrap_or_default().trim()
     }
 
-    /// Returns the first value of this name, with its blanks.
+    /// Returns the first value of this name, untrimmed.
     pub(crate) fn exact(&self, name: &str) -> Option<&str> {
         self.values(name).next()
     }
@@ -41,13 +37,13 @@ impl Parameters {
 
     /// Returns a query in which this name has only the given value. An empty value removes the name.
     pub(crate) fn with(&self, name: &str, value: &str) -> String {
-        let others = self
-            .0
-            .iter()
-            .filter(|(other, _)| other != name)
-            .map(|(name, value)| (name.as_str(), value.as_str()));
-        let all = others.chain(Some((name, value)).filter(|(_, value)| !value.is_empty()));
-        Serializer::new(String::new()).extend_pairs(all).finish()
+        let mut query = Serializer::new(String::new());
+        query.extend_pairs(self.0.iter().filter(|(other, _)| other != name));
+
+        if !value.is_empty() {
+            query.append_pair(name, value);
+        }
+        query.finish()
     }
 
     fn values(&self, name: &str) -> impl Iterator<Item = &str> {
@@ -65,15 +61,12 @@ mod tests {
     #[test]
     fn parameters_are_parsed_and_written_again() {
         let parameters = Parameters::parse(b"id=1&id=2&id=x&note=+a%20%00b+&empty=");
-        assert_eq!(
-            (
-                parameters.numbers("id"),
-                parameters.get("note"),
-                parameters.optional("empty")
-            ),
-            (vec![1, 2], "a b", None)
-        );
+
+        assert_eq!(parameters.numbers("id"), [1, 2]);
+        assert_eq!(parameters.get("note"), "a b");
+        assert_eq!(parameters.optional("empty"), None);
         assert_eq!(parameters.exact("note"), Some(" a b "));
+
         assert_eq!(parameters.with("note", "c/d"), "id=1&id=2&id=x&empty=&note=c%2Fd");
         assert_eq!(parameters.with("id", ""), "note=+a+b+&empty=");
     }

@@ -17,6 +17,7 @@ pub(crate) fn to_root(requested: &str) -> String {
 pub(crate) fn relative(requested: &str, path: &str) -> String {
     let rest = path.strip_prefix(ROOT).unwrap_or(path);
     let reference = to_root(requested) + rest.strip_prefix('/').unwrap_or(rest);
+
     // Without `./`, an empty reference or a query alone would lead to the requested page, and `//host` or `scheme:` to
     // another site.
     let first_segment = reference.split(['/', '?']).next().unwrap_or_default();
@@ -34,7 +35,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn references_lead_to_their_pages_below_any_path() {
+    fn relative_links_work_under_any_prefix() {
         let paths = [
             "/console/",
             "/console/lanes",
@@ -42,7 +43,8 @@ mod tests {
             "/console/orders?id=..",
             "/console/?every=5",
         ];
-        for outside in [
+
+        for base_url in [
             "http://127.0.0.1:8080",
             "https://tools.example/overdue",
             "https://tools.example/a/b",
@@ -54,20 +56,24 @@ mod tests {
                 "/console/orders/A%2F1",
                 "/console/act/parked-drop",
             ] {
-                let page: Url = format!("{outside}{from}").parse().unwrap();
+                let page: Url = format!("{base_url}{from}").parse().unwrap();
                 for to in paths {
                     let reference = relative(from, to);
                     assert_eq!(
                         page.join(&reference).unwrap().as_str(),
-                        format!("{outside}{to}"),
+                        format!("{base_url}{to}"),
                         "{from} {reference}"
                     );
                 }
+
                 let start = page.join(&relative(from, "/console")).unwrap();
-                assert_eq!(start.as_str(), format!("{outside}/console/"));
+                assert_eq!(start.as_str(), format!("{base_url}/console/"));
             }
         }
-        // The folder of the pages may have another name.
+    }
+
+    #[test]
+    fn relative_links_work_if_a_proxy_renames_the_root() {
         let page: Url = "https://tools.example/ops/lanes".parse().unwrap();
         assert_eq!(
             page.join(&relative("/console/lanes", "/console")).unwrap().path(),

@@ -16,14 +16,17 @@ pub(crate) struct ReportCache(Mutex<Option<(Instant, LastReport)>>);
 const FRESH_FOR: Duration = Duration::from_secs(10);
 
 impl ReportCache {
-    /// Returns the last report if it is fresh, and otherwise the result of `make`.
-    pub(crate) async fn get(&self, make: impl Future<Output = Result<Option<Report>, String>>) -> LastReport {
+    /// Returns the last report if it is fresh, and otherwise the result of `generate`.
+    pub(crate) async fn get(&self, generate: impl Future<Output = Result<Option<Report>, String>>) -> LastReport {
         // The lock is held while the report is made, so that simultaneous requests wait for the same report.
         let mut cached = self.0.lock().await;
-        if let Some((_, report)) = cached.as_ref().filter(|(at, _)| at.elapsed() < FRESH_FOR) {
+        if let Some((generated_at, report)) = cached.as_ref()
+            && generated_at.elapsed() < FRESH_FOR
+        {
             return report.clone();
         }
-        let report = make.await.map(|report| report.map(Arc::new));
+
+        let report = generate.await.map(|report| report.map(Arc::new));
         *cached = Some((Instant::now(), report.clone()));
         report
     }

@@ -18,7 +18,7 @@ use crate::actions::{ActionRequest, new_record};
 use crate::asset;
 use crate::console::{Console, ConsoleState, Context};
 use crate::page::{
-    actions, checks, failure, gateways, lanes, now, order, orders, parked, processes, refunds, timers, watch,
+    actions, checks, failure, gateways, lanes, order, orders, overview, parked, processes, refunds, timers, watch,
 };
 use crate::page_request::{LANGUAGE_COOKIE, PageRequest, language};
 use crate::parameters::Parameters;
@@ -47,14 +47,14 @@ pub const PAGES: [&str; 15] = [
 const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; \
     img-src 'self' data:; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
-/// Maximum size of a form that is read in order to record a refused action.
+/// Maximum size of a form that is read in order to record a rejected action.
 const FORM_BYTES_MAX: usize = 64 * 1024;
 
 /// Serves everything below `/console`.
 pub fn router(context: Context) -> Router {
     let console = Arc::new(Console::new(context));
     let pages = Router::new()
-        .route("/console", get(now::show))
+        .route("/console", get(overview::show))
         .route("/console/lanes", get(lanes::show))
         .route("/console/orders", get(orders::show))
         .route("/console/orders/{id}", get(order::show))
@@ -72,12 +72,13 @@ pub fn router(context: Context) -> Router {
         .route("/console/actions", get(actions::show))
         .route("/console/language", get(choose_language))
         .route("/console/act/{action}", post(run_action))
-        .route("/console/", get(now::show))
+        .route("/console/", get(overview::show))
         .route("/console/{*rest}", get(not_found))
         // The layer that is added last runs first.
         .layer(from_fn_with_state(Arc::clone(&console), authorize))
         .layer(from_fn_with_state(Arc::clone(&console), authenticate))
         .with_state(console);
+
     // Assets need no login, because the page that asks for the password loads them, too.
     pages
         .route("/console/assets/{name}", get(asset::serve))
@@ -87,12 +88,13 @@ pub fn router(context: Context) -> Router {
 /// Adds the headers that every response has.
 async fn add_security_headers(request: Request, next: Next) -> Response {
     let mut response = next.run(request).await;
+
     let headers = response.headers_mut();
     headers.insert(
         "content-security-policy",
         HeaderValue::from_static(CONTENT_SECURITY_POLICY),
     );
-    // With `no-referrer`, browsers would send `Origin: null` with the console's own forms, which `access.rs` refuses.
+    // With `no-referrer`, browsers would send `Origin: null` with the console's own forms, which `access.rs` rejects.
     headers.insert("referrer-policy", HeaderValue::from_static("same-origin"));
     headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     headers.insert("cross-origin-opener-policy", HeaderValue::from_static("same-origin"));
@@ -101,54 +103,53 @@ async fn add_security_headers(request: Request, next: Next) -> Response {
     headers
         .entry(CACHE_CONTROL)
         .or_insert(HeaderValue::from_static("no-store"));
+
     response
 }
 
 /// Identifies the user, and adds the [`PageRequest`] that the handlers need.
 async fn authenticate(console: ConsoleState, mut request: Request, next: Next) -> Response {
     let peer = request.extensions().get::<IpAddr>().copied();
+
     let original = request
         .extensions()
         .get::<OriginalUri>()
         .map(|OriginalUri(uri)| uri.path().to_owned());
     if original.is_some_and(|original| original != request.uri().path()) {
         // The request came with a path prefix, which `api/src/prefix.rs` has removed. The proxy may authenticate only
-        // paths that begin with `/console`. On other paths a client could send the header with the user's name itself,
+        // paths that start with `/console`. On other paths a client could send the header with the user's name itself,
         // so the header is not trusted.
         console.context.access.remove_proxy_user(request.headers_mut());
     }
-    let (path, language) = (request.uri().path().to_owned(), language(request.headers()));
-    let no_access = |status, why: &str| failure::no_access(&path, status, language, why);
-    match console
-        .context
-        .access
-        .authenticate(request.version(), request.headers(), peer)
-        .await
-    {
+
+    let path = request.uri().path().to_owned();
+    let language = language(request.headers());
+    let no_access = |status, reason: &str| failure::no_access(&path, status, language, reason);
+
+    let access = &console.context.access;
+    match access.authenticate(request.version(), request.headers(), peer).await {
         Ok(visitor) => {
             let page_request = PageRequest::new(visitor, request.uri(), request.headers());
             request.extensions_mut().insert(page_request);
             next.run(request).await
         }
-        Err(AccessError::Foreign(why)) => no_access(StatusCode::FORBIDDEN, &why),
+        Err(AccessError::Foreign(reason)) => no_access(StatusCode::FORBIDDEN, &reason),
         Err(AccessError::TooManyAttempts) => {
             no_access(StatusCode::TOO_MANY_REQUESTS, language.texts().too_many_attempts)
         }
-        Err(AccessError::LoginRequired { was_wrong }) => {
-            if was_wrong && let Some(more) = console.warnings.lets_through("password") {
+        Err(AccessError::LoginRequired { had_credentials }) => {
+            if had_credentials && let Some(more) = console.warnings.lets_through("password") {
                 tracing::warn!(?peer, more, "console login failed: wrong user name or password");
             }
+
             let challenge = [(WWW_AUTHENTICATE, "Basic realm=\"Overdue\", charset=\"UTF-8\"")];
-            (
-                challenge,
-                no_access(StatusCode::UNAUTHORIZED, language.texts().login_required),
-            )
-                .into_response()
+            let page = no_access(StatusCode::UNAUTHORIZED, language.texts().login_required);
+            (challenge, page).into_response()
         }
     }
 }
 
-/// Refuses changes that another site's page requests in the name of a user who is logged in, and all changes by users
+/// Rejects changes that another site's page requests in the name of a user who is logged in, and all changes by users
 /// with the role `look`. No other code checks the role before a change, so pages must not change anything when they are
 /// read.
 async fn authorize(
@@ -157,37 +158,40 @@ async fn authorize(
     request: Request,
     next: Next,
 ) -> Response {
-    if let Some(why) = foreign_origin(request.method(), request.headers()) {
-        return refuse(&console, &page_request, request, &why).await;
+    if let Some(reason) = foreign_origin(request.method(), request.headers()) {
+        return reject(&console, &page_request, request, &reason).await;
     }
     if !page_request.may_act() && !matches!(*request.method(), Method::GET | Method::HEAD) {
-        return refuse(&console, &page_request, request, page_request.texts().why_disabled).await;
+        return reject(&console, &page_request, request, page_request.texts().why_disabled).await;
     }
+
     next.run(request).await
 }
 
-/// Records a refused action and responds with the reason. The action is refused even if it cannot be recorded.
-async fn refuse(console: &Console, page_request: &PageRequest, request: Request, why: &str) -> Response {
+/// Records a rejected action and responds with the reason. The action is rejected even if it cannot be recorded.
+async fn reject(console: &Console, page_request: &PageRequest, request: Request, reason: &str) -> Response {
     let action = request
         .uri()
         .path()
         .strip_prefix("/console/act/")
         .and_then(|slug| slug.parse().ok());
     let body = to_bytes(request.into_body(), FORM_BYTES_MAX).await.unwrap_or_default();
-    let refused = new_record(&page_request.visitor, action, &Parameters::parse(&body));
-    if !console.refusal_limiter.allows(&refused.operator) {
+    let record = new_record(&page_request.visitor, action, &Parameters::parse(&body));
+
+    if !console.rejection_limiter.allows(&record.operator) {
         if let Some(more) = console.warnings.lets_through("refusals") {
-            let operator = refused.operator;
+            let operator = record.operator;
             tracing::warn!(
                 operator,
                 more,
-                "too many refused actions of this operator; some are not recorded"
+                "too many rejected actions of this operator; some are not recorded"
             );
         }
-    } else if let Err(error) = OperatorActions::new(console.client()).refused(&refused, why).await {
-        tracing::warn!(%error, "cannot record a refused action");
+    } else if let Err(error) = OperatorActions::new(console.client()).refused(&record, reason).await {
+        tracing::warn!(%error, "cannot record a rejected action");
     }
-    failure::refused(console, page_request.clone(), why).await
+
+    failure::denied(console, page_request.clone(), reason).await
 }
 
 async fn run_action(
@@ -199,13 +203,14 @@ async fn run_action(
     let Ok(action) = slug.parse() else {
         return failure::not_found(&console, page).await;
     };
-    crate::actions::run(ActionRequest {
+
+    let request = ActionRequest {
         console,
         page,
         action,
         form: Parameters::parse(&body),
-    })
-    .await
+    };
+    crate::actions::run(request).await
 }
 
 async fn not_found(console: ConsoleState, Extension(request): Extension<PageRequest>) -> Response {
@@ -214,10 +219,12 @@ async fn not_found(console: ConsoleState, Extension(request): Extension<PageRequ
 
 /// Stores the chosen language in a cookie for a year, and redirects back to the page.
 async fn choose_language(Extension(request): Extension<PageRequest>) -> Response {
-    let back = Some(request.query.get("back"))
-        .filter(|back| is_console_path(back))
-        .unwrap_or("/console");
+    let back = match request.query.get("back") {
+        path if is_console_path(path) => path,
+        _ => "/console",
+    };
     let language = Language::parse(request.query.get("to")).unwrap_or(request.language);
+
     // The cookie has no `Path`, so the browser applies it to the folder of this URL. That is the console's root, also
     // if a proxy serves the console at another path.
     let cookie = format!(
@@ -243,6 +250,7 @@ mod tests {
         for path in ["/console", "/console/orders/A%2F1?every=5", "/console?every=5"] {
             assert!(is_console_path(path), "{path:?}");
         }
+
         for path in [
             "",
             "//evil",
@@ -257,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn every_action_has_a_name_of_its_own() {
+    fn every_action_has_a_unique_slug() {
         for &action in Action::ALL {
             assert_eq!(action.slug().parse(), Ok(action));
             assert!(action.name().contains('.'));

@@ -49,6 +49,7 @@ pub(crate) fn process() -> ProcessRow {
         fired: 0,
         rescued: 0,
     };
+
     ProcessRow {
         heartbeat,
         seen_at: now(),
@@ -72,6 +73,7 @@ pub(crate) fn database() -> DatabaseState {
         owner: None,
     };
     let at = now() - Duration::from_secs(30);
+
     DatabaseState {
         mode: store::Mode::Closing,
         overview: Overview {
@@ -125,14 +127,13 @@ pub(crate) fn queues() -> Vec<QueueState> {
         ("1h", 96),
         ("2d", 7),
     ];
-    let lanes = lanes.map(|(lane, messages)| queue(&format!("overdue.v1.delay.{lane}"), Some(messages), 0));
-    lanes
-        .into_iter()
-        .chain([
-            queue("overdue.v1.due.0", Some(4), 2),
-            queue("overdue.v1.parked", Some(0), 1),
-        ])
-        .collect()
+
+    let mut queues = lanes
+        .map(|(lane, messages)| queue(&format!("overdue.v1.delay.{lane}"), Some(messages), 0))
+        .to_vec();
+    queues.push(queue("overdue.v1.due.0", Some(4), 2));
+    queues.push(queue("overdue.v1.parked", Some(0), 1));
+    queues
 }
 
 pub(crate) fn responding<T>(value: T) -> LastResponse<T> {
@@ -161,12 +162,13 @@ pub(crate) fn layout(
     };
     let headers = HeaderMap::from_iter([("accept-language".parse().unwrap(), language.code().parse().unwrap())]);
     let request = PageRequest::new(visitor, &"/console".parse().unwrap(), &headers);
-    let t = request.texts();
+
+    let texts = request.texts();
     let snapshot = Snapshot { database, queues };
     Layout {
         request,
-        t,
-        title: t.now.to_owned(),
+        texts,
+        title: texts.overview.to_owned(),
         snapshot,
         now: now(),
         notice: None,

@@ -1,11 +1,12 @@
 //! `Snapshots` keeps the state of the servers for all open pages: a process queries them once for all tabs, and not at
 //! all while no page is open.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use broker::{Broker, Management, QueueState, Topology};
 use database::Client;
+use parking_lot::Mutex;
 use store::{
     ActionRow, CircuitState, Mode, OperatorActions, Overview, ParkedGroup, ParkedTable, ProcessRow, Processes,
     RegisteredGateway, ShopOutage, ShopSearch, StoppedEndpoint, StoppedEndpoints, StoreError, Totals,
@@ -27,7 +28,10 @@ pub(crate) struct Snapshots {
 pub(crate) enum Queues {
     /// The management API, with the virtual host.
     Management(Management, String),
-    Amqp(Box<(Broker, Topology)>),
+    Amqp {
+        broker: Box<Broker>,
+        topology: Box<Topology>,
+    },
     /// The process has no access to RabbitMQ.
     NotConfigured,
 }
@@ -66,7 +70,7 @@ pub(crate) struct DatabaseState {
     pub(crate) gateways: Vec<RegisteredGateway>,
     /// Webhook endpoints whose deliveries are stopped.
     pub(crate) stopped: Vec<StoppedEndpoint>,
-    /// Actions of operators that have begun and not ended.
+    /// Operator actions that are still running.
     pub(crate) under_way: Vec<ActionRow>,
     /// Failure of the database with the shop's orders.
     pub(crate) shop_outage: Option<ShopOutage>,
@@ -82,7 +86,7 @@ const QUEUES_FRESH_FOR: Duration = Duration::from_secs(5);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Time for which a page waits for a refresh if it has an older snapshot to show.
-const WAIT: Duration = Duration::from_millis(50);
+const REFRESH_WAIT: Duration = Duration::from_millis(50);
 
 /// Number of completed minutes whose totals are loaded.
 pub(crate) const MINUTES: u32 = 60;
@@ -118,7 +122,10 @@ impl<T> LastResponse<T> {
 
     fn update(&mut self, response: Result<T, String>) {
         match response {
-            Ok(value) => (self.last, self.outage) = (Some((Arc::new(value), OffsetDateTime::now_utc())), None),
+            Ok(value) => {
+                self.last = Some((Arc::new(value), OffsetDateTime::now_utc()));
+                self.outage = None;
+            }
             Err(error) => {
                 let since = self
                     .outage
@@ -162,31 +169,33 @@ impl Snapshots {
         matches!(self.queues, Queues::Management(..))
     }
 
-    /// Returns the latest snapshot, and starts a refresh if it is old. The caller waits for the refresh only for `WAIT`
-    /// and otherwise gets the old snapshot, unless there is none yet or `renew` has marked it as outdated.
+    /// Returns the latest snapshot, and starts a refresh if it is stale. After `REFRESH_WAIT` the caller gets the stale
+    /// snapshot, unless there is none yet or `renew` has invalidated it.
     pub(crate) async fn latest(self: &Arc<Self>) -> Snapshot {
-        let refreshed_at = self.state().refreshed_at;
-        if refreshed_at.is_none_or(|at| at.elapsed() >= FRESH_FOR) {
+        let refreshed_at = self.state.lock().refreshed_at;
+        if is_stale(refreshed_at, FRESH_FOR) {
             let refresh = tokio::spawn(Arc::clone(self).refresh());
             let wait = if refreshed_at.is_some() {
-                WAIT
+                REFRESH_WAIT
             } else {
                 2 * RESPONSE_TIMEOUT
             };
             // A refresh that takes longer goes on in its task.
             let _ = timeout(wait, refresh).await;
         }
-        self.state().snapshot.clone()
+
+        self.state.lock().snapshot.clone()
     }
 
-    /// Refreshes the snapshot at once, because an action has changed something.
+    /// Refreshes the snapshot immediately, because an action has changed something.
     pub(crate) async fn renew(self: &Arc<Self>) {
-        self.state().refreshed_at = None;
+        self.state.lock().refreshed_at = None;
+
         let snapshots = Arc::clone(self);
         let refresh = async move {
-            // A refresh that is under way may have read the state before the action, so its result counts as outdated.
+            // Wait for a running refresh and invalidate its result, because it may have been read before the action.
             drop(snapshots.refreshing.lock().await);
-            snapshots.state().refreshed_at = None;
+            snapshots.state.lock().refreshed_at = None;
             snapshots.refresh().await;
         };
         let _ = timeout(RESPONSE_TIMEOUT, tokio::spawn(refresh)).await;
@@ -195,26 +204,21 @@ impl Snapshots {
     /// Queries the servers, unless another caller has just done so.
     async fn refresh(self: Arc<Self>) {
         let _refreshing = self.refreshing.lock().await;
-        let (is_old, queues_are_old) = {
-            let state = self.state();
-            let is_old = state.refreshed_at.is_none_or(|at| at.elapsed() >= FRESH_FOR);
-            let queues_are_old = state
-                .queues_refreshed_at
-                .is_none_or(|at| at.elapsed() >= QUEUES_FRESH_FOR);
-            (is_old, queues_are_old)
-        };
-        if !is_old {
+        if !is_stale(self.state.lock().refreshed_at, FRESH_FOR) {
             return;
         }
+
+        let queues_are_stale = is_stale(self.state.lock().queues_refreshed_at, QUEUES_FRESH_FOR);
         let queues = async {
-            if queues_are_old {
+            if queues_are_stale {
                 self.queues.query().await
             } else {
                 None
             }
         };
         let (database, queues) = tokio::join!(within_timeout(load_database_state(&self.client)), queues);
-        let mut state = self.state();
+
+        let mut state = self.state.lock();
         state.snapshot.database.update(database);
         state.refreshed_at = Some(Instant::now());
         if let Some(queues) = queues {
@@ -222,10 +226,10 @@ impl Snapshots {
             state.queues_refreshed_at = Some(Instant::now());
         }
     }
+}
 
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
+fn is_stale(refreshed_at: Option<Instant>, fresh_for: Duration) -> bool {
+    refreshed_at.is_none_or(|at| at.elapsed() >= fresh_for)
 }
 
 impl Queues {
@@ -233,9 +237,10 @@ impl Queues {
     async fn query(&self) -> Option<Result<Vec<QueueState>, String>> {
         let mut queues = match self {
             Self::Management(management, vhost) => within_timeout(management.queues(vhost)).await,
-            Self::Amqp(both) => within_timeout(broker::queue_depths(&both.1, &both.0)).await,
+            Self::Amqp { broker, topology } => within_timeout(broker::queue_depths(topology, broker)).await,
             Self::NotConfigured => return None,
         };
+
         if let Ok(queues) = &mut queues {
             queues.retain(|queue| queue.name.starts_with("overdue."));
             queues.sort_by(|one, other| one.name.cmp(&other.name));
@@ -247,7 +252,7 @@ impl Queues {
 async fn within_timeout<T, E: std::fmt::Display>(query: impl Future<Output = Result<T, E>>) -> Result<T, String> {
     match timeout(RESPONSE_TIMEOUT, query).await {
         Ok(response) => response.map_err(|error| error.to_string()),
-        Err(_) => Err(format!("no answer within {} s", RESPONSE_TIMEOUT.as_secs())),
+        Err(_) => Err(format!("no response within {} s", RESPONSE_TIMEOUT.as_secs())),
     }
 }
 
@@ -270,17 +275,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_last_answer_stays_and_an_outage_has_one_begin() {
+    fn outage_keeps_the_last_response_and_its_start_time() {
         let mut response = LastResponse::default();
         response.update(Ok(1));
+
         response.update(Err("refused".to_owned()));
         let since = response.outage.clone().unwrap().0;
         response.update(Err("silent".to_owned()));
-        assert_eq!(
-            (response.value(), response.outage.clone().unwrap()),
-            (Some(&1), (since, "silent".to_owned()))
-        );
+        assert_eq!(response.value(), Some(&1));
+        assert_eq!(response.outage, Some((since, "silent".to_owned())));
+
         response.update(Ok(2));
-        assert_eq!((response.value(), response.outage.clone()), (Some(&2), None));
+        assert_eq!(response.value(), Some(&2));
+        assert_eq!(response.outage, None);
     }
 }

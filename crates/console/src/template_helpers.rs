@@ -33,23 +33,23 @@ impl Layout {
         self.request.link(&format!("/console/parked/{id}"))
     }
 
-    /// Makes control characters and invisible characters of an untrusted text visible.
+    /// Makes control characters and invisible characters of an untrusted string visible.
     pub(crate) fn plain(&self, text: &str) -> String {
         plain(text)
     }
 
-    /// As [`Self::plain`]; a missing text is empty.
+    /// As [`Self::plain`]; `None` becomes an empty string.
     pub(crate) fn optional(&self, text: &Option<String>) -> String {
         plain(text.as_deref().unwrap_or_default())
     }
 
-    /// As [`Self::plain`]; a missing text is a dash.
+    /// As [`Self::plain`]; `None` becomes a dash.
     pub(crate) fn or_dash(&self, text: &Option<String>) -> String {
         plain(text.as_deref().unwrap_or("–"))
     }
 
-    /// As [`Self::plain`], for the first characters of a text.
-    pub(crate) fn beginning(&self, text: &str, characters_max: usize) -> String {
+    /// As [`Self::plain`], for the first characters of a string.
+    pub(crate) fn truncate(&self, text: &str, characters_max: usize) -> String {
         plain(&text.chars().take(characters_max).collect::<String>())
     }
 
@@ -83,41 +83,45 @@ impl Layout {
 
     pub(crate) fn time_of(&self, moment: &Moment) -> String {
         let Moment {
-            machine,
+            rfc3339,
             utc,
             distance,
-            is_ahead,
+            is_future,
         } = moment;
         let distance = duration_in(*distance, self.request.language);
-        let distance = fill(if *is_ahead { self.t.in_time } else { self.t.ago }, &[&distance]);
-        format!("<time datetime=\"{machine}\">{utc} UTC</time> <span class=\"ago\">{distance}</span>")
+        let distance = fill(
+            if *is_future { self.texts.in_time } else { self.texts.ago },
+            &[&distance],
+        );
+
+        format!("<time datetime=\"{rfc3339}\">{utc} UTC</time> <span class=\"ago\">{distance}</span>")
     }
 
     /// Returns a time as HTML, without its distance from now.
     pub(crate) fn time_only(&self, at: &OffsetDateTime) -> String {
-        let Moment { machine, utc, .. } = Moment::of(*at, self.now);
-        format!("<time datetime=\"{machine}\">{utc} UTC</time>")
+        let Moment { rfc3339, utc, .. } = Moment::of(*at, self.now);
+        format!("<time datetime=\"{rfc3339}\">{utc} UTC</time>")
     }
 
     /// Returns a time as HTML, to the millisecond.
     pub(crate) fn time_exact(&self, at: &OffsetDateTime) -> String {
-        let Moment { machine, utc, .. } = Moment::of(*at, self.now);
-        format!("<time datetime=\"{machine}\">{utc}.{:03} UTC</time>", at.millisecond())
+        let Moment { rfc3339, utc, .. } = Moment::of(*at, self.now);
+        format!("<time datetime=\"{rfc3339}\">{utc}.{:03} UTC</time>", at.millisecond())
     }
 
-    /// Fills one value into a text.
-    pub(crate) fn fill1(&self, text: &str, value: impl Display) -> String {
+    /// Inserts one untrusted value into a label.
+    pub(crate) fn fill_one(&self, text: &str, value: impl Display) -> String {
         plain(&fill(text, &[&value]))
     }
 
     pub(crate) fn progress(&self, handled: &i64, total: &i64) -> String {
-        fill(self.t.progress, &[&number(*handled.min(total)), &number(*total)])
+        fill(self.texts.progress, &[&number(*handled.min(total)), &number(*total)])
     }
 
     /// Returns the time, the operator and the duration of a check as HTML.
     pub(crate) fn ran(&self, at: &OffsetDateTime, by: &str, took: &str) -> String {
         let by = by.replace('&', "&amp;").replace('<', "&lt;");
-        fill(self.t.ran, &[&self.time(at), &by, &took])
+        fill(self.texts.ran, &[&self.time(at), &by, &took])
     }
 
     /// Returns the attribute that disables a button for users with the role `look`.
@@ -127,8 +131,8 @@ impl Layout {
 
     /// Returns the attribute that disables a button for users with the role `look`, or for everybody if there is
     /// a reason.
-    pub(crate) fn disabled_if(&self, why_not: &Option<String>) -> &'static str {
-        if why_not.is_some() {
+    pub(crate) fn disabled_if(&self, disabled_reason: &Option<String>) -> &'static str {
+        if disabled_reason.is_some() {
             " disabled"
         } else {
             self.disabled()
@@ -136,16 +140,20 @@ impl Layout {
     }
 
     /// Returns the help text below a button: the reason why the button is disabled, or `otherwise` if it is enabled.
-    pub(crate) fn hint<'a>(&'a self, why_not: &'a Option<String>, otherwise: &'a str) -> &'a str {
+    pub(crate) fn hint<'a>(&'a self, disabled_reason: &'a Option<String>, otherwise: &'a str) -> &'a str {
         if self.may_act() {
-            why_not.as_deref().unwrap_or(otherwise)
+            disabled_reason.as_deref().unwrap_or(otherwise)
         } else {
-            self.t.why_disabled
+            self.texts.why_disabled
         }
     }
 
     /// As `hint`, for a button that only the user's role can disable.
-    pub(crate) fn hint_of_role<'a>(&'a self, otherwise: &'a str) -> &'a str {
-        if self.may_act() { otherwise } else { self.t.why_disabled }
+    pub(crate) fn role_hint<'a>(&'a self, otherwise: &'a str) -> &'a str {
+        if self.may_act() {
+            otherwise
+        } else {
+            self.texts.why_disabled
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! Totals for the curves of a day or a month, shared by all open pages. Those of the hour are part of the snapshot.
+//! Totals for the charts of a day or a month, shared by all open pages. Those of the hour are part of the snapshot.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -35,22 +35,29 @@ impl TotalsCache {
     pub(crate) async fn get(
         &self,
         client: Option<&Client>,
-        (interval, count): (Duration, u32),
+        interval: Duration,
+        count: u32,
         now: OffsetDateTime,
     ) -> LastTotals {
         // The lock is held during the query, so that simultaneous requests wait for the same result.
         let mut entries = self.0.lock().await;
         let entry = entries.entry(interval).or_default();
-        if let Some(client) = client.filter(|_| entry.fresh_until.is_none_or(|until| until <= Instant::now())) {
-            let (error, fresh_for) = match store::totals(client, interval, count).await {
+
+        let is_stale = entry.fresh_until.is_none_or(|until| until <= Instant::now());
+        if is_stale && let Some(client) = client {
+            match store::totals(client, interval, count).await {
                 Ok(totals) => {
                     entry.last = Some((Arc::new(totals), now));
-                    (None, FRESH_FOR)
+                    entry.error = None;
+                    entry.fresh_until = Some(Instant::now() + FRESH_FOR);
                 }
-                Err(error) => (Some(error.to_string()), RETRY_AFTER),
-            };
-            (entry.error, entry.fresh_until) = (error, Some(Instant::now() + fresh_for));
+                Err(error) => {
+                    entry.error = Some(error.to_string());
+                    entry.fresh_until = Some(Instant::now() + RETRY_AFTER);
+                }
+            }
         }
+
         entry.clone()
     }
 }

@@ -4,12 +4,13 @@ use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
 use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use argon2::Argon2;
 use argon2::password_hash::rand_core::OsRng;
 use argon2::password_hash::{PasswordHash, PasswordHasher, PasswordVerifier, SaltString};
 use governor::{DefaultKeyedRateLimiter, Quota, RateLimiter};
+use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
 use support::text;
 use tokio::sync::Semaphore;
@@ -25,7 +26,7 @@ pub struct Users {
     logins: Mutex<HashMap<[u8; 32], Option<String>>>,
     /// Secret of this process that makes the fingerprints useless outside it.
     pepper: [u8; 32],
-    /// Limits how many passwords are hashed at once, so that logins leave CPU time for closing orders.
+    /// Limits how many passwords are hashed concurrently, so that logins leave CPU time for closing orders.
     hashing: Arc<Semaphore>,
     /// Limits guesses by address and name. Behind a proxy all users have the same address, so a limit by address alone
     /// would let one attacker lock out everybody.
@@ -64,9 +65,10 @@ impl Users {
 
     /// Reads a TOML file that has a table with role and password for each user.
     pub fn read(file: &Path) -> Result<Self, InvalidUsers> {
-        let bad = |reason: String| InvalidUsers(format!("{}: {reason}", file.display()));
-        let text = text::read(file).map_err(|error| bad(error.to_string()))?;
-        let users = Self::parse(&text).map_err(|InvalidUsers(reason)| bad(reason))?;
+        let invalid = |reason: String| InvalidUsers(format!("{}: {reason}", file.display()));
+        let text = text::read(file).map_err(|error| invalid(error.to_string()))?;
+        let users = Self::parse(&text).map_err(|InvalidUsers(reason)| invalid(reason))?;
+
         Ok(Self {
             source: Some(file.to_owned()),
             ..users
@@ -104,23 +106,21 @@ impl Users {
         from: Option<IpAddr>,
     ) -> Result<Option<Role>, TooManyAttempts> {
         let credentials = self.fingerprint(name, password);
-        let earlier = self
-            .logins
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .get(&credentials)
-            .cloned();
-        if let Some(user) = earlier {
+        let cached = self.logins.lock().get(&credentials).cloned();
+        if let Some(user) = cached {
             return Ok(user.map(|name| self.role_of(&name)));
         }
+
         self.attempts.retain_recent();
         let limited_name = name.chars().take(NAME_BYTES_MAX).collect();
         self.attempts
             .check_key(&(from, limited_name))
             .map_err(|_| TooManyAttempts)?;
+
         let user = self.is_password_of(name, password).await.then(|| name.to_owned());
         let role = user.as_deref().map(|name| self.role_of(name));
-        let mut logins = self.logins.lock().unwrap_or_else(PoisonError::into_inner);
+
+        let mut logins = self.logins.lock();
         if logins.len() >= LOGINS_MAX {
             logins.clear();
         }
@@ -141,8 +141,10 @@ impl Users {
     }
 
     async fn verify(&self, hash: &str, password: &str) -> bool {
-        let (hash, password) = (hash.to_owned(), password.to_owned());
+        let hash = hash.to_owned();
+        let password = password.to_owned();
         let permit = Arc::clone(&self.hashing).acquire_owned().await;
+
         let matches_hash = move || {
             // The thread holds the permit, because it goes on hashing when the client disconnects.
             let _permit = permit;
@@ -184,12 +186,14 @@ mod tests {
             "[alice]\nrole = \"act\"\npassword = \"{hash}\"\n[bob]\nrole = \"look\"\n"
         ))
         .unwrap();
+
         assert_eq!(users.log_in("alice", "correct horse", None).await, Ok(Some(Role::Act)));
         assert_eq!(
             users.log_in("alice", "correct horse", None).await,
             Ok(Some(Role::Act)),
             "from the stored result"
         );
+
         for (name, password) in [
             ("alice", "Correct horse"),
             ("alice", ""),
@@ -198,10 +202,10 @@ mod tests {
         ] {
             assert_eq!(users.log_in(name, password, None).await, Ok(None), "{name}");
         }
-        assert_eq!(
-            (users.role_of("alice"), users.role_of("bob"), users.role_of("carol")),
-            (Role::Act, Role::Look, Role::Look)
-        );
+
+        assert_eq!(users.role_of("alice"), Role::Act);
+        assert_eq!(users.role_of("bob"), Role::Look);
+        assert_eq!(users.role_of("carol"), Role::Look);
     }
 
     #[tokio::test]
@@ -212,17 +216,21 @@ mod tests {
         ))
         .unwrap();
         let from = |address: &str| Some(address.parse().unwrap());
-        let mut refused = 0;
+
+        let mut rejected = 0;
         for guess in 0..25 {
-            refused +=
-                usize::from(users.log_in("alice", &guess.to_string(), from("10.0.0.1")).await == Err(TooManyAttempts));
+            if users.log_in("alice", &guess.to_string(), from("10.0.0.1")).await == Err(TooManyAttempts) {
+                rejected += 1;
+            }
         }
-        assert!(refused > 0);
+        assert!(rejected > 0);
+
         assert_eq!(
             users.log_in("alice", "x", from("10.0.0.2")).await,
             Ok(None),
             "another address has its own limit"
         );
+
         // Behind a proxy, other users have the same address.
         let bob = async |password| users.log_in("bob", password, from("10.0.0.1")).await;
         for _ in 0..50 {
@@ -236,9 +244,10 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_password_in_a_file_of_its_own_is_accepted_and_can_be_changed() {
+    async fn password_file_is_read_and_reloaded() {
         let folder = std::env::temp_dir().join(format!("overdue-password-file-{}", std::process::id()));
-        let (list, secret) = (folder.join("users.toml"), folder.join("secret"));
+        let list = folder.join("users.toml");
+        let secret = folder.join("secret");
         std::fs::create_dir_all(&folder).unwrap();
         std::fs::write(
             &list,
@@ -246,15 +255,18 @@ mod tests {
         )
         .unwrap();
         std::fs::write(&secret, "\u{feff}correct horse\r\n").unwrap();
+
         let users = Users::read(&list).unwrap();
         assert_eq!(users.log_in("alice", "correct horse", None).await, Ok(Some(Role::Act)));
         assert_eq!(users.log_in("alice", "battery staple", None).await, Ok(None));
         assert_eq!(users.log_in("bob", "correct horse", None).await, Ok(None));
         assert!(users.reload_if_changed().is_none());
+
         std::fs::write(&secret, "battery staple").unwrap();
         let users = users.reload_if_changed().unwrap();
         assert_eq!(users.log_in("alice", "battery staple", None).await, Ok(Some(Role::Act)));
         assert_eq!(users.log_in("alice", "correct horse", None).await, Ok(None));
+
         std::fs::remove_dir_all(&folder).unwrap();
     }
 
@@ -264,22 +276,23 @@ mod tests {
     }
 
     #[test]
-    fn a_hash_counts_against_the_limit_after_its_client_has_left() {
+    fn hashing_keeps_its_permit_after_the_client_disconnects() {
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_time()
             .max_blocking_threads(1)
             .build()
             .unwrap();
         let users = Users::parse("[alice]\nrole = \"act\"").unwrap();
+
         // The only thread for hashes is kept busy, so that the hash cannot end.
         let (release, released) = std::sync::mpsc::channel::<()>();
         runtime.spawn_blocking(move || released.recv());
-        let left = runtime
+
+        let result = runtime
             .block_on(async { tokio::time::timeout(std::time::Duration::ZERO, users.verify(DECOY_HASH, "x")).await });
-        assert_eq!(
-            (left.is_err(), users.hashing.available_permits()),
-            (true, HASHING_MAX - 1)
-        );
+
+        assert!(result.is_err());
+        assert_eq!(users.hashing.available_permits(), HASHING_MAX - 1);
         drop(release);
     }
 }

@@ -76,26 +76,31 @@ pub(crate) fn parse(text: &str) -> Result<BTreeMap<String, User>, InvalidUsers> 
     // The error's `Display` would quote the line, which may contain a password.
     let entries: BTreeMap<String, Entry> = toml::from_str(text).map_err(|error| {
         let line = error.span().map(|span| text::line_at(text, span.start));
-        let place = line.map_or(String::new(), |line| format!("line {line}: "));
-        InvalidUsers(format!("{place}{}", error.message()))
+        let location = line.map_or(String::new(), |line| format!("line {line}: "));
+        InvalidUsers(format!("{location}{}", error.message()))
     })?;
+
     if entries.is_empty() {
         return Err(InvalidUsers(
             "the file lists no users; docs/console.md has an example".to_owned(),
         ));
     }
-    entries
-        .into_iter()
-        .map(|(name, entry)| user(&name, entry).map(|user| (name, user)).map_err(InvalidUsers))
-        .collect()
+
+    let mut users = BTreeMap::new();
+    for (name, entry) in entries {
+        let user = parse_user(&name, entry).map_err(InvalidUsers)?;
+        users.insert(name, user);
+    }
+    Ok(users)
 }
 
-fn user(name: &str, entry: Entry) -> Result<User, String> {
+fn parse_user(name: &str, entry: Entry) -> Result<User, String> {
     if name.is_empty() || name.len() > NAME_BYTES_MAX || name.contains(':') || name.chars().any(char::is_control) {
         return Err(format!(
             "a user name must have 1 to {NAME_BYTES_MAX} bytes, without colons and control characters: {name:?}"
         ));
     }
+
     let password = match (entry.password, entry.password_file) {
         (Some(_), Some(_)) => return Err(format!("{name} has both `password` and `password_file`: remove one")),
         (Some(hash), None) if PasswordHash::new(&hash).is_err() => {
@@ -110,6 +115,7 @@ fn user(name: &str, entry: Entry) -> Result<User, String> {
         ),
         (None, None) => None,
     };
+
     Ok(User {
         role: entry.role,
         password,
@@ -121,6 +127,7 @@ fn read_password(file: &Path) -> Result<Password, String> {
     if !file.metadata().map_err(|error| error.to_string())?.is_file() {
         return Err("it is not a regular file".to_owned());
     }
+
     let text = text::read(file).map_err(|error| error.to_string())?;
     let password = text::without_line_end(&text);
     if password.contains('\n') || password.chars().count() < PASSWORD_CHARACTERS_MIN {
@@ -128,10 +135,12 @@ fn read_password(file: &Path) -> Result<Password, String> {
             "it must contain one line of at least {PASSWORD_CHARACTERS_MIN} characters"
         ));
     }
+
     // Otherwise the hash itself would be the password, and hashes are not kept secret.
     if password.starts_with("$argon2") {
         return Err("it contains a hash; put the password itself there, or the hash into `password`".to_owned());
     }
+
     Ok(Password::digest_of(password))
 }
 
@@ -144,22 +153,24 @@ mod tests {
     }
 
     #[test]
-    fn errors_of_the_file_contain_no_passwords() {
+    fn parse_errors_name_the_cause_but_no_password() {
         assert!(error_of("").contains("lists no users"));
         assert!(error_of("[alice]\nrole = \"act\"\npassword = \"hunter2\"").contains("not a hash"));
         assert!(error_of("[alice]\nrole = \"root\"").contains("line 2"));
         assert!(error_of("[alice]\nrole = \"act\"\npasword = \"x\"").contains("line 3"));
         assert!(error_of("[\"a:b\"]\nrole = \"look\"").contains("colon"));
+
         let leak = error_of("[alice]\nrole = \"act\"\npassword = hunter2");
         assert!(leak.contains("line 3") && !leak.contains("hunter2"), "{leak}");
     }
 
     #[test]
-    fn a_password_file_that_cannot_be_used_is_named_with_the_cause() {
+    fn invalid_password_file_is_reported_with_the_cause() {
         let file = std::env::temp_dir().join(format!("overdue-unfit-password-{}", std::process::id()));
         let users = format!("[alice]\nrole = \"act\"\npassword_file = '{}'\n", file.display());
         assert!(error_of(&users).contains("No such file"));
         assert!(error_of(&format!("{users}password = \"x\"")).contains("both"));
+
         for (content, cause) in [
             ("", "at least 8"),
             ("short\n", "at least 8"),
@@ -173,6 +184,7 @@ mod tests {
                 "{error}"
             );
         }
+
         std::fs::remove_file(&file).unwrap();
     }
 }

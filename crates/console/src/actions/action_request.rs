@@ -27,8 +27,24 @@ pub(crate) struct ActionRequest {
 /// ID of an action's row in `operator_actions`.
 pub(super) type ActionId = i64;
 
-/// Result of an action, as a sentence about the new state or the error, and the number of items handled.
-pub(super) type Outcome = (Result<String>, i64);
+/// Outcome of an action, as it is stored in `operator_actions`.
+pub(super) struct Outcome {
+    /// Sentence that describes the new state, or the error.
+    pub(super) result: Result<String>,
+    /// Number of items that the action handled.
+    pub(super) count: i64,
+}
+
+impl Outcome {
+    /// Returns the outcome of an action on a single item.
+    pub(super) fn single(result: Result<String>) -> Self {
+        let count = if result.is_ok() { 1 } else { 0 };
+        Self { result, count }
+    }
+}
+
+/// Length at which an operator's note is truncated.
+const NOTE_CHARACTERS_MAX: usize = 1_000;
 
 /// Maximum time for which a response waits for an action that runs in the background.
 const RESPONSE_DELAY_MAX: Duration = Duration::from_secs(1);
@@ -41,8 +57,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_millis(500);
 const END_ATTEMPTS: u32 = 5;
 
 impl ActionRequest {
-    /// Returns the value of a form field, or an empty text. The value is not trimmed, because blanks may be part of a
-    /// name.
+    /// Returns the value of a form field, or an empty string. It is not trimmed, because a name may contain spaces.
     pub(super) fn field(&self, name: &str) -> &str {
         self.form.exact(name).unwrap_or_default()
     }
@@ -60,7 +75,8 @@ impl ActionRequest {
         let note = self
             .form
             .optional("note")
-            .map(|note| note.chars().take(1_000).collect());
+            .map(|note| note.chars().take(NOTE_CHARACTERS_MAX).collect());
+
         NewAction {
             note,
             ..new_record(&self.page.visitor, Some(self.action), &self.form)
@@ -83,20 +99,21 @@ impl ActionRequest {
             ActionStart::Started(id) => id,
             ActionStart::AlreadyRunning(id) => return Ok(id),
         };
+
         let result = work.await;
-        let NewAction {
-            operator,
-            action,
-            subject,
-            ..
-        } = record;
-        let done = result.is_ok();
-        tracing::info!(operator, action, subject, done, "operator action ended");
-        record_end(&actions, id, (result, i64::from(done))).await;
+
+        tracing::info!(
+            operator = record.operator,
+            action = record.action,
+            subject = record.subject,
+            done = result.is_ok(),
+            "operator action ended"
+        );
+        record_end(&actions, id, Outcome::single(result)).await;
         Ok(id)
     }
 
-    /// As [`Self::execute`], for an action that can take long. The action runs in a task of its own, and the response
+    /// As [`Self::execute`], for an action that can take long. The action runs in a separate task, and the response
     /// waits for it at most `RESPONSE_DELAY_MAX`; after that, the page shows its progress. The process waits for the
     /// task before it exits. `work` receives the action's ID and a counter for the items that it has handled.
     pub(super) async fn execute_in_background<F: Future<Output = Outcome> + Send + 'static>(
@@ -109,35 +126,33 @@ impl ActionRequest {
             ActionStart::Started(id) => id,
             ActionStart::AlreadyRunning(id) => return Ok(id),
         };
+
         let progress = Arc::new(BulkProgress::new(self.console.context.shutdown.clone()));
         let work = work(id, Arc::clone(&progress));
+
         let task = self.console.context.tasks.spawn(async move {
             tokio::pin!(work);
             let mut ticks = interval(PROGRESS_INTERVAL);
-            let (result, count) = loop {
+            let outcome = loop {
                 tokio::select! {
                     outcome = &mut work => break outcome,
                     _ = ticks.tick() => {
-                        let _ = actions.progress(id, signed(progress.handled())).await;
+                        let _ = actions.progress(id, to_bigint(progress.handled())).await;
                     }
                 }
             };
-            let NewAction {
-                operator,
-                action,
-                subject,
-                ..
-            } = record;
+
             tracing::info!(
-                operator,
-                action,
-                subject,
-                count,
-                done = result.is_ok(),
+                operator = record.operator,
+                action = record.action,
+                subject = record.subject,
+                count = outcome.count,
+                done = outcome.result.is_ok(),
                 "operator action ended"
             );
-            record_end(&actions, id, (result, count)).await;
+            record_end(&actions, id, outcome).await;
         });
+
         let _ = timeout(RESPONSE_DELAY_MAX, task).await;
         Ok(id)
     }
@@ -145,14 +160,15 @@ impl ActionRequest {
 
 /// Stores the result of an action in its row. If all attempts fail, the row stays `begun`, and the console later shows
 /// the action as abandoned.
-async fn record_end(actions: &OperatorActions, id: ActionId, (result, handled): Outcome) {
-    let (end, after) = match result {
+async fn record_end(actions: &OperatorActions, id: ActionId, outcome: Outcome) {
+    let (end, after) = match outcome.result {
         Ok(after) => (ActionEnd::Done, after),
         Err(error) => (ActionEnd::Failed, error.to_string()),
     };
+
     let mut delays = Policy::RECONNECT.delays();
     for attempts_left in (0..END_ATTEMPTS).rev() {
-        match actions.end(id, end, &after, handled).await {
+        match actions.end(id, end, &after, outcome.count).await {
             Ok(()) => return,
             Err(error) if attempts_left == 0 => {
                 tracing::warn!(%error, id, after, "cannot record the result of an operator action");
@@ -163,6 +179,6 @@ async fn record_end(actions: &OperatorActions, id: ActionId, (result, handled): 
 }
 
 /// Converts a count for PostgreSQL, which has no unsigned integers.
-pub(super) fn signed(count: u64) -> i64 {
+pub(super) fn to_bigint(count: u64) -> i64 {
     i64::try_from(count).unwrap_or(i64::MAX)
 }

@@ -9,7 +9,7 @@ use tokio::time::timeout;
 use worker::BulkError;
 
 use super::action::Action;
-use super::action_request::{ActionId, ActionRequest};
+use super::action_request::{ActionId, ActionRequest, Outcome};
 use crate::console::Console;
 
 /// Maximum duration of a check.
@@ -28,37 +28,31 @@ pub(super) async fn run(request: &ActionRequest) -> Result<ActionId> {
         note: None,
         ..request.record()
     };
-    let (console, operator) = (Arc::clone(&request.console), record.operator.clone());
-    let work = move |_, _| async move {
-        let result = check(&console, name, &operator).await;
-        let handled = i64::from(result.is_ok());
-        (result, handled)
-    };
+
+    let console = Arc::clone(&request.console);
+    let operator = record.operator.clone();
+    let work = move |_, _| async move { Outcome::single(check(&console, name, &operator).await) };
     request.execute_in_background(record, work).await
 }
 
 async fn check(console: &Console, name: &str, operator: &str) -> Result<String> {
-    let (runner, started) = (&console.context.checks, Instant::now());
+    let runner = &console.context.checks;
+    let started = Instant::now();
     let run = if name == "doctor" {
         runner.doctor()
     } else {
         runner.audit()
     };
-    let too_slow = || {
-        format!(
-            "not finished within {} s; run `overdue {name}` in a shell",
-            CHECK_TIMEOUT.as_secs()
-        )
-    };
-    let ended = console
-        .context
-        .shutdown
+
+    let shutdown = &console.context.shutdown;
+    let timeout_s = CHECK_TIMEOUT.as_secs();
+    let report = shutdown
         .run_until_cancelled(timeout(CHECK_TIMEOUT, run))
-        .await;
-    let report = ended
+        .await
         .ok_or(BulkError::Stopped)?
-        .with_context(too_slow)?
+        .with_context(|| format!("not finished within {timeout_s} s; run `overdue {name}` in a shell"))?
         .map_err(Error::msg)?;
+
     Checks::new(console.client())
         .keep(name, operator, started.elapsed(), &report)
         .await?;

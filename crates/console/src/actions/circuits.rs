@@ -1,4 +1,4 @@
-//! Actions of the page of gateways and webhooks: probe an open circuit breaker now, and stop or resume an endpoint.
+//! Actions on gateways and webhooks: probe an open circuit breaker now, and stop or resume an endpoint.
 
 use anyhow::{Result, bail, ensure};
 use store::{CircuitTarget, Processes, StoppedEndpoints};
@@ -15,11 +15,13 @@ pub(super) async fn probe(request: &ActionRequest) -> Result<String> {
         "endpoint" => CircuitTarget::Endpoint,
         _ => bail!("the kind must be gateway or endpoint"),
     };
+
     let name = request.field("name");
     ensure!(
         (1..=NAME_BYTES_MAX).contains(&name.len()),
         "the name must have 1 to {NAME_BYTES_MAX} bytes"
     );
+
     Processes::new(request.console.client())
         .request_probe(target, name, &request.page.visitor.name)
         .await?;
@@ -32,6 +34,7 @@ pub(super) async fn stop(request: &ActionRequest) -> Result<String> {
     let was_running = endpoints
         .stop(request.field("name"), reason, &request.page.visitor.name)
         .await?;
+
     ensure!(was_running, "the endpoint is already stopped");
     Ok("stopped; deliveries end within two seconds".to_owned())
 }

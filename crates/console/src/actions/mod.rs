@@ -21,18 +21,20 @@ pub use self::action::Action;
 use self::action_request::ActionId;
 pub(crate) use self::action_request::ActionRequest;
 pub(crate) use self::subject::new_record;
-use self::subject::subject_and_page;
+use self::subject::result_page;
 use crate::page::failure;
 
 /// Runs the action of a submitted form and redirects to the page that shows its result.
 pub(crate) async fn run(request: ActionRequest) -> Response {
-    let (_, back) = subject_and_page(request.action, &request.form);
+    let back = result_page(request.action, &request.form);
     let id = match dispatch(&request).await {
         Ok(id) => id,
         Err(error) => return failure::failed(&request.console, request.page, &error.to_string(), &back).await,
     };
+
     // The snapshot is renewed first, so that the page shows the effect.
     request.console.snapshots.renew().await;
+
     let separator = if back.contains('?') { '&' } else { '?' };
     Redirect::to(&request.page.link(&format!("{back}{separator}done={id}"))).into_response()
 }

@@ -1,4 +1,4 @@
-//! Actions of an order's page: close it now, extend its deadline, or have a worker check it.
+//! Actions on an order: close it now, extend its deadline, or have a worker check it.
 
 use std::time::Duration;
 
@@ -16,18 +16,24 @@ const CLOSE_WAIT_MAX: Duration = Duration::from_secs(2);
 /// Maximum extension of a deadline in one step: a year.
 const EXTENSION_MINUTES_MAX: i64 = 525_600;
 
+/// Length at which a reason for the order log is truncated.
+const REASON_CHARACTERS_MAX: usize = 500;
+
 /// Closes a pending order by making it due now. The usual rules then apply, so an order that was paid is not closed.
 pub(super) async fn close(request: &ActionRequest) -> Result<ActionId> {
-    let (id, order, record) = prepare(request).await?;
-    let (console, operator, reason) = (
-        &request.console,
-        request.operator(),
-        reason(request, "closed from the console"),
-    );
+    let console = &request.console;
+    let id = OrderId::new(request.field("order"))?;
+    let order = load(console, &id).await?;
+    let record = action_record(request, &order);
+    let operator = request.operator();
+    let reason = reason(request, "closed from the console");
+
     let work = async {
         console.check_orders_are_local()?;
         ensure!(order.status == "pending", "the order is {}", order.status);
+
         shop::make_due(&mut *console.context.pool.get().await?, &id, &reason, Some(&operator)).await?;
+
         // `PassiveClose` settles the order in this process, so that the response can show the result. Without it, a
         // worker settles the order.
         if let Some(passive) = &console.context.passive {
@@ -38,14 +44,20 @@ pub(super) async fn close(request: &ActionRequest) -> Result<ActionId> {
             };
             passive.settle_if_due(&id, Some(actor), CLOSE_WAIT_MAX).await;
         }
+
         Ok(state_text(&load(console, &id).await?))
     };
+
     request.execute(record, work).await
 }
 
 pub(super) async fn extend(request: &ActionRequest) -> Result<ActionId> {
-    let (id, order, record) = prepare(request).await?;
-    let (console, reason) = (&request.console, reason(request, "extended from the console"));
+    let console = &request.console;
+    let id = OrderId::new(request.field("order"))?;
+    let order = load(console, &id).await?;
+    let record = action_record(request, &order);
+    let reason = reason(request, "extended from the console");
+
     let work = async {
         console.check_orders_are_local()?;
         let minutes = request.form.get("minutes").parse().unwrap_or(0);
@@ -53,6 +65,7 @@ pub(super) async fn extend(request: &ActionRequest) -> Result<ActionId> {
             (1..=EXTENSION_MINUTES_MAX).contains(&minutes),
             "extend by 1 to {EXTENSION_MINUTES_MAX} minutes"
         );
+
         let deadline = order.payment_deadline.checked_add(time::Duration::minutes(minutes));
         let deadline = Deadline::at(deadline.context("the new deadline is too far away")?);
         shop::extend(
@@ -63,32 +76,35 @@ pub(super) async fn extend(request: &ActionRequest) -> Result<ActionId> {
             Some(&request.operator()),
         )
         .await?;
+
         Ok(state_text(&load(console, &id).await?))
     };
+
     request.execute(record, work).await
 }
 
 /// Publishes a timeout message for an order, so that a worker checks it now. The order closes only if it is due.
 pub(super) async fn check_again(request: &ActionRequest) -> Result<ActionId> {
-    let (id, _, record) = prepare(request).await?;
+    let id = OrderId::new(request.field("order"))?;
+    let order = load(&request.console, &id).await?;
+    let record = action_record(request, &order);
+
     let work = async {
         let mut connection = request.console.context.pool.get().await?;
         let now = database::read_clock(&mut connection).await?;
         outbox::arm(&mut connection, &id, Deadline::at(now)).await?;
         Ok("a worker checks the order in a moment".to_owned())
     };
+
     request.execute(record, work).await
 }
 
-/// Loads the order that the form names. Returns its ID, the order, and the row for `operator_actions`, which includes
-/// the order's state before the action.
-async fn prepare(request: &ActionRequest) -> Result<(OrderId, OrderView, NewAction)> {
-    let id = OrderId::new(request.field("order"))?;
-    let order = load(&request.console, &id).await?;
+/// Builds the row for `operator_actions`, with the order's state before the action.
+fn action_record(request: &ActionRequest, order: &OrderView) -> NewAction {
     let mut record = request.record();
     record.note = record.note.or_else(|| request.form.optional("why").map(str::to_owned));
-    record.before = Some(state_text(&order));
-    Ok((id, order, record))
+    record.before = Some(state_text(order));
+    record
 }
 
 async fn load(console: &Console, id: &OrderId) -> Result<OrderView> {
@@ -101,11 +117,6 @@ fn state_text(order: &OrderView) -> String {
 
 /// Returns the reason for the order log: the operator's text from the form field `why`, or else `default`.
 fn reason(request: &ActionRequest, default: &str) -> String {
-    request
-        .form
-        .optional("why")
-        .unwrap_or(default)
-        .chars()
-        .take(500)
-        .collect()
+    let reason = request.form.optional("why").unwrap_or(default);
+    reason.chars().take(REASON_CHARACTERS_MAX).collect()
 }

@@ -9,7 +9,7 @@ use store::{NewAction, OperatorActions, ParkedFilter, ParkedState, ParkedTable};
 use worker::{BulkProgress, ParkedSelection, RequeueResult, move_parked, requeue};
 
 use super::action::Action;
-use super::action_request::{ActionId, ActionRequest, signed};
+use super::action_request::{ActionId, ActionRequest, Outcome, to_bigint};
 use crate::page::parked::selection::selected_messages;
 
 /// Requeues, drops or restores the messages of a form.
@@ -24,30 +24,41 @@ pub(super) async fn run(request: &ActionRequest) -> Result<ActionId> {
             dropped_by(request, id).await?
         }
     };
+
     let table = ParkedTable::new(request.console.client());
-    // A requeue uses only `from`, to count its messages.
-    let (from, to, verb) = match request.action {
-        Action::ParkedRestore => (ParkedState::Dropped, ParkedState::Held, "restored"),
-        _ => (ParkedState::Held, ParkedState::Dropped, "dropped"),
+    let is_restore = request.action == Action::ParkedRestore;
+    let from = if is_restore {
+        ParkedState::Dropped
+    } else {
+        ParkedState::Held
     };
-    record.total = Some(
-        table
-            .count_up_to(&selection.filter, from, selection.until, i64::MAX)
-            .await?,
-    );
+    let total = table
+        .count_up_to(&selection.filter, from, selection.until, i64::MAX)
+        .await?;
+    record.total = Some(total);
+
     if request.action == Action::ParkedRequeue {
         return requeue_selected(request, record, table, selection).await;
     }
+
+    let (to, verb) = if is_restore {
+        (ParkedState::Held, "restored")
+    } else {
+        (ParkedState::Dropped, "dropped")
+    };
     let operator = record.operator.clone();
     let work = move |id, progress: Arc<BulkProgress>| async move {
         match move_parked(&table, &selection, (from, to), &changed_by(&operator, id), &progress).await {
-            Ok(count) => (Ok(format!("{count} {verb}")), signed(count)),
+            Ok(count) => Outcome {
+                result: Ok(format!("{count} {verb}")),
+                count: to_bigint(count),
+            },
             Err(error) => {
                 let checked = progress.handled();
-                (
-                    Err(anyhow!("{checked} checked before this error: {error}")),
-                    signed(checked),
-                )
+                Outcome {
+                    result: Err(anyhow!("{checked} checked before this error: {error}")),
+                    count: to_bigint(checked),
+                }
             }
         }
     };
@@ -56,10 +67,12 @@ pub(super) async fn run(request: &ActionRequest) -> Result<ActionId> {
 
 /// Returns the messages that an earlier action has dropped.
 async fn dropped_by(request: &ActionRequest, id: ActionId) -> Result<ParkedSelection> {
-    let row = OperatorActions::new(request.console.client()).get(id).await?;
-    let row = row
+    let row = OperatorActions::new(request.console.client())
+        .get(id)
+        .await?
         .filter(|row| row.action.action == Action::ParkedDrop.name())
         .context("no such action")?;
+
     let filter = ParkedFilter {
         changed_by: Some(changed_by(&row.action.operator, id)),
         ..ParkedFilter::default()
@@ -76,13 +89,11 @@ async fn requeue_selected(
     table: ParkedTable,
     selection: ParkedSelection,
 ) -> Result<ActionId> {
-    let broker = request
-        .console
-        .context
-        .broker
-        .clone()
-        .context(request.page.texts().why_no_broker)?;
-    let (operator, confirm_timeout) = (record.operator.clone(), request.console.context.confirm_timeout);
+    let context = &request.console.context;
+    let broker = context.broker.clone().context(request.page.texts().why_no_broker)?;
+    let confirm_timeout = context.confirm_timeout;
+    let operator = record.operator.clone();
+
     let work = move |id, progress: Arc<BulkProgress>| async move {
         let mut publisher = Publisher::new(broker, Publisher::SHARED, confirm_timeout);
         let RequeueResult { count, unknown, ended } = requeue(
@@ -94,13 +105,18 @@ async fn requeue_selected(
         )
         .await;
         publisher.close().await;
+
         let result = match (ended, unknown) {
             (Err(error), _) => Err(anyhow!("{count} requeued before this error: {error}")),
             (Ok(()), Some(kind)) => Err(anyhow!("{count} requeued; the others stay parked: {kind}")),
             (Ok(()), None) => Ok(format!("{count} requeued")),
         };
-        (result, signed(count))
+        Outcome {
+            result,
+            count: to_bigint(count),
+        }
     };
+
     request.execute_in_background(record, work).await
 }
 

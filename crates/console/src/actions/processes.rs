@@ -1,4 +1,4 @@
-//! Action of the page of processes.
+//! Actions on processes.
 
 use anyhow::{Result, ensure};
 use store::Processes;

@@ -1,4 +1,4 @@
-//! Actions of the page of refunds: resolve or retry a refund, and accept or return a payment that needs an operator.
+//! Actions on refunds: resolve or retry a refund, and accept or return a payment that needs an operator.
 
 use anyhow::{Context, Result, ensure};
 use order::OrderId;
@@ -11,7 +11,10 @@ use super::action_request::{ActionId, ActionRequest};
 /// Marks a refund as resolved outside Overdue. The operator must explain how in a note.
 pub(super) async fn resolve(request: &ActionRequest) -> Result<ActionId> {
     let note = format!("{} ({})", required_note(request)?, request.page.visitor.name);
-    let (refunds, refund_no, record) = prepare(request).await;
+    let refunds = Refunds::new(request.console.client());
+    let refund_no = request.field("refund_no");
+    let record = action_record(request, &refunds, refund_no).await;
+
     let work = async {
         ensure!(
             refunds.resolve(refund_no, &note).await?,
@@ -19,11 +22,15 @@ pub(super) async fn resolve(request: &ActionRequest) -> Result<ActionId> {
         );
         Ok("resolved".to_owned())
     };
+
     request.execute(record, work).await
 }
 
 pub(super) async fn retry(request: &ActionRequest) -> Result<ActionId> {
-    let (refunds, refund_no, record) = prepare(request).await;
+    let refunds = Refunds::new(request.console.client());
+    let refund_no = request.field("refund_no");
+    let record = action_record(request, &refunds, refund_no).await;
+
     let work = async {
         ensure!(
             refunds.retry(refund_no).await?,
@@ -31,26 +38,31 @@ pub(super) async fn retry(request: &ActionRequest) -> Result<ActionId> {
         );
         Ok("the refund is requested again".to_owned())
     };
+
     request.execute(record, work).await
 }
 
 /// Accepts or returns a payment that Overdue could not credit by itself.
 pub(super) async fn decide(request: &ActionRequest) -> Result<ActionId> {
     let reason = required_note(request)?.to_owned();
-    let (refunds, refund_no, record) = prepare(request).await;
+    let refunds = Refunds::new(request.console.client());
+    let refund_no = request.field("refund_no");
+    let record = action_record(request, &refunds, refund_no).await;
     let decision = PaymentDecision {
         payment: Some(refund_no.to_owned()),
         reason,
         operator: Some(request.operator()),
     };
+
     let work = async {
         let location = registered_order_location(&request.console.client()).await?;
-        let is_remote = request.console.context.shop.is_some() || location.is_some_and(|it| it.is_remote());
+        let is_remote = request.console.context.shop.is_some() || location.is_some_and(|location| location.is_remote());
         let payment = refunds
             .get(refund_no)
             .await?
             .with_context(|| format!("no payment {refund_no}"))?;
         let id = OrderId::new(&payment.order_id)?;
+
         let mut connection = request.console.context.pool.get().await?;
         if request.action == Action::PaymentAccept {
             // If the gateway has refunded a part of the payment, the operator enters the amount that is left.
@@ -62,9 +74,11 @@ pub(super) async fn decide(request: &ActionRequest) -> Result<ActionId> {
             shop::keep_payment(&mut connection, &id, &decision, rest).await?;
             return Ok("the shop keeps the payment".to_owned());
         }
+
         shop::return_payment(&mut connection, &id, &decision).await?;
         Ok("the payment will be refunded".to_owned())
     };
+
     request.execute(record, work).await
 }
 
@@ -75,25 +89,16 @@ fn required_note(request: &ActionRequest) -> Result<&str> {
         .context(request.page.texts().note_required)
 }
 
-/// Returns the table of refunds, the refund number from the form, and the row for `operator_actions`, which includes
-/// the refund's state before the action.
-async fn prepare(request: &ActionRequest) -> (Refunds, &str, NewAction) {
-    let (refunds, refund_no) = (Refunds::new(request.console.client()), request.field("refund_no"));
-    let before = refunds
-        .get(refund_no)
-        .await
-        .ok()
-        .flatten()
-        .map(|refund| match refund.problem {
-            Some(problem) => format!("{}: {problem}", refund.state),
-            None => refund.state,
-        });
-    (
-        refunds,
-        refund_no,
-        NewAction {
-            before,
-            ..request.record()
-        },
-    )
+/// Builds the row for `operator_actions`, with the refund's state before the action if it can be loaded.
+async fn action_record(request: &ActionRequest, refunds: &Refunds, refund_no: &str) -> NewAction {
+    let refund = refunds.get(refund_no).await.ok().flatten();
+    let before = refund.map(|refund| match refund.problem {
+        Some(problem) => format!("{}: {problem}", refund.state),
+        None => refund.state,
+    });
+
+    NewAction {
+        before,
+        ..request.record()
+    }
 }

@@ -9,39 +9,56 @@ use crate::format::{encode, order_path};
 use crate::page::parked::selection::back_path;
 use crate::parameters::Parameters;
 
-/// Builds the row for `operator_actions`. `action` is `None` if a refused request names no known action.
+/// Length at which a subject is truncated.
+const SUBJECT_CHARACTERS_MAX: usize = 200;
+
+/// Builds the row for `operator_actions`. `action` is `None` if a rejected request names no known action.
 pub(crate) fn new_record(visitor: &Visitor, action: Option<Action>, form: &Parameters) -> NewAction {
     NewAction {
         operator: visitor.name.clone(),
         role: visitor.role.as_str().to_owned(),
         address: visitor.address.clone(),
         action: action.map_or_else(|| "unknown".to_owned(), Action::name),
-        subject: action.map_or_else(|| "-".to_owned(), |action| subject_and_page(action, form).0),
+        subject: action.map_or_else(|| "-".to_owned(), |action| subject(action, form)),
         note: None,
         before: None,
         total: None,
     }
 }
 
-/// Returns the subject of an action, and the path of the page that shows its result. A form may contain any fields, so
-/// the subject is read from the same field as the action reads: the row then names the object that is really changed.
-pub(super) fn subject_and_page(action: Action, form: &Parameters) -> (String, String) {
-    let field = |name| storable(form.exact(name).unwrap_or("-"));
+/// Returns the subject of an action. A form may contain any fields, so the subject is read from the same field as the
+/// action reads: the row then names the object that is really changed.
+fn subject(action: Action, form: &Parameters) -> String {
+    let field = |name| sanitize(form.exact(name).unwrap_or("-"));
+
+    match action {
+        Action::OrderClose | Action::OrderExtend | Action::OrderLook => field("order"),
+        Action::ParkedRequeue | Action::ParkedDrop | Action::ParkedRestore => parked_subject(form),
+        Action::RefundResolve | Action::RefundRetry | Action::PaymentAccept | Action::PaymentReturn => {
+            field("refund_no")
+        }
+        Action::CircuitProbe | Action::EndpointStop | Action::EndpointResume => field("name"),
+        Action::ProcessForget => field("process"),
+        Action::TimerFire | Action::TimerCancel => field("timer"),
+        Action::DoctorRun | Action::AuditRun => "-".to_owned(),
+    }
+}
+
+/// Returns the path of the page that shows the result of an action.
+pub(super) fn result_page(action: Action, form: &Parameters) -> String {
     match action {
         Action::OrderClose | Action::OrderExtend | Action::OrderLook => {
-            (field("order"), order_path(form.exact("order").unwrap_or_default()))
+            order_path(form.exact("order").unwrap_or_default())
         }
-        Action::ParkedRequeue | Action::ParkedDrop | Action::ParkedRestore => (messages(form), back_path(form)),
+        Action::ParkedRequeue | Action::ParkedDrop | Action::ParkedRestore => back_path(form),
         Action::RefundResolve | Action::RefundRetry | Action::PaymentAccept | Action::PaymentReturn => {
-            (field("refund_no"), "/console/refunds".to_owned())
+            "/console/refunds".to_owned()
         }
-        Action::CircuitProbe | Action::EndpointStop | Action::EndpointResume => {
-            (field("name"), "/console/gateways".to_owned())
-        }
-        Action::ProcessForget => (field("process"), "/console/processes".to_owned()),
-        Action::TimerFire | Action::TimerCancel => (field("timer"), timers_path(form)),
-        Action::DoctorRun => ("-".to_owned(), "/console/doctor".to_owned()),
-        Action::AuditRun => ("-".to_owned(), "/console/audit".to_owned()),
+        Action::CircuitProbe | Action::EndpointStop | Action::EndpointResume => "/console/gateways".to_owned(),
+        Action::ProcessForget => "/console/processes".to_owned(),
+        Action::TimerFire | Action::TimerCancel => timers_path(form),
+        Action::DoctorRun => "/console/doctor".to_owned(),
+        Action::AuditRun => "/console/audit".to_owned(),
     }
 }
 
@@ -55,17 +72,20 @@ fn timers_path(form: &Parameters) -> String {
 
 /// Returns the subject of an action on parked messages: the ID of a single message, the number of several, or the
 /// reason for parking if a whole group is selected.
-fn messages(form: &Parameters) -> String {
+fn parked_subject(form: &Parameters) -> String {
     match form.numbers("id").as_slice() {
-        [] => storable(form.get("reason")),
+        [] => sanitize(form.get("reason")),
         [id] => format!("#{id}"),
         ids => format!("{} messages", ids.len()),
     }
 }
 
-/// Removes control characters, which PostgreSQL may refuse, and limits the length. A form can contain anything.
-fn storable(text: &str) -> String {
-    text.chars().filter(|c| !c.is_control()).take(200).collect()
+/// Removes control characters, which PostgreSQL may reject, and limits the length. A form can contain anything.
+fn sanitize(text: &str) -> String {
+    text.chars()
+        .filter(|c| !c.is_control())
+        .take(SUBJECT_CHARACTERS_MAX)
+        .collect()
 }
 
 #[cfg(test)]
@@ -83,15 +103,19 @@ mod tests {
             (Action::ParkedDrop, "2 messages"),
             (Action::AuditRun, "-"),
         ] {
-            assert_eq!(subject_and_page(action, &form).0, expected);
+            assert_eq!(subject(action, &form), expected);
         }
-        let group = Parameters::parse(b"order=A-1&reason=not_json&until=9");
-        assert_eq!(subject_and_page(Action::ParkedDrop, &group).0, "not_json");
-        let odd = Parameters::parse(b"order=A%00%0A-1");
-        assert_eq!(
-            subject_and_page(Action::OrderClose, &odd).0,
-            "A-1",
-            "control characters are removed"
-        );
+    }
+
+    #[test]
+    fn subject_of_a_parked_group_is_its_reason() {
+        let form = Parameters::parse(b"order=A-1&reason=not_json&until=9");
+        assert_eq!(subject(Action::ParkedDrop, &form), "not_json");
+    }
+
+    #[test]
+    fn control_characters_are_removed_from_the_subject() {
+        let form = Parameters::parse(b"order=A%00%0A-1");
+        assert_eq!(subject(Action::OrderClose, &form), "A-1");
     }
 }

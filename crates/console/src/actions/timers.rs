@@ -1,4 +1,4 @@
-//! Actions of the page of timers. Each returns the sentence that the operator sees as its result.
+//! Actions on timers. Each returns the sentence that the operator sees as its result.
 
 use anyhow::{Result, ensure};
 use order::TimerId;

@@ -11,19 +11,16 @@ use crate::page::{ROWS, last_of_full_page};
 #[derive(Template)]
 #[template(path = "actions.html")]
 struct ActionsPage {
-    l: Layout,
+    layout: Layout,
     rows: Result<Vec<ActionRow>, StoreError>,
     next: Option<String>,
 }
 
-pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
-    let before = l
-        .request
-        .query
-        .optional("before")
-        .and_then(|before| before.parse().ok())
-        .unwrap_or(i64::MAX);
+pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
+    let before = layout.request.query.get("before").parse().unwrap_or(i64::MAX);
+
     let rows = OperatorActions::new(console.client()).page(before, ROWS).await;
-    let next = last_of_full_page(&rows).map(|last| l.link(&format!("/console/actions?before={}", last.id)));
-    render(&ActionsPage { rows, next, l })
+    let next = last_of_full_page(&rows).map(|last| layout.link(&format!("/console/actions?before={}", last.id)));
+
+    render(&ActionsPage { rows, next, layout })
 }

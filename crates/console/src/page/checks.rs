@@ -3,7 +3,7 @@
 use askama::Template;
 use axum::response::Response;
 use serde::Deserialize;
-use store::{CheckRow, Checks};
+use store::Checks;
 use support::finding::Diagnosis;
 use time::OffsetDateTime;
 
@@ -15,7 +15,7 @@ use crate::text::check_rule;
 #[derive(Template)]
 #[template(path = "doctor.html")]
 struct DoctorPage {
-    l: Layout,
+    layout: Layout,
     last: Result<Option<LastRun>, String>,
     report: Option<Diagnosis>,
     is_running: bool,
@@ -24,7 +24,7 @@ struct DoctorPage {
 #[derive(Template)]
 #[template(path = "audit.html")]
 struct AuditPage {
-    l: Layout,
+    layout: Layout,
     last: Result<Option<LastRun>, String>,
     report: Option<AuditReport>,
     is_running: bool,
@@ -54,31 +54,33 @@ struct Rule {
     examples: Vec<String>,
 }
 
-pub(crate) async fn doctor(console: ConsoleState, l: Layout) -> Response {
+pub(crate) async fn doctor(console: ConsoleState, layout: Layout) -> Response {
     let (last, report) = load_last_run(&console, "doctor").await;
-    let is_running = is_under_way(&l, "doctor.run");
+    let is_running = is_running(&layout, "doctor.run");
+
     render(&DoctorPage {
         last,
         report,
         is_running,
-        l,
+        layout,
     })
 }
 
-pub(crate) async fn audit(console: ConsoleState, l: Layout) -> Response {
-    let (last, report) = load_last_run(&console, "audit").await;
-    let is_running = is_under_way(&l, "audit.run");
-    let in_language = |mut report: AuditReport| {
+pub(crate) async fn audit(console: ConsoleState, layout: Layout) -> Response {
+    let (last, mut report) = load_last_run::<AuditReport>(&console, "audit").await;
+    let is_running = is_running(&layout, "audit.run");
+
+    if let Some(report) = &mut report {
         for check in &mut report.checks {
-            check.rule = check_rule(&check.name, &check.rule, l.request.language).to_owned();
+            check.rule = check_rule(&check.name, &check.rule, layout.request.language).to_owned();
         }
-        report
-    };
+    }
+
     render(&AuditPage {
         last,
-        report: report.map(in_language),
+        report,
         is_running,
-        l,
+        layout,
     })
 }
 
@@ -90,25 +92,20 @@ async fn load_last_run<T: for<'a> Deserialize<'a>>(
 ) -> (Result<Option<LastRun>, String>, Option<T>) {
     match Checks::new(console.client()).last(name).await {
         Ok(None) => (Ok(None), None),
-        Ok(Some(CheckRow {
-            ran_at,
-            ran_by,
-            took,
-            report,
-        })) => {
+        Ok(Some(row)) => {
             let run = LastRun {
-                at: ran_at,
-                by: plain(&ran_by),
-                took: duration(took),
+                at: row.ran_at,
+                by: plain(&row.ran_by),
+                took: duration(row.took),
             };
-            (Ok(Some(run)), serde_json::from_str(&report).ok())
+            (Ok(Some(run)), serde_json::from_str(&row.report).ok())
         }
         Err(error) => (Err(error.to_string()), None),
     }
 }
 
-fn is_under_way(l: &Layout, action: &str) -> bool {
-    let database = l.snapshot.database.value();
+fn is_running(layout: &Layout, action: &str) -> bool {
+    let database = layout.snapshot.database.value();
     database.is_some_and(|database| {
         database
             .under_way

@@ -6,7 +6,7 @@ use http::StatusCode;
 
 use crate::console::Console;
 use crate::format::plain;
-use crate::layout::{Layout, rendered};
+use crate::layout::{Layout, render_with_status};
 use crate::page_request::PageRequest;
 use crate::reference::to_root;
 use crate::text::Language;
@@ -14,8 +14,8 @@ use crate::text::Language;
 #[derive(Template)]
 #[template(path = "failure.html")]
 struct FailurePage {
-    l: Layout,
-    why: String,
+    layout: Layout,
+    reason: String,
     back: Option<String>,
 }
 
@@ -27,37 +27,36 @@ struct NoAccessPage<'a> {
     /// Relative URL of the console's root, from which the page loads its style sheet.
     root: String,
     status: StatusCode,
-    why: &'a str,
+    reason: &'a str,
 }
 
 /// Returns the page for a request whose user could not be authenticated. `path` is the requested path.
-pub(crate) fn no_access(path: &str, status: StatusCode, language: Language, why: &str) -> Response {
-    rendered(
+pub(crate) fn no_access(path: &str, status: StatusCode, language: Language, reason: &str) -> Response {
+    let page = NoAccessPage {
+        language,
+        root: to_root(path),
         status,
-        &NoAccessPage {
-            language,
-            root: to_root(path),
-            status,
-            why,
-        },
-    )
+        reason,
+    };
+    render_with_status(status, &page)
 }
 
 /// Returns the page for an action that the user may not run.
-pub(crate) async fn refused(console: &Console, request: PageRequest, why: &str) -> Response {
-    let title = request.texts().refused_title;
-    page(StatusCode::FORBIDDEN, console, request, title, why, None).await
+pub(crate) async fn denied(console: &Console, request: PageRequest, reason: &str) -> Response {
+    let title = request.texts().denied_title;
+    page(StatusCode::FORBIDDEN, console, request, title, reason, None).await
 }
 
 /// Returns the page for an action that failed. `back` is the path of the page with its button.
-pub(crate) async fn failed(console: &Console, request: PageRequest, why: &str, back: &str) -> Response {
+pub(crate) async fn failed(console: &Console, request: PageRequest, reason: &str, back: &str) -> Response {
     let title = request.texts().failed_title;
-    page(StatusCode::CONFLICT, console, request, title, why, Some(back)).await
+    page(StatusCode::CONFLICT, console, request, title, reason, Some(back)).await
 }
 
 pub(crate) async fn not_found(console: &Console, request: PageRequest) -> Response {
-    let (title, why) = (request.texts().not_found_title, request.texts().not_found);
-    page(StatusCode::NOT_FOUND, console, request, title, why, None).await
+    let title = request.texts().not_found_title;
+    let reason = request.texts().not_found;
+    page(StatusCode::NOT_FOUND, console, request, title, reason, None).await
 }
 
 async fn page(
@@ -65,24 +64,22 @@ async fn page(
     console: &Console,
     request: PageRequest,
     title: &str,
-    why: &str,
+    reason: &str,
     back: Option<&str>,
 ) -> Response {
     // The frame has links to the current page, such as those that switch the language. The URL of an action accepts
     // only POST, so these links lead to `back` instead.
     let request = request.with_page(back.unwrap_or("/console"));
     let back = back.map(|back| request.link(back));
-    let l = Layout {
-        title: title.to_owned(),
-        ..Layout::new(console, request).await
-    }
-    .without_refresh();
-    rendered(
-        status,
-        &FailurePage {
-            l,
-            why: plain(why),
-            back,
-        },
-    )
+
+    let layout = Layout::new(console, request)
+        .await
+        .with_title(title.to_owned())
+        .without_refresh();
+    let page = FailurePage {
+        layout,
+        reason: plain(reason),
+        back,
+    };
+    render_with_status(status, &page)
 }

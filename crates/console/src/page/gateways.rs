@@ -16,7 +16,7 @@ use crate::text::fill;
 #[derive(Template)]
 #[template(path = "gateways.html")]
 struct GatewaysPage {
-    l: Layout,
+    layout: Layout,
     gateways: Vec<Row>,
     endpoints: Vec<Row>,
 }
@@ -31,21 +31,23 @@ struct Row {
     /// Text such as `1 / 3`: the circuit breaker is open in one of the three processes that have it.
     open_in: String,
     next_probe: Option<OffsetDateTime>,
-    fault: Option<String>,
-    fault_at: Option<OffsetDateTime>,
+    last_error: Option<String>,
+    last_error_at: Option<OffsetDateTime>,
     in_flight: String,
     /// Text with operator and reason, and the time of the stop, if the endpoint is stopped.
     stopped: Option<(String, OffsetDateTime)>,
 }
 
-pub(crate) async fn show(l: Layout) -> Response {
-    let (gateways, endpoints) = l
-        .snapshot
-        .database
-        .value()
-        .map(|database| (gateways(database), endpoints(database, &l)))
-        .unwrap_or_default();
-    render(&GatewaysPage { gateways, endpoints, l })
+pub(crate) async fn show(layout: Layout) -> Response {
+    let database = layout.snapshot.database.value();
+    let gateways = database.map_or_else(Vec::new, gateways);
+    let endpoints = database.map_or_else(Vec::new, |database| endpoints(database, &layout));
+
+    render(&GatewaysPage {
+        gateways,
+        endpoints,
+        layout,
+    })
 }
 
 /// States of a circuit breaker in all processes, by the name of the gateway or endpoint and the kind of call.
@@ -70,6 +72,7 @@ fn gateways(database: &DatabaseState) -> Vec<Row> {
             circuits.insert((&gateway.name, ""), Vec::new());
         }
     }
+
     let is_default = |name: &str| {
         database
             .gateways
@@ -78,45 +81,49 @@ fn gateways(database: &DatabaseState) -> Vec<Row> {
     };
     circuits
         .into_iter()
-        .map(|((name, call), states)| row(name, call, &states, is_default(name)))
+        .map(|((name, call), states)| Row {
+            is_default: is_default(name),
+            ..merge_states(name, call, &states)
+        })
         .collect()
 }
 
-fn endpoints(database: &DatabaseState, l: &Layout) -> Vec<Row> {
+fn endpoints(database: &DatabaseState, layout: &Layout) -> Vec<Row> {
     let mut circuits = circuits(database, CircuitTarget::Endpoint);
     for stopped in &database.stopped {
         circuits.entry((&stopped.name, "")).or_default();
     }
-    let with_stop_reason = |((name, call), states): ((&str, &str), Vec<&CircuitState>)| {
-        let stopped = database.stopped.iter().find(|stopped| stopped.name == name);
-        let stopped = stopped.map(|stopped| {
-            let text = fill(l.t.endpoint_stopped, &[&stopped.stopped_by, &stopped.reason]);
-            (plain(&text), stopped.stopped_at)
-        });
-        Row {
-            stopped,
-            ..row(name, call, &states, false)
+
+    let mut rows = Vec::new();
+    for ((name, call), states) in circuits {
+        let mut row = merge_states(name, call, &states);
+        if let Some(stopped) = database.stopped.iter().find(|stopped| stopped.name == name) {
+            let text = fill(layout.texts.endpoint_stopped, &[&stopped.stopped_by, &stopped.reason]);
+            row.stopped = Some((plain(&text), stopped.stopped_at));
         }
-    };
-    circuits.into_iter().map(with_stop_reason).collect()
+        rows.push(row);
+    }
+    rows
 }
 
-fn row(name: &str, call: &str, states: &[&CircuitState], is_default: bool) -> Row {
+/// Merges the states that all processes report for one circuit breaker.
+fn merge_states(name: &str, call: &str, states: &[&CircuitState]) -> Row {
     let open: Vec<&&CircuitState> = states.iter().filter(|state| state.open_since.is_some()).collect();
-    let newest = states
+    let last_failed = states
         .iter()
         .filter(|state| state.fault_at.is_some())
         .max_by_key(|state| state.fault_at);
     let in_flight: u64 = states.iter().map(|state| state.in_flight).sum();
+
     Row {
         name: name.to_owned(),
         call: call.to_owned(),
-        is_default,
+        is_default: false,
         open_since: open.iter().filter_map(|state| state.open_since).min(),
         open_in: format!("{} / {}", open.len(), states.len()),
         next_probe: open.iter().filter_map(|state| state.next_probe).min(),
-        fault: newest.and_then(|state| state.fault.as_deref()).map(plain),
-        fault_at: newest.and_then(|state| state.fault_at),
+        last_error: last_failed.and_then(|state| state.fault.as_deref()).map(plain),
+        last_error_at: last_failed.and_then(|state| state.fault_at),
         in_flight: number(in_flight),
         stopped: None,
     }

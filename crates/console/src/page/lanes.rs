@@ -11,12 +11,12 @@ use broker::QueueState;
 use crate::console::ConsoleState;
 use crate::format::{duration, number};
 use crate::layout::{Layout, render};
-use crate::page::problems::{DUE_QUEUES, attended_endpoints, is_consumed};
+use crate::page::problems::{DUE_QUEUES, attended_endpoints, needs_consumer};
 
 #[derive(Template)]
 #[template(path = "lanes.html")]
 struct LanesPage {
-    l: Layout,
+    layout: Layout,
     source: &'static str,
     has_broker: bool,
     groups: Vec<Group>,
@@ -28,6 +28,19 @@ struct Group {
     rows: Vec<Row>,
     empty: Vec<String>,
 }
+
+impl Group {
+    fn new(name: &'static str) -> Self {
+        Self {
+            name,
+            rows: Vec::new(),
+            empty: Vec::new(),
+        }
+    }
+}
+
+/// Prefix of the lanes to which Overdue publishes.
+const OWN_LANES: &str = "overdue.v1.delay.";
 
 /// Prefixes of the lanes for publishers other than Overdue, in both versions of their names.
 const FOREIGN_LANES: [&str; 2] = ["overdue.v2.foreign.", "overdue.v1.foreign."];
@@ -42,48 +55,58 @@ struct Row {
     has_problem: bool,
 }
 
-pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
+pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
     let by_management = console.snapshots.by_management();
-    let names = [
-        l.t.due_queues,
-        l.t.lanes_ours,
-        l.t.lanes_foreign,
-        l.t.endpoint_queues,
-        l.t.other_queues,
-    ];
-    let mut groups: Vec<Group> = names
-        .map(|name| Group {
-            name,
-            rows: Vec::new(),
-            empty: Vec::new(),
-        })
-        .into();
-    let attended = l.snapshot.database.value().map(attended_endpoints).unwrap_or_default();
-    let mut queues: Vec<&QueueState> = l.snapshot.queues.value().into_iter().flatten().collect();
+    let attended = layout
+        .snapshot
+        .database
+        .value()
+        .map(attended_endpoints)
+        .unwrap_or_default();
+    let mut queues: Vec<&QueueState> = layout.snapshot.queues.value().into_iter().flatten().collect();
     queues.sort_by_key(|queue| (queue.ttl_ms().or_else(|| ttl_by_name(&queue.name)), queue.name.clone()));
+
+    let mut due = Group::new(layout.texts.due_queues);
+    let mut own_lanes = Group::new(layout.texts.lanes_ours);
+    let mut foreign_lanes = Group::new(layout.texts.lanes_foreign);
+    let mut webhooks = Group::new(layout.texts.endpoint_queues);
+    let mut others = Group::new(layout.texts.other_queues);
+
     for queue in queues {
-        let name = queue.name.as_str();
-        // Index into `names`.
-        let group = match name {
-            _ if name.starts_with(DUE_QUEUES) => 0,
-            _ if name.starts_with("overdue.v1.delay.") => 1,
-            _ if FOREIGN_LANES.iter().any(|prefix| name.starts_with(prefix)) => 2,
-            _ if name.starts_with("overdue.v1.webhook.") => 3,
-            _ => 4,
+        let is_own_lane = queue.name.starts_with(OWN_LANES);
+        let is_foreign_lane = FOREIGN_LANES.iter().any(|prefix| queue.name.starts_with(prefix));
+        let group = if queue.name.starts_with(DUE_QUEUES) {
+            &mut due
+        } else if is_own_lane {
+            &mut own_lanes
+        } else if is_foreign_lane {
+            &mut foreign_lanes
+        } else if queue.name.starts_with("overdue.v1.webhook.") {
+            &mut webhooks
+        } else {
+            &mut others
         };
-        let is_lane = matches!(group, 1 | 2);
-        match is_lane && queue.messages.unwrap_or(0) == 0 {
-            true => groups[group].empty.push(queue.name.clone()),
-            false => groups[group].rows.push(row(queue, &attended, by_management)),
+
+        if (is_own_lane || is_foreign_lane) && queue.messages.unwrap_or(0) == 0 {
+            group.empty.push(queue.name.clone());
+        } else {
+            group.rows.push(row(queue, &attended, by_management));
         }
     }
+
+    let mut groups = vec![due, own_lanes, foreign_lanes, webhooks, others];
     groups.retain(|group| !group.rows.is_empty() || !group.empty.is_empty());
-    let source = if by_management { l.t.by_management } else { l.t.by_amqp };
+
+    let source = if by_management {
+        layout.texts.by_management
+    } else {
+        layout.texts.by_amqp
+    };
     render(&LanesPage {
         source,
         has_broker: console.snapshots.has_broker(),
         groups,
-        l,
+        layout,
     })
 }
 
@@ -92,9 +115,10 @@ pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
 fn row(queue: &QueueState, attended: &BTreeSet<String>, by_management: bool) -> Row {
     let unknown = || "–".to_owned();
     let ttl_ms = queue.ttl_ms().or_else(|| ttl_by_name(&queue.name));
-    let has_no_consumer = queue.consumers == 0 && queue.messages > Some(0) && is_consumed(&queue.name, attended);
+    let has_no_consumer = queue.consumers == 0 && queue.messages > Some(0) && needs_consumer(&queue.name, attended);
     // A busy lane holds some expired messages at any moment, so they are a problem only if no others wait in it.
     let is_stuck_lane = queue.held() > 0 && queue.messages_ready == 0 && ttl_ms.is_some();
+
     Row {
         name: queue.name.clone(),
         ttl: ttl_ms.map_or_else(unknown, |ms| duration(Duration::from_millis(ms))),
@@ -110,13 +134,14 @@ fn row(queue: &QueueState, attended: &BTreeSet<String>, by_management: bool) -> 
     }
 }
 
-/// Returns the TTL of a lane in milliseconds, or `None` if the queue is no lane. The TTL is read from the name, because
+/// Returns the TTL of a lane in milliseconds, or `None` for other queues. The TTL is read from the name, because
 /// AMQP does not report the arguments of a queue.
 pub(super) fn ttl_by_name(queue: &str) -> Option<u64> {
     let [current, old] = FOREIGN_LANES;
-    let rest = ["overdue.v1.delay.", current, old]
+    let rest = [OWN_LANES, current, old]
         .iter()
         .find_map(|prefix| queue.strip_prefix(prefix))?;
+
     let lane = rest.split('.').next()?;
     lane.parse::<order::Lane>().ok().map(order::Lane::ttl_ms)
 }

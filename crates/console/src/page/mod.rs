@@ -1,15 +1,15 @@
 //! Pages of the console: one module per entry of the menu, except that `checks.rs` has both doctor and audit.
 
 pub(crate) mod actions;
+mod charts;
 pub(crate) mod checks;
-mod curves;
 pub(crate) mod failure;
 mod flow;
 pub(crate) mod gateways;
 pub(crate) mod lanes;
-pub(crate) mod now;
 pub(crate) mod order;
 pub(crate) mod orders;
+pub(crate) mod overview;
 pub(crate) mod parked;
 mod problems;
 pub(crate) mod processes;
@@ -20,7 +20,10 @@ pub(crate) mod watch;
 /// Maximum number of rows on a page.
 pub(crate) const ROWS: i64 = 50;
 
-/// Returns the last row of a full page, after which the next page begins.
+/// Returns the last row of a full page, after which the next page starts.
 fn last_of_full_page<T, E>(rows: &Result<Vec<T>, E>) -> Option<&T> {
-    rows.as_ref().ok().filter(|rows| rows.len() as i64 == ROWS)?.last()
+    match rows {
+        Ok(rows) if rows.len() as i64 == ROWS => rows.last(),
+        _ => None,
+    }
 }

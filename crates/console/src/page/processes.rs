@@ -12,21 +12,24 @@ use crate::layout::{Layout, render};
 #[derive(Template)]
 #[template(path = "processes.html")]
 struct ProcessesPage {
-    l: Layout,
+    layout: Layout,
     rows: Vec<ProcessRow>,
     /// Each hour with the number of orders and timers that the sweep settled because no message arrived in time.
     rescued: Result<Vec<(OffsetDateTime, String)>, StoreError>,
 }
 
-pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
-    let rescued = Processes::new(console.client()).rescued_by_hour().await;
-    let rescued = rescued.map(|hours| hours.into_iter().map(|(hour, count)| (hour, number(count))).collect());
-    let rows = l
+pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
+    let rescued = Processes::new(console.client())
+        .rescued_by_hour()
+        .await
+        .map(|hours| hours.into_iter().map(|(hour, count)| (hour, number(count))).collect());
+    let rows = layout
         .snapshot
         .database
         .value()
         .map_or_else(Vec::new, |database| database.processes.clone());
-    render(&ProcessesPage { rows, rescued, l })
+
+    render(&ProcessesPage { rows, rescued, layout })
 }
 
 impl ProcessesPage {
@@ -36,10 +39,14 @@ impl ProcessesPage {
 
     /// Returns the counters of a process that are above zero.
     fn counters(&self, process: &ProcessRow) -> String {
-        let counters = process.heartbeat.counters.iter().filter(|(_, count)| **count > 0);
-        let counters: Vec<String> = counters
+        let counters: Vec<String> = process
+            .heartbeat
+            .counters
+            .iter()
+            .filter(|(_, count)| **count > 0)
             .map(|(name, count)| format!("{name} {}", number(*count)))
             .collect();
+
         if counters.is_empty() {
             "–".to_owned()
         } else {

@@ -15,62 +15,70 @@ use crate::text::payment_advice;
 #[derive(Template)]
 #[template(path = "refunds.html")]
 struct RefundsPage {
-    l: Layout,
+    layout: Layout,
     /// Rows that need an operator, the oldest first.
-    needing: Result<Vec<RefundRecord>, StoreError>,
+    needing_operator: Result<Vec<RefundRecord>, StoreError>,
     /// Link to the next page.
     next: Option<String>,
     recent: Result<Vec<RefundRecord>, StoreError>,
 }
 
-pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
-    let l = l.without_refresh();
+pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
+    let layout = layout.without_refresh();
     let refunds = Refunds::new(console.client());
-    // `after` names the last row of the previous page as `CREATED_AT|REFUND_NO`.
-    let after = l.request.query.get("after").split_once('|');
-    let after = after.and_then(|(at, refund_no)| Some((OffsetDateTime::parse(at, &Rfc3339).ok()?, refund_no)));
-    let needing = refunds.needing_person(after, ROWS).await;
+
+    let after = parse_cursor(layout.request.query.get("after"));
+    let needing_operator = refunds.needing_person(after, ROWS).await;
     let recent = refunds.list(None, ROWS).await;
-    let next = last_of_full_page(&needing).map(|last| {
-        let at = last.created_at.format(&Rfc3339).unwrap_or_default();
-        l.link(&format!(
-            "/console/refunds?after={}",
-            encode(&format!("{at}|{}", last.refund_no))
-        ))
-    });
+
+    let next = last_of_full_page(&needing_operator).map(|last| layout.link(&next_page_path(last)));
+
     render(&RefundsPage {
-        needing,
+        needing_operator,
         next,
         recent,
-        l,
+        layout,
     })
+}
+
+/// Parses the parameter `after`, which names the last row of the previous page as `CREATED_AT|REFUND_NO`.
+fn parse_cursor(cursor: &str) -> Option<(OffsetDateTime, &str)> {
+    let (created_at, refund_no) = cursor.split_once('|')?;
+    let created_at = OffsetDateTime::parse(created_at, &Rfc3339).ok()?;
+    Some((created_at, refund_no))
+}
+
+fn next_page_path(last: &RefundRecord) -> String {
+    let created_at = last.created_at.format(&Rfc3339).unwrap_or_default();
+    let cursor = format!("{created_at}|{}", last.refund_no);
+    format!("/console/refunds?after={}", encode(&cursor))
 }
 
 impl RefundsPage {
     fn state(&self, refund: &RefundRecord) -> &'static str {
         match refund.state.as_str() {
-            "requested" => self.l.t.refund_requested,
-            "processing" => self.l.t.refund_processing,
-            "succeeded" => self.l.t.refund_succeeded,
-            _ => self.l.t.refund_needs_operator,
+            "requested" => self.layout.texts.refund_requested,
+            "processing" => self.layout.texts.refund_processing,
+            "succeeded" => self.layout.texts.refund_succeeded,
+            _ => self.layout.texts.refund_needs_operator,
         }
     }
 
     fn advice(&self, refund: &RefundRecord) -> Option<&'static str> {
         refund
             .operator_reason()
-            .map(|reason| payment_advice(reason, self.l.request.language))
+            .map(|reason| payment_advice(reason, self.layout.request.language))
     }
 
     fn amount(&self, refund: &RefundRecord) -> String {
         match (refund.amount_minor, &refund.currency) {
             (Some(minor), Some(currency)) => money(minor, currency),
-            _ => self.l.t.not_known.to_owned(),
+            _ => self.layout.texts.not_known.to_owned(),
         }
     }
 
     fn payment(&self, refund: &RefundRecord) -> String {
-        let transaction = refund.transaction_id.as_deref().unwrap_or(self.l.t.not_known);
+        let transaction = refund.transaction_id.as_deref().unwrap_or(self.layout.texts.not_known);
         plain(&format!("{} · {} · {transaction}", refund.gateway, refund.trade_no))
     }
 

@@ -13,15 +13,17 @@ use crate::page::ROWS;
 #[derive(Template)]
 #[template(path = "timers.html")]
 struct TimersPage {
-    l: Layout,
+    layout: Layout,
     subject: String,
     kind: String,
     rows: Result<Vec<Timer>>,
 }
 
-pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
-    let l = l.without_refresh();
-    let [subject, kind] = ["subject", "kind"].map(|name| l.request.query.optional(name).map(str::to_owned));
+pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
+    let layout = layout.without_refresh();
+    let subject = layout.request.query.optional("subject").map(str::to_owned);
+    let kind = layout.request.query.optional("kind").map(str::to_owned);
+
     // With a subject the page shows all of its timers, otherwise only the next to fire.
     let filter = TimerFilter {
         state: subject.is_none().then_some(TimerState::Armed),
@@ -29,24 +31,26 @@ pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
         kind,
     };
     let rows = load(&console, &filter).await;
+
     render(&TimersPage {
         subject: filter.subject.unwrap_or_default(),
         kind: filter.kind.unwrap_or_default(),
         rows,
-        l,
+        layout,
     })
 }
 
 async fn load(console: &Console, filter: &TimerFilter) -> Result<Vec<Timer>> {
-    Ok(outbox::timers(&mut *console.context.pool.get().await?, filter, ROWS as usize).await?)
+    let mut connection = console.context.pool.get().await?;
+    Ok(outbox::timers(&mut connection, filter, ROWS as usize).await?)
 }
 
 impl TimersPage {
     fn state(&self, timer: &Timer) -> &'static str {
         match timer.state {
-            TimerState::Armed => self.l.t.timer_armed,
-            TimerState::Fired => self.l.t.timer_fired,
-            TimerState::Cancelled => self.l.t.timer_cancelled,
+            TimerState::Armed => self.layout.texts.timer_armed,
+            TimerState::Fired => self.layout.texts.timer_fired,
+            TimerState::Cancelled => self.layout.texts.timer_cancelled,
         }
     }
 }

@@ -16,62 +16,58 @@ use crate::text::fill;
 #[derive(Template)]
 #[template(path = "watch.html")]
 struct WatchPage {
-    l: Layout,
+    layout: Layout,
     report: LastReport,
 }
 
-pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
-    let l = l.without_refresh();
+pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
+    let layout = layout.without_refresh();
     let report = console.watch_report.get(console.context.checks.watch()).await;
-    render(&WatchPage { l, report })
+    render(&WatchPage { layout, report })
 }
 
 impl WatchPage {
-    /// Fills a number into a text.
+    /// Inserts a formatted number into a label.
     fn count(&self, text: &str, count: &i64) -> String {
         fill(text, &[&number(*count)])
     }
 
-    fn pending(
-        &self,
-        PendingOrders {
-            seen,
-            in_shop,
-            with_timeout,
-            ..
-        }: &PendingOrders,
-    ) -> String {
-        let in_shop = in_shop.map_or_else(|| "?".to_owned(), number);
-        fill(
-            self.l.t.watch_pending,
-            &[&number(*seen), &in_shop, &number(*with_timeout)],
-        )
+    fn pending(&self, pending: &PendingOrders) -> String {
+        let seen = number(pending.seen);
+        let in_shop = pending.in_shop.map_or_else(|| "?".to_owned(), number);
+        let with_timeout = number(pending.with_timeout);
+
+        fill(self.layout.texts.watch_pending, &[&seen, &in_shop, &with_timeout])
     }
 
     /// Describes what the switch from watching to closing has done with the overdue orders, or would do now: recent
-    /// ones close at once, and older ones are held for an operator. Returns `None` before the switch if the report
-    /// lacks the pending orders.
-    fn switch(&self, Report { period, pending, .. }: &Report) -> Option<String> {
-        Some(match (period.closed_at_once.zip(period.held), pending) {
-            (Some((at_once, held)), _) => fill(self.l.t.watch_switched, &[&number(at_once), &number(held)]),
-            (None, Some(now)) => fill(
-                self.l.t.watch_switch_now,
-                &[&number(now.close_at_once), &number(now.held)],
-            ),
-            (None, None) => return None,
-        })
+    /// ones close immediately, and older ones are put on hold for an operator. Returns `None` before the switch if the
+    /// report lacks the pending orders.
+    fn switch(&self, report: &Report) -> Option<String> {
+        let texts = self.layout.texts;
+        if let Some(closed) = report.period.closed_at_once
+            && let Some(on_hold) = report.period.held
+        {
+            return Some(fill(texts.watch_switched, &[&number(closed), &number(on_hold)]));
+        }
+
+        let pending = report.pending.as_ref()?;
+        Some(fill(
+            texts.watch_switch_now,
+            &[&number(pending.close_at_once), &number(pending.held)],
+        ))
     }
 
-    /// Fills the median, the 99th percentile and the maximum into a text.
+    /// Formats the median, the 99th percentile and the maximum.
     fn delays(&self, delays: &Delays) -> String {
         let text = |seconds| {
             duration_in(
                 Duration::try_from_secs_f64(seconds).unwrap_or_default(),
-                self.l.language(),
+                self.layout.language(),
             )
         };
         fill(
-            self.l.t.watch_delays,
+            self.layout.texts.watch_delays,
             &[&text(delays.p50_s), &text(delays.p99_s), &text(delays.max_s)],
         )
     }
@@ -79,54 +75,63 @@ impl WatchPage {
     /// Returns the groups of orders for which Overdue's decision differs from what happened in the shop, each with its
     /// heading.
     fn differences<'a>(&self, report: &'a Report) -> [(&'static str, &'a OrderGroup); 7] {
-        let (t, comparison) = (self.l.t, &report.comparison);
+        let texts = self.layout.texts;
+        let comparison = &report.comparison;
+
         [
-            (t.watch_never_closed, &comparison.never_closed),
-            (t.watch_closed_although_paid, &comparison.closed_although_paid),
-            (t.watch_paid_after_close, &comparison.paid_after_close),
-            (t.watch_cancelled_with_payment, &comparison.cancelled_with_payment),
-            (t.watch_paid_around_close, &comparison.paid_around_close),
-            (t.watch_paid_afterwards, &comparison.paid_afterwards),
-            (t.watch_missed_payments, &comparison.missed_payments),
+            (texts.watch_never_closed, &comparison.never_closed),
+            (texts.watch_closed_although_paid, &comparison.closed_although_paid),
+            (texts.watch_paid_after_close, &comparison.paid_after_close),
+            (texts.watch_cancelled_with_payment, &comparison.cancelled_with_payment),
+            (texts.watch_paid_around_close, &comparison.paid_around_close),
+            (texts.watch_paid_afterwards, &comparison.paid_afterwards),
+            (texts.watch_missed_payments, &comparison.missed_payments),
         ]
     }
 
     /// Returns the groups of orders that could not be settled in time, unless they are empty.
-    fn hindered<'a>(&self, report: &'a Report) -> Vec<(&'static str, &'a OrderGroup)> {
-        let (t, comparison) = (self.l.t, &report.comparison);
+    fn unsettled<'a>(&self, report: &'a Report) -> Vec<(&'static str, &'a OrderGroup)> {
+        let texts = self.layout.texts;
+        let comparison = &report.comparison;
+
         let groups = [
-            (t.watch_without_timeout, &comparison.without_timeout),
-            (t.watch_would_park, &comparison.would_park),
-            (t.watch_unanswered, &comparison.unanswered),
-            (t.watch_undecided, &comparison.undecided),
+            (texts.watch_without_timeout, &comparison.without_timeout),
+            (texts.watch_would_park, &comparison.would_park),
+            (texts.watch_unanswered, &comparison.unanswered),
+            (texts.watch_undecided, &comparison.undecided),
         ];
         groups.into_iter().filter(|(_, group)| group.count > 0).collect()
     }
 
     /// Returns the payment of an order and its problem, without the time of the payment.
     fn details(&self, order: &WatchedOrder) -> String {
-        let late = order
-            .paid_late_by()
-            .map(|late| fill(self.l.t.watch_late_by, &[&duration_in(late, self.l.language())]));
+        let late = order.paid_late_by().map(|late| {
+            fill(
+                self.layout.texts.watch_late_by,
+                &[&duration_in(late, self.layout.language())],
+            )
+        });
         let amount = order.amount().map(|amount| amount.in_main_unit(number));
-        let texts = [&order.gateway, &order.trade_no, &order.transaction_id, &order.problem].map(Clone::clone);
-        plain(
-            &[late, amount]
-                .into_iter()
-                .chain(texts)
-                .flatten()
-                .collect::<Vec<_>>()
-                .join(" · "),
-        )
+
+        let parts = [
+            &late,
+            &amount,
+            &order.gateway,
+            &order.trade_no,
+            &order.transaction_id,
+            &order.problem,
+        ];
+        let known: Vec<&str> = parts.into_iter().filter_map(Option::as_deref).collect();
+        plain(&known.join(" · "))
     }
 
-    /// Returns the text to show if the report's sample of how closes would change the stock has no changes to list.
+    /// Returns the reason why the stock sample has no changes to list, if it has none.
     fn without_changes(&self, sample: &StockSample) -> Option<&'static str> {
         match sample {
-            StockSample::Changes(changes) => changes.is_empty().then_some(self.l.t.watch_no_items),
-            StockSample::NoOrders => Some(self.l.t.watch_no_sample),
-            StockSample::InService => Some(self.l.t.watch_stock_in_service),
-            StockSample::Failed => Some(self.l.t.watch_sample_failed),
+            StockSample::Changes(changes) => changes.is_empty().then_some(self.layout.texts.watch_no_items),
+            StockSample::NoOrders => Some(self.layout.texts.watch_no_sample),
+            StockSample::InService => Some(self.layout.texts.watch_stock_in_service),
+            StockSample::Failed => Some(self.layout.texts.watch_sample_failed),
         }
     }
 }

@@ -12,6 +12,7 @@ pub(crate) fn advice(reason: &str, language: Language) -> &'static str {
     let Ok(reason) = reason.parse::<ParkReason>() else {
         return "";
     };
+
     match language {
         Language::English => reason.advice(),
         Language::Chinese => chinese(reason),
@@ -112,6 +113,7 @@ pub(crate) fn check_rule<'a>(name: &str, english: &'a str, language: Language) -
     if language == Language::English {
         return english;
     }
+
     match name {
         "overdue_pending" => "没有订单在截止时间和宽限期之后仍待支付",
         "reserved_stock" => "每个 SKU 的预占库存等于待支付订单中的商品数量",

@@ -1,4 +1,4 @@
-//! Texts of the picture on the first page.
+//! Texts of the diagram on the overview page.
 
 use super::Language;
 
@@ -12,22 +12,25 @@ pub(crate) fn texts(language: Language) -> &'static Texts {
 
 texts! {
     title: "Order flow", "订单流转";
-    // Parts of the picture, each with the unit of its figure.
+
+    // Parts of the diagram, each with the unit of its figure.
     outbox: "Outbox", "发件箱";
     outbox_unit: "rows to be sent", "行待发送";
     lanes: "Lanes", "延迟队列";
     lanes_unit: "messages, by waiting time", "条消息，按等待时长";
-    memory: "Held in memory", "内存中等待";
+    memory: "Buffered in memory", "内存中等待";
     memory_unit: "orders until they are due", "个订单等待到期";
     paid: "Paid", "已支付";
     parked: "Parked", "异常消息";
     parked_unit: "messages that need an operator", "条消息待人工处理";
     per_second: "per second, last minute or two", "每秒，最近一两分钟";
+
     // Notes below a figure.
     outbox_kinds: "{} timeouts, {} event rows", "超时消息 {}，事件行 {}";
     oldest: "oldest: {}", "最早：{}前";
     due: "due queue: {} messages", "到期队列：{} 条消息";
     outdated: "old figure: no response now", "旧数据：当前无响应";
+
     // Longest wait in the lanes of a bar.
     within_minute: "up to 1 min", "1 分钟内";
     within_10_minutes: "up to 10 min", "10 分钟内";
@@ -35,6 +38,7 @@ texts! {
     within_hour: "up to 1 h", "1 小时内";
     within_day: "up to 1 day", "1 天内";
     longer: "longer", "更长";
+
     // Reasons for a missing figure.
     unknown: "unknown", "未知";
     no_broker: "RabbitMQ is not configured for this process", "本进程未配置 RabbitMQ";
@@ -44,6 +48,7 @@ texts! {
     no_gateway: "No gateway: the shop records payments", "未配置支付网关：由商城记录支付";
     in_shop: "Orders are in the shop's service", "订单存储在商城服务中";
     in_shop_rows: "other rows: {}", "其他行：{}";
+
     // Marks of problems.
     mark_outbox: "backlog: over a minute old", "积压超过一分钟";
     mark_no_relay: "no relay is running", "relay 未运行";
@@ -62,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn both_languages_have_every_text_with_the_same_values() {
+    fn translations_are_complete_and_have_the_same_placeholders() {
         crate::text::tests::assert_translated(EN.all(), ZH.all());
     }
 }

@@ -1,10 +1,10 @@
-//! Texts of the pages in English and Chinese. `flow.rs` and `curves.rs` have those of the pictures, `advice.rs` those
+//! Texts of the pages in English and Chinese. `flow.rs` and `charts.rs` have those of the diagrams, `advice.rs` those
 //! on parked messages and the audit's rules, and `texts.rs` all others.
 
 mod advice;
 #[macro_use]
 mod texts;
-pub(crate) mod curves;
+pub(crate) mod charts;
 pub(crate) mod flow;
 
 pub(crate) use self::advice::{advice, check_rule, payment_advice};
@@ -58,23 +58,25 @@ impl Language {
     /// Returns the language that a browser prefers, according to its header `Accept-Language`
     /// (<https://www.rfc-editor.org/rfc/rfc9110#section-12.5.4>). English is the default.
     pub(crate) fn preferred(accept: &str) -> Self {
-        let mut languages: Vec<(f64, Self)> = accept.split(',').filter_map(weighted).collect();
+        let mut languages: Vec<(f64, Self)> = accept.split(',').filter_map(parse_language_range).collect();
         // The sort is stable, so the first of two equal weights wins.
-        languages.sort_by(|one, other| other.0.total_cmp(&one.0));
+        languages.sort_by(|(a, _), (b, _)| b.total_cmp(a));
         languages.first().map_or(Self::English, |(_, language)| *language)
     }
 }
 
 /// Parses one entry of `Accept-Language`, such as `zh-CN;q=0.9`, into weight and language. Returns `None` if the
 /// console lacks the language, or if the weight is invalid or 0, which means "not acceptable".
-fn weighted(range: &str) -> Option<(f64, Language)> {
+fn parse_language_range(range: &str) -> Option<(f64, Language)> {
     let (tag, parameters) = range.split_once(';').unwrap_or((range, ""));
-    let weight = parameters
-        .trim()
-        .strip_prefix("q=")
-        .map_or(Some(1.0), |weight| weight.trim().parse().ok())?;
+    let weight = match parameters.trim().strip_prefix("q=") {
+        Some(weight) => weight.trim().parse().ok()?,
+        None => 1.0,
+    };
+
     let primary = tag.trim().split('-').next()?.to_ascii_lowercase();
-    Some((weight, Language::parse(&primary)?)).filter(|(weight, _)| *weight > 0.0)
+    let language = Language::parse(&primary)?;
+    (weight > 0.0).then_some((weight, language))
 }
 
 impl Texts {
@@ -90,10 +92,11 @@ impl Texts {
     }
 }
 
-/// Replaces each `{}` of a text by the next value.
+/// Replaces each `{}` of a string by the next value.
 pub(crate) fn fill(text: &str, values: &[&dyn std::fmt::Display]) -> String {
     let mut parts = text.split("{}");
     let mut filled = parts.next().unwrap_or_default().to_owned();
+
     let mut values = values.iter();
     for part in parts {
         if let Some(value) = values.next() {
@@ -129,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn both_languages_have_every_text_with_the_same_values() {
+    fn translations_are_complete_and_have_the_same_placeholders() {
         assert_translated(EN.all(), ZH.all());
     }
 
@@ -138,6 +141,7 @@ mod tests {
         for ((name, english), (_, chinese)) in english.into_iter().zip(chinese) {
             assert!(!english.is_empty() && !chinese.is_empty(), "{name}");
             assert_eq!(english.matches("{}").count(), chinese.matches("{}").count(), "{name}");
+
             // Terms such as p50 and TTL are the same in both languages.
             let is_chinese = chinese.chars().any(|c| ('\u{4e00}'..='\u{9fff}').contains(&c));
             assert!(is_chinese || chinese == english, "{name} is not translated: {chinese}");

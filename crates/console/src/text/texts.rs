@@ -1,9 +1,9 @@
-//! All fixed texts of the pages, each as name, English text and Chinese text. Templates read them as `l.t.NAME`.
+//! The fixed labels of the pages, in English and Chinese. Templates read them as `layout.texts.NAME`.
 
 /// Declares a struct of texts, and a constant with its values for each language.
 macro_rules! texts {
     ($($name:ident: $english:literal, $chinese:literal;)*) => {
-        /// Texts in one language. `{}` stands for a value.
+        /// Texts in one language. `{}` is a placeholder for a value.
         pub(crate) struct Texts {
             $(pub(crate) $name: &'static str,)*
         }
@@ -25,7 +25,7 @@ macro_rules! texts {
 
 texts! {
     // Frame of every page.
-    now: "Overview", "概览";
+    overview: "Overview", "概览";
     lanes: "Queues", "队列";
     orders: "Orders", "订单";
     parked: "Parked messages", "异常消息";
@@ -47,7 +47,7 @@ texts! {
     may_look: "look", "只读";
     may_act: "act", "可操作";
     as_of: "As of", "数据时间：";
-    no_answer: "The server does not respond. This page shows old data.", "服务器无响应，当前显示的是旧数据。";
+    no_response: "The server does not respond. This page shows old data.", "服务器无响应，当前显示的是旧数据。";
     outage_database: "No response from the database", "数据库无响应";
     outage_broker: "No response from RabbitMQ", "RabbitMQ 无响应";
     outage_shop: "The shop's database is failing; no orders close until it recovers", "商店数据库出现故障，恢复之前不会关闭任何订单";
@@ -57,7 +57,7 @@ texts! {
     cannot_load: "Cannot load this data: {}", "加载失败：{}";
     not_found_title: "Page not found", "页面不存在";
     not_found: "No page has this address. Choose one from the menu.", "该地址没有对应的页面，请从菜单中选择。";
-    refused_title: "Access denied", "拒绝访问";
+    denied_title: "Access denied", "拒绝访问";
     failed_title: "Action failed", "操作失败";
     login_required: "User name and password are required.", "需要用户名和密码。";
     too_many_attempts: "Too many failed logins from this address. Wait a minute.", "此地址登录失败次数过多，请一分钟后再试。";
@@ -83,9 +83,10 @@ texts! {
     at: "Time", "时间";
     operator: "Operator", "操作人";
     object: "Object", "对象";
+
     // Overview.
-    all_is_well: "No problems", "一切正常";
-    wrong_count: "Problems: {}", "发现 {} 个问题";
+    no_problems: "No problems", "一切正常";
+    problem_count: "Problems: {}", "发现 {} 个问题";
     unknown_now: "State unknown", "状态未知";
     problem_overdue: "Orders past their deadline, still pending: {}", "超时未关闭的订单：{}";
     problem_parked: "Parked messages: {} ({})", "异常消息：{}（{}）";
@@ -117,8 +118,9 @@ texts! {
     timers_due: "Timers due within an hour", "一小时内到期的定时器";
     outbox_timeouts: "Timeouts in the outbox", "发件箱中的超时消息";
     outbox_events: "Event rows in the outbox", "发件箱中的事件行";
-    held_orders: "Orders held in memory until due", "内存中等待到期的订单";
+    buffered_orders: "Orders buffered in memory until due", "内存中等待到期的订单";
     oldest: "oldest:", "最早：";
+
     // Queues.
     queue: "Queue", "队列";
     ttl: "TTL", "TTL";
@@ -136,6 +138,7 @@ texts! {
     by_management: "Source: RabbitMQ management API.", "数据来源：RabbitMQ 管理 API。";
     by_amqp: "Source: AMQP. Set OVERDUE_MANAGEMENT_URL to see unacked and stuck messages.", "数据来源：AMQP。设置 OVERDUE_MANAGEMENT_URL 后可查看未确认和滞留的消息。";
     no_broker: "RabbitMQ is not configured for this process: set OVERDUE_AMQP_URL or OVERDUE_MANAGEMENT_URL.", "本进程未配置 RabbitMQ：请设置 OVERDUE_AMQP_URL 或 OVERDUE_MANAGEMENT_URL。";
+
     // Orders.
     order_id: "Order ID or its first characters", "订单号或其开头";
     search: "Search", "搜索";
@@ -191,12 +194,12 @@ texts! {
     minutes: "{} minutes", "{} 分钟";
     hours: "{} hours", "{} 小时";
     check_now: "Check now", "立即检查";
-    check_help: "A worker checks the order at once, and closes it if it is due and not paid.", "worker 立即检查该订单，到期未支付则关闭。";
+    check_help: "A worker checks the order immediately, and closes it if it is due and not paid.", "worker 立即检查该订单，到期未支付则关闭。";
     why_not_pending: "The order is {}.", "订单{}。";
     why_past: "The deadline has passed: the order is about to close.", "已过支付截止时间，订单即将关闭。";
     next_outbox: "The relay publishes the timeout message from the outbox within 250 ms.", "relay 在 250 毫秒内从发件箱发布超时消息。";
     next_outbox_events: "The relay publishes {} events from the outbox.", "relay 从发件箱发布 {} 个事件。";
-    next_lane: "A worker receives the timeout message and holds the order until its deadline.", "worker 收到超时消息，在内存中等待订单到期。";
+    next_lane: "A worker receives the timeout message and buffers the order until its deadline.", "worker 收到超时消息，在内存中等待订单到期。";
     next_hop: "The timeout message moves to the lane {}.", "超时消息进入延迟队列 {}。";
     next_due: "The deadline passes: an unpaid order closes.", "支付截止：未支付则关闭订单。";
     next_sweep: "If the timeout message was lost, the sweep closes the order.", "若超时消息丢失，由兜底扫描关闭订单。";
@@ -213,6 +216,7 @@ texts! {
     next_nothing: "None: the order has ended.", "无：订单已结束。";
     next_no_relay: "No relay is running, so nothing is published.", "没有 relay 在运行，消息不会发布。";
     next_no_worker: "No worker is running, so only the sweep closes orders.", "没有 worker 在运行，只能由兜底扫描关闭订单。";
+
     // Entries of an order's history.
     history_created: "order created", "创建订单";
     history_relayed: "timeout message published", "发布超时消息";
@@ -237,11 +241,12 @@ texts! {
     history_timer_armed: "timer armed", "设置定时器";
     history_timer_fired: "timer fired", "定时器已触发";
     history_timer_cancelled: "timer cancelled", "定时器已取消";
-    history_payment_begun: "payment started", "发起支付";
+    history_payment_started: "payment started", "发起支付";
     history_parked: "message parked", "转为异常消息";
     history_requeued: "parked message requeued", "异常消息已重新投递";
     history_dropped: "parked message dropped", "异常消息已丢弃";
     history_operator: "operator action", "人工操作";
+
     // Parked messages.
     groups: "Reasons", "按原因汇总";
     first: "First", "首次";
@@ -252,7 +257,7 @@ texts! {
     restore: "Restore", "恢复";
     undo: "Undo", "撤销";
     show_dropped: "Dropped in the last 24 hours", "24 小时内丢弃";
-    show_held: "Parked", "待处理";
+    show_parked: "Parked", "待处理";
     message: "Message", "异常消息";
     times: "Occurrences", "出现次数";
     choose_all: "Select all on this page", "全选本页";
@@ -276,9 +281,10 @@ texts! {
     confirm_cutoff: "Only messages up to number {} are included, not those that arrive now.", "仅包含编号不大于 {} 的异常消息，不含此后新增的消息。";
     nothing_chosen: "No messages are selected.", "未选择异常消息。";
     progress: "{} of {}", "{} / {} 条";
-    message_held: "parked", "待处理";
+    message_parked: "parked", "待处理";
     message_requeued: "requeued by {}", "由 {} 重新投递";
     message_dropped: "dropped by {}", "由 {} 丢弃";
+
     // Refunds.
     refunds_for_operator: "Refunds that need an operator", "待人工处理的退款";
     recent_refunds: "Recent refunds", "最近的退款";
@@ -294,6 +300,7 @@ texts! {
     refund_processing: "processing", "退款中";
     refund_succeeded: "succeeded", "退款成功";
     refund_needs_operator: "needs an operator", "待人工处理";
+
     // Gateways and webhooks.
     payment_gateways: "Payment gateways", "支付网关";
     webhook_endpoints: "Webhook endpoints", "Webhook 端点";
@@ -306,7 +313,7 @@ texts! {
     endpoint_closed: "delivering", "正常投递";
     endpoint_open: "circuit breaker open", "已熔断";
     endpoint_stopped: "stopped by {}: {}", "已被 {} 停用：{}";
-    last_fault: "Last error", "最近错误";
+    last_error: "Last error", "最近错误";
     next_probe: "Next probe", "下次探测";
     in_flight: "In flight", "进行中";
     probe_now: "Probe now", "立即探测";
@@ -316,6 +323,7 @@ texts! {
     default_gateway: "default", "默认";
     no_gateways: "No process has a payment gateway.", "没有进程配置支付网关。";
     no_endpoints: "No process delivers webhooks.", "没有进程投递 Webhook。";
+
     // Processes.
     host: "Host", "主机";
     pid: "PID", "PID";
@@ -333,6 +341,7 @@ texts! {
     rescued_help: "Orders and timers of the last 24 hours whose message did not arrive in time.", "最近 24 小时内消息未按时到达的订单和定时器。";
     hour: "Hour", "小时";
     no_processes: "No heartbeats in the last hour.", "最近一小时没有进程心跳。";
+
     // Timers.
     kind: "Kind", "类型";
     subject: "Subject", "对象";
@@ -346,6 +355,7 @@ texts! {
     timer_fired: "fired", "已触发";
     timer_cancelled: "cancelled", "已取消";
     why_not_armed: "The timer is not armed.", "定时器不是待触发状态。";
+
     // Doctor and audit.
     run_now: "Run", "运行";
     running: "The check is running.", "检查正在运行。";
@@ -361,11 +371,12 @@ texts! {
     examples: "Examples", "示例";
     audit_clean: "All rules hold for {} orders", "{} 个订单全部对账无误";
     audit_violated: "Some rules are violated", "对账发现异常";
+
     // Operator actions.
     action: "Action", "操作";
     before: "Before", "操作前";
     after: "After", "操作后";
-    action_begun: "running", "进行中";
+    action_running: "running", "进行中";
     action_abandoned: "result unknown", "结果未知";
     action_done: "done", "已完成";
     action_failed: "failed", "失败";
@@ -375,9 +386,9 @@ texts! {
     // Watch.
     watch: "Watch", "观察";
     watching_banner: "Overdue only watches and changes no order. Closes and payments on these pages are those that it would make. Timers still fire.", "Overdue 仅在观察，不更改任何订单。页面上的关闭和支付均为其将会执行的操作。定时器仍会触发。";
-    watch_help: "What Overdue would have done, beside what your shop did. `overdue watch --limit 1000` lists more orders.", "Overdue 将会执行的操作与商城实际操作的对比。`overdue watch --limit 1000` 可列出更多订单。";
+    watch_help: "What Overdue would have done, compared with what your shop did. `overdue watch --limit 1000` lists more orders.", "Overdue 将会执行的操作与商城实际操作的对比。`overdue watch --limit 1000` 可列出更多订单。";
     watch_never: "Overdue has never watched here. Run `overdue watch start`.", "Overdue 从未在此观察。请运行 `overdue watch start`。";
-    watch_begun: "Start of the watch:", "观察开始：";
+    watch_started: "Start of the watch:", "观察开始：";
     watch_ended: "Switch to closing:", "切换为关闭订单：";
     watch_finds: "Does it find all orders?", "能否找到所有订单？";
     watch_pending: "{} pending orders seen, {} in the table. {} have had a row in the outbox or a message.", "已发现 {} 个待支付订单，表中共 {} 个。其中 {} 个有过发件箱记录或消息。";
@@ -397,7 +408,7 @@ texts! {
     watch_missed_payments: "Paid at the gateway and still pending in your shop: {}", "网关已收款但商城仍待支付：{} 个";
     watch_without_timeout: "Due without a message: {}", "到期时没有消息：{} 个";
     watch_would_park: "Would be parked, or need an operator: {}", "将被搁置或需要人工处理：{} 个";
-    watch_unanswered: "Without a usable answer from the gateway: {}", "网关没有可用的答复：{} 个";
+    watch_unanswered: "Without a usable response from the gateway: {}", "网关没有可用的答复：{} 个";
     watch_undecided: "Without a decision: {}", "尚无决定：{} 个";
     watch_in_shop: "In your shop", "商城中的状态";
     watch_details: "Payment or problem", "支付或问题";
@@ -411,11 +422,11 @@ texts! {
     watch_stock_in_service: "Your service changes the stock. Test it with `overdue shop verify`.", "库存由你的服务更改，请用 `overdue shop verify` 测试。";
     watch_sample_failed: "No close could be tried. The findings below give the reason.", "无法试关订单，原因见下方。";
     watch_switch: "Overdue orders at the switch", "切换时的逾期订单";
-    watch_switch_now: "Due in the last hour, would close at once: {}. Older, would wait for your decision: {}.", "最近一小时内到期、将立即关闭：{} 个。更早到期、将等待人工决定：{} 个。";
+    watch_switch_now: "Due in the last hour, would close immediately: {}. Older, would wait for your decision: {}.", "最近一小时内到期、将立即关闭：{} 个。更早到期、将等待人工决定：{} 个。";
     watch_no_refunds: "No payment from before the switch is refunded automatically.", "切换之前的付款不会自动退款。";
-    watch_switched: "Due in the hour before, closed at once: {}. Older, waited for your decision: {}.", "切换前一小时内到期、已立即关闭：{} 个。更早到期、等待人工决定：{} 个。";
+    watch_switched: "Due in the hour before, closed immediately: {}. Older, waited for your decision: {}.", "切换前一小时内到期、已立即关闭：{} 个。更早到期、等待人工决定：{} 个。";
     watch_own_timeout: "To turn off your own timeout: {}", "关闭商城自带超时的方法：{}";
     watch_stops: "What would stop it?", "有哪些障碍？";
-    watch_nothing_against: "Nothing speaks against switching over.", "可以切换，没有发现障碍。";
-    watch_against: "These findings speak against switching over.", "以下问题不利于切换。";
+    watch_no_blockers: "Ready to go live: no blockers found.", "可以切换，没有发现障碍。";
+    watch_blockers: "Fix these blockers before going live.", "以下问题不利于切换。";
 }

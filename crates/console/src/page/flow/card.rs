@@ -1,5 +1,5 @@
-//! Content of the six cards in the picture on the first page, one for each place that orders pass or end in. A card has
-//! a figure, notes below it, and marks: short texts that name the problems there.
+//! Content of the six cards in the flow diagram, one for each stage or outcome of an order. A card has a main figure,
+//! notes below it, and marks: short labels for the problems at that stage.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::page::lanes::ttl_by_name;
 use crate::page::problems::{DUE_QUEUES, Part, Problem, Severity};
 use crate::text::{fill, flow};
 
-/// `Card` is the content of one part of the picture.
+/// `Card` is the content of one part of the diagram.
 #[derive(Debug)]
 pub(super) struct Card {
     pub(super) name: &'static str,
@@ -42,7 +42,7 @@ pub(super) struct Bar {
     pub(super) short: String,
 }
 
-/// `FlowFacts` is what the picture needs beside the snapshot.
+/// `FlowFacts` is what the diagram needs besides the snapshot.
 pub(crate) struct FlowFacts {
     /// True if the process can query RabbitMQ.
     pub(crate) has_broker: bool,
@@ -55,14 +55,15 @@ pub(crate) struct FlowFacts {
 }
 
 /// Returns the cards in the order in which an order passes them: outbox, lanes, the workers' memory, and then the three
-/// ends: closed, paid and parked.
-pub(super) fn cards(l: &Layout, problems: &[Problem], facts: &FlowFacts) -> [Card; 6] {
+/// outcomes: closed, paid and parked.
+pub(super) fn cards(layout: &Layout, problems: &[Problem], facts: &FlowFacts) -> [Card; 6] {
     let builder = CardBuilder {
-        l,
-        texts: flow::texts(l.language()),
+        layout,
+        texts: flow::texts(layout.language()),
         problems,
         facts,
     };
+
     [
         builder.outbox(),
         builder.lanes(),
@@ -74,7 +75,7 @@ pub(super) fn cards(l: &Layout, problems: &[Problem], facts: &FlowFacts) -> [Car
 }
 
 struct CardBuilder<'a> {
-    l: &'a Layout,
+    layout: &'a Layout,
     texts: &'static flow::Texts,
     problems: &'a [Problem],
     facts: &'a FlowFacts,
@@ -83,36 +84,42 @@ struct CardBuilder<'a> {
 impl CardBuilder<'_> {
     fn outbox(&self) -> Card {
         let card = self.card(Part::Outbox, self.texts.outbox, "/console/processes");
-        let Some(database) = self.l.snapshot.database.value() else {
-            return card.without_figure(self.l.t.outage_database);
+        let Some(database) = self.layout.snapshot.database.value() else {
+            return card.without_figure(self.layout.texts.outage_database);
         };
-        let (timeouts, events) = (database.overview.timeouts, database.overview.events);
+
+        let timeouts = database.overview.timeouts;
+        let events = database.overview.events;
         let rows = sum([timeouts.count, events.count]);
         let mut card = if self.facts.has_remote_orders {
             card.without_figure(self.texts.in_shop)
-                .noted(fill(self.texts.in_shop_rows, &[&count(rows, self.l.t)]))
+                .with_note(fill(self.texts.in_shop_rows, &[&count(rows, self.layout.texts)]))
         } else {
-            let kinds = [timeouts.count, events.count].map(|kind| count(kind, self.l.t));
-            card.with_figure(self.counted(rows))
-                .noted(self.texts.outbox_unit.to_owned())
-                .noted(fill(self.texts.outbox_kinds, &[&kinds[0], &kinds[1]]))
+            let kinds = [timeouts.count, events.count].map(|kind| count(kind, self.layout.texts));
+            card.with_figure(self.capped_figure(rows))
+                .with_note(self.texts.outbox_unit.to_owned())
+                .with_note(fill(self.texts.outbox_kinds, &[&kinds[0], &kinds[1]]))
         };
+
         if let Some(oldest) = timeouts.oldest.into_iter().chain(events.oldest).min() {
-            let age = Duration::try_from(self.l.now - oldest).unwrap_or_default();
-            card = card.noted(fill(self.texts.oldest, &[&duration_in(age, self.l.language())]));
+            let age = Duration::try_from(self.layout.now - oldest).unwrap_or_default();
+            card = card.with_note(fill(self.texts.oldest, &[&duration_in(age, self.layout.language())]));
         }
-        self.note_outage(card, self.l.snapshot.database.outage.is_some())
+
+        self.note_outage(card, self.layout.snapshot.database.outage.is_some())
     }
 
     fn lanes(&self) -> Card {
-        let (texts, queues) = (self.texts, &self.l.snapshot.queues);
+        let texts = self.texts;
+        let queues = &self.layout.snapshot.queues;
         let card = self.card(Part::Lanes, texts.lanes, "/console/lanes");
         if !self.facts.has_broker {
             return card.without_figure(texts.no_broker);
         }
         let Some(states) = queues.value() else {
-            return card.without_figure(self.l.t.outage_broker);
+            return card.without_figure(self.layout.texts.outage_broker);
         };
+
         let lanes: Vec<(u64, Option<u64>)> = states
             .iter()
             .filter_map(|queue| Some((ttl_by_name(&queue.name)?, queue.messages)))
@@ -123,98 +130,118 @@ impl CardBuilder<'_> {
         let Some(total) = lanes.iter().map(|(_, messages)| *messages).sum::<Option<u64>>() else {
             return card.without_figure(texts.no_count);
         };
-        let spans = [
-            (texts.within_minute, 60_000),
-            (texts.within_10_minutes, 600_000),
-            (texts.within_30_minutes, 1_800_000),
-            (texts.within_hour, 3_600_000),
-            (texts.within_day, 86_400_000),
-            (texts.longer, u64::MAX),
+
+        let mut card = card
+            .with_figure(self.exact_figure(total))
+            .with_note(texts.lanes_unit.to_owned());
+        card.bars = self.lane_bars(&lanes);
+        self.note_outage(card, queues.outage.is_some())
+    }
+
+    /// Groups lanes, given as TTL in milliseconds and message count, into one bar per range of TTLs.
+    fn lane_bars(&self, lanes: &[(u64, Option<u64>)]) -> Vec<Bar> {
+        const MINUTE_MS: u64 = 60_000;
+        let ranges = [
+            (self.texts.within_minute, MINUTE_MS),
+            (self.texts.within_10_minutes, 10 * MINUTE_MS),
+            (self.texts.within_30_minutes, 30 * MINUTE_MS),
+            (self.texts.within_hour, 60 * MINUTE_MS),
+            (self.texts.within_day, 24 * 60 * MINUTE_MS),
+            (self.texts.longer, u64::MAX),
         ];
+
+        let mut bars = Vec::new();
         let mut previous_max = 0;
-        let bars = spans.map(|(name, ttl_max)| {
-            let inside = lanes
+        for (name, ttl_max) in ranges {
+            let messages = lanes
                 .iter()
-                .filter(|(ttl, _)| (previous_max + 1..=ttl_max).contains(ttl));
-            let messages = inside.filter_map(|(_, messages)| *messages).sum();
-            previous_max = ttl_max;
-            Bar {
+                .filter(|(ttl, _)| (previous_max + 1..=ttl_max).contains(ttl))
+                .filter_map(|(_, messages)| *messages)
+                .sum();
+            bars.push(Bar {
                 name,
                 messages,
                 short: self.short(messages),
-            }
-        });
-        let card = Card {
-            bars: bars.into(),
-            ..card.with_figure(self.exact(total)).noted(texts.lanes_unit.to_owned())
-        };
-        self.note_outage(card, queues.outage.is_some())
+            });
+            previous_max = ttl_max;
+        }
+        bars
     }
 
     fn memory(&self) -> Card {
         let card = self.card(Part::Memory, self.texts.memory, "/console/processes");
-        let Some(database) = self.l.snapshot.database.value() else {
-            return card.without_figure(self.l.t.outage_database);
+        let Some(database) = self.layout.snapshot.database.value() else {
+            return card.without_figure(self.layout.texts.outage_database);
         };
-        let workers = database.processes.iter().filter(|process| process.serves("worker"));
-        let workers: Vec<i64> = workers.map(|process| process.heartbeat.held_orders).collect();
-        let mut card = if workers.is_empty() {
+
+        let buffered_per_worker: Vec<i64> = database
+            .processes
+            .iter()
+            .filter(|process| process.serves("worker"))
+            .map(|process| process.heartbeat.held_orders)
+            .collect();
+        let mut card = if buffered_per_worker.is_empty() {
             card.without_figure(self.texts.no_worker)
         } else {
-            let held = u64::try_from(workers.iter().sum::<i64>()).unwrap_or_default();
-            card.with_figure(self.exact(held))
-                .noted(self.texts.memory_unit.to_owned())
+            let buffered = u64::try_from(buffered_per_worker.iter().sum::<i64>()).unwrap_or_default();
+            card.with_figure(self.exact_figure(buffered))
+                .with_note(self.texts.memory_unit.to_owned())
         };
-        if let Some(queues) = self.l.snapshot.queues.value() {
+
+        if let Some(queues) = self.layout.snapshot.queues.value() {
             let due = queues
                 .iter()
                 .filter(|queue| queue.name.starts_with(DUE_QUEUES))
                 .map(|queue| queue.messages_ready);
-            card = card.noted(fill(self.texts.due, &[&self.short(due.sum())]));
+            card = card.with_note(fill(self.texts.due, &[&self.short(due.sum())]));
         }
-        self.note_outage(card, self.l.snapshot.database.outage.is_some())
+
+        self.note_outage(card, self.layout.snapshot.database.outage.is_some())
     }
 
     fn closed(&self) -> Card {
-        let card = self.card(Part::Closed, self.l.t.closed, "/console/orders?show=closed");
+        let card = self.card(Part::Closed, self.layout.texts.closed, "/console/orders?show=closed");
         let Some(per_second) = self.facts.closed_per_second else {
-            return card.without_figure(self.l.t.outage_database);
+            return card.without_figure(self.layout.texts.outage_database);
         };
         self.with_rate(card, per_second)
     }
 
     fn paid(&self) -> Card {
         let card = self.card(Part::Paid, self.texts.paid, "/console/gateways");
-        let (Some(database), Some(per_second)) = (self.l.snapshot.database.value(), self.facts.paid_per_second) else {
-            return card.without_figure(self.l.t.outage_database);
+        let (Some(database), Some(per_second)) = (self.layout.snapshot.database.value(), self.facts.paid_per_second)
+        else {
+            return card.without_figure(self.layout.texts.outage_database);
         };
-        // Payments that the shop's own SQL records are not counted. A rate of 0 would be misleading if all are such.
+
+        // Payments recorded by the shop's own SQL are not counted, so a rate of 0 would mislead if there are no others.
         if database.gateways.is_empty() && database.minutes.iter().all(|minute| minute.paid.unwrap_or(0) == 0) {
             return card.without_figure(self.texts.no_gateway);
         }
+
         self.with_rate(card, per_second)
     }
 
     fn parked(&self) -> Card {
         let card = self.card(Part::Parked, self.texts.parked, "/console/parked");
-        let Some(database) = self.l.snapshot.database.value() else {
-            return card.without_figure(self.l.t.outage_database);
+        let Some(database) = self.layout.snapshot.database.value() else {
+            return card.without_figure(self.layout.texts.outage_database);
         };
+
         let messages = sum(database.groups.iter().map(|group| group_size(group.messages)));
         let card = card
-            .with_figure(self.counted(messages))
-            .noted(self.texts.parked_unit.to_owned());
-        self.note_outage(card, self.l.snapshot.database.outage.is_some())
+            .with_figure(self.capped_figure(messages))
+            .with_note(self.texts.parked_unit.to_owned());
+        self.note_outage(card, self.layout.snapshot.database.outage.is_some())
     }
 
     /// Returns a card that has no figure yet.
     fn card(&self, part: Part, name: &'static str, page: &str) -> Card {
-        let (href, unknown) = (self.l.link(page), self.texts.unknown);
         Card {
             name,
-            href,
+            href: self.layout.link(page),
             figure: None,
-            unknown,
+            unknown: self.texts.unknown,
             notes: Vec::new(),
             bars: Vec::new(),
             marks: self.marks(part),
@@ -224,14 +251,18 @@ impl CardBuilder<'_> {
     /// Returns the problems of a part, each text once.
     fn marks(&self, part: Part) -> Vec<(Severity, String)> {
         let mut marks: Vec<(Severity, String)> = Vec::new();
-        for (role, of, text) in [
-            ("relay", Part::Outbox, self.texts.mark_no_relay),
-            ("worker", Part::Memory, self.texts.mark_no_worker),
-        ] {
-            if of == part && self.l.has_role(role) == Some(false) {
-                marks.push((Severity::Critical, text.to_owned()));
-            }
+
+        let required_role = match part {
+            Part::Outbox => Some(("relay", self.texts.mark_no_relay)),
+            Part::Memory => Some(("worker", self.texts.mark_no_worker)),
+            _ => None,
+        };
+        if let Some((role, text)) = required_role
+            && self.layout.has_role(role) == Some(false)
+        {
+            marks.push((Severity::Critical, text.to_owned()));
         }
+
         for problem in self.problems {
             let Some(mark) = problem.mark.as_ref().filter(|mark| mark.part == part) else {
                 continue;
@@ -240,46 +271,47 @@ impl CardBuilder<'_> {
                 marks.push((problem.severity, mark.text.clone()));
             }
         }
+
         marks
     }
 
     /// Adds a note that the figure is old, if the server that it comes from does not respond now.
     fn note_outage(&self, card: Card, has_outage: bool) -> Card {
         if has_outage {
-            card.noted(self.texts.outdated.to_owned())
+            card.with_note(self.texts.outdated.to_owned())
         } else {
             card
         }
     }
 
     fn short(&self, value: u64) -> String {
-        short_number(value, self.l.language())
+        short_number(value, self.layout.language())
     }
 
-    fn exact(&self, value: u64) -> Figure {
+    fn exact_figure(&self, value: u64) -> Figure {
         Figure {
             short: self.short(value),
             full: number(value),
         }
     }
 
-    fn counted(&self, value: Count) -> Figure {
+    fn capped_figure(&self, value: Count) -> Figure {
         let more = if value.is_more { "+" } else { "" };
         Figure {
             short: format!("{}{more}", self.short(value.number)),
-            full: count(value, self.l.t),
+            full: count(value, self.layout.texts),
         }
     }
 
     fn with_rate(&self, card: Card, per_second: f64) -> Card {
-        let short = rate(per_second, self.l.language());
+        let short = rate(per_second, self.layout.language());
         let card = card
             .with_figure(Figure {
                 full: short.clone(),
                 short,
             })
-            .noted(self.texts.per_second.to_owned());
-        self.note_outage(card, self.l.snapshot.database.outage.is_some())
+            .with_note(self.texts.per_second.to_owned());
+        self.note_outage(card, self.layout.snapshot.database.outage.is_some())
     }
 }
 
@@ -297,6 +329,7 @@ impl Card {
             .map(|bar| format!("{}: {}", bar.name, number(bar.messages)));
         let marks = self.marks.iter().map(|(_, text)| text.clone());
         let facts: Vec<String> = self.notes.iter().cloned().chain(bars).chain(marks).collect();
+
         format!("{}: {figure} {}", self.name, facts.join("; "))
     }
 
@@ -309,10 +342,10 @@ impl Card {
 
     /// Adds the reason why the card has no figure as a note.
     fn without_figure(self, reason: &str) -> Self {
-        self.noted(reason.to_owned())
+        self.with_note(reason.to_owned())
     }
 
-    fn noted(mut self, note: String) -> Self {
+    fn with_note(mut self, note: String) -> Self {
         self.notes.push(note);
         self
     }

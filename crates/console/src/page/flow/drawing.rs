@@ -1,5 +1,6 @@
-//! Layout of the picture on the first page: positions of the cards of `card.rs` and of the arrows, in SVG units. At the
-//! usual width of the page a unit is about a pixel. The ends are the last three cards: closed, paid and parked.
+//! Layout of the flow diagram: positions of the cards of `card.rs` and of the arrows, in SVG units. At the usual page
+//! width a unit is about a pixel. The first three cards are *stages* (outbox, lanes, memory), and the last three are
+//! *outcomes* (closed, paid, parked).
 
 use super::card::{Bar, Card};
 use super::line_breaks::{lines, width_of};
@@ -25,7 +26,7 @@ pub(super) struct PlacedCard {
     pub(super) y: i32,
     pub(super) width: i32,
     pub(super) height: i32,
-    /// Texts, bars and signs have places relative to the card's corner.
+    /// Coordinates of texts, bars and signs are relative to the card's corner.
     pub(super) texts: Vec<Text>,
     pub(super) bars: Vec<PlacedBar>,
     pub(super) signs: Vec<Sign>,
@@ -55,7 +56,7 @@ pub(super) struct Sign {
     pub(super) y: i32,
 }
 
-/// Place of a card's figure.
+/// Position of a card's figure.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Style {
     /// Below the name.
@@ -77,91 +78,128 @@ const BAR_LABEL_WIDTH: i32 = 90;
 const NOTE_SIZE: i32 = 13;
 /// Marks have the same font size, but are bold and so as wide as larger letters.
 const MARK_SIZE: i32 = 15;
+/// Baseline of a card's name.
+const NAME_BASELINE: i32 = 28;
+/// Extra space above the bars and above each mark.
+const SECTION_GAP: i32 = 4;
+/// Distances from a card to the tail and to the head of an arrow.
+const TAIL_GAP: i32 = 3;
+const HEAD_GAP: i32 = 4;
 
-/// Draws outbox, lanes and memory in a row from left to right, and the three ends in a column at the right. Arrows are
+/// Draws the stages in a row from left to right, and the outcomes in a column at the right. Arrows are
 /// SVG paths: `M` moves to a point, `H` and `V` draw a horizontal and a vertical line.
 pub(super) fn wide(cards: &[Card; 6]) -> Drawing {
-    let [outbox, lanes, memory, ends @ ..] = cards;
-    let mut columns =
-        [(outbox, 214), (lanes, 280), (memory, 214)].map(|(card, width)| placed(card, width, Style::Tall));
-    let mut ends: Vec<PlacedCard> = ends.iter().map(|card| placed(card, 262, Style::Flat)).collect();
-    let (column_gap, branch_gap, end_gap) = (30, 44, 12);
-    // `middle` is the y of the arrows' main line. The first three cards and the second end are centred on it, so that
-    // the arrow to this end is straight. `above` and `below` are the heights of the column of ends on each side of it.
-    let above = ends[0].height + end_gap + ends[1].height / 2;
-    let below = ends[1].height - ends[1].height / 2 + end_gap + ends[2].height;
-    let tallest = columns.iter().map(|card| card.height).max().unwrap_or(0);
+    const STAGE_WIDTH: i32 = 214;
+    const LANES_WIDTH: i32 = 280;
+    const OUTCOME_WIDTH: i32 = 262;
+    const STAGE_GAP: i32 = 30;
+    const OUTCOME_GAP: i32 = 12;
+    // Distances from the last stage to the outcomes, and to the point where their arrows fork.
+    const BRANCH_GAP: i32 = 44;
+    const FORK_OFFSET: i32 = 18;
+
+    let [outbox, lanes, memory, closed, paid, parked] = cards;
+    let mut stages = [
+        lay_out(outbox, STAGE_WIDTH, Style::Tall),
+        lay_out(lanes, LANES_WIDTH, Style::Tall),
+        lay_out(memory, STAGE_WIDTH, Style::Tall),
+    ];
+    let mut outcomes = [closed, paid, parked].map(|card| lay_out(card, OUTCOME_WIDTH, Style::Flat));
+
+    // `middle` is the y of the arrows' main line. The stages and the second outcome are centred on it, so that the
+    // arrow between them is straight. `above` and `below` are the heights of the outcomes on each side of it.
+    let above = outcomes[0].height + OUTCOME_GAP + outcomes[1].height / 2;
+    let below = outcomes[1].height - outcomes[1].height / 2 + OUTCOME_GAP + outcomes[2].height;
+    let tallest = stages.iter().map(|card| card.height).max().unwrap_or(0);
     let middle = MARGIN + above.max(tallest / 2);
     let height = middle + below.max((tallest + 1) / 2) + MARGIN;
-    let (mut x, mut arrows) = (MARGIN, Vec::new());
-    for (position, card) in columns.iter_mut().enumerate() {
+
+    let mut arrows = Vec::new();
+    let mut x = MARGIN;
+    for (position, card) in stages.iter_mut().enumerate() {
         if position > 0 {
-            arrows.push(format!("M{} {middle}H{}{ARROW_RIGHT}", x + 3, x + column_gap - 4));
-            x += column_gap;
+            let tail = x + TAIL_GAP;
+            let head = x + STAGE_GAP - HEAD_GAP;
+            arrows.push(format!("M{tail} {middle}H{head}{ARROW_RIGHT}"));
+            x += STAGE_GAP;
         }
-        (card.x, card.y) = (x, middle - card.height / 2);
+        card.x = x;
+        card.y = middle - card.height / 2;
         x += card.width;
     }
+
+    let tail = x + TAIL_GAP;
+    let fork = x + FORK_OFFSET;
     let mut y = middle - above;
-    for card in &mut ends {
-        (card.x, card.y) = (x + branch_gap, y);
+    for card in &mut outcomes {
+        card.x = x + BRANCH_GAP;
+        card.y = y;
+
         let target = y + card.height / 2;
-        arrows.push(format!(
-            "M{} {middle}H{}V{target}H{}{ARROW_RIGHT}",
-            x + 3,
-            x + 18,
-            card.x - 4
-        ));
-        y += card.height + end_gap;
+        let head = card.x - HEAD_GAP;
+        arrows.push(format!("M{tail} {middle}H{fork}V{target}H{head}{ARROW_RIGHT}"));
+        y += card.height + OUTCOME_GAP;
     }
-    let width = x + branch_gap + ends[0].width + MARGIN;
+
+    let width = x + BRANCH_GAP + outcomes[0].width + MARGIN;
     Drawing {
         class: "wide",
         width,
         height,
         arrows,
-        cards: columns.into_iter().chain(ends).collect(),
+        cards: stages.into_iter().chain(outcomes).collect(),
     }
 }
 
 /// Draws the cards below each other, for phones.
 pub(super) fn narrow(cards: &[Card; 6]) -> Drawing {
-    let (width, gap, indent) = (360, 24, 34);
-    let [way @ .., _, _, _] = cards;
-    let (mut y, mut arrows, mut drawn) = (MARGIN, Vec::new(), Vec::new());
-    for (position, card) in way.iter().enumerate() {
+    const WIDTH: i32 = 360;
+    const STAGE_GAP: i32 = 24;
+    const OUTCOME_GAP: i32 = 14;
+    const INDENT: i32 = 34;
+    const BRANCH_X: i32 = 16;
+
+    let (stages, outcomes) = cards.split_at(3);
+    let mut arrows = Vec::new();
+    let mut drawn = Vec::new();
+    let mut y = MARGIN;
+
+    for (position, card) in stages.iter().enumerate() {
         if position > 0 {
-            arrows.push(format!("M{} {}V{}{ARROW_DOWN}", width / 2, y + 3, y + gap - 4));
-            y += gap;
+            let tail = y + TAIL_GAP;
+            let head = y + STAGE_GAP - HEAD_GAP;
+            arrows.push(format!("M{} {tail}V{head}{ARROW_DOWN}", WIDTH / 2));
+            y += STAGE_GAP;
         }
         let card = PlacedCard {
             x: MARGIN,
             y,
-            ..placed(card, width - 2 * MARGIN, Style::Flat)
+            ..lay_out(card, WIDTH - 2 * MARGIN, Style::Flat)
         };
         y += card.height;
         drawn.push(card);
     }
-    // The ends are indented, and their arrows branch from one vertical line at the left, which begins at this y.
-    let branch = y + 3;
-    for card in &cards[way.len()..] {
-        y += 14;
+
+    // The outcomes are indented, and their arrows branch from one vertical line at the left.
+    let tail = y + TAIL_GAP;
+    for card in outcomes {
+        y += OUTCOME_GAP;
         let card = PlacedCard {
-            x: MARGIN + indent,
+            x: MARGIN + INDENT,
             y,
-            ..placed(card, width - 2 * MARGIN - indent, Style::Flat)
+            ..lay_out(card, WIDTH - 2 * MARGIN - INDENT, Style::Flat)
         };
-        arrows.push(format!(
-            "M16 {branch}V{}H{}{ARROW_RIGHT}",
-            y + card.height / 2,
-            card.x - 4
-        ));
+
+        let target = y + card.height / 2;
+        let head = card.x - HEAD_GAP;
+        arrows.push(format!("M{BRANCH_X} {tail}V{target}H{head}{ARROW_RIGHT}"));
         y += card.height;
         drawn.push(card);
     }
+
     Drawing {
         class: "narrow",
-        width,
+        width: WIDTH,
         height: y + MARGIN,
         arrows,
         cards: drawn,
@@ -173,14 +211,15 @@ const ARROW_RIGHT: &str = "m-7-5 7 5-7 5";
 const ARROW_DOWN: &str = "m-5-7 5 7 5-7";
 
 /// Lays out the content of a card and so finds its height. Its corner stays at the origin.
-fn placed(card: &Card, width: i32, style: Style) -> PlacedCard {
+fn lay_out(card: &Card, width: i32, style: Style) -> PlacedCard {
     let mut content = Content {
         width,
-        y: 28,
+        y: NAME_BASELINE,
         texts: Vec::new(),
         bars: Vec::new(),
         signs: Vec::new(),
     };
+
     content.texts.push(Text {
         class: "name",
         x: PADDING,
@@ -191,13 +230,17 @@ fn placed(card: &Card, width: i32, style: Style) -> PlacedCard {
     for note in &card.notes {
         content.lines("note", PADDING, note, NOTE_SIZE);
     }
-    let most = card.bars.iter().map(|bar| bar.messages).max().unwrap_or(0);
-    content.y += if card.bars.is_empty() { 0 } else { 4 };
-    for bar in &card.bars {
-        content.bar(bar, most);
+
+    let messages_max = card.bars.iter().map(|bar| bar.messages).max().unwrap_or(0);
+    if !card.bars.is_empty() {
+        content.y += SECTION_GAP;
     }
+    for bar in &card.bars {
+        content.bar(bar, messages_max);
+    }
+
     for (severity, mark) in &card.marks {
-        content.y += 4;
+        content.y += SECTION_GAP;
         let (sign, text) = if *severity == Severity::Critical {
             ("bad", "mark bad")
         } else {
@@ -210,6 +253,7 @@ fn placed(card: &Card, width: i32, style: Style) -> PlacedCard {
         });
         content.lines(text, PADDING + SIGN_WIDTH, mark, MARK_SIZE);
     }
+
     let class = match card.severity() {
         Some(severity) => severity.class(),
         None if card.figure.is_none() => "unknown",
@@ -247,6 +291,7 @@ impl Content {
             (None, Style::Tall) => (card.unknown.to_owned(), "figure missing"),
             (None, Style::Flat) => (card.unknown.to_owned(), "figure missing end"),
         };
+
         let (x, y) = match style {
             Style::Tall => (PADDING, self.y + 32),
             Style::Flat => (self.width - PADDING, self.y + 1),
@@ -267,8 +312,8 @@ impl Content {
         }
     }
 
-    /// Adds a line with label, bar and number. `most` is the largest number of the card's bars, which fills the track.
-    fn bar(&mut self, bar: &Bar, most: u64) {
+    /// Adds a line with label, bar and number. A bar of `messages_max` fills the track.
+    fn bar(&mut self, bar: &Bar, messages_max: u64) {
         self.y += LINE_HEIGHT;
         self.texts.push(Text {
             class: "note",
@@ -282,15 +327,17 @@ impl Content {
             y: self.y,
             text: bar.short.clone(),
         });
+
         let x = PADDING + BAR_LABEL_WIDTH;
         // The track leaves room for the widest number, `9,999,999`. `width_of` returns hundredths of the font size.
         let track = self.width - x - PADDING - width_of("9,999,999") * NOTE_SIZE / 100 - 6;
-        let share = bar.messages as f64 / most.max(1) as f64;
+        let fraction = bar.messages as f64 / messages_max.max(1) as f64;
         let width = if bar.messages == 0 {
             0
         } else {
-            ((f64::from(track) * share).round() as i32).max(2)
+            ((f64::from(track) * fraction).round() as i32).max(2)
         };
+
         self.bars.push(PlacedBar {
             x,
             y: self.y - BAR_HEIGHT,

@@ -1,5 +1,5 @@
-//! Line breaks for SVG, which breaks no lines itself. The server has no fonts to measure, so it estimates the widths of
-//! characters, and rather too wide than too narrow.
+//! Word wrapping for SVG, which does not wrap text itself. The server has no fonts to measure, so it estimates
+//! character widths, erring on the wide side.
 
 const LINES_MAX: usize = 3;
 
@@ -12,12 +12,14 @@ pub(super) fn lines(text: &str, font_size: i32, width: i32) -> Vec<String> {
     // Widths below are in hundredths of the font size.
     let width_max = width * 100 / font_size;
     let text: String = text.chars().take(CHARACTERS_MAX).collect();
+
     let mut lines: Vec<String> = Vec::new();
     let mut line = String::new();
     for word in words(&text) {
         if !line.is_empty() && width_of(&line) + width_of(word.trim_end()) > width_max {
             lines.push(std::mem::take(&mut line));
         }
+
         for character in word.chars() {
             // A word that is longer than a line is cut. A space at the end of a line is not visible.
             if character != ' ' && width_of(&line) + width_of_character(character) > width_max {
@@ -27,18 +29,22 @@ pub(super) fn lines(text: &str, font_size: i32, width: i32) -> Vec<String> {
         }
     }
     lines.push(line);
+
     if lines.len() > LINES_MAX {
         lines.truncate(LINES_MAX);
         if let Some(last) = lines.last_mut() {
-            while width_of(last) + width_of_character('…') > width_max && last.pop().is_some() {}
+            while !last.is_empty() && width_of(last) + width_of_character('…') > width_max {
+                last.pop();
+            }
             last.push('…');
         }
     }
+
     lines.iter().map(|line| line.trim_end().to_owned()).collect()
 }
 
-/// Returns the parts between which a line may end: words with the space behind them, and single Chinese characters with
-/// the punctuation behind them.
+/// Splits text where a line may break: into words with their trailing space, and single Chinese characters with their
+/// trailing punctuation.
 fn words(text: &str) -> Vec<String> {
     let mut words: Vec<String> = Vec::new();
     let mut previous = ' ';
@@ -81,13 +87,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lines_end_between_words_and_a_long_word_is_cut() {
+    fn lines_break_between_words() {
         assert_eq!(lines("no relay is running", 13, 160), ["no relay is running"]);
         assert_eq!(lines("no relay is running", 13, 80), ["no relay is", "running"]);
         assert_eq!(lines("超过一分钟，未发送", 13, 13 * 5), ["超过一分", "钟，未发送"]);
+    }
+
+    #[test]
+    fn long_words_are_cut_to_fit() {
         let gateway = lines(&format!("{}: circuit open", "g".repeat(60)), 13, 150);
         assert_eq!(gateway.len(), LINES_MAX);
         assert!(gateway[2].ends_with('…') || gateway[2].len() < 60, "{gateway:?}");
+
         for text in ["x".repeat(5_000), "漢".repeat(5_000), String::new()] {
             let lines = lines(&text, 13, 150);
             assert!(

@@ -1,6 +1,6 @@
-//! Picture of the way that orders take through Overdue. The server draws it as SVG, so it needs no script.
+//! Diagram of how orders flow through Overdue. The server draws it as SVG, so it needs no script.
 //!
-//! `card.rs` collects the content of each part, `drawing.rs` gives it a place, `flow.html` writes the SVG.
+//! `card.rs` collects the content of each card, `drawing.rs` positions the cards, and `flow.html` writes the SVG.
 
 mod card;
 mod drawing;
@@ -17,17 +17,18 @@ use crate::text::flow;
 /// `FlowPicture` has two drawings of the same cards, of which the style sheet shows the one that fits the screen.
 #[derive(Template)]
 #[template(path = "flow.html")]
-pub(crate) struct FlowPicture {
+pub(crate) struct FlowDiagram {
     title: &'static str,
     drawings: [Drawing; 2],
 }
 
-impl FlowPicture {
-    pub(crate) fn new(l: &Layout, problems: &[Problem], facts: &FlowFacts) -> Self {
-        let cards = card::cards(l, problems, facts);
+impl FlowDiagram {
+    pub(crate) fn new(layout: &Layout, problems: &[Problem], facts: &FlowFacts) -> Self {
+        let cards = card::cards(layout, problems, facts);
         let drawings = [drawing::wide(&cards), drawing::narrow(&cards)];
+
         Self {
-            title: flow::texts(l.language()).title,
+            title: flow::texts(layout.language()).title,
             drawings,
         }
     }

@@ -6,7 +6,7 @@ use store::{CircuitState, CircuitTarget, Count, ParkedGroup};
 
 use super::drawing::{self, PlacedCard};
 use super::line_breaks::width_of;
-use super::{FlowFacts, FlowPicture, card};
+use super::{FlowDiagram, FlowFacts, card};
 use crate::layout::Layout;
 use crate::page::problems::problems;
 use crate::samples::{database, layout, now, queue, queues, responding, unreachable_server, waiting};
@@ -20,15 +20,29 @@ const FACTS: FlowFacts = FlowFacts {
     paid_per_second: Some(41.26),
 };
 
+// Indexes of the cards in a drawing.
+const OUTBOX: usize = 0;
+const LANES: usize = 1;
+const MEMORY: usize = 2;
+const CLOSED: usize = 3;
+const PAID: usize = 4;
+const PARKED: usize = 5;
+
+// Indexes into `samples::queues`.
+const DUE_QUEUE: usize = 6;
+const PARKED_QUEUE: usize = 7;
+
 /// Returns the cards of the wide drawing, from the outbox to the parked messages.
-fn drawn(l: &Layout, facts: &FlowFacts) -> Vec<PlacedCard> {
-    drawing::wide(&card::cards(l, &problems(l), facts)).cards
+fn draw(layout: &Layout, facts: &FlowFacts) -> Vec<PlacedCard> {
+    drawing::wide(&card::cards(layout, &problems(layout), facts)).cards
 }
 
-fn drawn_with(change: impl FnOnce(&mut DatabaseState, &mut Vec<QueueState>)) -> Vec<PlacedCard> {
-    let (mut database, mut queues) = (database(), queues());
+fn draw_with(change: impl FnOnce(&mut DatabaseState, &mut Vec<QueueState>)) -> Vec<PlacedCard> {
+    let mut database = database();
+    let mut queues = queues();
     change(&mut database, &mut queues);
-    drawn(
+
+    draw(
         &layout(Language::English, responding(database), responding(queues)),
         &FACTS,
     )
@@ -61,9 +75,28 @@ fn parked(messages: i64) -> ParkedGroup {
     }
 }
 
+/// Returns the indexes of the cards whose label contains `text`.
+fn cards_containing(cards: &[PlacedCard], text: &str) -> Vec<usize> {
+    (0..cards.len())
+        .filter(|&index| cards[index].label.contains(text))
+        .collect()
+}
+
+#[track_caller]
+fn assert_label_contains(card: &PlacedCard, text: &str) {
+    assert!(card.label.contains(text), "{text}: {}", card.label);
+}
+
+#[track_caller]
+fn assert_marked(card: &PlacedCard, class: &str, text: &str) {
+    assert_eq!(card.class, class, "{text}");
+    assert!(!card.signs.is_empty(), "{text}");
+    assert_label_contains(card, text);
+}
+
 #[test]
-fn each_part_links_to_its_page_and_nothing_is_marked_while_all_is_well() {
-    let cards = drawn_with(|_, _| {});
+fn healthy_cards_link_to_their_pages_and_have_no_marks() {
+    let cards = draw_with(|_, _| {});
     let pages: Vec<&str> = cards.iter().map(|card| card.href.as_str()).collect();
     assert_eq!(
         pages,
@@ -76,6 +109,7 @@ fn each_part_links_to_its_page_and_nothing_is_marked_while_all_is_well() {
             "console/parked"
         ]
     );
+
     assert!(cards.iter().all(|card| card.class == "fine" && card.signs.is_empty()));
     assert!(
         cards[0].label.starts_with("Outbox: 15 rows to be sent"),
@@ -86,112 +120,111 @@ fn each_part_links_to_its_page_and_nothing_is_marked_while_all_is_well() {
 
 #[test]
 fn each_problem_marks_its_part_by_colour_sign_and_words() {
-    type Change = fn(&mut DatabaseState, &mut Vec<QueueState>);
-    let problems: [(usize, &str, &str, Change); 10] = [
-        (0, "bad", "backlog: over a minute old", |database, _| {
-            database.overview.timeouts = waiting(9, 61)
-        }),
-        (0, "bad", "no relay is running", |database, _| {
-            database.processes[0].heartbeat.roles = vec!["worker".to_owned()]
-        }),
-        (1, "bad", "due queue has no consumer", |_, queues| {
-            queues[6].consumers = 0
-        }),
-        (2, "bad", "no worker is running", |database, _| {
-            database.processes[0].heartbeat.roles = vec!["relay".to_owned()]
-        }),
-        (2, "bad", "no worker is running", |database, _| {
-            database.processes[0].silent_for = Duration::from_secs(60)
-        }),
-        (2, "bad", "no sweep is running", |database, _| {
-            database.overview.is_swept = false
-        }),
-        (3, "bad", "past the deadline: 17", |database, _| {
-            database.overview.overdue = waiting(17, 90)
-        }),
-        (4, "bad", "wechat: circuit breaker open", |database, _| {
-            database.processes[0].heartbeat.circuits = vec![open_circuit("wechat")]
-        }),
-        (5, "warn", "needs an operator", |database, _| {
-            database.groups = vec![parked(3), parked(4)]
-        }),
-        (5, "bad", "queue has no consumer", |_, queues| {
-            queues[7] = queue("overdue.v1.parked", Some(1), 0)
-        }),
-    ];
-    for (part, class, words, change) in problems {
-        let cards = drawn_with(change);
-        assert_eq!(
-            (cards[part].class, cards[part].signs.is_empty()),
-            (class, false),
-            "{words}"
-        );
-        assert!(cards[part].label.contains(words), "{words}: {}", cards[part].label);
-    }
+    let cards = draw_with(|database, _| database.overview.timeouts = waiting(9, 61));
+    assert_marked(&cards[OUTBOX], "bad", "backlog: over a minute old");
+
+    let cards = draw_with(|database, _| database.processes[0].heartbeat.roles = vec!["worker".to_owned()]);
+    assert_marked(&cards[OUTBOX], "bad", "no relay is running");
+
+    let cards = draw_with(|_, queues| queues[DUE_QUEUE].consumers = 0);
+    assert_marked(&cards[LANES], "bad", "due queue has no consumer");
+
+    let cards = draw_with(|database, _| database.processes[0].heartbeat.roles = vec!["relay".to_owned()]);
+    assert_marked(&cards[MEMORY], "bad", "no worker is running");
+
+    let cards = draw_with(|database, _| database.processes[0].silent_for = Duration::from_secs(60));
+    assert_marked(&cards[MEMORY], "bad", "no worker is running");
+
+    let cards = draw_with(|database, _| database.overview.is_swept = false);
+    assert_marked(&cards[MEMORY], "bad", "no sweep is running");
+
+    let cards = draw_with(|database, _| database.overview.overdue = waiting(17, 90));
+    assert_marked(&cards[CLOSED], "bad", "past the deadline: 17");
+
+    let cards = draw_with(|database, _| database.processes[0].heartbeat.circuits = vec![open_circuit("wechat")]);
+    assert_marked(&cards[PAID], "bad", "wechat: circuit breaker open");
+
+    let cards = draw_with(|database, _| database.groups = vec![parked(3), parked(4)]);
+    assert_marked(&cards[PARKED], "warn", "needs an operator");
+
+    let cards = draw_with(|_, queues| queues[PARKED_QUEUE] = queue("overdue.v1.parked", Some(1), 0));
+    assert_marked(&cards[PARKED], "bad", "queue has no consumer");
 }
 
 #[test]
-fn an_unknown_figure_is_not_zero() {
-    let unknown =
-        |cards: &[PlacedCard]| -> Vec<bool> { cards.iter().map(|card| card.label.contains("unknown")).collect() };
-    let l = layout(Language::English, unreachable_server(), unreachable_server());
-    let cards = drawn(
-        &l,
-        &FlowFacts {
-            closed_per_second: None,
-            ..FACTS
-        },
+fn all_figures_are_unknown_while_the_servers_are_unreachable() {
+    let layout = layout(Language::English, unreachable_server(), unreachable_server());
+    let facts = FlowFacts {
+        closed_per_second: None,
+        ..FACTS
+    };
+
+    let cards = draw(&layout, &facts);
+
+    assert_eq!(
+        cards_containing(&cards, "unknown"),
+        [OUTBOX, LANES, MEMORY, CLOSED, PAID, PARKED]
     );
-    assert_eq!(unknown(&cards), [true; 6]);
-    assert!(
-        cards[1].label.contains("No response from RabbitMQ"),
-        "{}",
-        cards[1].label
-    );
-    let l = layout(Language::English, responding(database()), unreachable_server());
-    let cards = drawn(
-        &l,
-        &FlowFacts {
-            has_broker: false,
-            has_remote_orders: true,
-            ..FACTS
-        },
-    );
-    assert_eq!(unknown(&cards), [true, true, false, false, false, false]);
-    assert!(cards[0].label.contains("the shop's service") && cards[1].label.contains("not configured"));
-    let cards = drawn_with(|database, queues| {
+    assert_label_contains(&cards[LANES], "No response from RabbitMQ");
+}
+
+#[test]
+fn outbox_and_lanes_are_unknown_with_remote_orders_and_no_broker() {
+    let layout = layout(Language::English, responding(database()), unreachable_server());
+    let facts = FlowFacts {
+        has_broker: false,
+        has_remote_orders: true,
+        ..FACTS
+    };
+
+    let cards = draw(&layout, &facts);
+
+    assert_eq!(cards_containing(&cards, "unknown"), [OUTBOX, LANES]);
+    assert_label_contains(&cards[OUTBOX], "the shop's service");
+    assert_label_contains(&cards[LANES], "not configured");
+}
+
+#[test]
+fn uncounted_messages_and_payments_are_unknown() {
+    let cards = draw_with(|database, queues| {
         queues[2].messages = None;
         database.gateways.clear();
         database.minutes = Default::default();
     });
-    assert_eq!(unknown(&cards), [false, true, false, false, true, false]);
-    assert!(
-        cards[4].label.contains("the shop records payments"),
-        "{}",
-        cards[4].label
-    );
-    let cards = drawn_with(|database, queues| {
+
+    assert_eq!(cards_containing(&cards, "unknown"), [LANES, PAID]);
+    assert_label_contains(&cards[PAID], "the shop records payments");
+}
+
+#[test]
+fn lanes_and_memory_are_unknown_without_queues_and_workers() {
+    let cards = draw_with(|database, queues| {
         queues.clear();
         // Payments through the API count without a gateway.
         database.gateways.clear();
         database.processes.clear();
     });
-    assert_eq!(unknown(&cards), [false, true, true, false, false, false]);
+
+    assert_eq!(cards_containing(&cards, "unknown"), [LANES, MEMORY]);
 }
 
 #[test]
-fn old_figures_are_marked_as_old() {
+fn database_figures_are_marked_as_old_during_an_outage() {
     let mut old = responding(database());
     old.outage = Some((now(), "timeout".to_owned()));
-    let cards = drawn(&layout(Language::English, old, responding(queues())), &FACTS);
-    let is_old: Vec<bool> = cards.iter().map(|card| card.label.contains("old figure")).collect();
-    assert_eq!(is_old, [true, false, true, true, true, true]);
+    let cards = draw(&layout(Language::English, old, responding(queues())), &FACTS);
+
+    assert_eq!(
+        cards_containing(&cards, "old figure"),
+        [OUTBOX, MEMORY, CLOSED, PAID, PARKED]
+    );
 }
 
 #[test]
 fn large_numbers_and_long_names_fit_into_their_cards() {
     for language in Language::ALL {
-        let (mut database, mut queues) = (database(), queues());
+        let mut database = database();
+        let mut queues = queues();
         database.overview.timeouts.count = Count {
             number: 10_000,
             is_more: true,
@@ -203,46 +236,46 @@ fn large_numbers_and_long_names_fit_into_their_cards() {
         for (position, queue) in queues.iter_mut().enumerate() {
             queue.messages = Some(9_999_999 << (position * 3));
         }
-        let l = layout(language, responding(database), responding(queues));
-        let cards = card::cards(
-            &l,
-            &problems(&l),
-            &FlowFacts {
-                closed_per_second: Some(1e9),
-                paid_per_second: Some(98_765_432.1),
-                ..FACTS
-            },
-        );
-        for placed in drawing::wide(&cards)
-            .cards
-            .into_iter()
-            .chain(drawing::narrow(&cards).cards)
-        {
-            for text in &placed.texts {
-                let font_size = match text.class {
-                    "figure" => 26,
-                    "figure end" => 22,
-                    "name" => 15,
-                    _ => 13,
-                };
-                let width = width_of(&text.text) * font_size / 100;
-                let right = if text.class.contains("end") {
-                    text.x
-                } else {
-                    text.x + width
-                };
-                assert!(right <= placed.width && right >= width, "{:?} does not fit", text.text);
-            }
-        }
+
+        let layout = layout(language, responding(database), responding(queues));
+        let facts = FlowFacts {
+            closed_per_second: Some(1e9),
+            paid_per_second: Some(98_765_432.1),
+            ..FACTS
+        };
+        let cards = card::cards(&layout, &problems(&layout), &facts);
+
+        drawing::wide(&cards).cards.iter().for_each(assert_texts_fit);
+        drawing::narrow(&cards).cards.iter().for_each(assert_texts_fit);
+    }
+}
+
+fn assert_texts_fit(placed: &PlacedCard) {
+    for text in &placed.texts {
+        let font_size = match text.class {
+            "figure" => 26,
+            "figure end" => 22,
+            "name" => 15,
+            _ => 13,
+        };
+
+        let width = width_of(&text.text) * font_size / 100;
+        let right = if text.class.contains("end") {
+            text.x
+        } else {
+            text.x + width
+        };
+        assert!(right <= placed.width && right >= width, "{:?} does not fit", text.text);
     }
 }
 
 #[test]
-fn foreign_texts_stay_texts() {
+fn untrusted_names_are_escaped() {
     let mut database = database();
     database.processes[0].heartbeat.circuits = vec![open_circuit("<b>&\u{202e}")];
-    let l = layout(Language::English, responding(database), responding(queues()));
-    let svg = FlowPicture::new(&l, &problems(&l), &FACTS).render().unwrap();
+
+    let layout = layout(Language::English, responding(database), responding(queues()));
+    let svg = FlowDiagram::new(&layout, &problems(&layout), &FACTS).render().unwrap();
     assert!(
         svg.contains("&#60;b&#62;&#38;") && !svg.contains("<b>") && !svg.contains('\u{202e}'),
         "{svg}"
@@ -250,8 +283,8 @@ fn foreign_texts_stay_texts() {
 }
 
 #[test]
-fn the_chinese_picture_is_chinese() {
-    let cards = drawn(
+fn chinese_diagram_has_no_english_labels() {
+    let cards = draw(
         &layout(Language::Chinese, responding(database()), responding(queues())),
         &FACTS,
     );

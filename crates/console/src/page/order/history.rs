@@ -21,22 +21,24 @@ pub(super) struct HistoryEntry {
 }
 
 /// Returns all past events of an order, the oldest first.
-pub(super) fn history(records: &OrderRecords, l: &Layout) -> Vec<HistoryEntry> {
-    let t = l.t;
+pub(super) fn history(records: &OrderRecords, layout: &Layout) -> Vec<HistoryEntry> {
+    let texts = layout.texts;
     let mut entries = Vec::new();
+
     for entry in &records.timeline {
-        let actor = entry
-            .operator
-            .as_ref()
-            .map_or_else(|| entry.actor.clone(), |name| format!("{} · {name}", entry.actor));
-        let (title, tone) = timeline_title(&entry.what, t);
+        let actor = match &entry.operator {
+            Some(name) => format!("{} · {name}", entry.actor),
+            None => entry.actor.clone(),
+        };
+        let (title, tone) = timeline_title(&entry.what, texts);
         let detail = if entry.detail == entry.what { "" } else { &entry.detail };
         entries.push(HistoryEntry::new(entry.at, title, detail, &actor, tone));
     }
+
     // `prepay` is `none` as long as the gateway has not been called to create the trade.
     let payments = records.order.iter().flat_map(|order| &order.payments);
     for payment in payments.filter(|payment| payment.prepay != "none") {
-        let title = t.history_payment_begun;
+        let title = texts.history_payment_started;
         entries.push(HistoryEntry::new(
             payment.begun_at,
             title,
@@ -45,12 +47,15 @@ pub(super) fn history(records: &OrderRecords, l: &Layout) -> Vec<HistoryEntry> {
             "plain",
         ));
     }
+
     for row in &records.steps {
-        let (title, tone) = trail_title(&row.step, t);
+        let (title, tone) = trail_title(&row.step, texts);
         entries.push(HistoryEntry::new(row.at, title, &row.detail, &row.actor, tone));
     }
-    entries.extend(records.actions.iter().map(|row| action_entry(row, l)));
-    entries.extend(records.parked.iter().flat_map(|row| parked_entries(row, l)));
+
+    entries.extend(records.actions.iter().map(|row| action_entry(row, layout)));
+    entries.extend(records.parked.iter().flat_map(|row| parked_entries(row, layout)));
+
     // The sort is stable, so entries of the same time keep their order.
     entries.sort_by_key(|entry| entry.at);
     entries
@@ -69,50 +74,54 @@ impl HistoryEntry {
     }
 }
 
-fn action_entry(row: &ActionRow, l: &Layout) -> HistoryEntry {
-    let (tone, state) = l.action_state(row);
-    let after = row
-        .after
-        .as_deref()
-        .map(|after| format!(": {after}"))
-        .unwrap_or_default();
-    let note = row
-        .action
-        .note
-        .as_deref()
-        .map(|note| format!(" ({note})"))
-        .unwrap_or_default();
-    let detail = format!("{} {state}{after}{note}", row.action.action);
-    HistoryEntry::new(row.at, l.t.history_operator, &detail, &row.action.operator, tone)
+fn action_entry(row: &ActionRow, layout: &Layout) -> HistoryEntry {
+    let (tone, state) = layout.action_state(row);
+
+    let mut detail = format!("{} {state}", row.action.action);
+    if let Some(after) = &row.after {
+        detail += &format!(": {after}");
+    }
+    if let Some(note) = &row.action.note {
+        detail += &format!(" ({note})");
+    }
+
+    HistoryEntry::new(
+        row.at,
+        layout.texts.history_operator,
+        &detail,
+        &row.action.operator,
+        tone,
+    )
 }
 
 /// Returns when a message was parked and, if an operator has handled it, when and how.
-fn parked_entries(row: &ParkedEntry, l: &Layout) -> Vec<HistoryEntry> {
-    let href = Some(l.link(&format!("/console/parked/{}", row.id)));
-    let detail = row
-        .detail
-        .as_deref()
-        .map(|detail| format!(": {detail}"))
-        .unwrap_or_default();
+fn parked_entries(row: &ParkedEntry, layout: &Layout) -> Vec<HistoryEntry> {
+    let href = Some(layout.link(&format!("/console/parked/{}", row.id)));
+    let detail = match &row.detail {
+        Some(detail) => format!("{}: {detail}", row.reason),
+        None => row.reason.clone(),
+    };
+
     // `first_at` is the timestamp of the message, which has only whole seconds, and so may precede the steps that led
     // to it. `last_at` is exact, but moves if the message is parked again.
     let at = row.last_at.min(row.first_at.saturating_add(time::Duration::SECOND));
-    let parked = HistoryEntry::new(at, l.t.history_parked, &format!("{}{detail}", row.reason), "", "bad");
+    let parked = HistoryEntry::new(at, layout.texts.history_parked, &detail, "", "bad");
     let mut entries = vec![HistoryEntry {
         href: href.clone(),
         ..parked
     }];
+
     // A message in the state `held` is still waiting for an operator.
-    if let Some(at) = row.changed_at.filter(|_| row.state != "held") {
+    if row.state != "held"
+        && let Some(at) = row.changed_at
+    {
         let title = if row.state == "dropped" {
-            l.t.history_dropped
+            layout.texts.history_dropped
         } else {
-            l.t.history_requeued
+            layout.texts.history_requeued
         };
-        let (note, operator) = (
-            row.note.as_deref().unwrap_or_default(),
-            row.changed_by.as_deref().unwrap_or_default(),
-        );
+        let note = row.note.as_deref().unwrap_or_default();
+        let operator = row.changed_by.as_deref().unwrap_or_default();
         entries.push(HistoryEntry {
             href,
             ..HistoryEntry::new(at, title, note, operator, "plain")
@@ -122,38 +131,38 @@ fn parked_entries(row: &ParkedEntry, l: &Layout) -> Vec<HistoryEntry> {
 }
 
 /// Returns title and tone for an entry of the order's timeline.
-fn timeline_title<'a>(what: &'a str, t: &Texts) -> (&'a str, &'static str) {
-    match what {
-        "created" => (t.history_created, "plain"),
-        "deadline moved" => (t.history_deadline_moved, "plain"),
-        "paid" => (t.history_paid, "good"),
-        "cancelled" => (t.history_cancelled, "plain"),
-        "closed" => (t.history_closed, "plain"),
-        "pending" => (t.history_pending, "plain"),
-        "refund recorded" => (t.history_refund_recorded, "warn"),
-        "entry resolved" => (t.history_resolved, "plain"),
-        "refund succeeded" => (t.history_refund_succeeded, "good"),
-        "trade not found" => (t.history_trade_not_found, "warn"),
-        "timer armed" => (t.history_timer_armed, "plain"),
-        "timer fired" => (t.history_timer_fired, "plain"),
-        "timer cancelled" => (t.history_timer_cancelled, "plain"),
+fn timeline_title<'a>(event: &'a str, texts: &Texts) -> (&'a str, &'static str) {
+    match event {
+        "created" => (texts.history_created, "plain"),
+        "deadline moved" => (texts.history_deadline_moved, "plain"),
+        "paid" => (texts.history_paid, "good"),
+        "cancelled" => (texts.history_cancelled, "plain"),
+        "closed" => (texts.history_closed, "plain"),
+        "pending" => (texts.history_pending, "plain"),
+        "refund recorded" => (texts.history_refund_recorded, "warn"),
+        "entry resolved" => (texts.history_resolved, "plain"),
+        "refund succeeded" => (texts.history_refund_succeeded, "good"),
+        "trade not found" => (texts.history_trade_not_found, "warn"),
+        "timer armed" => (texts.history_timer_armed, "plain"),
+        "timer fired" => (texts.history_timer_fired, "plain"),
+        "timer cancelled" => (texts.history_timer_cancelled, "plain"),
         other => (other, "plain"),
     }
 }
 
 /// Returns title and tone for a step of the trail.
-fn trail_title<'a>(step: &'a str, t: &Texts) -> (&'a str, &'static str) {
+fn trail_title<'a>(step: &'a str, texts: &Texts) -> (&'a str, &'static str) {
     match step {
-        "relayed" => (t.history_relayed, "plain"),
-        "announced" => (t.history_announced, "plain"),
-        "came" => (t.history_received, "plain"),
-        "sent_on" => (t.history_forwarded, "plain"),
-        "asked" => (t.history_queried, "plain"),
-        "blocked" => (t.history_blocked, "warn"),
-        "notified" => (t.history_notified, "plain"),
-        "refund" => (t.history_refund, "plain"),
-        "delivered" => (t.history_delivered, "plain"),
-        "undelivered" => (t.history_undelivered, "warn"),
+        "relayed" => (texts.history_relayed, "plain"),
+        "announced" => (texts.history_announced, "plain"),
+        "came" => (texts.history_received, "plain"),
+        "sent_on" => (texts.history_forwarded, "plain"),
+        "asked" => (texts.history_queried, "plain"),
+        "blocked" => (texts.history_blocked, "warn"),
+        "notified" => (texts.history_notified, "plain"),
+        "refund" => (texts.history_refund, "plain"),
+        "delivered" => (texts.history_delivered, "plain"),
+        "undelivered" => (texts.history_undelivered, "warn"),
         other => (other, "plain"),
     }
 }

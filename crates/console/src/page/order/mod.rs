@@ -18,13 +18,13 @@ use self::payments::{PaymentRow, payments};
 use self::records::OrderRecords;
 use crate::console::{Console, ConsoleState};
 use crate::format::{number, plain};
-use crate::layout::{Layout, rendered};
+use crate::layout::{Layout, render_with_status};
 use crate::text::fill;
 
 #[derive(Template)]
 #[template(path = "order.html")]
 struct OrderPage {
-    l: Layout,
+    layout: Layout,
     id: String,
     /// Text for an order that is not in the database.
     unknown: &'static str,
@@ -37,23 +37,23 @@ struct OrderDetails {
     history: Vec<HistoryEntry>,
     next: Vec<NextStep>,
     /// Reasons why a button is disabled, apart from the user's role.
-    why_not_close: Option<String>,
-    why_not_extend: Option<String>,
+    close_disabled_reason: Option<String>,
+    extend_disabled_reason: Option<String>,
 }
 
-pub(crate) async fn show(console: ConsoleState, l: Layout, Path(id): Path<String>) -> Response {
-    page(&console, l, &id).await
+pub(crate) async fn show(console: ConsoleState, layout: Layout, Path(id): Path<String>) -> Response {
+    page(&console, layout, &id).await
 }
 
 /// Returns the page of the order with this ID. The list of orders calls it for IDs that cannot be part of a path.
-pub(crate) async fn page(console: &Console, l: Layout, id: &str) -> Response {
-    let l = Layout {
-        title: format!("{} {}", l.t.order, plain(id)),
-        ..l
-    };
+pub(crate) async fn page(console: &Console, layout: Layout, id: &str) -> Response {
+    let title = format!("{} {}", layout.texts.order, plain(id));
+    let layout = layout.with_title(title);
+
     let details = records::load(console, id)
         .await
-        .map(|records| details(records, console, &l));
+        .map(|records| details(records, console, &layout));
+
     let is_unknown = details
         .as_ref()
         .is_ok_and(|details| details.order.is_none() && details.history.is_empty());
@@ -63,52 +63,56 @@ pub(crate) async fn page(console: &Console, l: Layout, id: &str) -> Response {
         StatusCode::OK
     };
     let unknown = if console.has_remote_orders() {
-        l.t.remote_order
+        layout.texts.remote_order
     } else {
-        l.t.unknown_order
+        layout.texts.unknown_order
     };
-    rendered(
-        status,
-        &OrderPage {
-            id: id.to_owned(),
-            unknown,
-            details,
-            l,
-        },
-    )
+
+    let page = OrderPage {
+        id: id.to_owned(),
+        unknown,
+        details,
+        layout,
+    };
+    render_with_status(status, &page)
 }
 
-fn details(records: OrderRecords, console: &Console, l: &Layout) -> OrderDetails {
+fn details(records: OrderRecords, console: &Console, layout: &Layout) -> OrderDetails {
     let roles = RunningRoles {
-        relay: l.has_role("relay"),
-        worker: l.has_role("worker"),
+        relay: layout.has_role("relay"),
+        worker: layout.has_role("worker"),
     };
-    let next = next_steps(&records, roles, &console.context.lanes, l.now, l.t);
-    let next = next.into_iter().map(|step| NextStep {
-        text: plain(&step.text),
-        href: step.href.map(|href| l.link(&href)),
-        ..step
-    });
-    let why_not_close = match &records.order {
+    let mut next = next_steps(&records, roles, &console.context.lanes, layout.now, layout.texts);
+    for step in &mut next {
+        step.text = plain(&step.text);
+        step.href = step.href.as_deref().map(|href| layout.link(href));
+    }
+
+    let close_disabled_reason = match &records.order {
         Some(order) if order.status == "pending" => None,
-        Some(order) => Some(fill(l.t.why_not_pending, &[&l.t.order_status(&order.status)])),
-        None => Some(l.t.none.to_owned()),
+        Some(order) => Some(fill(
+            layout.texts.why_not_pending,
+            &[&layout.texts.order_status(&order.status)],
+        )),
+        None => Some(layout.texts.none.to_owned()),
     };
     let is_overdue = records
         .order
         .as_ref()
         .is_some_and(|order| order.status == "pending" && order.overdue);
-    let why_not_extend = why_not_close
-        .clone()
-        .or_else(|| is_overdue.then(|| l.t.why_past.to_owned()));
-    let (payments, history) = (payments(&records, l.t), history(&records, l));
+    let extend_disabled_reason = if is_overdue {
+        Some(layout.texts.why_past.to_owned())
+    } else {
+        close_disabled_reason.clone()
+    };
+
     OrderDetails {
+        payments: payments(&records, layout.texts),
+        history: history(&records, layout),
         order: records.order,
-        payments,
-        next: next.collect(),
-        history,
-        why_not_close,
-        why_not_extend,
+        next,
+        close_disabled_reason,
+        extend_disabled_reason,
     }
 }
 

@@ -5,7 +5,7 @@
 mod tests;
 
 use order::{Deadline, Hop, Lanes, TimerState};
-use shop::{OrderView, PaymentView};
+use shop::OrderView;
 use store::RefundRecord;
 use time::OffsetDateTime;
 
@@ -21,6 +21,26 @@ pub(super) struct NextStep {
     pub(super) text: String,
     pub(super) href: Option<String>,
 }
+
+impl NextStep {
+    fn new(at: Option<OffsetDateTime>, text: impl Into<String>) -> Self {
+        Self {
+            at,
+            text: text.into(),
+            href: None,
+        }
+    }
+
+    /// Returns a step that is blocked until an operator acts on the page at `href`.
+    fn blocked(text: impl Into<String>, href: &str) -> Self {
+        Self {
+            href: Some(href.to_owned()),
+            ..Self::new(None, text)
+        }
+    }
+}
+
+const PROCESSES_PAGE: &str = "/console/processes";
 
 /// `RunningRoles` states for each role whether any running process has it. `None` means that the database has not
 /// responded yet.
@@ -43,130 +63,96 @@ pub(super) fn next_steps(
     roles: RunningRoles,
     lanes: &Lanes,
     now: OffsetDateTime,
-    t: &Texts,
+    texts: &Texts,
 ) -> Vec<NextStep> {
-    let mut steps = outbox_steps(records.in_outbox, roles, t);
+    let mut steps = outbox_steps(records, roles, texts);
     for row in records.parked.iter().filter(|row| row.state == "held") {
-        let text = fill(t.next_parked, &[&row.id, &row.reason]);
-        steps.push(NextStep {
-            at: None,
-            text,
-            href: Some(format!("/console/parked/{}", row.id)),
-        });
+        let text = fill(texts.next_parked, &[&row.id, &row.reason]);
+        steps.push(NextStep::blocked(text, &format!("/console/parked/{}", row.id)));
     }
+
     if let Some(order) = &records.order {
-        steps.extend(payment_steps(order, now, t));
+        steps.extend(payment_steps(order, now, texts));
         if order.status == "pending" {
-            steps.extend(pending_steps(order, records, roles, lanes, now, t));
+            steps.extend(pending_steps(order, records, roles, lanes, now, texts));
         }
     }
-    steps.extend(refund_steps(&records.refunds, roles, t));
+
+    steps.extend(refund_steps(&records.refunds, roles, texts));
     for timer in records.timers.iter().filter(|timer| timer.state == TimerState::Armed) {
-        steps.push(NextStep {
-            at: Some(timer.due_at),
-            text: fill(t.next_timer, &[&timer.id]),
-            href: None,
-        });
+        steps.push(NextStep::new(Some(timer.due_at), fill(texts.next_timer, &[&timer.id])));
     }
+
     if steps.is_empty() && records.order.is_some() {
-        steps.push(NextStep {
-            at: None,
-            text: t.next_nothing.to_owned(),
-            href: None,
-        });
+        steps.push(NextStep::new(None, texts.next_nothing));
     }
+
     steps.sort_by_key(|step| step.at.unwrap_or(OffsetDateTime::UNIX_EPOCH));
     steps
 }
 
-/// Returns the steps for the order's timeouts and events that wait in the outbox, given their numbers.
-fn outbox_steps((timeouts, events): (i64, i64), roles: RunningRoles, t: &Texts) -> Vec<NextStep> {
+/// Returns the steps for the order's timeouts and events that wait in the outbox.
+fn outbox_steps(records: &OrderRecords, roles: RunningRoles, texts: &Texts) -> Vec<NextStep> {
     let mut steps = Vec::new();
-    if timeouts > 0 {
-        steps.push(NextStep {
-            at: None,
-            text: t.next_outbox.to_owned(),
-            href: None,
-        });
+    if records.outbox_timeouts > 0 {
+        steps.push(NextStep::new(None, texts.next_outbox));
     }
-    if events > 0 {
-        steps.push(NextStep {
-            at: None,
-            text: fill(t.next_outbox_events, &[&events]),
-            href: None,
-        });
+    if records.outbox_events > 0 {
+        let text = fill(texts.next_outbox_events, &[&records.outbox_events]);
+        steps.push(NextStep::new(None, text));
     }
-    if timeouts + events > 0 && roles.relay == Some(false) {
-        steps.push(NextStep {
-            at: None,
-            text: t.next_no_relay.to_owned(),
-            href: Some("/console/processes".to_owned()),
-        });
+
+    if !steps.is_empty() && roles.relay == Some(false) {
+        steps.push(NextStep::blocked(texts.next_no_relay, PROCESSES_PAGE));
     }
     steps
 }
 
-/// Returns a step for each trade that may still bring money.
-fn payment_steps(order: &OrderView, now: OffsetDateTime, t: &Texts) -> Vec<NextStep> {
-    let step = |payment: &PaymentView| {
-        let (at, text) = match order.status.as_str() {
+/// Returns a step for each trade that may still be paid.
+fn payment_steps(order: &OrderView, now: OffsetDateTime, texts: &Texts) -> Vec<NextStep> {
+    let future_deadline = (order.payment_deadline > now).then_some(order.payment_deadline);
+
+    let mut steps = Vec::new();
+    for payment in order.payments.iter().filter(|payment| payment.state == "open") {
+        let (at, template) = match order.status.as_str() {
             // The gateway was never called for this trade, so it is not queried.
-            "pending" if payment.prepay == "none" => return None,
-            "pending" => (
-                Some(order.payment_deadline).filter(|due| *due > now),
-                t.next_query_at_deadline,
-            ),
-            _ => (Some(payment.ask_at.max(now)), t.next_query),
+            "pending" if payment.prepay == "none" => continue,
+            "pending" => (future_deadline, texts.next_query_at_deadline),
+            _ => (Some(payment.ask_at.max(now)), texts.next_query),
         };
-        Some(NextStep {
-            at,
-            text: fill(text, &[&payment.trade_no, &payment.gateway]),
-            href: None,
-        })
-    };
-    order
-        .payments
-        .iter()
-        .filter(|payment| payment.state == "open")
-        .filter_map(step)
-        .collect()
-}
-
-/// Returns a step for each refund that has not ended.
-fn refund_steps(refunds: &[RefundRecord], roles: RunningRoles, t: &Texts) -> Vec<NextStep> {
-    let step = |refund: &RefundRecord| {
-        let text = match refund.state.as_str() {
-            "succeeded" => return None,
-            "needs_person" => {
-                let text = fill(t.next_refund_operator, &[&refund.refund_no]);
-                return Some(NextStep {
-                    at: None,
-                    text,
-                    href: Some("/console/refunds".to_owned()),
-                });
-            }
-            "requested" => t.next_refund_request,
-            _ => t.next_refund_query,
-        };
-        let amount = refund.amount_minor.zip(refund.currency.as_ref());
-        let amount = amount.map_or(t.not_known.to_owned(), |(minor, currency)| money(minor, currency));
-        let text = fill(text, &[&refund.trade_no, &amount, &refund.gateway]);
-        Some(NextStep {
-            at: Some(refund.next_attempt_at),
-            text,
-            href: None,
-        })
-    };
-    let mut steps: Vec<NextStep> = refunds.iter().filter_map(step).collect();
-    if roles.worker == Some(false) && steps.iter().any(|step| step.at.is_some()) {
-        let href = Some("/console/processes".to_owned());
-        steps.push(NextStep {
-            at: None,
-            text: t.next_no_refunder.to_owned(),
-            href,
-        });
+        let text = fill(template, &[&payment.trade_no, &payment.gateway]);
+        steps.push(NextStep::new(at, text));
     }
     steps
+}
+
+/// Returns a step for each unfinished refund.
+fn refund_steps(refunds: &[RefundRecord], roles: RunningRoles, texts: &Texts) -> Vec<NextStep> {
+    let mut steps: Vec<NextStep> = refunds.iter().filter_map(|refund| refund_step(refund, texts)).collect();
+
+    if roles.worker == Some(false) && steps.iter().any(|step| step.at.is_some()) {
+        steps.push(NextStep::blocked(texts.next_no_refunder, PROCESSES_PAGE));
+    }
+    steps
+}
+
+fn refund_step(refund: &RefundRecord, texts: &Texts) -> Option<NextStep> {
+    let template = match refund.state.as_str() {
+        "succeeded" => return None,
+        "needs_person" => {
+            let text = fill(texts.next_refund_operator, &[&refund.refund_no]);
+            return Some(NextStep::blocked(text, "/console/refunds"));
+        }
+        "requested" => texts.next_refund_request,
+        _ => texts.next_refund_query,
+    };
+
+    let amount = match (refund.amount_minor, &refund.currency) {
+        (Some(minor), Some(currency)) => money(minor, currency),
+        _ => texts.not_known.to_owned(),
+    };
+    let text = fill(template, &[&refund.trade_no, &amount, &refund.gateway]);
+    Some(NextStep::new(Some(refund.next_attempt_at), text))
 }
 
 /// Returns the steps of a pending order: its remaining lanes, its deadline and the sweep. For an overdue order, it
@@ -177,57 +163,38 @@ fn pending_steps(
     roles: RunningRoles,
     lanes: &Lanes,
     now: OffsetDateTime,
-    t: &Texts,
+    texts: &Texts,
 ) -> Vec<NextStep> {
     let due = order.payment_deadline;
     if due <= now {
         // If a worker has postponed the order, the last step of the trail has the reason.
-        let postponed = records
-            .steps
-            .last()
-            .filter(|row| row.step == "sent_on")
-            .map(|row| row.detail.as_str());
-        let text = fill(t.next_past, &[&postponed.unwrap_or(t.next_past_worker)]);
-        let mut steps = vec![NextStep {
-            at: None,
-            text,
-            href: None,
-        }];
+        let reason = match records.steps.last() {
+            Some(row) if row.step == "sent_on" => row.detail.as_str(),
+            _ => texts.next_past_worker,
+        };
+
+        let mut steps = vec![NextStep::new(None, fill(texts.next_past, &[&reason]))];
         if roles.worker == Some(false) {
-            let href = Some("/console/processes".to_owned());
-            steps.push(NextStep {
-                at: None,
-                text: t.next_no_worker.to_owned(),
-                href,
-            });
+            steps.push(NextStep::blocked(texts.next_no_worker, PROCESSES_PAGE));
         }
         return steps;
     }
+
     let mut steps = Vec::new();
     // Lanes can be predicted only if no timeout of the order waits in the outbox.
-    if records.in_outbox.0 == 0 {
-        for (at, next_lane) in hops(published_at(order, records), due, lanes)
-            .into_iter()
-            .filter(|(at, _)| *at > now)
-        {
-            let text = next_lane.map_or_else(|| t.next_lane.to_owned(), |lane| fill(t.next_hop, &[&lane]));
-            steps.push(NextStep {
-                at: Some(at),
-                text,
-                href: None,
-            });
+    if records.outbox_timeouts == 0 {
+        let exits = lane_exits(published_at(order, records), due, lanes);
+        for exit in exits.into_iter().filter(|exit| exit.at > now) {
+            let text = match exit.next_lane {
+                Some(lane) => fill(texts.next_hop, &[&lane]),
+                None => texts.next_lane.to_owned(),
+            };
+            steps.push(NextStep::new(Some(exit.at), text));
         }
     }
-    steps.push(NextStep {
-        at: Some(due),
-        text: t.next_due.to_owned(),
-        href: None,
-    });
-    steps.push(NextStep {
-        at: due.checked_add(SWEPT_AFTER),
-        text: t.next_sweep.to_owned(),
-        href: None,
-    });
+
+    steps.push(NextStep::new(Some(due), texts.next_due));
+    steps.push(NextStep::new(due.checked_add(SWEPT_AFTER), texts.next_sweep));
     steps
 }
 
@@ -242,19 +209,25 @@ fn published_at(order: &OrderView, records: &OrderRecords) -> OffsetDateTime {
     published.map_or(order.created_at, |row| row.at)
 }
 
-/// Returns one pair for each lane that a message published at `at` passes: the time when it leaves the lane, and the
-/// name of the next lane. The last pair has no next lane, because a worker then receives the message and holds it until
-/// the deadline.
-fn hops(mut at: OffsetDateTime, due: OffsetDateTime, lanes: &Lanes) -> Vec<(OffsetDateTime, Option<String>)> {
-    let mut hops: Vec<(OffsetDateTime, Option<String>)> = Vec::new();
-    while hops.len() < HOPS_MAX {
+/// The moment at which a message leaves a lane.
+struct LaneExit {
+    at: OffsetDateTime,
+    /// `None` after the last lane: a worker then buffers the order until its deadline.
+    next_lane: Option<String>,
+}
+
+/// Predicts the route of a message that was published at `at`.
+fn lane_exits(mut at: OffsetDateTime, due: OffsetDateTime, lanes: &Lanes) -> Vec<LaneExit> {
+    let mut exits: Vec<LaneExit> = Vec::new();
+    while exits.len() < HOPS_MAX {
         let hop = lanes.choose(Deadline::at(due).remaining(at));
         let Hop::Lane { lane, .. } = hop else { break };
-        if let Some(last) = hops.last_mut() {
-            last.1 = Some(lane.to_string());
+        if let Some(last) = exits.last_mut() {
+            last.next_lane = Some(lane.to_string());
         }
+
         at += hop.wait();
-        hops.push((at, None));
+        exits.push(LaneExit { at, next_lane: None });
     }
-    hops
+    exits
 }

@@ -20,44 +20,41 @@ pub(super) struct PaymentRow {
     pub(super) since: (OffsetDateTime, &'static str),
 }
 
-/// Returns the order's trades, then money that belongs to none of them.
-pub(super) fn payments(records: &OrderRecords, t: &Texts) -> Vec<PaymentRow> {
+/// Returns the order's trades, followed by refunds and payments that belong to no trade.
+pub(super) fn payments(records: &OrderRecords, texts: &Texts) -> Vec<PaymentRow> {
     let mut refunds: Vec<&RefundRecord> = records
         .refunds
         .iter()
-        .filter(|it| !is_superseded(it, records))
+        .filter(|refund| !is_superseded(refund, records))
         .collect();
+
     let mut rows = Vec::new();
-    for (order, payment) in records
-        .order
-        .iter()
-        .flat_map(|order| order.payments.iter().map(move |it| (order, it)))
-    {
-        let refund = refunds
-            .iter()
-            .position(|refund| is_of(refund, payment))
-            .map(|place| refunds.remove(place));
-        rows.push(refund.map_or_else(|| of_payment(order, payment, t), |refund| of_refund(refund, t)));
+    if let Some(order) = &records.order {
+        for payment in &order.payments {
+            let row = match refunds.iter().position(|refund| belongs_to(refund, payment)) {
+                Some(index) => refund_row(refunds.remove(index), texts),
+                None => payment_row(order, payment, texts),
+            };
+            rows.push(row);
+        }
     }
-    rows.extend(refunds.into_iter().map(|refund| of_refund(refund, t)));
+    rows.extend(refunds.into_iter().map(|refund| refund_row(refund, texts)));
+
     // A payment that the shop has recorded itself may have no trade.
-    if let Some(
-        order @ OrderView {
-            transaction_id: Some(_),
-            ..
-        },
-    ) = &records.order
+    if let Some(order) = &records.order
+        && order.transaction_id.is_some()
         && !rows.iter().any(|row| row.transaction_id == order.transaction_id)
     {
-        let since = order
-            .paid_at
-            .map_or((order.created_at, t.history_created), |at| (at, t.history_paid));
+        let since = match order.paid_at {
+            Some(at) => (at, texts.history_paid),
+            None => (order.created_at, texts.history_created),
+        };
         let transaction_id = order.transaction_id.clone();
         rows.push(PaymentRow {
             gateway: None,
             trade_no: None,
             transaction_id,
-            state: t.paid,
+            state: texts.paid,
             tone: "good",
             since,
         });
@@ -65,18 +62,19 @@ pub(super) fn payments(records: &OrderRecords, t: &Texts) -> Vec<PaymentRow> {
     rows
 }
 
-/// Returns true for a row that was resolved because its money now pays the order, or is refunded under another number.
+/// Returns true if a row was resolved because its payment was credited to the order or refunded under another number.
 fn is_superseded(refund: &RefundRecord, records: &OrderRecords) -> bool {
-    let is_same =
+    let is_same_transaction =
         |transaction_id: &Option<String>| transaction_id.is_some() && *transaction_id == refund.transaction_id;
     let pays_order = records
         .order
         .as_ref()
-        .is_some_and(|order| is_same(&order.transaction_id));
+        .is_some_and(|order| is_same_transaction(&order.transaction_id));
     let is_refunded = records
         .refunds
         .iter()
-        .any(|other| !is_resolved(other) && is_same(&other.transaction_id));
+        .any(|other| !is_resolved(other) && is_same_transaction(&other.transaction_id));
+
     is_resolved(refund) && (pays_order || is_refunded)
 }
 
@@ -85,47 +83,57 @@ fn is_resolved(refund: &RefundRecord) -> bool {
     refund.resolution.is_some()
 }
 
-fn is_of(refund: &RefundRecord, payment: &PaymentView) -> bool {
-    (&refund.gateway, &refund.trade_no) == (&payment.gateway, &payment.trade_no)
+fn belongs_to(refund: &RefundRecord, payment: &PaymentView) -> bool {
+    refund.gateway == payment.gateway
+        && refund.trade_no == payment.trade_no
         && (payment.transaction_id.is_none() || payment.transaction_id == refund.transaction_id)
 }
 
-fn of_payment(order: &OrderView, payment: &PaymentView, t: &Texts) -> PaymentRow {
+fn payment_row(order: &OrderView, payment: &PaymentView, texts: &Texts) -> PaymentRow {
     let (state, tone) = match payment.state.as_str() {
-        "paid" => (t.paid, "good"),
-        "closed" => (t.order_closed, "plain"),
-        _ => (t.payment_open, "warn"),
+        "paid" => (texts.paid, "good"),
+        "closed" => (texts.order_closed, "plain"),
+        _ => (texts.payment_open, "warn"),
     };
+
     // Not every gateway reports the time of a payment, and the time at which a trade was closed is not stored.
     let pays_order = payment.transaction_id.is_some() && payment.transaction_id == order.transaction_id;
-    let paid_at = payment.paid_at.or(order.paid_at.filter(|_| pays_order));
+    let paid_at = if pays_order {
+        payment.paid_at.or(order.paid_at)
+    } else {
+        payment.paid_at
+    };
+
     PaymentRow {
         gateway: Some(payment.gateway.clone()),
         trade_no: Some(payment.trade_no.clone()),
         transaction_id: payment.transaction_id.clone(),
         state,
         tone,
-        since: paid_at.map_or((payment.begun_at, t.history_payment_begun), |at| (at, t.history_paid)),
+        since: match paid_at {
+            Some(at) => (at, texts.history_paid),
+            None => (payment.begun_at, texts.history_payment_started),
+        },
     }
 }
 
-fn of_refund(refund: &RefundRecord, t: &Texts) -> PaymentRow {
+fn refund_row(refund: &RefundRecord, texts: &Texts) -> PaymentRow {
     let (state, tone) = match refund.state.as_str() {
-        _ if is_resolved(refund) => (t.payment_resolved, "plain"),
-        "succeeded" => (t.payment_refunded, "plain"),
-        "needs_person" => (t.refund_needs_operator, "bad"),
-        _ => (t.payment_refunding, "warn"),
+        _ if is_resolved(refund) => (texts.payment_resolved, "plain"),
+        "succeeded" => (texts.payment_refunded, "plain"),
+        "needs_person" => (texts.refund_needs_operator, "bad"),
+        _ => (texts.payment_refunding, "warn"),
     };
+
     PaymentRow {
         gateway: Some(refund.gateway.clone()),
         trade_no: Some(refund.trade_no.clone()),
         transaction_id: refund.transaction_id.clone(),
         state,
         tone,
-        since: refund
-            .succeeded_at
-            .map_or((refund.created_at, t.payment_recorded), |at| {
-                (at.max(refund.created_at), state)
-            }),
+        since: match refund.succeeded_at {
+            Some(at) => (at.max(refund.created_at), state),
+            None => (refund.created_at, texts.payment_recorded),
+        },
     }
 }

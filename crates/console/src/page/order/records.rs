@@ -18,8 +18,10 @@ pub(super) struct OrderRecords {
     pub(super) actions: Vec<ActionRow>,
     pub(super) parked: Vec<ParkedEntry>,
     pub(super) refunds: Vec<RefundRecord>,
-    /// Numbers of the order's timeouts and of its events in the outbox.
-    pub(super) in_outbox: (i64, i64),
+    /// Number of the order's timeouts that wait in the outbox.
+    pub(super) outbox_timeouts: i64,
+    /// Number of the order's events that wait in the outbox.
+    pub(super) outbox_events: i64,
 }
 
 /// Maximum number of trail steps that are loaded.
@@ -32,33 +34,43 @@ pub(super) async fn load(console: &Console, id: &str) -> anyhow::Result<OrderRec
     let order = OrderId::new(id)?;
     let client = &console.context.client;
     let mut connection = console.context.pool.get().await?;
+
     let view = match shop::show(&mut connection, &order).await {
         Ok(view) => Some(view),
         Err(OrderError::Unknown(_)) => None,
         Err(error) => return Err(error.into()),
     };
-    // The queries follow the money: an open payment becomes a refund, and a finished refund becomes history. In another
-    // order, a page could lack the next step of money that its history shows as under way.
+
+    // Payments, refunds and history are queried in the sequence in which a late payment moves through them. Otherwise
+    // the history could show a refund in progress for which the page has no next step.
     let refunds = Refunds::new(client.clone()).of_order(id).await?;
     let timeline = match shop::timeline(&mut connection, &order).await {
         Ok(entries) => entries,
         Err(OrderError::Unknown(_)) => Vec::new(),
         Err(error) => return Err(error.into()),
     };
+
     let filter = TimerFilter {
         subject: Some(id.to_owned()),
         ..TimerFilter::default()
     };
     let timers = outbox::timers(&mut connection, &filter, ROWS_MAX as usize).await?;
     drop(connection);
+
+    let steps = store::order_steps(client, id, STEPS_MAX).await?;
+    let actions = OperatorActions::new(client.clone()).about(id, ROWS_MAX).await?;
+    let parked = ParkedTable::new(client.clone()).of_order(id, ROWS_MAX).await?;
+    let (outbox_timeouts, outbox_events) = store::waiting_in_outbox(client, id).await?;
+
     Ok(OrderRecords {
         order: view,
         timeline,
         timers,
-        steps: store::order_steps(client, id, STEPS_MAX).await?,
-        actions: OperatorActions::new(client.clone()).about(id, ROWS_MAX).await?,
-        parked: ParkedTable::new(client.clone()).of_order(id, ROWS_MAX).await?,
+        steps,
+        actions,
+        parked,
         refunds,
-        in_outbox: store::waiting_in_outbox(client, id).await?,
+        outbox_timeouts,
+        outbox_events,
     })
 }

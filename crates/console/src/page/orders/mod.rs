@@ -23,54 +23,51 @@ use crate::text::fill;
 #[derive(Template)]
 #[template(path = "orders.html")]
 struct OrdersPage {
-    l: Layout,
+    layout: Layout,
     search_text: String,
     found: Result<Vec<ListedOrder>>,
     /// Text for a search without results.
-    nothing: Option<String>,
+    no_results: Option<String>,
     /// `None` means that the main list shows the overdue orders itself.
     overdue: Option<Result<LoadedList>>,
     selection: Selection,
     list: Result<LoadedList>,
-    /// Sentence about orders that the list lacks.
-    limit: Option<String>,
+    /// Note that explains which orders the list covers, if it does not cover all.
+    coverage_note: Option<String>,
 }
 
 /// Maximum number of overdue orders above the list.
 const ROWS_ON_TOP: usize = 10;
 
-pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
+pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
     // `?order=` opens the page of an order whose ID cannot be part of a path (see `order_path`).
-    if let Some(id) = l
-        .request
-        .query
-        .exact("order")
-        .filter(|id| !id.is_empty())
-        .map(str::to_owned)
-    {
-        return order_page(&console, l, &id).await;
+    let id = layout.request.query.exact("order").unwrap_or_default().to_owned();
+    if !id.is_empty() {
+        return order_page(&console, layout, &id).await;
     }
-    // Copied IDs often have blanks around them.
-    let search_text = l.request.query.exact("id").unwrap_or_default().trim().to_owned();
+
+    // Copied IDs often have spaces around them.
+    let search_text = layout.request.query.exact("id").unwrap_or_default().trim().to_owned();
     let found = if search_text.is_empty() {
         Ok(Vec::new())
     } else {
         search(&console, &search_text).await
     };
-    if found
-        .as_ref()
-        .is_ok_and(|found| found.iter().any(|line| line.id == search_text))
+    if let Ok(orders) = &found
+        && orders.iter().any(|order| order.id == search_text)
     {
-        return Redirect::to(&l.request.link(&order_path(&search_text))).into_response();
+        return Redirect::to(&layout.request.link(&order_path(&search_text))).into_response();
     }
+
     let is_empty = !search_text.is_empty() && found.as_ref().is_ok_and(Vec::is_empty);
     let unknown = if console.has_remote_orders() {
-        l.t.remote_order
+        layout.texts.remote_order
     } else {
-        l.t.found_none
+        layout.texts.found_none
     };
-    let nothing = is_empty.then(|| fill(unknown, &[&plain(&search_text)]));
-    let selection = Selection::parse(&l.request.query);
+    let no_results = is_empty.then(|| fill(unknown, &[&plain(&search_text)]));
+
+    let selection = Selection::parse(&layout.request.query);
     let overdue = async {
         let is_listed = selection.filter == OrderFilter::Overdue;
         if is_listed {
@@ -80,57 +77,56 @@ pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
         }
     };
     let (overdue, list) = tokio::join!(overdue, source::load(&console, &selection, ROWS as usize));
-    let limit = limit(&console, &l, selection.filter, &list);
+    let coverage_note = coverage_note(&console, &layout, selection.filter, &list);
+
     // A refresh would move the rows away under the pointer.
     render(&OrdersPage {
-        l: l.without_refresh(),
+        layout: layout.without_refresh(),
         search_text,
         found,
-        nothing,
+        no_results,
         overdue,
         selection,
         list,
-        limit,
+        coverage_note,
     })
 }
 
 async fn search(console: &Console, search_text: &str) -> Result<Vec<ListedOrder>> {
     let mut connection = console.context.pool.get().await?;
-    // A text that is too long or has control characters begins no ID, so it is not sent to PostgreSQL. `OrderId::new`
+
+    // A prefix that is too long or has control characters matches no ID, so PostgreSQL is not queried. `OrderId::new`
     // is called only for its error, which explains the rule.
     if search_text.len() > OrderId::LENGTH_MAX || search_text.chars().any(char::is_control) {
         OrderId::new(search_text)?;
         bail!("not a valid order ID");
     }
-    let listed = |OrderLine {
-                      id,
-                      status,
-                      payment_deadline,
-                      amount_minor,
-                      currency,
-                  }| ListedOrder {
-        id,
-        status: Some(status),
-        deadline: Some(payment_deadline).filter(|at| !Deadline::at(*at).is_never()),
-        amount: Some(Money {
-            minor: amount_minor,
-            currency,
-        }),
-    };
-    Ok(shop::orders_like(&mut connection, search_text, ROWS)
-        .await?
-        .into_iter()
-        .map(listed)
-        .collect())
+
+    let lines = shop::orders_like(&mut connection, search_text, ROWS).await?;
+    Ok(lines.into_iter().map(listed_order).collect())
 }
 
-fn limit(console: &Console, l: &Layout, filter: OrderFilter, list: &Result<LoadedList>) -> Option<String> {
+fn listed_order(line: OrderLine) -> ListedOrder {
+    let has_deadline = !Deadline::at(line.payment_deadline).is_never();
+
+    ListedOrder {
+        id: line.id,
+        status: Some(line.status),
+        deadline: has_deadline.then_some(line.payment_deadline),
+        amount: Some(Money {
+            minor: line.amount_minor,
+            currency: line.currency,
+        }),
+    }
+}
+
+fn coverage_note(console: &Console, layout: &Layout, filter: OrderFilter, list: &Result<LoadedList>) -> Option<String> {
     let is_from_service = list.as_ref().ok()?.is_from_service;
     match filter {
-        OrderFilter::Parked => Some(fill(l.t.list_of_parked, &[&number(PARKED_ORDERS_MAX)])),
-        _ if is_from_service => Some(l.t.list_from_service.to_owned()),
-        _ if console.context.service.is_some() => Some(l.t.list_of_loaded.to_owned()),
-        _ if console.has_remote_orders() => Some(l.t.list_of_found.to_owned()),
+        OrderFilter::Parked => Some(fill(layout.texts.list_of_parked, &[&number(PARKED_ORDERS_MAX)])),
+        _ if is_from_service => Some(layout.texts.list_from_service.to_owned()),
+        _ if console.context.service.is_some() => Some(layout.texts.list_of_loaded.to_owned()),
+        _ if console.has_remote_orders() => Some(layout.texts.list_of_found.to_owned()),
         _ => None,
     }
 }
@@ -138,37 +134,40 @@ fn limit(console: &Console, l: &Layout, filter: OrderFilter, list: &Result<Loade
 impl OrdersPage {
     fn filters(&self) -> Vec<MenuEntry> {
         let entry = |(filter, text)| MenuEntry {
-            href: self.l.link(&Selection::of(filter).path()),
+            href: self.layout.link(&Selection::of(filter).path()),
             text,
             is_current: filter == self.selection.filter,
         };
-        selection::filters(self.l.t).map(entry).collect()
+        selection::filters(self.layout.texts).map(entry).collect()
     }
 
     fn all_overdue(&self) -> String {
-        self.l.link(&Selection::OVERDUE.path())
+        self.layout.link(&Selection::OVERDUE.path())
     }
 
     /// Returns the links that sort the list. A shop's service offers only one direction.
     fn directions(&self, list: &LoadedList) -> Vec<MenuEntry> {
-        let entry = |(is_latest_first, text)| MenuEntry {
-            href: self.l.link(
-                &Selection {
-                    is_latest_first,
-                    after: None,
-                    ..self.selection.clone()
-                }
-                .path(),
-            ),
-            text,
-            is_current: is_latest_first == self.selection.is_latest_first,
-        };
-        let directions = [(true, self.l.t.latest_first), (false, self.l.t.earliest_first)];
         if list.is_from_service {
-            Vec::new()
-        } else {
-            directions.map(entry).into()
+            return Vec::new();
         }
+
+        let entry = |is_latest_first| {
+            let selection = Selection {
+                filter: self.selection.filter,
+                is_latest_first,
+                after: None,
+            };
+            MenuEntry {
+                href: self.layout.link(&selection.path()),
+                text: if is_latest_first {
+                    self.layout.texts.latest_first
+                } else {
+                    self.layout.texts.earliest_first
+                },
+                is_current: is_latest_first == self.selection.is_latest_first,
+            }
+        };
+        [true, false].map(entry).into()
     }
 
     /// Returns the link to the first page, unless this is the first page.
@@ -177,19 +176,17 @@ impl OrdersPage {
             after: None,
             ..self.selection.clone()
         };
-        self.selection.after.is_some().then(|| self.l.link(&first.path()))
+        self.selection.after.is_some().then(|| self.layout.link(&first.path()))
     }
 
     fn next_page(&self) -> Option<String> {
-        let after = Some(self.list.as_ref().ok()?.page.next.clone()?);
-        Some(
-            self.l.link(
-                &Selection {
-                    after,
-                    ..self.selection.clone()
-                }
-                .path(),
-            ),
-        )
+        let list = self.list.as_ref().ok()?;
+        let cursor = list.page.next.clone()?;
+
+        let next = Selection {
+            after: Some(cursor),
+            ..self.selection.clone()
+        };
+        Some(self.layout.link(&next.path()))
     }
 }

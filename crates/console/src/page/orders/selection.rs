@@ -19,33 +19,69 @@ pub(super) struct Selection {
     pub(super) after: Option<PageCursor>,
 }
 
-/// Value of the parameter `show`, its filter, and the text of its link.
-type NamedFilter = (&'static str, OrderFilter, fn(&Texts) -> &'static str);
+struct NamedFilter {
+    /// Value of the query parameter `show`.
+    name: &'static str,
+    filter: OrderFilter,
+    label: fn(&Texts) -> &'static str,
+}
 
 const FILTERS: [NamedFilter; 10] = [
-    ("all", OrderFilter::All, |t| t.filter_all),
-    ("pending", OrderFilter::Status(OrderStatus::Pending), |t| t.pending),
-    ("closed", OrderFilter::Status(OrderStatus::Closed), |t| t.order_closed),
-    ("paid", OrderFilter::Status(OrderStatus::Paid), |t| t.paid),
-    ("cancelled", OrderFilter::Status(OrderStatus::Cancelled), |t| {
-        t.cancelled
-    }),
-    ("parked", OrderFilter::Parked, |t| t.filter_parked),
-    ("overdue", OrderFilter::Overdue, |t| t.filter_overdue),
-    ("due-5m", OrderFilter::DueWithin(Duration::from_mins(5)), |t| {
-        t.filter_due_in_minutes
-    }),
-    ("due-1h", OrderFilter::DueWithin(Duration::from_hours(1)), |t| {
-        t.filter_due_in_an_hour
-    }),
-    ("due-1d", OrderFilter::DueWithin(Duration::from_hours(24)), |t| {
-        t.filter_due_in_a_day
-    }),
+    NamedFilter {
+        name: "all",
+        filter: OrderFilter::All,
+        label: |texts| texts.filter_all,
+    },
+    NamedFilter {
+        name: "pending",
+        filter: OrderFilter::Status(OrderStatus::Pending),
+        label: |texts| texts.pending,
+    },
+    NamedFilter {
+        name: "closed",
+        filter: OrderFilter::Status(OrderStatus::Closed),
+        label: |texts| texts.order_closed,
+    },
+    NamedFilter {
+        name: "paid",
+        filter: OrderFilter::Status(OrderStatus::Paid),
+        label: |texts| texts.paid,
+    },
+    NamedFilter {
+        name: "cancelled",
+        filter: OrderFilter::Status(OrderStatus::Cancelled),
+        label: |texts| texts.cancelled,
+    },
+    NamedFilter {
+        name: "parked",
+        filter: OrderFilter::Parked,
+        label: |texts| texts.filter_parked,
+    },
+    NamedFilter {
+        name: "overdue",
+        filter: OrderFilter::Overdue,
+        label: |texts| texts.filter_overdue,
+    },
+    NamedFilter {
+        name: "due-5m",
+        filter: OrderFilter::DueWithin(Duration::from_mins(5)),
+        label: |texts| texts.filter_due_in_minutes,
+    },
+    NamedFilter {
+        name: "due-1h",
+        filter: OrderFilter::DueWithin(Duration::from_hours(1)),
+        label: |texts| texts.filter_due_in_an_hour,
+    },
+    NamedFilter {
+        name: "due-1d",
+        filter: OrderFilter::DueWithin(Duration::from_hours(24)),
+        label: |texts| texts.filter_due_in_a_day,
+    },
 ];
 
 /// Returns each filter with the text of its link.
-pub(super) fn filters(t: &'static Texts) -> impl Iterator<Item = (OrderFilter, &'static str)> {
-    FILTERS.into_iter().map(|(_, filter, text)| (filter, text(t)))
+pub(super) fn filters(texts: &'static Texts) -> impl Iterator<Item = (OrderFilter, &'static str)> {
+    FILTERS.into_iter().map(|named| (named.filter, (named.label)(texts)))
 }
 
 impl Selection {
@@ -55,7 +91,7 @@ impl Selection {
         after: None,
     };
 
-    /// Returns the first page of a filter. Pending orders begin with those that are due next, others with the latest.
+    /// Returns the first page of a filter. Pending orders start with those that are due next, others with the latest.
     pub(super) fn of(filter: OrderFilter) -> Self {
         Self {
             filter,
@@ -64,24 +100,26 @@ impl Selection {
         }
     }
 
-    /// Reads a query. Unknown values stand for the defaults, which the page then marks as chosen.
+    /// Parses a query string. Unknown values fall back to the defaults.
     pub(super) fn parse(query: &Parameters) -> Self {
         let named = FILTERS
             .iter()
-            .find(|(name, ..)| name.eq_ignore_ascii_case(query.get("show")));
-        let default = Self::of(named.map_or(OrderFilter::All, |(_, filter, _)| *filter));
+            .find(|named| named.name.eq_ignore_ascii_case(query.get("show")));
+        let default = Self::of(named.map_or(OrderFilter::All, |named| named.filter));
+
         let is_latest_first = match query.get("sort") {
             "latest" => true,
             "earliest" => false,
             _ => default.is_latest_first,
         };
-        let position = |id: &str| PageCursor {
+
+        let cursor = |id: &str| PageCursor {
             deadline: query.get("after").to_owned(),
             id: id.to_owned(),
         };
         Self {
             is_latest_first,
-            after: query.exact("after_id").map(position),
+            after: query.exact("after_id").map(cursor),
             ..default
         }
     }
@@ -90,8 +128,9 @@ impl Selection {
     pub(super) fn path(&self) -> String {
         let name = FILTERS
             .iter()
-            .find(|(_, filter, _)| *filter == self.filter)
-            .map_or("all", |(name, ..)| name);
+            .find(|named| named.filter == self.filter)
+            .map_or("all", |named| named.name);
+
         let mut path = format!("/console/orders?show={name}");
         if self.is_latest_first != Self::of(self.filter).is_latest_first {
             path += if self.is_latest_first {
@@ -100,6 +139,7 @@ impl Selection {
                 "&sort=earliest"
             };
         }
+
         if let Some(PageCursor { deadline, id }) = &self.after {
             path += &format!("&after={}&after_id={}", encode(deadline), encode(id));
         }
@@ -112,18 +152,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_selection_is_read_from_its_own_path() {
-        let position = |deadline: &str, id: &str| {
+    fn every_selection_round_trips_through_its_path() {
+        let cursor = |deadline: &str, id: &str| {
             Some(PageCursor {
                 deadline: deadline.to_owned(),
                 id: id.to_owned(),
             })
         };
-        for (_, filter, _) in FILTERS {
+
+        for NamedFilter { filter, .. } in FILTERS {
             for after in [
                 None,
-                position("2026-12-01T05:58:02.5+08:00", " a&b=订单+"),
-                position("", ""),
+                cursor("2026-12-01T05:58:02.5+08:00", " a&b=订单+"),
+                cursor("", ""),
             ] {
                 for is_latest_first in [true, false] {
                     let selection = Selection {
@@ -136,6 +177,10 @@ mod tests {
                 }
             }
         }
+    }
+
+    #[test]
+    fn unknown_values_fall_back_to_the_defaults() {
         assert_eq!(
             Selection::parse(&Parameters::parse(b"show=x&sort=y")),
             Selection::of(OrderFilter::All)

@@ -9,7 +9,7 @@ use tokio::time::timeout;
 use super::selection::Selection;
 use crate::console::Console;
 
-/// Page of a list, with what the reader must know about its source.
+/// One page of orders, and where it came from.
 pub(super) struct LoadedList {
     pub(super) page: OrderList,
     /// True if the shop's service has listed the orders, which it does with the earliest deadline first.
@@ -22,39 +22,32 @@ pub(super) struct LoadedList {
 const SERVICE_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(super) async fn load(console: &Console, selection: &Selection, orders_max: usize) -> Result<LoadedList> {
-    if let Some(page) = of_service(console, selection, orders_max).await? {
+    if let Some(page) = load_from_service(console, selection, orders_max).await? {
         return Ok(LoadedList {
             page,
             is_from_service: true,
             index_advice: None,
         });
     }
-    let Selection {
-        filter,
-        is_latest_first,
-        after,
-    } = selection.clone();
+
     let client = &console.context.client;
-    let page = match store::list_orders(
-        client,
-        &ListRequest {
-            filter,
-            is_latest_first,
-            after,
-            orders_max,
-        },
-    )
-    .await
-    {
-        // The planner may have overrated another index of a shop's table.
-        Err(StoreError::Slow(why)) if filter != OrderFilter::Parked => {
+    let request = ListRequest {
+        filter: selection.filter,
+        is_latest_first: selection.is_latest_first,
+        after: selection.after.clone(),
+        orders_max,
+    };
+    let page = match store::list_orders(client, &request).await {
+        // The query planner may have chosen a worse index of the shop's table.
+        Err(StoreError::Slow(reason)) if selection.filter != OrderFilter::Parked => {
             bail!(
-                "{why}; if no transaction locks the orders, {}",
+                "{reason}; if no transaction locks the orders, {}",
                 store::list_index_advice(client).await?
             )
         }
         page => page?,
     };
+
     let index_advice = if page.lacks_index {
         Some(store::list_index_advice(client).await?)
     } else {
@@ -68,25 +61,18 @@ pub(super) async fn load(console: &Console, selection: &Selection, orders_max: u
 }
 
 /// Returns `None` if the orders are not in a service, or if it cannot list those of this filter.
-async fn of_service(console: &Console, selection: &Selection, orders_max: usize) -> Result<Option<OrderList>> {
-    let Some(service) = console
-        .context
-        .service
-        .as_ref()
-        .filter(|_| selection.filter.is_pending())
-    else {
+async fn load_from_service(console: &Console, selection: &Selection, orders_max: usize) -> Result<Option<OrderList>> {
+    let Some(service) = &console.context.service else {
         return Ok(None);
     };
-    let listed = timeout(
-        SERVICE_TIMEOUT,
-        service.list_pending(selection.filter, selection.after.clone(), orders_max),
-    )
-    .await;
-    let silent = || {
-        format!(
-            "the shop's service has not answered within {} s",
-            SERVICE_TIMEOUT.as_secs()
-        )
-    };
-    Ok(listed.with_context(silent)??)
+    if !selection.filter.is_pending() {
+        return Ok(None);
+    }
+
+    let request = service.list_pending(selection.filter, selection.after.clone(), orders_max);
+    let timeout_s = SERVICE_TIMEOUT.as_secs();
+    let response = timeout(SERVICE_TIMEOUT, request)
+        .await
+        .with_context(|| format!("the shop's service has not responded within {timeout_s} s"))?;
+    Ok(response?)
 }

@@ -1,4 +1,4 @@
-//! Page that asks before parked messages are requeued, dropped or restored.
+//! Confirmation page for requeuing, dropping or restoring parked messages.
 
 use askama::Template;
 use axum::response::Response;
@@ -9,69 +9,97 @@ use crate::console::ConsoleState;
 use crate::format::messages;
 use crate::layout::{Layout, render};
 use crate::snapshot::GROUP_MAX;
-use crate::text::fill;
+use crate::text::{Texts, fill};
 
 #[derive(Template)]
 #[template(path = "parked_confirm.html")]
 struct ConfirmPage {
-    l: Layout,
+    layout: Layout,
     /// Address to which the form is posted.
     target: String,
     /// Question with the number of messages, or the reason why there is nothing to confirm.
     question: Result<String, String>,
     /// Label of the button that confirms.
-    yes: &'static str,
+    button_label: &'static str,
     ids: Vec<i64>,
     back: String,
     is_drop: bool,
     /// Reason why the button is disabled.
-    why_not: Option<&'static str>,
+    disabled_reason: Option<&'static str>,
+}
+
+/// The parts of the page that depend on the action to confirm.
+struct Prompt {
+    /// Last segment of the path to which the form is posted.
+    slug: &'static str,
+    /// State of the messages to which the action applies.
+    state: ParkedState,
+    question: &'static str,
+    button_label: &'static str,
+}
+
+impl Prompt {
+    fn for_action(action: &str, texts: &Texts) -> Self {
+        match action {
+            "drop" => Self {
+                slug: "parked-drop",
+                state: ParkedState::Held,
+                question: texts.confirm_drop,
+                button_label: texts.drop,
+            },
+            "restore" => Self {
+                slug: "parked-restore",
+                state: ParkedState::Dropped,
+                question: texts.confirm_restore,
+                button_label: texts.restore,
+            },
+            _ => Self {
+                slug: "parked-requeue",
+                state: ParkedState::Held,
+                question: texts.confirm_requeue,
+                button_label: texts.requeue,
+            },
+        }
+    }
 }
 
 /// Asks for confirmation before messages are changed. It is a page, not a dialog, because browsers may block scripts.
-pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
-    let l = Layout {
-        title: l.t.confirm_title.to_owned(),
-        ..l
-    }
-    .without_refresh();
-    let t = l.t;
-    let (action, state, question, yes) = match l.request.query.get("action") {
-        "drop" => ("parked-drop", ParkedState::Held, t.confirm_drop, t.drop),
-        "restore" => ("parked-restore", ParkedState::Dropped, t.confirm_restore, t.restore),
-        _ => ("parked-requeue", ParkedState::Held, t.confirm_requeue, t.requeue),
-    };
+pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
+    let texts = layout.texts;
+    let layout = layout.with_title(texts.confirm_title.to_owned()).without_refresh();
+    let prompt = Prompt::for_action(layout.request.query.get("action"), texts);
+
     let table = ParkedTable::new(console.client());
-    let count = match selected_messages(&l.request.query) {
+    let count = match selected_messages(&layout.request.query) {
         // The count goes one beyond `GROUP_MAX`, so that the page can show "or more".
         Some(selection) => {
             table
-                .count_up_to(&selection.filter, state, selection.until, GROUP_MAX + 1)
+                .count_up_to(&selection.filter, prompt.state, selection.until, GROUP_MAX + 1)
                 .await
         }
         None => Ok(0),
     };
-    let why_not = match count {
-        Ok(0) | Err(_) => Some(t.nothing_chosen),
-        _ if !l.may_act() => Some(t.why_disabled),
-        _ if action == "parked-requeue" && console.context.broker.is_none() => Some(t.why_no_broker),
+
+    let disabled_reason = match count {
+        Ok(0) | Err(_) => Some(texts.nothing_chosen),
+        _ if !layout.may_act() => Some(texts.why_disabled),
+        _ if prompt.slug == "parked-requeue" && console.context.broker.is_none() => Some(texts.why_no_broker),
         _ => None,
     };
     let question = match count {
-        Ok(0) => Err(t.nothing_chosen.to_owned()),
-        Ok(count) => Ok(fill(question, &[&messages(count, t)])),
-        Err(why) => Err(fill(t.cannot_load, &[&why])),
+        Ok(0) => Err(texts.nothing_chosen.to_owned()),
+        Ok(count) => Ok(fill(prompt.question, &[&messages(count, texts)])),
+        Err(reason) => Err(fill(texts.cannot_load, &[&reason])),
     };
-    let target = l.link(&format!("/console/act/{action}"));
-    let (ids, back) = (l.request.query.numbers("id"), l.link(&back_path(&l.request.query)));
+
     render(&ConfirmPage {
-        target,
+        target: layout.link(&format!("/console/act/{}", prompt.slug)),
         question,
-        yes,
-        ids,
-        back,
-        is_drop: action == "parked-drop",
-        why_not,
-        l,
+        button_label: prompt.button_label,
+        ids: layout.request.query.numbers("id"),
+        back: layout.link(&back_path(&layout.request.query)),
+        is_drop: prompt.slug == "parked-drop",
+        disabled_reason,
+        layout,
     })
 }

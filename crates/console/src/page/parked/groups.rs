@@ -11,35 +11,37 @@ use crate::layout::{Layout, Notice, render};
 #[derive(Template)]
 #[template(path = "parked.html")]
 struct GroupsPage {
-    l: Layout,
+    layout: Layout,
     groups: Vec<ParkedGroup>,
     running: Vec<Notice>,
     has_broker: bool,
 }
 
-pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
-    let database = l.snapshot.database.value();
+pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
+    let database = layout.snapshot.database.value();
     let groups = database.map_or_else(Vec::new, |database| database.groups.clone());
-    let actions = database.into_iter().flat_map(|database| &database.under_way);
-    let running = actions
+    let running = database
+        .into_iter()
+        .flat_map(|database| &database.under_way)
         .filter(|row| row.action.action.starts_with("parked."))
-        .map(|row| l.notice(row))
+        .map(|row| layout.notice(row))
         .collect();
+
     render(&GroupsPage {
         groups,
         running,
         has_broker: console.context.broker.is_some(),
-        l,
+        layout,
     })
 }
 
 impl GroupsPage {
     fn count(&self, group: &ParkedGroup) -> String {
-        messages(group.messages, self.l.t)
+        messages(group.messages, self.layout.texts)
     }
 
     fn list_link(&self, group: &ParkedGroup) -> String {
-        self.l
+        self.layout
             .link(&format!("/console/parked/list?reason={}", encode(&group.reason)))
     }
 
@@ -47,7 +49,7 @@ impl GroupsPage {
     /// message, so that the action leaves out messages that are parked after the operator has seen the page.
     fn confirm_link(&self, action: &str, group: &ParkedGroup) -> String {
         let reason = encode(&group.reason);
-        self.l.link(&format!(
+        self.layout.link(&format!(
             "/console/parked/confirm?action={action}&reason={reason}&until={}",
             group.last_id
         ))

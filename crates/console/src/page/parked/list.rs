@@ -11,7 +11,7 @@ use crate::page::{ROWS, last_of_full_page};
 #[derive(Template)]
 #[template(path = "parked_list.html")]
 struct ListPage {
-    l: Layout,
+    layout: Layout,
     reason: String,
     order: String,
     is_dropped: bool,
@@ -26,29 +26,24 @@ const MESSAGES_PER_ORDER_MAX: i64 = 500;
 /// Maximum number of orders that a row names.
 const ORDERS_SHOWN_MAX: usize = 3;
 
-pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
+pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
     let table = ParkedTable::new(console.client());
-    let (reason, order) = (
-        l.request.query.get("reason").to_owned(),
-        l.request.query.get("order").to_owned(),
-    );
-    let is_dropped = l.request.query.get("state") == "dropped";
+    let reason = layout.request.query.get("reason").to_owned();
+    let order = layout.request.query.get("order").to_owned();
+    let is_dropped = layout.request.query.get("state") == "dropped";
     let state = if is_dropped {
         ParkedState::Dropped
     } else {
         ParkedState::Held
     };
+
     let filter = ParkedFilter {
         reason: (!reason.is_empty()).then(|| reason.clone()),
         ..ParkedFilter::default()
     };
-    let after = l
-        .request
-        .query
-        .optional("after")
-        .and_then(|after| after.parse().ok())
-        .unwrap_or(0);
-    let l = l.without_refresh();
+    let after = layout.request.query.get("after").parse().unwrap_or(0);
+
+    let layout = layout.without_refresh();
     let rows = match order.as_str() {
         "" => table.entries(&filter, state, (after, i64::MAX), ROWS).await,
         // An order has few messages, so they fit on one page.
@@ -57,8 +52,12 @@ pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
             rows
         }),
     };
-    let last = last_of_full_page(&rows).filter(|_| order.is_empty());
-    let next = last.map(|last| l.request.here_with("after", &last.id.to_string()));
+
+    let next = match last_of_full_page(&rows) {
+        Some(last) if order.is_empty() => Some(layout.request.here_with("after", &last.id.to_string())),
+        _ => None,
+    };
+
     render(&ListPage {
         reason,
         order,
@@ -66,6 +65,6 @@ pub(crate) async fn show(console: ConsoleState, l: Layout) -> Response {
         rows,
         next,
         has_broker: console.context.broker.is_some(),
-        l,
+        layout,
     })
 }

@@ -18,10 +18,10 @@ pub(crate) fn selected_messages(parameters: &Parameters) -> Option<ParkedSelecti
             until: i64::MAX,
         });
     }
-    let (reason, until) = (
-        parameters.optional("reason")?,
-        parameters.optional("until")?.parse().ok()?,
-    );
+
+    let reason = parameters.optional("reason")?;
+    let until = parameters.optional("until")?.parse().ok()?;
+
     let filter = ParkedFilter {
         reason: Some(reason.to_owned()),
         ..ParkedFilter::default()
@@ -56,13 +56,21 @@ mod tests {
                 "{incomplete}"
             );
         }
+    }
+
+    #[test]
+    fn reason_and_until_select_a_group() {
         let group = selected_messages(&Parameters::parse(b"reason=a&until=7")).unwrap();
-        assert_eq!((group.filter.reason.as_deref(), group.until), (Some("a"), 7));
+
+        assert_eq!(group.filter.reason.as_deref(), Some("a"));
+        assert_eq!(group.until, 7);
+    }
+
+    #[test]
+    fn ids_take_precedence_over_the_reason() {
         let by_id = selected_messages(&Parameters::parse(b"reason=a&until=7&id=3&id=4")).unwrap();
-        assert_eq!(
-            (by_id.filter.ids, by_id.filter.reason),
-            (vec![3, 4], None),
-            "IDs take precedence over the reason"
-        );
+
+        assert_eq!(by_id.filter.ids, [3, 4]);
+        assert_eq!(by_id.filter.reason, None);
     }
 }

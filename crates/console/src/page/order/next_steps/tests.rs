@@ -6,7 +6,7 @@ use order::Lanes;
 use shop::{OrderView, PaymentView};
 use time::OffsetDateTime;
 
-use super::{OrderRecords, RunningRoles, next_steps};
+use super::{NextStep, OrderRecords, RunningRoles, next_steps};
 use crate::text::EN;
 
 const RUNNING: RunningRoles = RunningRoles {
@@ -14,8 +14,8 @@ const RUNNING: RunningRoles = RunningRoles {
     worker: Some(true),
 };
 
-fn at(s: u64) -> OffsetDateTime {
-    OffsetDateTime::UNIX_EPOCH + Duration::from_secs(1_700_000_000 + s)
+fn at(seconds: u64) -> OffsetDateTime {
+    OffsetDateTime::UNIX_EPOCH + Duration::from_secs(1_700_000_000 + seconds)
 }
 
 fn order(status: &str, due_in_s: u64) -> OrderRecords {
@@ -41,81 +41,75 @@ fn order(status: &str, due_in_s: u64) -> OrderRecords {
     }
 }
 
-/// Returns the steps with their times in seconds after `at(0)`.
-fn steps(records: &OrderRecords, roles: RunningRoles, now: OffsetDateTime) -> Vec<(Option<i64>, String)> {
-    let steps = next_steps(records, roles, &Lanes::standard(&[]), now, &EN).into_iter();
-    steps
-        .map(|step| (step.at.map(|at| at.unix_timestamp() - 1_700_000_000), step.text))
-        .collect()
+fn predict(records: &OrderRecords, roles: RunningRoles, now: OffsetDateTime) -> Vec<NextStep> {
+    next_steps(records, roles, &Lanes::standard(&[]), now, &EN)
 }
 
 #[test]
 fn a_pending_order_passes_its_lanes_and_is_then_due() {
-    let order = order("pending", 1_800);
-    let steps_at_start = steps(&order, RUNNING, at(1));
-    let last: Vec<&str> = steps_at_start
-        .iter()
-        .rev()
-        .take(3)
-        .map(|(_, text)| text.as_str())
-        .collect();
-    assert_eq!(last, [EN.next_sweep, EN.next_due, EN.next_lane]);
-    let times: Vec<i64> = steps_at_start.iter().filter_map(|(at, _)| *at).collect();
+    let steps = predict(&order("pending", 1_800), RUNNING, at(1));
+
+    let labels: Vec<&str> = steps.iter().map(|step| step.text.as_str()).collect();
     assert!(
-        times.is_sorted() && times.iter().all(|at| *at > 1),
-        "{steps_at_start:?}"
+        labels.ends_with(&[EN.next_lane, EN.next_due, EN.next_sweep]),
+        "{steps:?}"
     );
-    let received = steps_at_start
-        .iter()
-        .find(|(_, text)| text == EN.next_lane)
-        .unwrap()
-        .0
-        .unwrap();
+
+    let times: Vec<OffsetDateTime> = steps.iter().filter_map(|step| step.at).collect();
+    assert!(times.is_sorted(), "{steps:?}");
+    assert!(times.iter().all(|time| *time >= at(2)), "{steps:?}");
+
+    let received = steps.iter().find(|step| step.text == EN.next_lane).unwrap();
     assert!(
-        (1_780..1_800).contains(&received),
-        "a worker receives it some seconds early: {received}"
+        (at(1_780)..at(1_800)).contains(&received.at.unwrap()),
+        "a worker receives it some seconds early: {received:?}"
     );
-    assert_eq!(steps(&order, RUNNING, at(1_799)).len(), 2, "the worker holds it");
 }
 
 #[test]
-fn steps_that_wait_for_a_process_come_first() {
-    let in_outbox = OrderRecords {
-        in_outbox: (1, 2),
+fn a_buffered_order_has_only_its_deadline_and_the_sweep_left() {
+    let steps = predict(&order("pending", 1_800), RUNNING, at(1_799));
+
+    assert_eq!(steps.len(), 2);
+}
+
+#[test]
+fn steps_that_wait_for_a_relay_come_first() {
+    let records = OrderRecords {
+        outbox_timeouts: 1,
+        outbox_events: 2,
         ..order("pending", 10)
     };
-    let waiting = steps(
-        &in_outbox,
-        RunningRoles {
-            relay: Some(false),
-            ..RUNNING
-        },
-        at(1),
-    );
-    assert!(
-        waiting[0].1 == EN.next_outbox && waiting[1].1.contains("2 events") && waiting[2].1 == EN.next_no_relay,
-        "{waiting:?}"
-    );
-    let overdue = steps(
-        &order("pending", 10),
-        RunningRoles {
-            worker: Some(false),
-            ..RUNNING
-        },
-        at(20),
-    );
-    assert!(
-        overdue[0].1.contains(EN.next_past_worker) && overdue[1].1 == EN.next_no_worker,
-        "{overdue:?}"
-    );
+    let roles = RunningRoles {
+        relay: Some(false),
+        ..RUNNING
+    };
+
+    let steps = predict(&records, roles, at(1));
+
+    assert_eq!(steps[0].text, EN.next_outbox);
+    assert!(steps[1].text.contains("2 events"), "{steps:?}");
+    assert_eq!(steps[2].text, EN.next_no_relay);
+}
+
+#[test]
+fn an_overdue_order_reports_that_no_worker_is_running() {
+    let roles = RunningRoles {
+        worker: Some(false),
+        ..RUNNING
+    };
+
+    let steps = predict(&order("pending", 10), roles, at(20));
+
+    assert!(steps[0].text.contains(EN.next_past_worker), "{steps:?}");
+    assert_eq!(steps[1].text, EN.next_no_worker);
 }
 
 #[test]
 fn a_closed_order_has_no_next_steps() {
-    assert_eq!(
-        steps(&order("closed", 10), RUNNING, at(20)),
-        [(None, EN.next_nothing.to_owned())]
-    );
+    let steps = predict(&order("closed", 10), RUNNING, at(20));
+
+    assert_eq!(steps, [NextStep::new(None, EN.next_nothing)]);
 }
 
 #[test]
@@ -137,11 +131,12 @@ fn an_open_trade_is_queried_at_the_deadline_and_after_the_end_of_its_order() {
             ask_at: at(70),
         };
         records.order.as_mut().unwrap().payments = vec![payment("closed"), payment("open")];
-        let mut steps = steps(&records, RUNNING, at(9));
-        steps.retain(|(_, text)| text.starts_with("Payment "));
-        assert!(
-            matches!(&steps[..], [(Some(at), text)] if *at == expected_at && text.contains(expected)),
-            "{steps:?}"
-        );
+
+        let mut steps = predict(&records, RUNNING, at(9));
+        steps.retain(|step| step.text.starts_with("Payment "));
+
+        assert_eq!(steps.len(), 1, "{steps:?}");
+        assert_eq!(steps[0].at, Some(at(expected_at)));
+        assert!(steps[0].text.contains(expected), "{steps:?}");
     }
 }

@@ -1,4 +1,4 @@
-//! Periods that the curves can cover, each divided into intervals of equal length.
+//! Periods that the charts can cover, each divided into intervals of equal length.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use store::TOTALS_RETENTION;
 use time::OffsetDateTime;
 
 use crate::snapshot::MINUTES;
-use crate::text::curves::Texts;
+use crate::text::charts::Texts;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Period {
@@ -56,21 +56,24 @@ impl Period {
     pub(super) fn intervals(self) -> u32 {
         match self {
             Self::Hour => MINUTES,
-            Self::Day => 144,
+            Self::Day => 24 * 6,
             // The oldest interval is left out, because some of its minutes are deleted already.
             Self::Month => (TOTALS_RETENTION.as_secs() / self.interval().as_secs()) as u32 - 1,
         }
     }
 
-    /// Returns the label on the time axis for an interval that begins at `at`, if it gets one.
+    /// Returns the label on the time axis for an interval that starts at `at`, if it gets one.
     pub(super) fn tick(self, at: OffsetDateTime) -> Option<String> {
-        let every_min = match self {
+        let spacing_minutes = match self {
             Self::Hour => 15,
             Self::Day => 6 * 60,
             Self::Month => 7 * 24 * 60,
         };
-        let label = || if self == Self::Month { date(at) } else { clock(at) };
-        (at.unix_timestamp() % (every_min * 60) == 0).then(label)
+        if at.unix_timestamp() % (spacing_minutes * 60) != 0 {
+            return None;
+        }
+
+        Some(if self == Self::Month { date(at) } else { clock(at) })
     }
 
     /// Returns the start of an interval in as few characters as identify it within the period.

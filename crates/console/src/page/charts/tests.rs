@@ -1,11 +1,11 @@
-//! Tests of the curves' values and geometry.
+//! Tests of the charts' values and geometry.
 
 use std::time::Duration;
 
 use store::{Count, Lateness, Totals};
 
 use super::axis::{Axis, Unit};
-use super::{Curves, Period};
+use super::{Charts, Period};
 use crate::samples::{database, layout, now, queues, responding};
 use crate::text::Language;
 
@@ -27,8 +27,8 @@ fn totals(minutes_ago: u64, closed: u64) -> Totals {
 }
 
 #[test]
-fn a_curve_falls_to_zero_where_closes_stop_and_ends_where_data_is_missing() {
-    let l = layout(Language::English, responding(database()), responding(queues()));
+fn line_falls_to_zero_without_closes_and_breaks_without_data() {
+    let layout = layout(Language::English, responding(database()), responding(queues()));
     let totals = [
         totals(60, 30),
         totals(59, 20),
@@ -36,66 +36,74 @@ fn a_curve_falls_to_zero_where_closes_stop_and_ends_where_data_is_missing() {
         totals(30, 10),
         totals(0, 5),
     ];
-    let curves = Curves::new(&l, Period::Hour, &totals, now());
-    let [orders, delay, parked, outbox] = curves.charts.as_slice() else {
+
+    let charts = Charts::new(&layout, Period::Hour, &totals, now());
+    let [orders, delay, parked, outbox] = charts.charts.as_slice() else {
         panic!("four charts")
     };
+
     assert_eq!(
         orders.value_ticks,
         [(120.0, "0"), (60.0, "20"), (0.0, "40")].map(|(y, text)| (y, text.to_owned()))
     );
-    let closed = &orders.curves[0];
+
+    let closed = &orders.lines[0];
+    // 30, 20 and 0 closes form the path; the isolated minute and the current one are dots.
     assert_eq!(closed.path, "M0.5 30L1.5 60L2.5 120");
-    assert_eq!(
-        (closed.dots.as_slice(), closed.current),
-        (&[(50.0, 90.0)][..], Some((99.18, 105.0)))
-    );
+    assert_eq!(closed.dots, [(50.0, 90.0)]);
+    assert_eq!(closed.current, Some((99.18, 105.0)));
     assert_eq!(orders.gaps, [(3, 27), (31, 29)]);
+
     assert_eq!(
         orders.summary,
         "Orders per minute. Closed: at most 30, at 05:00 UTC. Paid: at most 3, at 06:00 UTC"
     );
     let times: Vec<&str> = orders.time_ticks.iter().map(|(_, text)| text.as_str()).collect();
     assert_eq!(times, ["05:00", "05:15", "05:30", "05:45", "06:00"]);
+
     assert_eq!(
-        delay.curves[1].path.matches(['M', 'L']).count(),
+        delay.lines[1].path.matches(['M', 'L']).count(),
         2,
         "a minute without closes has no delay"
     );
-    assert_eq!(delay.tips[0], (0, "05:00 UTC\np50: 25 ms\np99: 25 ms".to_owned()));
-    assert!(!parked.curves[0].path.is_empty() && outbox.curves[0].path.is_empty());
+    assert_eq!(delay.tooltips[0], (0, "05:00 UTC\np50: 25 ms\np99: 25 ms".to_owned()));
+    assert!(!parked.lines[0].path.is_empty());
+    assert!(outbox.lines[0].path.is_empty());
+
     assert_eq!(
-        curves.cells(&curves.points[0]),
+        charts.cells(&charts.points[0]),
         ["30", "3", "25 ms", "25 ms", "30 ms", "100,000 or more", "–"]
     );
-    assert_eq!(curves.cells(&curves.points[2])[..3], ["0", "3", "–"]);
+    assert_eq!(charts.cells(&charts.points[2])[..3], ["0", "3", "–"]);
 }
 
 #[test]
 fn longer_intervals_show_orders_per_minute() {
-    let l = layout(Language::English, responding(database()), responding(queues()));
-    let (totals, later) = ([totals(10, 25), totals(0, 90)], now() + Duration::from_secs(150));
-    let curves = Curves::new(&l, Period::Day, &totals, later);
-    let closed: Vec<Option<f64>> = curves.points.iter().map(|point| point.closed).collect();
-    assert_eq!(
-        (closed.len(), &closed[142..]),
-        (145, &[None, Some(2.5), Some(30.0)][..])
-    );
+    let layout = layout(Language::English, responding(database()), responding(queues()));
+    let totals = [totals(10, 25), totals(0, 90)];
+    let later = now() + Duration::from_secs(150);
+
+    let charts = Charts::new(&layout, Period::Day, &totals, later);
+
+    let closed: Vec<Option<f64>> = charts.points.iter().map(|point| point.closed).collect();
+    assert_eq!(closed.len(), 145);
+    // 25 closes in a full ten minutes, then 90 in the first three minutes of the current interval.
+    assert_eq!(closed[142..], [None, Some(2.5), Some(30.0)]);
 }
 
 #[test]
 fn every_period_is_drawn_in_both_languages_with_and_without_data() {
-    for (language, period) in Language::ALL
-        .into_iter()
-        .flat_map(|language| Period::ALL.map(|it| (language, it)))
-    {
-        let l = layout(language, responding(database()), responding(queues()));
-        for totals in [vec![], vec![totals(0, u64::MAX)]] {
-            let curves = Curves::new(&l, period, &totals, now());
-            let html = curves.to_string();
-            assert!(!html.contains("NaN") && !html.contains("inf\""), "{html}");
-            assert_eq!(html.matches("<tr>").count(), curves.points.len() + 1);
-            assert!((4..=5).contains(&curves.charts[0].time_ticks.len()), "{period:?}");
+    for language in Language::ALL {
+        for period in Period::ALL {
+            let layout = layout(language, responding(database()), responding(queues()));
+            for totals in [vec![], vec![totals(0, u64::MAX)]] {
+                let charts = Charts::new(&layout, period, &totals, now());
+
+                let html = charts.to_string();
+                assert!(!html.contains("NaN") && !html.contains("inf\""), "{html}");
+                assert_eq!(html.matches("<tr>").count(), charts.points.len() + 1);
+                assert!((4..=5).contains(&charts.charts[0].time_ticks.len()), "{period:?}");
+            }
         }
     }
 }
@@ -121,8 +129,9 @@ fn an_axis_has_round_labels_and_room_for_every_value() {
             .map(|tick| unit.format(*tick, Language::English))
             .collect();
         assert_eq!(labels.join(", "), expected, "{values:?}");
+
         assert!(
-            values.iter().all(|value| (0.0..=1.0).contains(&axis.share(*value))),
+            values.iter().all(|value| (0.0..=1.0).contains(&axis.fraction(*value))),
             "{values:?}"
         );
     }

@@ -1,4 +1,4 @@
-//! Texts of the curves on the first page.
+//! Texts of the charts on the overview page.
 
 use super::Language;
 
@@ -36,7 +36,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn both_languages_have_every_text_with_the_same_values() {
+    fn translations_are_complete_and_have_the_same_placeholders() {
         crate::text::tests::assert_translated(EN.all(), ZH.all());
     }
 }

@@ -8,7 +8,7 @@ use crate::text::Language;
 /// Unit of a chart's values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Unit {
-    /// Counts and rates, on a linear axis that begins at zero.
+    /// Counts and rates, on a linear axis that starts at zero.
     Number,
     /// Delays, on a logarithmic axis, so that an outage of minutes does not hide a change of milliseconds.
     Seconds,
@@ -22,7 +22,7 @@ pub(super) struct Axis {
 }
 
 /// Possible ticks for delays: from a millisecond to a year.
-const SECONDS: [f64; 11] = [
+const DELAY_TICKS_S: [f64; 11] = [
     0.001,
     0.01,
     0.1,
@@ -38,6 +38,9 @@ const SECONDS: [f64; 11] = [
 
 /// Maximum number of labels on an axis.
 const TICKS_MAX: usize = 6;
+
+/// Range of a delay axis without values, in seconds.
+const EMPTY_DELAY_RANGE: (f64, f64) = (0.01, 0.01);
 
 impl Unit {
     pub(super) fn format(self, value: f64, language: Language) -> String {
@@ -55,17 +58,20 @@ impl Axis {
         let range = values
             .map(|value| (value, value))
             .reduce(|(low, high), (a, b)| (low.min(a), high.max(b)));
+
         let ticks = match unit {
-            Unit::Number => linear(range.map_or(0.0, |(_, high)| high)),
-            Unit::Seconds => logarithmic(range.unwrap_or((0.01, 0.01))),
+            Unit::Number => linear_ticks(range.map_or(0.0, |(_, high)| high)),
+            Unit::Seconds => logarithmic_ticks(range.unwrap_or(EMPTY_DELAY_RANGE)),
         };
         Self { unit, ticks }
     }
 
-    /// Returns the place of a value between the lower end of the axis, 0, and the upper one, 1.
-    pub(super) fn share(&self, value: f64) -> f64 {
-        let (low, high) = (self.ticks[0], self.ticks[self.ticks.len() - 1]);
+    /// Returns the position of a value on the axis, from 0 at the bottom to 1 at the top.
+    pub(super) fn fraction(&self, value: f64) -> f64 {
+        let low = self.ticks[0];
+        let high = self.ticks[self.ticks.len() - 1];
         let value = value.clamp(low, high);
+
         match self.unit {
             Unit::Number => value / high,
             Unit::Seconds => (value / low).ln() / (high / low).ln(),
@@ -74,24 +80,37 @@ impl Axis {
 }
 
 /// Returns zero, a round number above `high`, and the middle between them.
-fn linear(high: f64) -> Vec<f64> {
-    let mut round = (0..20).flat_map(|power| [2.0, 4.0, 6.0, 10.0].map(|tenths| tenths * 10_f64.powi(power) / 10.0));
-    let top = round.find(|top| *top > high).filter(|_| high > 0.0).unwrap_or(2.0);
+fn linear_ticks(high: f64) -> Vec<f64> {
+    const DEFAULT_TOP: f64 = 2.0;
+
+    // 0.2, 0.4, 0.6, 1, 2, 4, 6, 10, 20, …
+    let mut round_numbers =
+        (0..20).flat_map(|power| [2.0, 4.0, 6.0, 10.0].map(|tenths| tenths * 10_f64.powi(power) / 10.0));
+    let top = if high > 0.0 {
+        round_numbers.find(|top| *top > high).unwrap_or(DEFAULT_TOP)
+    } else {
+        DEFAULT_TOP
+    };
+
     vec![0.0, top / 2.0, top]
 }
 
-/// Returns the ticks from below `low` to above `high`. Of too many, every second one is left out.
-fn logarithmic((low, high): (f64, f64)) -> Vec<f64> {
-    let last = SECONDS
-        .iter()
-        .position(|tick| *tick > high)
-        .unwrap_or(SECONDS.len() - 1)
-        .max(2);
-    let first = SECONDS.iter().rposition(|tick| *tick < low).unwrap_or(0).min(last - 2);
+/// Returns the ticks from below `low` to above `high`. If there are too many, every second one is skipped.
+fn logarithmic_ticks((low, high): (f64, f64)) -> Vec<f64> {
+    let above = DELAY_TICKS_S.iter().position(|tick| *tick > high);
+    let below = DELAY_TICKS_S.iter().rposition(|tick| *tick < low);
+
+    // The axis has at least three ticks.
+    let last = above.unwrap_or(DELAY_TICKS_S.len() - 1).max(2);
+    let first = below.unwrap_or(0).min(last - 2);
+
+    // The top tick is always included, at least one full step above its neighbour.
     let step = if last - first < TICKS_MAX { 1 } else { 2 };
-    (first..last - (step - 1))
+    let mut ticks: Vec<f64> = DELAY_TICKS_S[first..=last - step]
+        .iter()
+        .copied()
         .step_by(step)
-        .chain([last])
-        .map(|place| SECONDS[place])
-        .collect()
+        .collect();
+    ticks.push(DELAY_TICKS_S[last]);
+    ticks
 }
