@@ -49,14 +49,18 @@ impl Moment {
 /// Returns a duration in its largest fitting unit: `950 ms`, `12 s`, `3 min`, `5 h`, `4 d`.
 #[must_use]
 pub fn duration(duration: Duration) -> String {
+    const MINUTE: u64 = 60;
+    const HOUR: u64 = 60 * MINUTE;
+    const DAY: u64 = 24 * HOUR;
+
     let seconds = duration.as_secs();
     match seconds {
         0 => format!("{} ms", duration.as_millis()),
         1..10 if duration.subsec_millis() >= 100 => format!("{:.1} s", duration.as_secs_f64()),
-        1..120 => format!("{seconds} s"),
-        120..7_200 => format!("{} min", seconds / 60),
-        7_200..172_800 => format!("{} h", seconds / 3_600),
-        _ => format!("{} d", seconds / 86_400),
+        _ if seconds < 2 * MINUTE => format!("{seconds} s"),
+        _ if seconds < 2 * HOUR => format!("{} min", seconds / MINUTE),
+        _ if seconds < 2 * DAY => format!("{} h", seconds / HOUR),
+        _ => format!("{} d", seconds / DAY),
     }
 }
 

@@ -67,7 +67,7 @@ const OUTBOX_AGE_MAX: Duration = Duration::from_secs(60);
 pub(crate) fn problems(layout: &Layout) -> Vec<Problem> {
     let finder = ProblemFinder {
         layout,
-        marks: flow::texts(layout.language()),
+        marks: layout.language().flow_texts(),
     };
 
     let mut found = Vec::new();

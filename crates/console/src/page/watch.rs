@@ -11,19 +11,22 @@ use crate::console::ConsoleState;
 use crate::format::{duration_in, number, plain};
 use crate::layout::{Layout, render};
 use crate::report_cache::LastReport;
-use crate::text::fill;
+use crate::text::{self, fill};
 
 #[derive(Template)]
 #[template(path = "watch.html")]
 struct WatchPage {
     layout: Layout,
+    texts: &'static text::watch::Texts,
     report: LastReport,
 }
 
 pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
     let layout = layout.without_refresh();
     let report = console.watch_report.get(console.context.checks.watch()).await;
-    render(&WatchPage { layout, report })
+    let texts = layout.language().watch_texts();
+
+    render(&WatchPage { layout, texts, report })
 }
 
 impl WatchPage {
@@ -37,23 +40,23 @@ impl WatchPage {
         let in_shop = pending.in_shop.map_or_else(|| "?".to_owned(), number);
         let with_timeout = number(pending.with_timeout);
 
-        fill(self.layout.texts.watch_pending, &[&seen, &in_shop, &with_timeout])
+        fill(self.texts.pending, &[&seen, &in_shop, &with_timeout])
     }
 
     /// Describes what the switch from watching to closing has done with the overdue orders, or would do now: recent
     /// ones close immediately, and older ones are put on hold for an operator. Returns `None` before the switch if the
     /// report lacks the pending orders.
     fn switch(&self, report: &Report) -> Option<String> {
-        let texts = self.layout.texts;
+        let texts = self.texts;
         if let Some(closed) = report.period.closed_at_once
             && let Some(on_hold) = report.period.held
         {
-            return Some(fill(texts.watch_switched, &[&number(closed), &number(on_hold)]));
+            return Some(fill(texts.switched, &[&number(closed), &number(on_hold)]));
         }
 
         let pending = report.pending.as_ref()?;
         Some(fill(
-            texts.watch_switch_now,
+            texts.switch_now,
             &[&number(pending.close_at_once), &number(pending.held)],
         ))
     }
@@ -67,7 +70,7 @@ impl WatchPage {
             )
         };
         fill(
-            self.layout.texts.watch_delays,
+            self.texts.delays,
             &[&text(delays.p50_s), &text(delays.p99_s), &text(delays.max_s)],
         )
     }
@@ -75,42 +78,39 @@ impl WatchPage {
     /// Returns the groups of orders for which Overdue's decision differs from what happened in the shop, each with its
     /// heading.
     fn differences<'a>(&self, report: &'a Report) -> [(&'static str, &'a OrderGroup); 7] {
-        let texts = self.layout.texts;
+        let texts = self.texts;
         let comparison = &report.comparison;
 
         [
-            (texts.watch_never_closed, &comparison.never_closed),
-            (texts.watch_closed_although_paid, &comparison.closed_although_paid),
-            (texts.watch_paid_after_close, &comparison.paid_after_close),
-            (texts.watch_cancelled_with_payment, &comparison.cancelled_with_payment),
-            (texts.watch_paid_around_close, &comparison.paid_around_close),
-            (texts.watch_paid_afterwards, &comparison.paid_afterwards),
-            (texts.watch_missed_payments, &comparison.missed_payments),
+            (texts.never_closed, &comparison.never_closed),
+            (texts.closed_although_paid, &comparison.closed_although_paid),
+            (texts.paid_after_close, &comparison.paid_after_close),
+            (texts.cancelled_with_payment, &comparison.cancelled_with_payment),
+            (texts.paid_around_close, &comparison.paid_around_close),
+            (texts.paid_afterwards, &comparison.paid_afterwards),
+            (texts.missed_payments, &comparison.missed_payments),
         ]
     }
 
     /// Returns the groups of orders that could not be settled in time, unless they are empty.
     fn unsettled<'a>(&self, report: &'a Report) -> Vec<(&'static str, &'a OrderGroup)> {
-        let texts = self.layout.texts;
+        let texts = self.texts;
         let comparison = &report.comparison;
 
         let groups = [
-            (texts.watch_without_timeout, &comparison.without_timeout),
-            (texts.watch_would_park, &comparison.would_park),
-            (texts.watch_unanswered, &comparison.unanswered),
-            (texts.watch_undecided, &comparison.undecided),
+            (texts.without_timeout, &comparison.without_timeout),
+            (texts.would_park, &comparison.would_park),
+            (texts.unanswered, &comparison.unanswered),
+            (texts.undecided, &comparison.undecided),
         ];
         groups.into_iter().filter(|(_, group)| group.count > 0).collect()
     }
 
     /// Returns the payment of an order and its problem, without the time of the payment.
     fn details(&self, order: &WatchedOrder) -> String {
-        let late = order.paid_late_by().map(|late| {
-            fill(
-                self.layout.texts.watch_late_by,
-                &[&duration_in(late, self.layout.language())],
-            )
-        });
+        let late = order
+            .paid_late_by()
+            .map(|late| fill(self.texts.late_by, &[&duration_in(late, self.layout.language())]));
         let amount = order.amount().map(|amount| amount.in_main_unit(number));
 
         let parts = [
@@ -128,10 +128,10 @@ impl WatchPage {
     /// Returns the reason why the stock sample has no changes to list, if it has none.
     fn without_changes(&self, sample: &StockSample) -> Option<&'static str> {
         match sample {
-            StockSample::Changes(changes) => changes.is_empty().then_some(self.layout.texts.watch_no_items),
-            StockSample::NoOrders => Some(self.layout.texts.watch_no_sample),
-            StockSample::InService => Some(self.layout.texts.watch_stock_in_service),
-            StockSample::Failed => Some(self.layout.texts.watch_sample_failed),
+            StockSample::Changes(changes) => changes.is_empty().then_some(self.texts.no_items),
+            StockSample::NoOrders => Some(self.texts.no_sample),
+            StockSample::InService => Some(self.texts.stock_in_service),
+            StockSample::Failed => Some(self.texts.sample_failed),
         }
     }
 }

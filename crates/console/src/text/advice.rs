@@ -31,10 +31,12 @@ fn chinese(reason: ParkReason) -> &'static str {
         | ParkReason::IllegalTimerId
         | ParkReason::IllegalCommand => "修复发布方并由其重新发布，然后丢弃此异常消息。",
         ParkReason::UnknownVersion | ParkReason::MalformedEntry => {
-            "如果消息体是商城自有的对象，在 worker 的 OVERDUE_ORDER_ID_FIELD 中配置订单号字段，然后重新投递；否则修复发布方并由其重新发布，再丢弃此异常消息。"
+            "如果消息体是商城自有的对象，在 worker 的 OVERDUE_ORDER_ID_FIELD 中配置订单号字段，然后重新投递；\
+             否则修复发布方并由其重新发布，再丢弃此异常消息。"
         }
         ParkReason::JavaSerialized => {
-            "让发布方以文本发送订单号（Spring：convertAndSend(exchange, key, id.toString())）并重新发布，然后丢弃此异常消息。"
+            "让发布方以文本发送订单号（Spring：convertAndSend(exchange, key, id.toString())）并重新发布，\
+             然后丢弃此异常消息。"
         }
         ParkReason::UnknownKind => {
             "部署支持该类型的版本，然后重新投递；如果类型拼写错误，修复发布方并由其重新发布，再丢弃此异常消息。"
@@ -44,21 +46,25 @@ fn chinese(reason: ParkReason) -> &'static str {
         ParkReason::UnknownOrder => "确认订单是否已提交到数据库：已提交则重新投递，否则丢弃。",
         ParkReason::UnknownTimer => "确认定时器是否已设置（overdue timer show）：待触发则重新投递，否则丢弃。",
         ParkReason::UnexpectedTimer => {
-            "在所有进程的 OVERDUE_TIMER_KINDS 中加入该类型，然后重新投递；如果是拼写错误，设置正确的定时器，取消此定时器（overdue timer cancel），再丢弃异常消息。"
+            "在所有进程的 OVERDUE_TIMER_KINDS 中加入该类型，然后重新投递；如果是拼写错误，设置正确的定时器，\
+             取消此定时器（overdue timer cancel），再丢弃异常消息。"
         }
         ParkReason::UnreadableOrder | ParkReason::RefusedByDatabase => "修正详情中指出的数据行，然后重新投递。",
         ParkReason::StaysLocked => "找到锁住该订单或其库存的会话，或执行过慢的触发器，处理后重新投递。",
         ParkReason::NotClosed => "找到阻止该行更新的触发器或策略，处理后重新投递。",
         ParkReason::PaymentUnknown => "查看支付网关上的交易和历次尝试，然后重新投递。",
         ParkReason::PaymentMismatch => {
-            "如果付款来自未配置的应用，在所有进程的 OVERDUE_WECHAT_APPID 中加入该应用，然后重新投递；否则在“退款”页接受该付款，或退还给顾客。"
+            "如果付款来自未配置的应用，在所有进程的 OVERDUE_WECHAT_APPID 中加入该应用，然后重新投递；\
+             否则在“退款”页接受该付款，或退还给顾客。"
         }
         ParkReason::RefundedAtGateway => "取消订单，并在“退款”页将该笔退款标记为已处理。",
         ParkReason::AccountGone => {
-            "在该商户账户的记录中查找这笔付款：已付款则延长订单的支付期限并将其标记为已支付，否则取消订单（overdue order cancel）。"
+            "在该商户账户的记录中查找这笔付款：已付款则延长订单的支付期限并将其标记为已支付，否则取消订单（overdue \
+             order cancel）。"
         }
         ParkReason::TradeMissing => {
-            "运行 overdue doctor：凭据可能属于其他账户或模式。若交易号有误，将 payments 表中该行设为 state = 'closed'，插入正确的行。然后重新投递。"
+            "运行 overdue doctor：凭据可能属于其他账户或模式。若交易号有误，将 payments 表中该行设为 state = \
+             'closed'，插入正确的行。然后重新投递。"
         }
         ParkReason::IllegalTradeNo => "将 payments 表中错误的行设为 state = 'closed'，插入正确的行，然后重新投递。",
         ParkReason::NothingToPay => {

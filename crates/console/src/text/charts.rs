@@ -1,15 +1,5 @@
 //! Texts of the charts on the overview page.
 
-use super::Language;
-
-/// Returns the texts in a language.
-pub(crate) fn texts(language: Language) -> &'static Texts {
-    match language {
-        Language::English => &EN,
-        Language::Chinese => &ZH,
-    }
-}
-
 texts! {
     title: "Over time", "趋势";
     hour: "last hour", "最近一小时";
@@ -24,19 +14,13 @@ texts! {
     outbox: "Rows in the outbox", "发件箱行数";
     highest: "{}: at most {}, at {} UTC", "{}：最高 {}，时间 {} UTC";
     help_of_minutes: "One point per minute; times are in UTC.", "每分钟一个点，时间为 UTC。";
-    help_of_intervals: "One point per {}, with the average of the orders and the largest backlogs; times are in UTC.", "每 {}一个点，订单数取平均值，积压取最大值，时间为 UTC。";
+    help_of_intervals:
+        "One point per {}, with the average of the orders and the largest backlogs; times are in UTC.",
+        "每 {}一个点，订单数取平均值，积压取最大值，时间为 UTC。";
     help_of_marks: "A ring is an incomplete value. Grey means no data.", "圆圈表示尚未统计完的数值，灰色表示没有数据。";
-    help_of_paid: "Payments that your shop records itself count only with the event order.paid.", "商城自行记录的支付，仅在写入 order.paid 事件时计入。";
+    help_of_paid:
+        "Payments that your shop records itself count only with the event order.paid.",
+        "商城自行记录的支付，仅在写入 order.paid 事件时计入。";
     values: "Values as a table", "数值表格";
     incomplete: "incomplete", "未统计完";
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn translations_are_complete_and_have_the_same_placeholders() {
-        crate::text::tests::assert_translated(EN.all(), ZH.all());
-    }
 }

@@ -1,15 +1,5 @@
 //! Texts of the diagram on the overview page.
 
-use super::Language;
-
-/// Returns the texts in a language.
-pub(crate) fn texts(language: Language) -> &'static Texts {
-    match language {
-        Language::English => &EN,
-        Language::Chinese => &ZH,
-    }
-}
-
 texts! {
     title: "Order flow", "订单流转";
 
@@ -60,14 +50,4 @@ texts! {
     mark_overdue: "past the deadline: {}", "超时未关闭：{}";
     mark_gateway: "{}: circuit breaker open", "{}：已熔断";
     mark_parked: "needs an operator", "待人工处理";
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn translations_are_complete_and_have_the_same_placeholders() {
-        crate::text::tests::assert_translated(EN.all(), ZH.all());
-    }
 }

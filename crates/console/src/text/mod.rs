@@ -1,11 +1,12 @@
 //! Texts of the pages in English and Chinese. `flow.rs` and `charts.rs` have those of the diagrams, `advice.rs` those
-//! on parked messages and the audit's rules, and `texts.rs` all others.
+//! on parked messages and the audit's rules, `watch.rs` those of the watch report, and `texts.rs` all others.
 
 mod advice;
 #[macro_use]
 mod texts;
 pub(crate) mod charts;
 pub(crate) mod flow;
+pub(crate) mod watch;
 
 pub(crate) use self::advice::{advice, check_rule, payment_advice};
 pub(crate) use self::texts::{EN, Texts, ZH};
@@ -48,6 +49,27 @@ impl Language {
         match self {
             Self::English => &EN,
             Self::Chinese => &ZH,
+        }
+    }
+
+    pub(crate) fn chart_texts(self) -> &'static charts::Texts {
+        match self {
+            Self::English => &charts::EN,
+            Self::Chinese => &charts::ZH,
+        }
+    }
+
+    pub(crate) fn flow_texts(self) -> &'static flow::Texts {
+        match self {
+            Self::English => &flow::EN,
+            Self::Chinese => &flow::ZH,
+        }
+    }
+
+    pub(crate) fn watch_texts(self) -> &'static watch::Texts {
+        match self {
+            Self::English => &watch::EN,
+            Self::Chinese => &watch::ZH,
         }
     }
 
@@ -134,10 +156,13 @@ mod tests {
     #[test]
     fn translations_are_complete_and_have_the_same_placeholders() {
         assert_translated(EN.all(), ZH.all());
+        assert_translated(charts::EN.all(), charts::ZH.all());
+        assert_translated(flow::EN.all(), flow::ZH.all());
+        assert_translated(watch::EN.all(), watch::ZH.all());
     }
 
     /// Compares the names and texts of both languages.
-    pub(super) fn assert_translated(english: Vec<(&str, &str)>, chinese: Vec<(&str, &str)>) {
+    fn assert_translated(english: Vec<(&str, &str)>, chinese: Vec<(&str, &str)>) {
         for ((name, english), (_, chinese)) in english.into_iter().zip(chinese) {
             assert!(!english.is_empty() && !chinese.is_empty(), "{name}");
             assert_eq!(english.matches("{}").count(), chinese.matches("{}").count(), "{name}");

@@ -50,7 +50,9 @@ texts! {
     no_response: "The server does not respond. This page shows old data.", "服务器无响应，当前显示的是旧数据。";
     outage_database: "No response from the database", "数据库无响应";
     outage_broker: "No response from RabbitMQ", "RabbitMQ 无响应";
-    outage_shop: "The shop's database is failing; no orders close until it recovers", "商店数据库出现故障，恢复之前不会关闭任何订单";
+    outage_shop:
+        "The shop's database is failing; no orders close until it recovers",
+        "商店数据库出现故障，恢复之前不会关闭任何订单";
     outage_since: "since", "始于";
     outage_shown: "This page shows data from", "当前显示的数据来自";
     outage_no_data: "No earlier data is available.", "没有更早的数据。";
@@ -60,7 +62,9 @@ texts! {
     denied_title: "Access denied", "拒绝访问";
     failed_title: "Action failed", "操作失败";
     login_required: "User name and password are required.", "需要用户名和密码。";
-    too_many_attempts: "Too many failed logins from this address. Wait a minute.", "此地址登录失败次数过多，请一分钟后再试。";
+    too_many_attempts:
+        "Too many failed logins from this address. Wait a minute.",
+        "此地址登录失败次数过多，请一分钟后再试。";
     back: "Back", "返回";
     more: "More", "更多";
     none: "None", "无";
@@ -69,7 +73,9 @@ texts! {
     ago: "{} ago", "{}前";
     in_time: "in {}", "{}后";
     why_disabled: "This action requires the role act.", "此操作需要 act 角色。";
-    why_no_broker: "RabbitMQ is not configured for this process (OVERDUE_AMQP_URL).", "本进程未配置 RabbitMQ（OVERDUE_AMQP_URL）。";
+    why_no_broker:
+        "RabbitMQ is not configured for this process (OVERDUE_AMQP_URL).",
+        "本进程未配置 RabbitMQ（OVERDUE_AMQP_URL）。";
     note: "Note", "备注";
     note_help: "The note is recorded with your name.", "备注将与用户名一起记录。";
     note_required: "Enter a note.", "请填写处理说明。";
@@ -91,18 +97,24 @@ texts! {
     problem_overdue: "Orders past their deadline, still pending: {}", "超时未关闭的订单：{}";
     problem_parked: "Parked messages: {} ({})", "异常消息：{}（{}）";
     problem_refunds: "Refunds that need an operator: {}", "待人工处理的退款：{}";
-    problem_refunds_waiting: "Refunds that the gateway has not accepted for an hour or more: {}", "支付网关超过一小时未受理的退款：{}";
+    problem_refunds_waiting:
+        "Refunds that the gateway has not accepted for an hour or more: {}",
+        "支付网关超过一小时未受理的退款：{}";
     problem_gateway: "Circuit breaker open for gateway {}: {}", "支付网关 {} 已熔断：{}";
     problem_endpoint: "Circuit breaker open for endpoint {}: {}", "Webhook 端点 {} 已熔断：{}";
     problem_stopped: "Endpoint {} stopped by {}: {}", "Webhook 端点 {} 已被 {} 停用：{}";
     problem_outbox: "Backlog in the outbox: {} rows", "发件箱积压：{} 行";
     problem_timers: "Timers that are due but have not fired: {}", "到期未触发的定时器：{}";
-    problem_not_swept: "No sweep is running: orders whose message is lost stay pending", "兜底扫描未运行：消息丢失的订单不会关闭";
+    problem_not_swept:
+        "No sweep is running: orders whose message is lost stay pending",
+        "兜底扫描未运行：消息丢失的订单不会关闭";
     problem_stuck: "Queue {}: {} expired messages are stuck", "队列 {} 有 {} 条过期消息滞留";
     problem_no_consumer: "Queue {} has messages but no consumer", "队列 {} 有消息但没有消费者";
     problem_abandoned: "Action of {} with unknown result: {}", "{} 的操作结果未知：{}";
     lateness: "Lateness", "关单延迟";
-    lateness_help: "Time from an order's deadline to its close, by the database's clock. p50 and p99 are upper bounds.", "从支付截止时间到订单关闭的时长，以数据库时钟为准。p50 和 p99 为上界。";
+    lateness_help:
+        "Time from an order's deadline to its close, by the database's clock. p50 and p99 are upper bounds.",
+        "从支付截止时间到订单关闭的时长，以数据库时钟为准。p50 和 p99 为上界。";
     span: "Period", "时段";
     span_1: "this minute and the last", "本分钟与上一分钟";
     span_5: "last 5 minutes", "最近 5 分钟";
@@ -127,7 +139,9 @@ texts! {
     ready: "Ready", "就绪";
     unacked: "Unacked", "未确认";
     stuck: "Stuck", "滞留";
-    stuck_help: "Stuck messages have expired, but the next queue has not confirmed them.", "滞留：消息已过期，但下一队列尚未确认。";
+    stuck_help:
+        "Stuck messages have expired, but the next queue has not confirmed them.",
+        "滞留：消息已过期，但下一队列尚未确认。";
     consumers: "Consumers", "消费者";
     due_queues: "Due queues", "到期队列";
     lanes_ours: "Lanes of the relay", "relay 的延迟队列";
@@ -136,8 +150,12 @@ texts! {
     other_queues: "Other queues", "其他队列";
     empty_queues: "Empty queues: {}", "空队列：{}";
     by_management: "Source: RabbitMQ management API.", "数据来源：RabbitMQ 管理 API。";
-    by_amqp: "Source: AMQP. Set OVERDUE_MANAGEMENT_URL to see unacked and stuck messages.", "数据来源：AMQP。设置 OVERDUE_MANAGEMENT_URL 后可查看未确认和滞留的消息。";
-    no_broker: "RabbitMQ is not configured for this process: set OVERDUE_AMQP_URL or OVERDUE_MANAGEMENT_URL.", "本进程未配置 RabbitMQ：请设置 OVERDUE_AMQP_URL 或 OVERDUE_MANAGEMENT_URL。";
+    by_amqp:
+        "Source: AMQP. Set OVERDUE_MANAGEMENT_URL to see unacked and stuck messages.",
+        "数据来源：AMQP。设置 OVERDUE_MANAGEMENT_URL 后可查看未确认和滞留的消息。";
+    no_broker:
+        "RabbitMQ is not configured for this process: set OVERDUE_AMQP_URL or OVERDUE_MANAGEMENT_URL.",
+        "本进程未配置 RabbitMQ：请设置 OVERDUE_AMQP_URL 或 OVERDUE_MANAGEMENT_URL。";
 
     // Orders.
     order_id: "Order ID or its first characters", "订单号或其开头";
@@ -159,11 +177,22 @@ texts! {
     earliest_first: "earliest first", "最早在前";
     first_page: "First page", "第一页";
     next_page: "Next page", "下一页";
-    list_of_parked: "Orders of the newest parked messages, up to {} per reason.", "最新异常消息中的订单，每种原因最多 {} 个。";
-    list_from_service: "Your service has listed these orders, the earliest deadline first.", "这些订单由商城服务列出，截止时间最早的在前。";
-    list_of_loaded: "Orders that Overdue has loaded from your service, usually at their deadline, in the state that they had then.", "Overdue 已从商城服务读取的订单（通常在到期时读取），状态为读取时的状态。";
-    list_of_found: "Orders that Overdue has found in your tables, in the state in which it last read them.", "Overdue 在商城数据表中发现的订单，状态为最近一次读取时的状态。";
-    list_lacks_index: "Ended orders are not listed, because the table is large and lacks an index for them.", "未列出已结束的订单：数据表较大，且缺少所需索引。";
+    list_of_parked:
+        "Orders of the newest parked messages, up to {} per reason.",
+        "最新异常消息中的订单，每种原因最多 {} 个。";
+    list_from_service:
+        "Your service has listed these orders, the earliest deadline first.",
+        "这些订单由商城服务列出，截止时间最早的在前。";
+    list_of_loaded:
+        "Orders that Overdue has loaded from your service, usually at their deadline, in the state that they had \
+         then.",
+        "Overdue 已从商城服务读取的订单（通常在到期时读取），状态为读取时的状态。";
+    list_of_found:
+        "Orders that Overdue has found in your tables, in the state in which it last read them.",
+        "Overdue 在商城数据表中发现的订单，状态为最近一次读取时的状态。";
+    list_lacks_index:
+        "Ended orders are not listed, because the table is large and lacks an index for them.",
+        "未列出已结束的订单：数据表较大，且缺少所需索引。";
     deadline: "Deadline", "支付截止时间";
     amount: "Amount", "金额";
     order: "Order", "订单";
@@ -171,8 +200,12 @@ texts! {
     paid: "paid", "已支付";
     cancelled: "cancelled", "已取消";
     order_closed: "closed", "已关闭";
-    unknown_order: "Order {} is not in the database. Other records of this ID are below.", "数据库中没有订单 {}，以下是该订单号的其他记录。";
-    remote_order: "No data about order {} yet. Overdue queries the shop when the order's message is due.", "暂无订单 {} 的数据。超时消息到期时，Overdue 会向商城查询。";
+    unknown_order:
+        "Order {} is not in the database. Other records of this ID are below.",
+        "数据库中没有订单 {}，以下是该订单号的其他记录。";
+    remote_order:
+        "No data about order {} yet. Overdue queries the shop when the order's message is due.",
+        "暂无订单 {} 的数据。超时消息到期时，Overdue 会向商城查询。";
     created_at: "Created", "创建时间";
     items: "Items", "商品";
     payments: "Payments", "支付记录";
@@ -185,37 +218,57 @@ texts! {
     payment_recorded: "money recorded", "已登记款项";
     transaction: "Transaction", "交易号";
     history: "History", "历史记录";
-    history_help: "Under high load, some steps are not recorded. Steps are kept for a week.", "高负载时部分步骤不会记录。步骤保留一周。";
+    history_help:
+        "Under high load, some steps are not recorded. Steps are kept for a week.",
+        "高负载时部分步骤不会记录。步骤保留一周。";
     next: "Next steps", "后续步骤";
     close_now: "Close now", "立即关闭";
-    close_help: "Closes the order as at its deadline: its gateway is queried first.", "与到期关闭相同：先向支付网关查单。";
+    close_help:
+        "Closes the order as at its deadline: its gateway is queried first.",
+        "与到期关闭相同：先向支付网关查单。";
     extend: "Extend deadline", "延长截止时间";
     extension: "Extension", "延长时长";
     minutes: "{} minutes", "{} 分钟";
     hours: "{} hours", "{} 小时";
     check_now: "Check now", "立即检查";
-    check_help: "A worker checks the order immediately, and closes it if it is due and not paid.", "worker 立即检查该订单，到期未支付则关闭。";
+    check_help:
+        "A worker checks the order immediately, and closes it if it is due and not paid.",
+        "worker 立即检查该订单，到期未支付则关闭。";
     why_not_pending: "The order is {}.", "订单{}。";
     why_past: "The deadline has passed: the order is about to close.", "已过支付截止时间，订单即将关闭。";
-    next_outbox: "The relay publishes the timeout message from the outbox within 250 ms.", "relay 在 250 毫秒内从发件箱发布超时消息。";
+    next_outbox:
+        "The relay publishes the timeout message from the outbox within 250 ms.",
+        "relay 在 250 毫秒内从发件箱发布超时消息。";
     next_outbox_events: "The relay publishes {} events from the outbox.", "relay 从发件箱发布 {} 个事件。";
-    next_lane: "A worker receives the timeout message and buffers the order until its deadline.", "worker 收到超时消息，在内存中等待订单到期。";
+    next_lane:
+        "A worker receives the timeout message and buffers the order until its deadline.",
+        "worker 收到超时消息，在内存中等待订单到期。";
     next_hop: "The timeout message moves to the lane {}.", "超时消息进入延迟队列 {}。";
     next_due: "The deadline passes: an unpaid order closes.", "支付截止：未支付则关闭订单。";
     next_sweep: "If the timeout message was lost, the sweep closes the order.", "若超时消息丢失，由兜底扫描关闭订单。";
     next_past: "The deadline has passed. {}", "已过支付截止时间。{}";
-    next_past_worker: "A worker is closing the order, or the sweep checks it within two minutes.", "worker 正在关闭订单，或由兜底扫描在两分钟内检查。";
-    next_query_at_deadline: "Payment {} at {} is open: the gateway is queried before the order closes.", "支付 {}（{}）尚未完结：关闭订单前先向支付网关查单。";
+    next_past_worker:
+        "A worker is closing the order, or the sweep checks it within two minutes.",
+        "worker 正在关闭订单，或由兜底扫描在两分钟内检查。";
+    next_query_at_deadline:
+        "Payment {} at {} is open: the gateway is queried before the order closes.",
+        "支付 {}（{}）尚未完结：关闭订单前先向支付网关查单。";
     next_no_refunder: "No worker is running, so no refund proceeds.", "没有 worker 在运行，退款不会继续。";
     next_query: "Payment {} at {} is still open: the gateway is queried again.", "支付 {}（{}）仍未完结，将再次查单。";
-    next_refund_request: "Payment {} is being refunded ({}): the refund is requested at {}.", "支付 {} 正在退款（{}）：将向 {} 申请退款。";
-    next_refund_query: "Payment {} is being refunded ({}): {} is queried until the money has arrived.", "支付 {} 正在退款（{}）：将持续向 {} 查询，直至退款到账。";
+    next_refund_request:
+        "Payment {} is being refunded ({}): the refund is requested at {}.",
+        "支付 {} 正在退款（{}）：将向 {} 申请退款。";
+    next_refund_query:
+        "Payment {} is being refunded ({}): {} is queried until the money has arrived.",
+        "支付 {} 正在退款（{}）：将持续向 {} 查询，直至退款到账。";
     next_refund_operator: "Refund {} needs an operator.", "退款 {} 待人工处理。";
     next_parked: "Parked message {} needs an operator: {}.", "异常消息 {} 待人工处理：{}。";
     next_timer: "Timer {} fires.", "定时器 {} 触发。";
     next_nothing: "None: the order has ended.", "无：订单已结束。";
     next_no_relay: "No relay is running, so nothing is published.", "没有 relay 在运行，消息不会发布。";
-    next_no_worker: "No worker is running, so only the sweep closes orders.", "没有 worker 在运行，只能由兜底扫描关闭订单。";
+    next_no_worker:
+        "No worker is running, so only the sweep closes orders.",
+        "没有 worker 在运行，只能由兜底扫描关闭订单。";
 
     // Entries of an order's history.
     history_created: "order created", "创建订单";
@@ -273,12 +326,20 @@ texts! {
     body_text: "Body as text", "消息体（文本）";
     body_hex: "Body as bytes", "消息体（字节）";
     bytes_left_out: "First {} of {} bytes", "前 {} 字节，共 {} 字节";
-    unknown_message: "No parked message {}. Requeued and dropped messages are deleted after a day.", "没有异常消息 {}。重新投递或丢弃的异常消息会在一天后删除。";
+    unknown_message:
+        "No parked message {}. Requeued and dropped messages are deleted after a day.",
+        "没有异常消息 {}。重新投递或丢弃的异常消息会在一天后删除。";
     confirm_title: "Confirmation", "操作确认";
-    confirm_requeue: "Messages to requeue: {}. Their attempts are counted from zero.", "将重新投递的异常消息：{}。尝试次数清零。";
-    confirm_drop: "Messages to drop: {}. You can restore them within 24 hours.", "将丢弃的异常消息：{}。24 小时内可恢复。";
+    confirm_requeue:
+        "Messages to requeue: {}. Their attempts are counted from zero.",
+        "将重新投递的异常消息：{}。尝试次数清零。";
+    confirm_drop:
+        "Messages to drop: {}. You can restore them within 24 hours.",
+        "将丢弃的异常消息：{}。24 小时内可恢复。";
     confirm_restore: "Messages to restore: {}.", "将恢复的异常消息：{}。";
-    confirm_cutoff: "Only messages up to number {} are included, not those that arrive now.", "仅包含编号不大于 {} 的异常消息，不含此后新增的消息。";
+    confirm_cutoff:
+        "Only messages up to number {} are included, not those that arrive now.",
+        "仅包含编号不大于 {} 的异常消息，不含此后新增的消息。";
     nothing_chosen: "No messages are selected.", "未选择异常消息。";
     progress: "{} of {}", "{} / {} 条";
     message_parked: "parked", "待处理";
@@ -317,7 +378,9 @@ texts! {
     next_probe: "Next probe", "下次探测";
     in_flight: "In flight", "进行中";
     probe_now: "Probe now", "立即探测";
-    probe_help: "A probe starts within five seconds, with the next call of each process.", "探测在五秒内随各进程的下一次调用进行。";
+    probe_help:
+        "A probe starts within five seconds, with the next call of each process.",
+        "探测在五秒内随各进程的下一次调用进行。";
     stop: "Stop", "停用";
     resume: "Resume", "恢复";
     default_gateway: "default", "默认";
@@ -336,9 +399,13 @@ texts! {
     silent: "no heartbeat", "无心跳";
     counters: "Counters since start", "启动以来计数";
     forget: "Remove", "移除";
-    forget_help: "Removes a process that will not return, so that it is not reported as missing.", "移除不再恢复的进程，不再报告其缺失。";
+    forget_help:
+        "Removes a process that will not return, so that it is not reported as missing.",
+        "移除不再恢复的进程，不再报告其缺失。";
     rescued: "Settled by the sweep, per hour", "兜底扫描处理量（按小时）";
-    rescued_help: "Orders and timers of the last 24 hours whose message did not arrive in time.", "最近 24 小时内消息未按时到达的订单和定时器。";
+    rescued_help:
+        "Orders and timers of the last 24 hours whose message did not arrive in time.",
+        "最近 24 小时内消息未按时到达的订单和定时器。";
     hour: "Hour", "小时";
     no_processes: "No heartbeats in the last hour.", "最近一小时没有进程心跳。";
 
@@ -361,8 +428,13 @@ texts! {
     running: "The check is running.", "检查正在运行。";
     ran: "Last run: {}, by {}, took {}.", "上次运行：{}，由 {} 启动，耗时 {}。";
     never_ran: "Not yet run from the console.", "尚未从控制台运行。";
-    doctor_help: "Finds problems of this deployment and recommends actions, like the command overdue doctor.", "检查本次部署的问题并给出处理建议，与命令 overdue doctor 相同。";
-    audit_help: "Checks orders, stock and payments against each other, like the command overdue audit. It reads whole tables.", "核对订单、库存与支付，与命令 overdue audit 相同。会读取整表。";
+    doctor_help:
+        "Finds problems of this deployment and recommends actions, like the command overdue doctor.",
+        "检查本次部署的问题并给出处理建议，与命令 overdue doctor 相同。";
+    audit_help:
+        "Checks orders, stock and payments against each other, like the command overdue audit. It reads whole \
+         tables.",
+        "核对订单、库存与支付，与命令 overdue audit 相同。会读取整表。";
     nothing_wrong: "No problems found", "未发现问题";
     verified: "Verified", "已验证";
     unchecked: "Not verified", "未验证";
@@ -381,52 +453,14 @@ texts! {
     action_done: "done", "已完成";
     action_failed: "failed", "失败";
     action_refused: "refused", "已拒绝";
-    actions_help: "Actions that were started or refused in the console. They are kept for a year.", "通过控制台执行或被拒绝的操作，保留一年。";
+    actions_help:
+        "Actions that were started or refused in the console. They are kept for a year.",
+        "通过控制台执行或被拒绝的操作，保留一年。";
 
     // Watch.
     watch: "Watch", "观察";
-    watching_banner: "Overdue only watches and changes no order. Closes and payments on these pages are those that it would make. Timers still fire.", "Overdue 仅在观察，不更改任何订单。页面上的关闭和支付均为其将会执行的操作。定时器仍会触发。";
-    watch_help: "What Overdue would have done, compared with what your shop did. `overdue watch --limit 1000` lists more orders.", "Overdue 将会执行的操作与商城实际操作的对比。`overdue watch --limit 1000` 可列出更多订单。";
-    watch_never: "Overdue has never watched here. Run `overdue watch start`.", "Overdue 从未在此观察。请运行 `overdue watch start`。";
-    watch_started: "Start of the watch:", "观察开始：";
-    watch_ended: "Switch to closing:", "切换为关闭订单：";
-    watch_finds: "Does it find all orders?", "能否找到所有订单？";
-    watch_pending: "{} pending orders seen, {} in the table. {} have had a row in the outbox or a message.", "已发现 {} 个待支付订单，表中共 {} 个。其中 {} 个有过发件箱记录或消息。";
-    watch_seen: "Orders seen in all: {}.", "累计发现订单：{} 个。";
-    watch_closes: "What would it close, and when?", "会关闭哪些订单，何时关闭？";
-    watch_would_close: "Overdue would have closed: {}.", "Overdue 将会关闭：{} 个。";
-    watch_also_closed: "Of these, your own job closed: {}.", "其中商城自己的任务关闭了：{} 个。";
-    watch_closed_first: "Closed by your job before Overdue had decided: {}.", "Overdue 做出决定前已被商城任务关闭：{} 个。";
-    watch_delays: "Time after the deadline: p50 {}, p99 {}, at most {}.", "截止后的时间：p50 {}，p99 {}，最长 {}。";
-    watch_differs: "Where do the two differ?", "两者有何不同？";
-    watch_never_closed: "Never closed by your job: {}", "商城任务从未关闭：{} 个";
-    watch_closed_although_paid: "Closed by your job although the customer had paid: {}", "顾客已支付却被商城任务关闭：{} 个";
-    watch_paid_after_close: "Paid after your job had closed them: {}", "商城任务关闭之后才支付：{} 个";
-    watch_cancelled_with_payment: "Ended by their deadline, usually cancelled by the customer, and with a payment: {}", "到期前已结束（通常由顾客取消）且有付款：{} 个";
-    watch_paid_around_close: "Closed and paid in an unknown sequence: {}", "已关闭且有付款、先后不明：{} 个";
-    watch_paid_afterwards: "Paid after Overdue would have closed them: {}", "在 Overdue 将会关闭之后才支付：{} 个";
-    watch_missed_payments: "Paid at the gateway and still pending in your shop: {}", "网关已收款但商城仍待支付：{} 个";
-    watch_without_timeout: "Due without a message: {}", "到期时没有消息：{} 个";
-    watch_would_park: "Would be parked, or need an operator: {}", "将被搁置或需要人工处理：{} 个";
-    watch_unanswered: "Without a usable response from the gateway: {}", "网关没有可用的答复：{} 个";
-    watch_undecided: "Without a decision: {}", "尚无决定：{} 个";
-    watch_in_shop: "In your shop", "商城中的状态";
-    watch_details: "Payment or problem", "支付或问题";
-    watch_late_by: "{} after the deadline", "截止后 {}";
-    watch_stock: "Would the stock be right?", "库存是否正确？";
-    watch_row: "Row", "行";
-    watch_column: "Column", "列";
-    watch_change: "Change by a close", "关闭带来的变化";
-    watch_no_items: "The sampled orders have no items.", "抽样订单没有商品。";
-    watch_no_sample: "No sampled order would close.", "没有将被关闭的抽样订单。";
-    watch_stock_in_service: "Your service changes the stock. Test it with `overdue shop verify`.", "库存由你的服务更改，请用 `overdue shop verify` 测试。";
-    watch_sample_failed: "No close could be tried. The findings below give the reason.", "无法试关订单，原因见下方。";
-    watch_switch: "Overdue orders at the switch", "切换时的逾期订单";
-    watch_switch_now: "Due in the last hour, would close immediately: {}. Older, would wait for your decision: {}.", "最近一小时内到期、将立即关闭：{} 个。更早到期、将等待人工决定：{} 个。";
-    watch_no_refunds: "No payment from before the switch is refunded automatically.", "切换之前的付款不会自动退款。";
-    watch_switched: "Due in the hour before, closed immediately: {}. Older, waited for your decision: {}.", "切换前一小时内到期、已立即关闭：{} 个。更早到期、等待人工决定：{} 个。";
-    watch_own_timeout: "To turn off your own timeout: {}", "关闭商城自带超时的方法：{}";
-    watch_stops: "What would stop it?", "有哪些障碍？";
-    watch_no_blockers: "Ready to go live: no blockers found.", "可以切换，没有发现障碍。";
-    watch_blockers: "Fix these blockers before going live.", "以下问题不利于切换。";
+    watching_banner:
+        "Overdue only watches and changes no order. Closes and payments on these pages are those that it would \
+         make. Timers still fire.",
+        "Overdue 仅在观察，不更改任何订单。页面上的关闭和支付均为其将会执行的操作。定时器仍会触发。";
 }

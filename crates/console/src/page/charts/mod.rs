@@ -66,7 +66,7 @@ impl<'a> Charts<'a> {
 
     /// Draws the totals that were read at `read_at`.
     fn new(layout: &'a Layout, period: Period, totals: &[Totals], read_at: OffsetDateTime) -> Self {
-        let texts = charts::texts(layout.language());
+        let texts = layout.language().chart_texts();
         let points = point::points(period, totals, read_at);
 
         let closed = Series::new(layout.texts.closed, |point| point.closed);

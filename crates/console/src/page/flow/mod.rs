@@ -12,7 +12,6 @@ pub(crate) use self::card::FlowFacts;
 use self::drawing::Drawing;
 use crate::layout::Layout;
 use crate::page::problems::Problem;
-use crate::text::flow;
 
 /// `FlowPicture` has two drawings of the same cards, of which the style sheet shows the one that fits the screen.
 #[derive(Template)]
@@ -28,7 +27,7 @@ impl FlowDiagram {
         let drawings = [drawing::wide(&cards), drawing::narrow(&cards)];
 
         Self {
-            title: flow::texts(layout.language()).title,
+            title: layout.language().flow_texts().title,
             drawings,
         }
     }

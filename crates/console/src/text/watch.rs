@@ -1,0 +1,72 @@
+//! Texts of the watch report.
+
+texts! {
+    help:
+        "What Overdue would have done, compared with what your shop did. `overdue watch --limit 1000` lists more \
+         orders.",
+        "Overdue 将会执行的操作与商城实际操作的对比。`overdue watch --limit 1000` 可列出更多订单。";
+    never:
+        "Overdue has never watched here. Run `overdue watch start`.",
+        "Overdue 从未在此观察。请运行 `overdue watch start`。";
+    started: "Start of the watch:", "观察开始：";
+    ended: "Switch to closing:", "切换为关闭订单：";
+
+    finds: "Does it find all orders?", "能否找到所有订单？";
+    pending:
+        "{} pending orders seen, {} in the table. {} have had a row in the outbox or a message.",
+        "已发现 {} 个待支付订单，表中共 {} 个。其中 {} 个有过发件箱记录或消息。";
+    seen: "Orders seen in all: {}.", "累计发现订单：{} 个。";
+
+    closes: "What would it close, and when?", "会关闭哪些订单，何时关闭？";
+    would_close: "Overdue would have closed: {}.", "Overdue 将会关闭：{} 个。";
+    also_closed: "Of these, your own job closed: {}.", "其中商城自己的任务关闭了：{} 个。";
+    closed_first:
+        "Closed by your job before Overdue had decided: {}.",
+        "Overdue 做出决定前已被商城任务关闭：{} 个。";
+    delays: "Time after the deadline: p50 {}, p99 {}, at most {}.", "截止后的时间：p50 {}，p99 {}，最长 {}。";
+
+    differs: "Where do the two differ?", "两者有何不同？";
+    never_closed: "Never closed by your job: {}", "商城任务从未关闭：{} 个";
+    closed_although_paid:
+        "Closed by your job although the customer had paid: {}",
+        "顾客已支付却被商城任务关闭：{} 个";
+    paid_after_close: "Paid after your job had closed them: {}", "商城任务关闭之后才支付：{} 个";
+    cancelled_with_payment:
+        "Ended by their deadline, usually cancelled by the customer, and with a payment: {}",
+        "到期前已结束（通常由顾客取消）且有付款：{} 个";
+    paid_around_close: "Closed and paid in an unknown sequence: {}", "已关闭且有付款、先后不明：{} 个";
+    paid_afterwards: "Paid after Overdue would have closed them: {}", "在 Overdue 将会关闭之后才支付：{} 个";
+    missed_payments: "Paid at the gateway and still pending in your shop: {}", "网关已收款但商城仍待支付：{} 个";
+    without_timeout: "Due without a message: {}", "到期时没有消息：{} 个";
+    would_park: "Would be parked, or need an operator: {}", "将被搁置或需要人工处理：{} 个";
+    unanswered: "Without a usable response from the gateway: {}", "网关没有可用的答复：{} 个";
+    undecided: "Without a decision: {}", "尚无决定：{} 个";
+    in_shop: "In your shop", "商城中的状态";
+    details: "Payment or problem", "支付或问题";
+    late_by: "{} after the deadline", "截止后 {}";
+
+    stock: "Would the stock be right?", "库存是否正确？";
+    row: "Row", "行";
+    column: "Column", "列";
+    change: "Change by a close", "关闭带来的变化";
+    no_items: "The sampled orders have no items.", "抽样订单没有商品。";
+    no_sample: "No sampled order would close.", "没有将被关闭的抽样订单。";
+    stock_in_service:
+        "Your service changes the stock. Test it with `overdue shop verify`.",
+        "库存由你的服务更改，请用 `overdue shop verify` 测试。";
+    sample_failed: "No close could be tried. The findings below give the reason.", "无法试关订单，原因见下方。";
+
+    switch: "Overdue orders at the switch", "切换时的逾期订单";
+    switch_now:
+        "Due in the last hour, would close immediately: {}. Older, would wait for your decision: {}.",
+        "最近一小时内到期、将立即关闭：{} 个。更早到期、将等待人工决定：{} 个。";
+    no_refunds: "No payment from before the switch is refunded automatically.", "切换之前的付款不会自动退款。";
+    switched:
+        "Due in the hour before, closed immediately: {}. Older, waited for your decision: {}.",
+        "切换前一小时内到期、已立即关闭：{} 个。更早到期、等待人工决定：{} 个。";
+    own_timeout: "To turn off your own timeout: {}", "关闭商城自带超时的方法：{}";
+
+    stops: "What would stop it?", "有哪些障碍？";
+    no_blockers: "Ready to go live: no blockers found.", "可以切换，没有发现障碍。";
+    blockers: "Fix these blockers before going live.", "以下问题不利于切换。";
+}
