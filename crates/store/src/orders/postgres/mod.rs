@@ -109,8 +109,8 @@ pub fn order_statements() -> [(&'static str, &'static str); 7] {
         ("load", load::LOAD),
         ("lock", LOCK_ORDERS),
         ("lock_view_stock", LOCK_VIEW_STOCK),
-        ("close", close::CLOSE),
-        ("pay", pay::PAY),
+        ("close", &close::CLOSE),
+        ("pay", &pay::PAY),
         ("refunded_or_shared", REFUNDED_OR_SHARED),
         ("open_payments", open_payments::OPEN_PAYMENTS),
     ]
@@ -156,7 +156,7 @@ impl OrderStore for PostgresStore {
             let columns = close::columns(by, trace, ClosedBy::Overdue);
             let result = self
                 .locks
-                .run(requests, |request| &request.id, close::CLOSE, columns)
+                .run(requests, |request| &request.id, &close::CLOSE, columns)
                 .await?;
             close::reply(result)
         };
@@ -174,7 +174,7 @@ impl OrderStore for PostgresStore {
     async fn close_due(&self, ids: &[OrderId], by: &Actor, trace: Option<&TraceParent>) -> StoreResult<ClosedOrder> {
         let run = async |ids: &[OrderId]| {
             let columns = close::columns_of(by, trace, ClosedBy::Overdue, |id| (id, None));
-            close::reply(self.locks.run(ids, |id| id, close::CLOSE, columns).await?)
+            close::reply(self.locks.run(ids, |id| id, &close::CLOSE, columns).await?)
         };
 
         match self.spellings.translate(ids, |id| id) {
@@ -188,7 +188,7 @@ impl OrderStore for PostgresStore {
             let columns = pay::columns(by, trace);
             let result = self
                 .locks
-                .run(payments, |payment| &payment.id, pay::PAY, columns)
+                .run(payments, |payment| &payment.id, &pay::PAY, columns)
                 .await?;
             pay::reply(result)
         };

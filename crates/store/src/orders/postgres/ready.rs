@@ -27,10 +27,10 @@ pub(super) async fn ready(
         load::load(client, clock, &[], None).await?;
 
         let no_closes = close::columns(&by, None, ClosedBy::Overdue)(&[]);
-        locks.dry_run(close::CLOSE, &no_closes).await?;
+        locks.dry_run(&close::CLOSE, &no_closes).await?;
 
         let no_payments = pay::columns(&by, None)(&[]);
-        locks.dry_run(pay::PAY, &no_payments).await?;
+        locks.dry_run(&pay::PAY, &no_payments).await?;
 
         trade_notes::record(client, &[]).await?;
         received_payments::record(client, &[], Duration::ZERO).await?;
@@ -57,8 +57,8 @@ pub(super) async fn ready_to_load(client: &Client, clock: &DatabaseClock) -> Res
 pub(super) async fn closing_problem(client: &Client) -> Result<Option<String>, StoreError> {
     let by = Actor::on_timeout("worker");
     let statements = [
-        (close::CLOSE, close::columns(&by, None, ClosedBy::Overdue)(&[])),
-        (pay::PAY, pay::columns(&by, None)(&[])),
+        (close::CLOSE.as_str(), close::columns(&by, None, ClosedBy::Overdue)(&[])),
+        (pay::PAY.as_str(), pay::columns(&by, None)(&[])),
     ];
 
     for (statement, columns) in statements {

@@ -126,7 +126,7 @@ impl RemoteOrderTable {
         let result = self
             .store
             .locks
-            .run(payments, |(payment, _)| &payment.id, pay::PAY, columns)
+            .run(payments, |(payment, _)| &payment.id, &pay::PAY, columns)
             .await?;
         pay::reply(result)
     }
@@ -265,7 +265,7 @@ impl RemoteOrderTable {
         let result = self
             .store
             .locks
-            .run(requests, |request| &request.id, close::CLOSE, columns)
+            .run(requests, |request| &request.id, &close::CLOSE, columns)
             .await?;
         close::reply(result)
     }

@@ -1,6 +1,7 @@
 //! Arguments and result of `close_orders.sql`, whose header describes the parameters.
 
 use std::collections::HashMap;
+use std::sync::LazyLock;
 
 use order::{OrderId, PaymentFacts, Prepay};
 use trace::TraceParent;
@@ -9,7 +10,8 @@ use crate::orders::postgres::locks::{BatchResult, locked};
 use crate::sql::{Columns, array_of, seconds};
 use crate::{Actor, CloseRequest, ClosedOrder, ItemReply, Reply, StoreResult};
 
-pub(crate) const CLOSE: &str = include_str!("close_orders.sql");
+pub(crate) static CLOSE: LazyLock<String> =
+    LazyLock::new(|| super::include_release_stock(include_str!("close_orders.sql")));
 
 /// Separators in the list of an order's payments: ASCII control characters, which occur in no value.
 const FIELD_SEPARATOR: &str = "\u{1f}";

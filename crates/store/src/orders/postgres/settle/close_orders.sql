@@ -23,11 +23,13 @@ with clock as materialized (
     from (select nullif(current_setting('overdue.agreeing_times', true), '')::timestamptz[] as times,
                  clock_timestamp() as now offset 0) reading
 ),
+
 request as (
     select * from unnest($1::text[], $2::timestamptz[], $3::text[], $5::text[], $9::float8[]) with ordinality
         as request (id, deadline, key, unpayable, recheck_s, position)
     where (select agrees from clock)
 ),
+
 -- The guard: an order closes only if it is pending under its lock, has the deadline with which it was loaded or is due,
 -- and has no payment that could still be made. If the shop has closed the order already ($11), only the status is checked, because the
 -- shop's clock has decided about the deadline.
@@ -41,7 +43,7 @@ ended as (
       and (o.status::text || '') = 'pending'
       and ($11::boolean or (
           -- Deadlines are cut as in load.sql. An order that was not loaded does not close if it was due before the `held_before` of a
-          -- switch, because only load.sql finds out whether it is held.
+          -- switch, because only load.sql finds out whether it is on hold.
           case when request.deadline is null then o.payment_deadline between
                   coalesce((select held_before from order_book where is_only and switched_at is not null), '-infinity')
                   and (select now from clock)
@@ -79,6 +81,7 @@ ended as (
     returning o.id, o.status, o.closed_at, o.amount_minor, o.currency, request.key as given_key, request.recheck_s, request.position,
         coalesce(request.deadline, greatest(least(o.payment_deadline, '9000-01-01Z'), '2000-01-01Z')) as deadline
 ),
+
 -- An order that was not loaded gets its key here, in the format of `CloseRequest::idempotency_key`. The session's time zone is UTC, so a
 -- deadline in JSON ends with `+00:00"`. `substr` removes that and the opening quote.
 keyed as (
@@ -86,67 +89,32 @@ keyed as (
     from (select ended.*, to_json(deadline)::text as json_deadline from ended offset 0) e
     offset 0
 ),
+
 -- An order whose key is taken was closed and announced before. It is pending again because an old copy of its row was
 -- saved. The lock of the order keeps others from taking its key meanwhile.
 closed as materialized (
     select keyed.*, not exists (select from idempotency_keys k where k.key = keyed.key offset 0) as is_first from keyed
 ),
+
 -- These are the orders whose stock is released. If `orders` is a view, only the first close of an order releases stock. If it is a table,
 -- every close does, and the part `lines` leaves out the orders that `unreserved_orders` lists as having no reserved stock.
 settled as (
     select * from closed
     where is_first or (select relkind in ('r', 'p') from pg_class where oid = 'orders'::regclass)
 ),
--- The next five parts release the stock. They also stand in record_payments.sql and order/src/release_stock.sql, and a test compares them.
---
--- Sum of the order lines per SKU, so that each SKU is updated once, even if an order names it twice. The sum keeps the
--- type of the quantities, so fractions are not rounded. Lines with a quantity of 0 or less, and orders without reserved
--- stock, change nothing. The status `revived` stands for a closed order that is paid now, from the available stock.
-lines as materialized (
-    select settled.id, settled.status::text as status, i.sku_id, i.quantity
-    from settled
-    join order_items i on i.order_id = settled.id
-    where not exists (select from unreserved_orders u where u.order_id = settled.id collate "C" offset 0)
-),
-reserved as materialized (
-    select sku_id, coalesce(sum(quantity) filter (where status <> 'revived'), 0) as quantity,
-           coalesce(sum(case status when 'revived' then -quantity else quantity end) filter (where status <> 'paid'), 0) as returned
-    from lines
-    where quantity > 0
-    group by sku_id
-),
--- Rows are locked in the order of their SKUs, after the orders, as in all other statements.
-stock as materialized (
-    select s.sku_id, reserved.quantity, reserved.returned
-    from inventory s
-    join reserved on reserved.sku_id = s.sku_id
-    order by s.sku_id
-    for no key update of s
-),
-moved as (
-    update inventory s
-    set available = s.available + stock.returned, reserved = s.reserved - stock.quantity
-    from stock
-    where s.sku_id = stock.sku_id
-      -- Only a view can show a SKU twice, which would release its stock twice.
-      and case when (select relkind in ('r', 'p') from pg_class where oid = 'inventory'::regclass) then true
-          else (select case when count(*) > 1 then overdue_refuse_copy('inventory', stock.sku_id) else true end
-                from inventory same where same.sku_id = stock.sku_id)
-          end
-    returning stock.sku_id
-),
--- Fails if a trigger has skipped a row, and is empty otherwise. The statement must read this part, or PostgreSQL does not run it.
-unwritten as materialized (
-    select overdue_require_stock_written(array(select sku_id::text from stock), array(select sku_id::text from moved))
-    where (select count(*) from moved) < (select count(*) from stock)
-),
+
+-- Includes order/src/release_stock.sql, which reads `settled` and defines `lines`, `reserved` and `unwritten`.
+:release_stock
+
 recorded as (
     insert into idempotency_keys (key, order_id, outcome, created_at)
     select key, id, 'closed', closed_at from closed where is_first
 ),
+
 missing_skus as (
     select sku_id from reserved r where not exists (select from inventory s where s.sku_id = r.sku_id offset 0)
 ),
+
 -- Items whose stock cannot be returned, because the SKU does not exist or the quantity is not positive.
 without_stock as (
     select id, string_agg(sku_id, ', ' order by sku_id) as skus
@@ -154,6 +122,7 @@ without_stock as (
     where not quantity > 0 or sku_id in (select sku_id from missing_skus)
     group by id
 ),
+
 logged as (
     insert into order_log (order_id, from_status, to_status, reason, actor, idempotency_key, operator_type, operator, at)
     select c.id, 'pending', 'closed',
@@ -163,6 +132,7 @@ logged as (
     from closed c
     left join without_stock on without_stock.id = c.id
 ),
+
 -- The events have the form of `overdue_event`. Their text is put together here, because PostgreSQL's functions for JSON objects take four
 -- times as long, a fifth of the whole close. A row of the outbox takes up to 256 events, and fewer if a long reason could make it larger
 -- than half a MiB: an ID has at most 128 bytes, which are three times in the text, and escaping doubles them at most. Items add about a
@@ -183,11 +153,13 @@ announced as (
           where c.is_first) c
     group by bytes_part, (position - 1) / (select greatest(least(256, 524288 / (1500 + 6 * octet_length($6 || $4))), 1))
 ),
+
 -- An order with a value in $9 gets a new timeout, at which the worker queries its trades once more.
 armed as (
     insert into outbox (order_id, due_at, traceparent)
     select id, closed_at + recheck_s * interval '1 second', $10 from closed where recheck_s is not null
 )
+
 select null as id, now, null as without_stock, null as late_s from clock where not agrees
 union all
 select c.id, c.closed_at, without_stock.skus,

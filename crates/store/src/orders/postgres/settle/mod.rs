@@ -8,17 +8,10 @@ pub(super) mod pay;
 /// Selects the orders of payments whose transaction is refunded or pays another trade.
 pub(super) const REFUNDED_OR_SHARED: &str = include_str!("refunded_or_shared.sql");
 
-#[cfg(test)]
-mod tests {
-    /// The SQL that releases stock is copied into each statement, because it must run in the snapshot of that
-    /// statement, which a function of the database would not. This test keeps the copies equal.
-    #[test]
-    fn all_statements_release_stock_alike() {
-        for statement in [super::close::CLOSE, super::pay::PAY] {
-            assert!(
-                statement.contains(order::RELEASE_STOCK),
-                "order/src/release_stock.sql differs in:\n{statement}"
-            );
-        }
-    }
+/// Expands `:release_stock` in a statement, as psql does with a variable of that name.
+///
+/// The shared SQL is not a database function, because it must run in the statement's snapshot. A function would see the
+/// orders as closed already, and a shop's view may hide the items of such orders.
+fn include_release_stock(statement: &str) -> String {
+    statement.replace(":release_stock", order::RELEASE_STOCK)
 }

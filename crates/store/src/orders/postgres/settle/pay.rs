@@ -1,6 +1,7 @@
 //! Arguments and result of `record_payments.sql`, whose header describes the parameters.
 
 use std::collections::HashMap;
+use std::sync::LazyLock;
 
 use order::OrderId;
 use trace::TraceParent;
@@ -9,7 +10,8 @@ use crate::orders::postgres::locks::{BatchResult, locked};
 use crate::sql::{Columns, array_of};
 use crate::{Actor, ItemReply, Payment, PaymentOutcome, Reply, ShopView, StoreError, StoreResult};
 
-pub(crate) const PAY: &str = include_str!("record_payments.sql");
+pub(crate) static PAY: LazyLock<String> =
+    LazyLock::new(|| super::include_release_stock(include_str!("record_payments.sql")));
 
 /// Returns a function that builds the arguments of [`PAY`]. `OrderLocks` calls it with the orders that it could lock.
 pub(crate) fn columns(by: &Actor, trace: Option<&TraceParent>) -> impl Fn(&[Payment]) -> Columns<'_> {

@@ -26,6 +26,7 @@ with clock as materialized (
     from (select nullif(current_setting('overdue.agreeing_times', true), '')::timestamptz[] as times,
                  clock_timestamp() as now offset 0) reading
 ),
+
 -- The shop may have recorded a payment under another of its IDs.
 payment as (
     select payment.*, case when named = transaction_id then 'this' else reported_record end as shop_record,
@@ -37,6 +38,7 @@ payment as (
         lateral (select case reported_record when 'other' then overdue_transaction_named(id, reported_detail) end as named offset 0) shop
     where (select agrees from clock)
 ),
+
 -- Each payment with its order, and with the other uses of its transaction, which `overdue_transaction_use` describes.
 found as materialized (
     select payment.*, uses.*, joint.is_joint, payment.is_combined or joint.is_joint as combined, shop_status is not null as is_remote,
@@ -61,6 +63,7 @@ found as materialized (
     cross join overdue_transaction_use(payment.id, payment.gateway, payment.trade_no, payment.transaction_id,
                                        payment.is_combined or joint.is_joint) uses
 ),
+
 -- The order's past: another payment that it keeps, and whether this payment certainly came after the order was paid or cancelled. A payment
 -- that is dated later than Overdue received it proves no sequence, because the gateway's clock is ahead.
 dated as materialized (
@@ -97,6 +100,7 @@ dated as materialized (
                             and r.kind in ('refund', 'disputed') and r.resolution is distinct from 'accepted' offset 0)
         limit 1) kept on true
 ),
+
 -- `placed` and `facts` have the five inputs of the decision table.
 placed as materialized (
     select dated.*,
@@ -109,6 +113,7 @@ placed as materialized (
            end as order_state
     from dated
 ),
+
 facts as materialized (
     select placed.*,
            case
@@ -171,6 +176,7 @@ facts as materialized (
            end as timing
     from placed
 ),
+
 -- `overdue_lock_revivals` returns the closed orders that their late payments revive, and locks their stock. The earliest payment gets the
 -- stock first.
 revivals as materialized (
@@ -179,6 +185,7 @@ revivals as materialized (
     where order_state = 'ended' and decision.reason = 'revived' and not is_counted
     having count(*) > 0
 ),
+
 judged as materialized (
     select facts.*, decision.*,
            -- A payment that is not final may still pay its order, or belongs to another trade.
@@ -193,6 +200,7 @@ judged as materialized (
          lateral (select case when id = any((select ids from revivals)::text[]) then 'revivable' else order_state end as state offset 0) final,
          overdue_decide_payment(history, report, final.state, recorded, timing) decision
 ),
+
 -- The guard: an order becomes paid only if it is pending under its lock, or closed and revived. The copy of a remote order follows the shop,
 -- and may be paid already, without a transaction. If it was due before `pruned_before`, an earlier copy has announced its payment.
 settled as (
@@ -211,49 +219,10 @@ settled as (
             select from order_log l where l.order_id = o.id collate "C" and l.to_status = 'closed'
               and l.at >= o.payment_deadline offset 0) as is_revived
 ),
--- The next five parts release the stock. They also stand in close_orders.sql and order/src/release_stock.sql, and a test compares them.
---
--- Sum of the order lines per SKU, so that each SKU is updated once, even if an order names it twice. The sum keeps the
--- type of the quantities, so fractions are not rounded. Lines with a quantity of 0 or less, and orders without reserved
--- stock, change nothing. The status `revived` stands for a closed order that is paid now, from the available stock.
-lines as materialized (
-    select settled.id, settled.status::text as status, i.sku_id, i.quantity
-    from settled
-    join order_items i on i.order_id = settled.id
-    where not exists (select from unreserved_orders u where u.order_id = settled.id collate "C" offset 0)
-),
-reserved as materialized (
-    select sku_id, coalesce(sum(quantity) filter (where status <> 'revived'), 0) as quantity,
-           coalesce(sum(case status when 'revived' then -quantity else quantity end) filter (where status <> 'paid'), 0) as returned
-    from lines
-    where quantity > 0
-    group by sku_id
-),
--- Rows are locked in the order of their SKUs, after the orders, as in all other statements.
-stock as materialized (
-    select s.sku_id, reserved.quantity, reserved.returned
-    from inventory s
-    join reserved on reserved.sku_id = s.sku_id
-    order by s.sku_id
-    for no key update of s
-),
-moved as (
-    update inventory s
-    set available = s.available + stock.returned, reserved = s.reserved - stock.quantity
-    from stock
-    where s.sku_id = stock.sku_id
-      -- Only a view can show a SKU twice, which would release its stock twice.
-      and case when (select relkind in ('r', 'p') from pg_class where oid = 'inventory'::regclass) then true
-          else (select case when count(*) > 1 then overdue_refuse_copy('inventory', stock.sku_id) else true end
-                from inventory same where same.sku_id = stock.sku_id)
-          end
-    returning stock.sku_id
-),
--- Fails if a trigger has skipped a row, and is empty otherwise. The statement must read this part, or PostgreSQL does not run it.
-unwritten as materialized (
-    select overdue_require_stock_written(array(select sku_id::text from stock), array(select sku_id::text from moved))
-    where (select count(*) from moved) < (select count(*) from stock)
-),
+
+-- Includes order/src/release_stock.sql, which reads `settled` and defines `lines`, `reserved` and `unwritten`.
+:release_stock
+
 logged as (
     insert into order_log (order_id, from_status, to_status, reason, actor, idempotency_key, at)
     select id, status_before, 'paid',
@@ -261,11 +230,13 @@ logged as (
     from settled
     where status_before <> 'paid'
 ),
+
 keyed as (
     insert into idempotency_keys (key, order_id, outcome, created_at)
     select key, id, 'paid', now from settled
     on conflict (key) do nothing
 ),
+
 -- A transaction of an order has one refund number, so it is refunded once. Older programs depend on the texts of the reasons.
 refunded as (
     insert into refunds (refund_no, kind, cause, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason, recheck_at)
@@ -278,6 +249,7 @@ refunded as (
     on conflict do nothing
     returning order_id, refund_no, gateway, transaction_id, amount_minor, currency, reason, created_at
 ),
+
 -- If this call confirms the payment that the shop has recorded, the payments that waited for that confirmation are decided again.
 decided as (
     update refunds r
@@ -293,6 +265,7 @@ decided as (
                         and (p.combined or (j.shop_record = 'unknown' and (p.paid_at > j.paid_at) is not true)) offset 0)
     returning r.order_id, r.refund_no, r.gateway, r.transaction_id, r.amount_minor, r.currency, r.reason, r.updated_at as created_at
 ),
+
 -- Events name the gateway without the suffix `@account`, which its rows get when the merchant account is replaced.
 events as (
     select e.order_id, e.due_at, e.traceparent, e.event, e.event_id,
@@ -306,6 +279,7 @@ events as (
          overdue_event('payment.late', l.order_id, 'payment-late:' || l.refund_no, l.created_at, $11::text, l.amount_minor, l.currency,
              transaction_id => l.transaction_id, gateway => split_part(l.gateway, '@', 1), refund_no => l.refund_no, reason => l.reason) e
 ),
+
 -- Events are written by the statement of their change, so that no crash can lose them. A row of the outbox takes up to 256 events and about
 -- half a MiB of data, because the relay sends no row of more than a MiB.
 announced as (
@@ -317,6 +291,7 @@ announced as (
           from events) numbered
     group by part, bytes_part
 ),
+
 -- Entries for an operator. A partly refunded payment has one already. Older programs recognise the kind by the prefix of the number, and
 -- may refund a payment whose number begins with `disputed-overdue-`.
 entries as (
@@ -358,6 +333,7 @@ entries as (
                        where (m.trade_no, m.gateway, m.transaction_id) = (kept_trade_no, split_part(kept_gateway, '@', 1), kept)) m on true
     where reason = 'unclear_surplus' and not is_kept_combined
 ),
+
 for_operator as (
     insert into refunds as r (refund_no, kind, cause, refund_as, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason,
                               problem, state)
@@ -367,11 +343,13 @@ for_operator as (
         resolution = null, succeeded_at = null, updated_at = clock_timestamp()
     where r.resolution = 'matched' or (r.state = 'needs_person' and r.cause <> excluded.cause)
 ),
+
 -- A payment that should have paid its order, but whose update changed no row, is not decided. Its trade stays open, so that the payment is
 -- found again.
 effective as materialized (
     select * from judged where reason not in ('on_time', 'revived') or id in (select id from settled)
 ),
+
 -- The trades are stored as paid. A joint payment that was refunded under another of its orders is not.
 noted as (
     insert into payments (order_id, gateway, trade_no, state, transaction_id, paid_at, combined)
@@ -381,6 +359,7 @@ noted as (
     set state = 'paid', transaction_id = excluded.transaction_id, paid_at = excluded.paid_at, combined = excluded.combined
     where payments.state <> 'paid'
 ),
+
 -- The trade was paid by a transaction that is recorded for another trade, so it cannot be paid again.
 spent as (
     update payments p
@@ -389,6 +368,7 @@ spent as (
     where p.order_id = j.id and p.gateway = j.gateway and p.trade_no = j.trade_no and p.state = 'open'
       and (not j.is_final or j.is_counted or j.other_order is not null) and j.order_state not in ('pending', 'missed')
 ),
+
 -- The decision replaces an earlier entry about a payment that could not be matched, unless another of its orders still needs that.
 matched as (
     update refunds r
@@ -400,6 +380,7 @@ matched as (
       and coalesce(r.transaction_id = j.transaction_id, r.order_id in (j.id, j.trade_no))
       and r.refund_no not in (select number from entries)
 ),
+
 stored as (
     insert into received_payments as m (trade_no, gateway, transaction_id, account, order_id, amount_minor, currency, paid_at, outcome, reason,
                                         decide_by)
@@ -414,6 +395,7 @@ stored as (
         = (excluded.order_id, excluded.amount_minor, excluded.currency, excluded.outcome, excluded.reason, excluded.decide_by)
     where excluded.outcome is distinct from 'duplicate' or m.outcome is null
 )
+
 select null as id, null as outcome, now from clock where not agrees
 union all
 select j.id,
