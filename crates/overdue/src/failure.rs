@@ -7,6 +7,7 @@ use std::time::Duration;
 use broker::{BrokerError, ManagementError, PublishError};
 use connector::{ConnectorError, ErrorKind};
 use database::{DatabaseError, SchemaError, means_busy};
+use demo::DemoError;
 use shop::{OrderError, SqlError};
 use store::{StoreError, WATCHING};
 
@@ -270,6 +271,20 @@ impl From<StoreError> for Failure {
             StoreError::Misconfigured(text) if text == WATCHING => Self::negative(text),
             StoreError::Unavailable(_) | StoreError::Busy(_) | StoreError::Slow(_) => Self::outage(error),
             _ => Self::new(Kind::Unreachable, error),
+        }
+    }
+}
+
+impl From<DemoError> for Failure {
+    fn from(error: DemoError) -> Self {
+        match error {
+            DemoError::Settings(message) => Self::settings(message),
+            DemoError::ShopUnreachable(message) => Self::new(Kind::Unreachable, message),
+            DemoError::Database(error) => error.into(),
+            DemoError::Sql(error) => error.into(),
+            DemoError::Order(error) => error.into(),
+            DemoError::Store(error) => error.into(),
+            DemoError::Other(error) => error.into(),
         }
     }
 }

@@ -3,18 +3,20 @@
 use std::time::{Duration, Instant};
 
 use broker::Broker;
+use clap::Parser;
+use demo::{Arrivals, DemoGateway, Traffic};
 use store::Audit;
 use tokio_util::sync::CancellationToken;
 
 use super::args::Args;
-use super::customer_mix;
-use super::gateway::DemoGateway;
+use super::progress_line::ProgressLine;
 use crate::doctor::Scope;
 use crate::failure::Failure;
 use crate::output::print;
 use crate::run::{REPORT_EVERY, Roles, SHUTDOWN_TIMEOUT, retry_during_short_outage, watch_signals};
 use crate::settings::{
-    HttpSettings, LaneSettings, ModeSettings, Role, RoleSettings, ShopSettings, WebhookSettings, defaults,
+    GatewaySettings, HttpSettings, LaneSettings, ModeSettings, ReminderSettings, Role, RoleSettings, ShopSettings,
+    Tuning, WebhookSettings, defaults, env,
 };
 use crate::{ownership, servers};
 
@@ -24,7 +26,7 @@ pub(super) struct Deployment {
     /// Stops the roles. Only `stop` cancels it, so that the roles still settle the last orders after a signal.
     shutdown: CancellationToken,
     /// Cancelled by the first signal, which stops the arrival of customers.
-    pub(super) closing: CancellationToken,
+    closing: CancellationToken,
     /// Settings of the roles, in the form that `overdue doctor` and the report of a watch take.
     pub(super) scope: Scope,
 }
@@ -50,7 +52,7 @@ impl Deployment {
         gateway: &DemoGateway,
         shop: ShopSettings,
     ) -> Result<Self, Failure> {
-        let lane_settings = LaneSettings::of(customer_mix::timeouts());
+        let lane_settings = LaneSettings::of(demo::timeouts());
         let webhooks = WebhookSettings {
             webhooks: Some(gateway.endpoints()?),
         };
@@ -58,7 +60,11 @@ impl Deployment {
         retry_during_short_outage(|| async { Ok(broker::declare(&topology, server).await?) }).await?;
         // The demo also runs if the virtual host cannot be marked as belonging to this database; the roles then warn.
         drop(ownership::mark(&servers::single_client(&args.database)?, server, &topology).await);
-        let (tuning, gateways, reminders) = gateway.settings()?;
+        let SimulatorSettings {
+            tuning,
+            gateways,
+            reminders,
+        } = SimulatorSettings::of(gateway)?;
         let settings = RoleSettings {
             database: args.database.clone(),
             broker: args.broker.clone(),
@@ -105,6 +111,17 @@ impl Deployment {
         })
     }
 
+    /// Returns traffic that stops at the first signal, and shows its progress.
+    pub(super) fn traffic(&self, arrivals: Arrivals) -> Traffic {
+        let line = ProgressLine::new();
+
+        Traffic {
+            arrivals,
+            closing: self.closing.clone(),
+            on_progress: Box::new(move |progress| line.show(progress)),
+        }
+    }
+
     /// Checks the rules of Overdue's database. The roles still run, because the outbox may have the events of the last
     /// orders, which would break a rule if no relay published them.
     pub(super) async fn audit(&self) -> Result<Audit, Failure> {
@@ -130,5 +147,33 @@ impl Deployment {
     pub(super) async fn stop(self) -> Result<(), Failure> {
         self.shutdown.cancel();
         self.roles.finish(SHUTDOWN_TIMEOUT, REPORT_EVERY).await
+    }
+}
+
+/// Settings that depend on the simulated shop. They are parsed from flags, so that the rest keep their defaults.
+#[derive(Parser)]
+struct SimulatorSettings {
+    #[command(flatten)]
+    tuning: Tuning,
+    #[command(flatten)]
+    gateways: GatewaySettings,
+    #[command(flatten)]
+    reminders: ReminderSettings,
+}
+
+impl SimulatorSettings {
+    fn of(gateway: &DemoGateway) -> Result<Self, Failure> {
+        // The relay combines orders whose deadlines lie within this window into one message. The demo places orders so
+        // quickly that 50 ms is enough.
+        let mut arguments = ["demo", "--coalesce-window", "50ms"].map(str::to_owned).to_vec();
+        arguments.extend(gateway.flags().iter().map(|&flag| flag.to_owned()));
+
+        // The simulator names its settings as variables: `OVERDUE_WECHAT_MCHID` becomes the flag `--wechat-mchid`.
+        for (name, value) in gateway.variables() {
+            let flag = name.trim_start_matches(env::PREFIX).to_lowercase().replace('_', "-");
+            arguments.extend([format!("--{flag}"), value]);
+        }
+
+        Self::try_parse_from(arguments).map_err(Failure::settings)
     }
 }

@@ -1,28 +1,28 @@
-//! `overdue demo`: runs a simulated shop, all roles and the payment gateways in this process, and checks at the end
-//! that orders, money and stock match. `overdue_tables` is a shop with its orders in Overdue's own tables, and `mall`
-//! one with tables in a MariaDB.
+//! `overdue demo`: runs all roles in this process against a simulated shop from the crate `demo`, and prints whether
+//! orders, payments and stock match at the end.
 
 mod args;
-mod arrivals;
-mod customer_mix;
 mod deployment;
-mod gateway;
 mod mall;
-mod overdue_tables;
+mod preparation;
 mod progress_line;
-mod report;
-mod setup;
-mod visits;
+
+use database::Purpose;
+use demo::{Arrivals, OverdueShop, Report};
 
 pub(crate) use self::args::Args;
 use self::args::KnownShop;
+use self::deployment::Deployment;
+use self::preparation::prepare_servers;
 use crate::failure::Failure;
 use crate::output::print;
 use crate::private_servers::PrivateServers;
+use crate::servers;
+use crate::settings::defaults;
 
 pub(crate) async fn run(mut args: Args) -> Result<(), Failure> {
     if args.database.is_set() || args.broker.is_set() {
-        return play(&args).await;
+        return run_and_report(&args).await;
     }
 
     let servers = PrivateServers::temporary(&args.programs).await?;
@@ -34,20 +34,39 @@ pub(crate) async fn run(mut args: Args) -> Result<(), Failure> {
         .set_url(format!("{}?connection_timeout=60000", servers.state.amqp_url()));
     args.management.set_url(servers.state.management_url());
 
-    let outcome = play(&args).await;
+    let outcome = run_and_report(&args).await;
     servers.stop().await?;
     outcome
 }
 
-async fn play(args: &Args) -> Result<(), Failure> {
+async fn run_and_report(args: &Args) -> Result<(), Failure> {
     let report = match args.shop {
-        None if !args.watch => overdue_tables::play(args).await?,
-        None | Some(KnownShop::Mall) => mall::play(args).await?,
+        None if !args.watch => run_overdue_shop(args).await?,
+        None | Some(KnownShop::Mall) => mall::run(args).await?,
     };
+
     report.lines.iter().for_each(print);
     if report.faults.is_empty() {
         Ok(())
     } else {
         Err(Failure::negative(report.faults.join("; ")))
     }
+}
+
+/// Runs the shop whose orders are in Overdue's tables.
+async fn run_overdue_shop(args: &Args) -> Result<Report, Failure> {
+    let broker = prepare_servers(args).await?;
+    let gateway = OverdueShop::start_gateway().await?;
+    let deployment = Deployment::start(args, &broker, &gateway, defaults()?).await?;
+
+    let pool = servers::pool(&args.database, OverdueShop::CONNECTIONS, Purpose::Shop)?;
+    let arrivals = Arrivals::of(args.orders);
+    let shop = OverdueShop::open(pool, gateway, arrivals, args.skus).await?;
+    let stock_before = shop.stock().await?;
+
+    let visits = shop.serve(&deployment.traffic(arrivals)).await?;
+    let audit = deployment.audit().await?;
+    deployment.stop().await?;
+
+    Ok(shop.report(visits, stock_before, audit).await?)
 }

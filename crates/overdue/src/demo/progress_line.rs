@@ -1,27 +1,40 @@
-use std::convert::Infallible;
+use std::cell::Cell;
 use std::io::{IsTerminal, stderr};
 use std::time::{Duration, Instant};
 
+use demo::Progress;
 use shop::Counts;
 
-use crate::failure::Failure;
 use crate::output::{print, show_status};
 
 /// Time between two lines if the output is not a terminal.
 const LINE_EVERY: Duration = Duration::from_secs(5);
 
-/// Shows the progress of the demo until it is dropped. A terminal shows one line that changes; a file gets a new line
-/// every few seconds.
-pub(super) async fn show_progress(counts: impl AsyncFn() -> Result<Counts, Failure>) -> Result<Infallible, Failure> {
-    let mut printed_at = Instant::now();
-    loop {
-        let line = line(counts().await?);
-        show_status(&line);
-        if !stderr().is_terminal() && printed_at.elapsed() >= LINE_EVERY {
-            print(line);
-            printed_at = Instant::now();
+/// Shows the progress of the demo. A terminal shows one line that changes; a file gets a new line every few seconds.
+pub(super) struct ProgressLine {
+    printed_at: Cell<Instant>,
+}
+
+impl ProgressLine {
+    pub(super) fn new() -> Self {
+        Self {
+            printed_at: Cell::new(Instant::now()),
         }
-        tokio::time::sleep(Duration::from_millis(500)).await;
+    }
+
+    pub(super) fn show(&self, progress: Progress) {
+        let Progress::Running(counts) = progress else {
+            show_status("");
+            return;
+        };
+
+        let line = line(counts);
+        show_status(&line);
+
+        if !stderr().is_terminal() && self.printed_at.get().elapsed() >= LINE_EVERY {
+            print(line);
+            self.printed_at.set(Instant::now());
+        }
     }
 }
 

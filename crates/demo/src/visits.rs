@@ -1,6 +1,7 @@
 //! Visits of customers to a shop, from the first order until all are settled.
 
 use std::cell::RefCell;
+use std::convert::Infallible;
 use std::time::{Duration, Instant};
 
 use futures_util::future::BoxFuture;
@@ -8,32 +9,51 @@ use shop::Counts;
 use tokio::task::{JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
 
-use super::arrivals::{Arrivals, LINES};
-use super::progress_line::show_progress;
-use crate::failure::Failure;
-use crate::output::show_status;
+use crate::arrivals::{Arrivals, LINES};
+use crate::error::DemoError;
 
 /// Maximum time for the last orders to settle after the last customer's visit.
 const SETTLED_WITHIN: Duration = Duration::from_secs(60);
 
-/// Shop that the demo plays.
-pub(super) trait DemoShop {
+/// Interval between progress reports.
+const PROGRESS_EVERY: Duration = Duration::from_millis(500);
+
+/// The stream of customers that a shop serves.
+pub struct Traffic {
+    /// Number and pace of the customers.
+    pub arrivals: Arrivals,
+    /// No more customers arrive once this token is cancelled.
+    pub closing: CancellationToken,
+    /// Receives the progress reports.
+    pub on_progress: Box<dyn Fn(Progress)>,
+}
+
+/// Progress of a shop that serves customers.
+pub enum Progress {
+    /// The current numbers of orders.
+    Running(Counts),
+    /// The last report: all visits are over.
+    Finished,
+}
+
+/// A simulated shop.
+pub(crate) trait DemoShop {
     /// Places the order of a customer. Returns the rest of the visit.
-    async fn place_order(&self, number: u32) -> Result<Visit, Failure>;
+    async fn place_order(&self, number: u32) -> Result<Visit, DemoError>;
 
     /// Counts the orders.
-    async fn counts(&self) -> Result<Counts, Failure>;
+    async fn counts(&self) -> Result<Counts, DemoError>;
 
     /// Returns true if all orders have ended, and nothing about their payments is left to do.
-    async fn is_settled(&self, visits: &VisitCounts) -> Result<bool, Failure>;
+    async fn is_settled(&self, visits: &VisitCounts) -> Result<bool, DemoError>;
 }
 
 /// Future for what a customer does after placing the order: wait, and then pay, cancel or do nothing.
-pub(super) type Visit = BoxFuture<'static, Result<VisitOutcome, Failure>>;
+pub(crate) type Visit = BoxFuture<'static, Result<VisitOutcome, DemoError>>;
 
 /// Result of a customer's visit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum VisitOutcome {
+pub(crate) enum VisitOutcome {
     /// The shop has accepted the payment.
     PaidInShop,
     /// The shop has accepted a payment that the customer made after a reminder.
@@ -50,13 +70,13 @@ pub(super) enum VisitOutcome {
 
 /// Numbers of visits by result.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct VisitCounts {
-    pub(super) paid_in_shop: i64,
+pub struct VisitCounts {
+    pub(crate) paid_in_shop: i64,
     /// Part of `paid_in_shop`.
-    pub(super) paid_after_reminder: i64,
-    pub(super) paid_late: i64,
-    pub(super) cancelled: i64,
-    pub(super) too_late: u32,
+    pub(crate) paid_after_reminder: i64,
+    pub(crate) paid_late: i64,
+    pub(crate) cancelled: i64,
+    pub(crate) too_late: u32,
 }
 
 impl VisitCounts {
@@ -75,43 +95,51 @@ impl VisitCounts {
     }
 }
 
-/// Serves the customers until all have arrived or `closing` is cancelled, and waits up to a minute until their orders
-/// are settled. Shows the progress meanwhile.
-pub(super) async fn serve(
-    shop: &impl DemoShop,
-    arrivals: Arrivals,
-    closing: &CancellationToken,
-) -> Result<VisitCounts, Failure> {
-    let visits = RefCell::default();
-    let served = async {
-        let line = |number| serve_line(shop, arrivals, number, closing, &visits);
-        tokio::try_join!(line(0), line(1))?;
-        let visits = visits.take();
-        // A timeout is not an error here, because the report lists whatever is still unsettled as a fault.
-        tokio::time::timeout(SETTLED_WITHIN, wait_until_settled(shop, &visits))
-            .await
-            .unwrap_or(Ok(()))?;
-        show_status("");
-        Ok(visits)
+/// Serves the customers, and waits up to a minute until their orders are settled. Reports the progress throughout.
+pub(crate) async fn serve(shop: &impl DemoShop, traffic: &Traffic) -> Result<VisitCounts, DemoError> {
+    let visits = tokio::select! {
+        visits = serve_until_settled(shop, traffic) => visits?,
+        Err(error) = report_progress(shop, traffic) => return Err(error),
     };
-    tokio::select! {
-        visits = served => visits,
-        Err(failure) = show_progress(async || shop.counts().await) => Err(failure),
+
+    (traffic.on_progress)(Progress::Finished);
+    Ok(visits)
+}
+
+async fn report_progress(shop: &impl DemoShop, traffic: &Traffic) -> Result<Infallible, DemoError> {
+    loop {
+        let counts = shop.counts().await?;
+        (traffic.on_progress)(Progress::Running(counts));
+        tokio::time::sleep(PROGRESS_EVERY).await;
     }
+}
+
+async fn serve_until_settled(shop: &impl DemoShop, traffic: &Traffic) -> Result<VisitCounts, DemoError> {
+    let visits = RefCell::default();
+    tokio::try_join!(
+        serve_line(shop, traffic, 0, &visits),
+        serve_line(shop, traffic, 1, &visits)
+    )?;
+    let visits = visits.take();
+
+    // A timeout is not an error here, because the report lists unsettled orders as a problem.
+    if let Ok(result) = tokio::time::timeout(SETTLED_WITHIN, wait_until_settled(shop, &visits)).await {
+        result?;
+    }
+    Ok(visits)
 }
 
 /// Serves one of the two waiting lines: line 0 has the customers with even numbers, and line 1 the others. Orders are
 /// placed one after another. The rest of each visit runs in a task of its own, and does not hold up the line.
 async fn serve_line(
     shop: &impl DemoShop,
-    arrivals: Arrivals,
+    traffic: &Traffic,
     line: u32,
-    closing: &CancellationToken,
     visits: &RefCell<VisitCounts>,
-) -> Result<(), Failure> {
+) -> Result<(), DemoError> {
     let (opened, mut number) = (Instant::now(), line);
     let mut customers = JoinSet::new();
-    while arrivals.has_next(number, opened.elapsed()) && !closing.is_cancelled() {
+    while traffic.arrivals.has_next(number, opened.elapsed()) && !traffic.closing.is_cancelled() {
         let started = Instant::now();
         let visit = shop.place_order(number).await?;
         let took = started.elapsed();
@@ -128,13 +156,13 @@ async fn serve_line(
     Ok(())
 }
 
-async fn wait_until_settled(shop: &impl DemoShop, visits: &VisitCounts) -> Result<(), Failure> {
+async fn wait_until_settled(shop: &impl DemoShop, visits: &VisitCounts) -> Result<(), DemoError> {
     while !shop.is_settled(visits).await? {
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
     Ok(())
 }
 
-fn outcome(visit: Result<Result<VisitOutcome, Failure>, JoinError>) -> Result<VisitOutcome, Failure> {
+fn outcome(visit: Result<Result<VisitOutcome, DemoError>, JoinError>) -> Result<VisitOutcome, DemoError> {
     visit.map_err(|error| anyhow::anyhow!("the task of a customer failed: {error}"))?
 }

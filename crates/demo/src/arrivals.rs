@@ -10,37 +10,38 @@ const ORDERS_MAX: u32 = 3000;
 
 /// Number of waiting lines, as at two tills. The customers of a line order one after another, and the lines run at the
 /// same time. `serve` in `visits.rs` starts exactly this many.
-pub(super) const LINES: u32 = 2;
+pub(crate) const LINES: u32 = 2;
 
 /// Time between two customers in a line if the machine keeps up.
 const GAP: Duration = Duration::from_millis(14);
 
 /// Schedule of the customers' arrivals.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Arrivals {
+pub struct Arrivals {
     /// Number of orders that the user has requested.
     orders: Option<u32>,
 }
 
 impl Arrivals {
-    pub(super) fn of(orders: Option<u32>) -> Self {
+    /// Returns the schedule for a number of orders, or for a fixed time if `orders` is `None`.
+    pub fn of(orders: Option<u32>) -> Self {
         Self { orders }
     }
 
     /// Returns the maximum number of customers.
-    pub(super) fn orders_max(self) -> u32 {
+    pub(crate) fn orders_max(self) -> u32 {
         self.orders.unwrap_or(ORDERS_MAX)
     }
 
     /// Returns true if another customer arrives after `so_far` customers, when the shop has been open for `open_for`.
-    pub(super) fn has_next(self, so_far: u32, open_for: Duration) -> bool {
+    pub(crate) fn has_next(self, so_far: u32, open_for: Duration) -> bool {
         so_far < self.orders_max() && (self.orders.is_some() || open_for < OPEN_FOR)
     }
 
     /// Returns the pause before the next customer of a line, if placing the last order took `order_took`. The pause
     /// fills the rest of `GAP`, but is at least as long as the order took, so that a slow machine has half of its time
     /// for payments and for Overdue's roles. Later customers do not arrive faster to make up for a delay.
-    pub(super) fn wait_after(order_took: Duration) -> Duration {
+    pub(crate) fn wait_after(order_took: Duration) -> Duration {
         GAP.saturating_sub(order_took).max(order_took)
     }
 }

@@ -3,24 +3,24 @@
 use store::{Audit, Check};
 
 /// Report at the end of the demo.
-pub(super) struct Report {
+pub struct Report {
     /// Summary of at most twenty lines, or the report of a watch.
-    pub(super) lines: Vec<String>,
+    pub lines: Vec<String>,
     /// Sentence for each fault.
-    pub(super) faults: Vec<String>,
+    pub faults: Vec<String>,
 }
 
 /// Maximum number of broken rules in the summary.
 const RULES_MAX: usize = 8;
 
 /// Returns the word with which the summary shows whether two figures match.
-pub(super) fn verdict(is_exact: bool) -> &'static str {
+pub(crate) fn verdict(is_exact: bool) -> &'static str {
     if is_exact { "exact" } else { "WRONG" }
 }
 
 /// Returns a line about orders that are still pending, and one about customers who were too late. Each is left out if
 /// its number is 0.
-pub(super) fn exceptions(pending: i64, too_late: u32) -> Vec<String> {
+pub(crate) fn exceptions(pending: i64, too_late: u32) -> Vec<String> {
     let mut lines = Vec::new();
     if pending > 0 {
         lines.push(format!("{pending:7} still pending"));
@@ -34,7 +34,7 @@ pub(super) fn exceptions(pending: i64, too_late: u32) -> Vec<String> {
 }
 
 /// Returns the lines about the audit, with the broken rules only.
-pub(super) fn audit_lines(audit: &Audit) -> Vec<String> {
+pub(crate) fn audit_lines(audit: &Audit) -> Vec<String> {
     let broken: Vec<&Check> = broken(audit).collect();
     if broken.is_empty() {
         return vec![format!("Audit: all {} rules hold", audit.checks.len())];
@@ -55,7 +55,7 @@ pub(super) fn audit_lines(audit: &Audit) -> Vec<String> {
 }
 
 /// Returns whether the audit has found a fault, and its sentence.
-pub(super) fn audit_fault(audit: &Audit) -> (bool, String) {
+pub(crate) fn audit_fault(audit: &Audit) -> (bool, String) {
     (
         !audit.clean,
         format!("the audit has found {} broken rules", broken(audit).count()),
@@ -63,7 +63,7 @@ pub(super) fn audit_fault(audit: &Audit) -> (bool, String) {
 }
 
 /// Returns the sentences whose condition is true.
-pub(super) fn found<const N: usize>(faults: [(bool, String); N]) -> Vec<String> {
+pub(crate) fn found<const N: usize>(faults: [(bool, String); N]) -> Vec<String> {
     faults
         .into_iter()
         .filter(|(is_wrong, _)| *is_wrong)
@@ -76,16 +76,12 @@ fn broken(audit: &Audit) -> impl Iterator<Item = &Check> {
 }
 
 #[cfg(test)]
-pub(super) mod tests {
+pub(crate) mod tests {
     /// Word of the sentence about a fault, and a change that causes the fault.
-    pub(in crate::demo) type Fault<O> = (&'static str, fn(&mut O));
+    pub(crate) type Fault<O> = (&'static str, fn(&mut O));
 
     /// Checks that each fault in the data of a demo is named by one sentence.
-    pub(in crate::demo) fn each_fault_is_named<O>(
-        faultless: fn() -> O,
-        faults: fn(&O) -> Vec<String>,
-        cases: &[Fault<O>],
-    ) {
+    pub(crate) fn each_fault_is_named<O>(faultless: fn() -> O, faults: fn(&O) -> Vec<String>, cases: &[Fault<O>]) {
         for (fault, breaks) in cases {
             let mut outcome = faultless();
             breaks(&mut outcome);

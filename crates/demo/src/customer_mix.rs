@@ -7,7 +7,7 @@ use order::Lane;
 
 /// Behaviour of a customer after placing an order.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub(super) enum Behaviour {
+pub(crate) enum Behaviour {
     /// The customer pays, and the shop marks the order as paid.
     Pay,
     Cancel,
@@ -23,7 +23,7 @@ pub(super) enum Behaviour {
 }
 
 impl Behaviour {
-    pub(super) fn has_trade(self) -> bool {
+    pub(crate) fn has_trade(self) -> bool {
         matches!(
             self,
             Self::IgnoreGateway | Self::PayAtGateway | Self::CancelAndPayAtGateway | Self::PayTwice
@@ -31,17 +31,17 @@ impl Behaviour {
     }
 
     /// Returns true if the customer pays or cancels.
-    pub(super) fn acts(self) -> bool {
+    pub(crate) fn acts(self) -> bool {
         self.acts_in_shop() || self.payments() > 0
     }
 
     /// Returns true if the customer pays or cancels in the shop itself.
-    pub(super) fn acts_in_shop(self) -> bool {
+    pub(crate) fn acts_in_shop(self) -> bool {
         matches!(self, Self::Pay | Self::Cancel | Self::CancelAndPayAtGateway)
     }
 
     /// Returns the number of gateways at which the customer pays.
-    pub(super) fn payments(self) -> usize {
+    pub(crate) fn payments(self) -> usize {
         match self {
             Self::PayAtGateway | Self::CancelAndPayAtGateway => 1,
             Self::PayTwice => 2,
@@ -59,10 +59,10 @@ const TIMEOUTS_S: [(u64, usize); 3] = [(5, 14), (2, 3), (9, 3)];
 const TIMEOUT_OF_ACTING_MIN_S: u64 = 5;
 
 /// Maximum time until a customer pays or cancels.
-pub(super) const THINKING_TIME_MAX: Duration = Duration::from_secs(2);
+pub(crate) const THINKING_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// Returns a lane for each payment timeout.
-pub(super) fn timeouts() -> Vec<Lane> {
+pub fn timeouts() -> Vec<Lane> {
     TIMEOUTS_S
         .iter()
         .filter_map(|(seconds, _)| Lane::new(Duration::from_secs(*seconds)).ok())
@@ -70,7 +70,7 @@ pub(super) fn timeouts() -> Vec<Lane> {
 }
 
 /// Returns the payment timeout of the order of customer `number`, in seconds.
-pub(super) fn timeout_s(number: u32, behaviour: Behaviour) -> u64 {
+pub(crate) fn timeout_s(number: u32, behaviour: Behaviour) -> u64 {
     let mut one_per_order = TIMEOUTS_S
         .iter()
         .flat_map(|&(seconds, orders)| repeat_n(seconds, orders));
@@ -85,7 +85,7 @@ pub(super) fn timeout_s(number: u32, behaviour: Behaviour) -> u64 {
 
 /// Returns the behaviour of a customer. The pattern repeats every 30 customers, who form ten groups of three. The
 /// `match` selects the group, and each of its two guards selects the first customer of a group.
-pub(super) fn behaviour(number: u32) -> Behaviour {
+pub(crate) fn behaviour(number: u32) -> Behaviour {
     match number / 3 % 10 {
         1 | 4 | 7 => Behaviour::Pay,
         9 => Behaviour::Cancel,

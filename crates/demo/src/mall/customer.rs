@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use mall_sim::{Mall, NewOrder};
 
-use crate::demo::customer_mix::Behaviour;
-use crate::demo::gateway::DemoGateway;
-use crate::demo::visits::VisitOutcome;
-use crate::failure::Failure;
+use crate::customer_mix::Behaviour;
+use crate::error::DemoError;
+use crate::gateway::DemoGateway;
+use crate::visits::VisitOutcome;
 
 /// Customer with an order and a plan.
 pub(super) struct Customer {
@@ -27,7 +27,7 @@ const POLL_EVERY: Duration = Duration::from_millis(300);
 
 impl Customer {
     /// Waits, and then pays, cancels or does nothing.
-    pub(super) async fn decide(self) -> Result<VisitOutcome, Failure> {
+    pub(super) async fn decide(self) -> Result<VisitOutcome, DemoError> {
         match self.behaviour {
             Behaviour::Nothing => Ok(VisitOutcome::Done),
             Behaviour::IgnoreGateway => {
@@ -74,7 +74,7 @@ impl Customer {
 
     /// Opens Alipay's page only after the order was closed, and pays. The payment succeeds because the trade did not
     /// exist when the order closed, so Overdue could not close the trade.
-    async fn pay_after_close(&self) -> Result<VisitOutcome, Failure> {
+    async fn pay_after_close(&self) -> Result<VisitOutcome, DemoError> {
         while self.mall.is_waiting(self.id).await? {
             tokio::time::sleep(POLL_EVERY).await;
         }

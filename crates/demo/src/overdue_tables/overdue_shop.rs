@@ -7,43 +7,50 @@ use std::time::Duration;
 use database::SqlxPool;
 use order::OrderId;
 use shop::{Counts, Item, NewOrder, Stock};
+use store::Audit;
 use tokio::sync::watch;
 
 use super::customer::{Customer, Delay, trades};
-use crate::demo::arrivals::Arrivals;
-use crate::demo::customer_mix::{Behaviour, THINKING_TIME_MAX, behaviour, timeout_s};
-use crate::demo::gateway::{DemoGateway, LedgerCounts};
-use crate::demo::visits::{DemoShop, Visit, VisitCounts};
-use crate::failure::Failure;
+use super::summary::{Outcome, payments_match_orders};
+use crate::arrivals::Arrivals;
+use crate::customer_mix::{Behaviour, THINKING_TIME_MAX, behaviour, timeout_s};
+use crate::error::DemoError;
+use crate::gateway::{DemoGateway, Needs};
+use crate::report::Report;
+use crate::visits::{self, DemoShop, Traffic, Visit, VisitCounts};
 
-/// Number of database connections, which customers and progress queries share.
-pub(super) const CONNECTIONS: usize = 10;
+/// The shop's own service receives the reminders and passes them on to customers. The flags shorten the time of the
+/// reminder, and the wait before Overdue queries a missing trade again, because orders last only seconds.
+const NEEDS: Needs = Needs {
+    event: "order.expiring",
+    flags: &["--remind-before", "3s", "--gateway-look-again-after", "2s"],
+};
 
-/// Simulated shop.
-pub(super) struct OverdueShop {
-    pub(super) pool: SqlxPool,
-    pub(super) gateway: Arc<DemoGateway>,
+/// Simulated shop whose orders are in Overdue's tables.
+pub struct OverdueShop {
+    pool: SqlxPool,
+    gateway: Arc<DemoGateway>,
     /// Prefix of the IDs and SKUs of this run, which separates them from those of other runs.
-    pub(super) prefix: String,
+    prefix: String,
     skus: u32,
     /// IDs of the orders whose reminders have arrived.
     reminded: watch::Receiver<HashSet<String>>,
 }
 
 impl DemoShop for OverdueShop {
-    async fn place_order(&self, number: u32) -> Result<Visit, Failure> {
+    async fn place_order(&self, number: u32) -> Result<Visit, DemoError> {
         let customer = self.customer(number);
         customer.place_order().await?;
         Ok(Box::pin(customer.decide()))
     }
 
-    async fn counts(&self) -> Result<Counts, Failure> {
+    async fn counts(&self) -> Result<Counts, DemoError> {
         Ok(shop::counts(&mut *self.pool.get().await?, &self.prefix).await?)
     }
 
     /// Returns true if no order is pending, no trade can be paid, Overdue has recorded all refunds of the gateways as
     /// succeeded, and every payment has paid an order or was refunded.
-    async fn is_settled(&self, visits: &VisitCounts) -> Result<bool, Failure> {
+    async fn is_settled(&self, visits: &VisitCounts) -> Result<bool, DemoError> {
         let (counts, ledger) = (self.counts().await?, self.gateway.counts());
         let are_refunds_recorded = counts.refunded >= ledger.refunds;
         Ok(counts.pending == 0
@@ -53,21 +60,17 @@ impl DemoShop for OverdueShop {
     }
 }
 
-/// Returns true if there are as many paid orders as payments that were not refunded, and no trade was refunded twice.
-pub(super) fn payments_match_orders(visits: &VisitCounts, counts: Counts, ledger: LedgerCounts) -> bool {
-    let kept_payments = visits.paid_in_shop + ledger.paid;
-    let has_one_refund_per_trade = ledger.refunds == ledger.refunded;
-    counts.paid == kept_payments && has_one_refund_per_trade
-}
-
 impl OverdueShop {
+    /// Size of the connection pool, which customers and progress queries share.
+    pub const CONNECTIONS: usize = 10;
+
+    /// Starts the simulated gateways for this shop.
+    pub async fn start_gateway() -> Result<DemoGateway, DemoError> {
+        DemoGateway::start(NEEDS).await
+    }
+
     /// Creates a shop with more than enough stock of every SKU for all orders.
-    pub(super) async fn open(
-        pool: SqlxPool,
-        gateway: DemoGateway,
-        arrivals: Arrivals,
-        skus: u32,
-    ) -> Result<Self, Failure> {
+    pub async fn open(pool: SqlxPool, gateway: DemoGateway, arrivals: Arrivals, skus: u32) -> Result<Self, DemoError> {
         let id = uuid::Uuid::now_v7().simple().to_string();
         let (prefix, reminded) = (format!("demo-{}-", &id[..12]), collect_reminders(&gateway));
         let shop = Self {
@@ -86,11 +89,37 @@ impl OverdueShop {
         Ok(shop)
     }
 
+    /// Serves the customers, and waits until their orders are settled.
+    pub async fn serve(&self, traffic: &Traffic) -> Result<VisitCounts, DemoError> {
+        visits::serve(self, traffic).await
+    }
+
+    /// Compares orders and stock with the visits and the trades. Overdue's roles must have stopped.
+    pub async fn report(&self, visits: VisitCounts, stock_before: Stock, audit: Audit) -> Result<Report, DemoError> {
+        let mut connection = self.pool.get().await?;
+        let outcome = Outcome {
+            visits,
+            orders: shop::summary(&mut connection, &self.prefix).await?,
+            ledger: self.gateway.counts(),
+            stock_before,
+            stock_after: shop::stock(&mut connection, &self.prefix).await?,
+            revived: shop::revived(&mut connection, &self.prefix).await?,
+            hooks: self.gateway.hooks(),
+            audit,
+        };
+
+        Ok(Report {
+            lines: outcome.summary(),
+            faults: outcome.faults(),
+        })
+    }
+
     fn sku(&self, number: u32) -> String {
         format!("{}sku-{:04}", self.prefix, number % self.skus)
     }
 
-    pub(super) async fn stock(&self) -> Result<Stock, Failure> {
+    /// Returns the total stock of this run's SKUs.
+    pub async fn stock(&self) -> Result<Stock, DemoError> {
         Ok(shop::stock(&mut *self.pool.get().await?, &self.prefix).await?)
     }
 

@@ -98,7 +98,7 @@ mod tests {
     use time::OffsetDateTime;
 
     use super::*;
-    use crate::demo::report;
+    use crate::report;
 
     fn group(ids: &[u64]) -> OrderGroup {
         let order = |id: &u64| WatchedOrder {

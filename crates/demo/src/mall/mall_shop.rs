@@ -1,22 +1,27 @@
 //! Simulated shop with the tables of mall.
 
 use std::convert::Infallible;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use database::SqlxPool;
 use mall_sim::{Line, Mall, NewOrder, Opening};
 use serde_json::Value;
 use shop::Counts;
+use store::Audit;
 use tokio::sync::mpsc::UnboundedReceiver;
 
 use super::customer::Customer;
-use crate::demo::customer_mix::{THINKING_TIME_MAX, behaviour};
-use crate::demo::gateway::DemoGateway;
-use crate::demo::visits::{DemoShop, Visit, VisitCounts};
-use crate::failure::Failure;
+use super::shop_file;
+use super::summary::Outcome;
+use crate::customer_mix::{THINKING_TIME_MAX, behaviour};
+use crate::error::DemoError;
+use crate::gateway::DemoGateway;
+use crate::report::Report;
+use crate::visits::{self, DemoShop, Traffic, Visit, VisitCounts};
 
 /// Shop with the tables of mall.
-pub(super) struct MallShop {
+pub struct MallShop {
     pub(super) mall: Mall,
     pub(super) gateway: Arc<DemoGateway>,
     /// Overdue's own database.
@@ -25,7 +30,7 @@ pub(super) struct MallShop {
 }
 
 impl DemoShop for MallShop {
-    async fn place_order(&self, number: u32) -> Result<Visit, Failure> {
+    async fn place_order(&self, number: u32) -> Result<Visit, DemoError> {
         let (behaviour, order) = (behaviour(number), self.order(number));
         let customer = Customer {
             id: self.mall.create_order(&order).await?,
@@ -38,7 +43,7 @@ impl DemoShop for MallShop {
         Ok(Box::pin(customer.decide()))
     }
 
-    async fn counts(&self) -> Result<Counts, Failure> {
+    async fn counts(&self) -> Result<Counts, DemoError> {
         let mall_sim::Counts {
             waiting,
             paid,
@@ -56,7 +61,7 @@ impl DemoShop for MallShop {
 
     /// Returns true if no order is pending, neither in the shop's tables nor in Overdue's copy of them, no trade can be
     /// paid, and late payments are refunded.
-    async fn is_settled(&self, _: &VisitCounts) -> Result<bool, Failure> {
+    async fn is_settled(&self, _: &VisitCounts) -> Result<bool, DemoError> {
         let (counts, ledger) = (self.counts().await?, self.gateway.counts());
         if counts.pending > 0 || ledger.open > 0 || ledger.paid != counts.paid {
             return Ok(false);
@@ -67,11 +72,43 @@ impl DemoShop for MallShop {
 }
 
 impl MallShop {
+    /// Returns the simulated gateway at which customers pay.
+    pub fn gateway(&self) -> &DemoGateway {
+        &self.gateway
+    }
+
+    /// Writes the shop file that describes the tables to Overdue, and returns its path.
+    pub fn write_shop_file(&self) -> Result<PathBuf, DemoError> {
+        self.gateway.file("mall.toml", &shop_file::text())
+    }
+
+    /// Serves the customers, and waits until their orders are settled.
+    pub async fn serve(&self, traffic: &Traffic) -> Result<VisitCounts, DemoError> {
+        tokio::select! {
+            visits = visits::serve(self, traffic) => visits,
+            Err(error) = self.record_reported_payments(self.gateway.events()) => Err(error),
+        }
+    }
+
+    /// Compares the shop's tables with the visits and the trades. Overdue's roles must have stopped.
+    pub async fn report(&self, visits: VisitCounts, audit: Audit) -> Result<Report, DemoError> {
+        let outcome = Outcome {
+            visits,
+            opening: self.opening,
+            tables: self.mall.reconcile(&self.opening, shop_file::TIMEOUTS).await?,
+            trades: self.gateway.trade_states(),
+            hooks: self.gateway.hooks(),
+            audit,
+        };
+
+        Ok(Report {
+            lines: outcome.summary(),
+            faults: outcome.faults(),
+        })
+    }
+
     /// Records the payments that Overdue reports because their notification was lost, as the shop's own service does.
-    pub(super) async fn record_reported_payments(
-        &self,
-        mut events: UnboundedReceiver<Value>,
-    ) -> Result<Infallible, Failure> {
+    async fn record_reported_payments(&self, mut events: UnboundedReceiver<Value>) -> Result<Infallible, DemoError> {
         while let Some(event) = events.recv().await {
             let id = event["data"]["order_id"].as_str().and_then(|id| id.parse().ok());
             let id = id.ok_or_else(|| anyhow::anyhow!("an event names no order of the shop: {event}"))?;

@@ -7,8 +7,8 @@ use gateway_sim::{HookCounts, State};
 use mall_sim::{Counts, Opening, Reconciliation};
 use store::Audit;
 
-use crate::demo::report::{audit_fault, audit_lines, exceptions, found, verdict};
-use crate::demo::visits::VisitCounts;
+use crate::report::{audit_fault, audit_lines, exceptions, found, verdict};
+use crate::visits::VisitCounts;
 
 /// Maximum time from a deadline to the close. It is in seconds because the shop's tables store whole seconds.
 const CLOSED_WITHIN_S: i64 = 10;
@@ -160,7 +160,7 @@ impl Outcome {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::demo::report;
+    use crate::report;
 
     /// Returns the data of a demo without faults. Of six orders one is paid, another one is paid while the shop gets no
     /// notification, one is cancelled, one is paid after its close, and the others close.

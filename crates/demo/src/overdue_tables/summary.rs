@@ -4,10 +4,9 @@ use gateway_sim::HookCounts;
 use shop::{Counts, Stock, Summary};
 use store::Audit;
 
-use super::overdue_shop::payments_match_orders;
-use crate::demo::gateway::LedgerCounts;
-use crate::demo::report::{audit_fault, audit_lines, exceptions, found, verdict};
-use crate::demo::visits::VisitCounts;
+use crate::gateway::LedgerCounts;
+use crate::report::{audit_fault, audit_lines, exceptions, found, verdict};
+use crate::visits::VisitCounts;
 
 /// Data that is collected at the end of the demo.
 pub(super) struct Outcome {
@@ -115,12 +114,19 @@ impl Outcome {
     }
 }
 
+/// Returns true if there are as many paid orders as payments that were not refunded, and no trade was refunded twice.
+pub(super) fn payments_match_orders(visits: &VisitCounts, counts: Counts, ledger: LedgerCounts) -> bool {
+    let kept_payments = visits.paid_in_shop + ledger.paid;
+    let has_one_refund_per_trade = ledger.refunds == ledger.refunded;
+    counts.paid == kept_payments && has_one_refund_per_trade
+}
+
 #[cfg(test)]
 mod tests {
     use store::Check;
 
     use super::*;
-    use crate::demo::report;
+    use crate::report;
 
     /// Returns the data of a demo without faults. Of ten orders two are paid in the shop, one is paid at a gateway, one
     /// is cancelled but paid, and the others close.

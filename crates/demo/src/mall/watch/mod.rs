@@ -15,17 +15,13 @@ use tokio::sync::Mutex;
 use self::verification::Facts;
 use super::mall_shop::MallShop;
 use super::shop_file::TIMEOUTS;
-use crate::commands::watch::text;
-use crate::demo::arrivals::Arrivals;
-use crate::demo::customer_mix::{Behaviour, behaviour};
-use crate::demo::deployment::Deployment;
-use crate::demo::report::{Report, verdict};
-use crate::demo::visits::{self, DemoShop, Visit, VisitCounts, VisitOutcome};
-use crate::failure::Failure;
-use crate::{servers, watch_report};
+use crate::customer_mix::{Behaviour, behaviour};
+use crate::error::DemoError;
+use crate::report::{Report, verdict};
+use crate::visits::{self, DemoShop, Traffic, Visit, VisitCounts, VisitOutcome};
 
 /// Shop whose job closes unpaid orders.
-struct ShopWithJob {
+pub struct ShopWithJob {
     shop: MallShop,
     /// Overdue's own database.
     client: Client,
@@ -41,46 +37,8 @@ const JOB_WAITS_S: u32 = TIMEOUTS.normal_s + 3;
 /// Time after which a slow customer pays: after the deadline, and before the job.
 const SLOW_PAYMENT: Duration = Duration::from_secs(TIMEOUTS.normal_s as u64 + 1);
 
-/// Number of orders that the printed report lists per difference.
-const ORDERS_PRINTED: u32 = 2;
-
-/// Serves the customers, prints the report of the watch, and compares it with the shop's tables.
-pub(super) async fn play(shop: MallShop, arrivals: Arrivals, deployment: Deployment) -> Result<Report, Failure> {
-    let client = servers::single_client(&deployment.scope.database)?;
-    let shop = ShopWithJob {
-        shop,
-        client,
-        closed_by_job: Mutex::default(),
-    };
-    tokio::select! {
-        visits = visits::serve(&shop, arrivals, &deployment.closing) => visits?,
-        Err(failure) = shop.run_job() => return Err(failure),
-    };
-    let report = async |orders_max| {
-        let report = watch_report::make(
-            &deployment.scope,
-            watch_report::Extent {
-                orders_max,
-                ..Default::default()
-            },
-        )
-        .await?;
-        report.ok_or_else(|| Failure::other("Overdue has not watched"))
-    };
-    // The report is made twice: a short one for printing, and one with all orders for the comparison.
-    let (mut lines, complete) = (text::lines(&report(ORDERS_PRINTED).await?), report(u32::MAX).await?);
-    deployment.stop().await?;
-    let facts = shop.facts(complete.comparison).await?;
-    let faults = facts.faults();
-    let (exact, orders) = (verdict(faults.is_empty()), facts.orders.len());
-    lines.push(format!(
-        "\nThe report, compared with the shop's tables and Alipay's trades: {exact}; {orders} orders"
-    ));
-    Ok(Report { lines, faults })
-}
-
 impl DemoShop for ShopWithJob {
-    async fn place_order(&self, number: u32) -> Result<Visit, Failure> {
+    async fn place_order(&self, number: u32) -> Result<Visit, DemoError> {
         // Customers with these two behaviours pay after the deadline but before the job instead, so that the report has
         // differences to show. All others behave as in the demo without a watch.
         if !matches!(
@@ -107,7 +65,7 @@ impl DemoShop for ShopWithJob {
         }))
     }
 
-    async fn counts(&self) -> Result<Counts, Failure> {
+    async fn counts(&self) -> Result<Counts, DemoError> {
         // The shop stores the closes of its job as cancellations.
         let (counts, closed) = (self.shop.counts().await?, self.closed_by_job.lock().await.len());
         let closed = i64::try_from(closed).unwrap_or(i64::MAX).min(counts.cancelled);
@@ -119,7 +77,7 @@ impl DemoShop for ShopWithJob {
     }
 
     /// Returns true if the job has nothing left to close, and the report of the watch matches the shop's tables.
-    async fn is_settled(&self, _: &VisitCounts) -> Result<bool, Failure> {
+    async fn is_settled(&self, _: &VisitCounts) -> Result<bool, DemoError> {
         if self.shop.mall.has_orders_for_job().await? {
             return Ok(false);
         }
@@ -129,7 +87,40 @@ impl DemoShop for ShopWithJob {
 }
 
 impl ShopWithJob {
-    async fn run_job(&self) -> Result<Infallible, Failure> {
+    /// Adds the job to a shop. `client` connects to Overdue's database.
+    pub fn new(shop: MallShop, client: Client) -> Self {
+        Self {
+            shop,
+            client,
+            closed_by_job: Mutex::default(),
+        }
+    }
+
+    /// Serves the customers while the job runs, and waits until their orders are settled.
+    pub async fn serve(&self, traffic: &Traffic) -> Result<VisitCounts, DemoError> {
+        tokio::select! {
+            visits = visits::serve(self, traffic) => visits,
+            Err(error) = self.run_job() => Err(error),
+        }
+    }
+
+    /// Verifies the result of the watch against the shop's tables. `comparison` must list all orders.
+    pub async fn verify(&self, comparison: Comparison) -> Result<Report, DemoError> {
+        let facts = self.facts(comparison).await?;
+        let faults = facts.faults();
+
+        let line = format!(
+            "\nThe report, compared with the shop's tables and Alipay's trades: {}; {} orders",
+            verdict(faults.is_empty()),
+            facts.orders.len()
+        );
+        Ok(Report {
+            lines: vec![line],
+            faults,
+        })
+    }
+
+    async fn run_job(&self) -> Result<Infallible, DemoError> {
         loop {
             tokio::time::sleep(JOB_EVERY).await;
             let mut closed = self.closed_by_job.lock().await;
@@ -137,7 +128,7 @@ impl ShopWithJob {
         }
     }
 
-    async fn facts(&self, comparison: Comparison) -> Result<Facts, Failure> {
+    async fn facts(&self, comparison: Comparison) -> Result<Facts, DemoError> {
         let closed_by_job = self.closed_by_job.lock().await;
         let trades = self.shop.gateway.trade_states();
         let orders = self.shop.mall.orders(TIMEOUTS).await?;

@@ -30,7 +30,7 @@ mod tests {
     use shop_file::ShopFile;
 
     use super::*;
-    use crate::demo::customer_mix::timeouts;
+    use crate::customer_mix::timeouts;
 
     #[test]
     fn only_the_minutes_differ_from_the_file_for_users() {

@@ -9,10 +9,10 @@ use order::{LatePayments, OrderId, OrderStatus};
 use shop::{NewOrder, OrderError, OrderOptions};
 use tokio::sync::watch;
 
-use crate::demo::customer_mix::Behaviour;
-use crate::demo::gateway::DemoGateway;
-use crate::demo::visits::VisitOutcome;
-use crate::failure::Failure;
+use crate::customer_mix::Behaviour;
+use crate::error::DemoError;
+use crate::gateway::DemoGateway;
+use crate::visits::VisitOutcome;
 
 const STRIPE: &str = "stripe";
 
@@ -77,7 +77,7 @@ const POLL_EVERY: Duration = Duration::from_millis(500);
 
 impl Customer {
     /// Creates the order and its trades.
-    pub(super) async fn place_order(&self) -> Result<(), Failure> {
+    pub(super) async fn place_order(&self) -> Result<(), DemoError> {
         let order = &self.order;
         let mut connection = self.pool.get().await?;
         if matches!(self.delay, Delay::UntilClosed) {
@@ -129,7 +129,7 @@ impl Customer {
     }
 
     /// Waits, and then pays, cancels or does nothing.
-    pub(super) async fn decide(mut self) -> Result<VisitOutcome, Failure> {
+    pub(super) async fn decide(mut self) -> Result<VisitOutcome, DemoError> {
         let mut outcome_if_paid = VisitOutcome::PaidInShop;
         match &mut self.delay {
             Delay::Thinking(_) if !self.behaviour.acts() => {}
@@ -170,7 +170,7 @@ impl Customer {
         }
     }
 
-    async fn pay_after_close(&self) -> Result<VisitOutcome, Failure> {
+    async fn pay_after_close(&self) -> Result<VisitOutcome, DemoError> {
         tokio::time::sleep(self.order.payment_timeout).await;
         let NewOrder {
             id,
@@ -190,7 +190,7 @@ impl Customer {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::demo::customer_mix::behaviour;
+    use crate::customer_mix::behaviour;
 
     #[test]
     fn each_behaviour_meets_each_kind_of_trade() {

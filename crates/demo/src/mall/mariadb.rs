@@ -8,11 +8,11 @@ use std::time::{Duration, Instant};
 use tokio::net::UnixStream;
 use tokio::process::{Child, Command};
 
-use crate::failure::Failure;
+use crate::error::DemoError;
 
 /// Server with a folder of its own, which listens on a Unix-domain socket there. It ends and the folder is deleted when
 /// this process ends, however that happens.
-pub(super) struct PrivateMariaDb {
+pub struct PrivateMariaDb {
     folder: PathBuf,
     /// Shell that runs the script. Its standard input is open for as long as the server is needed.
     shell: Child,
@@ -50,9 +50,9 @@ const START_MAX: Duration = Duration::from_mins(1);
 
 impl PrivateMariaDb {
     /// Starts a server with an empty database.
-    pub(super) async fn start() -> Result<Self, Failure> {
+    pub async fn start() -> Result<Self, DemoError> {
         if let Some(program) = missing_program(&std::env::var("PATH").unwrap_or_default()) {
-            return Err(Failure::settings(format!(
+            return Err(DemoError::Settings(format!(
                 "{program} is missing, but the shop's tables need it: install MariaDB (Debian: `sudo apt-get install \
                  mariadb-server-core mariadb-client-core`), or set OVERDUE_SHOP_DATABASE_URL to an empty MySQL or \
                  MariaDB database"
@@ -83,7 +83,7 @@ impl PrivateMariaDb {
     }
 
     /// Returns the URL of the database.
-    pub(super) fn url(&self) -> String {
+    pub fn url(&self) -> String {
         format!(
             "mysql://root@localhost/mall?sslmode=disable&socket={}",
             self.socket().display()
@@ -91,7 +91,7 @@ impl PrivateMariaDb {
     }
 
     /// Stops the server and deletes its folder.
-    pub(super) async fn stop(mut self) {
+    pub async fn stop(mut self) {
         drop(self.shell.stdin.take());
         let _ = self.shell.wait().await;
     }
@@ -100,7 +100,7 @@ impl PrivateMariaDb {
         self.folder.join("socket")
     }
 
-    async fn wait_until_ready(&self) -> Result<(), Failure> {
+    async fn wait_until_ready(&self) -> Result<(), DemoError> {
         let limit = Instant::now() + START_MAX;
         while UnixStream::connect(self.socket()).await.is_err() {
             if self.folder.join("ended").exists() || Instant::now() > limit {

@@ -1,0 +1,119 @@
+//! `overdue demo --shop mall` and `--watch`. The functions nest: each sets up one resource (the database server, the
+//! tables, Overdue's roles), calls the next, and cleans up.
+
+use broker::Broker;
+use database::Purpose;
+use demo::mall::{MallDatabase, MallShop, PrivateMariaDb, ShopWithJob, wait_for_search};
+use demo::{Arrivals, Report, preflight};
+
+use super::args::Args;
+use super::deployment::Deployment;
+use super::preparation::{prepare_servers, reject_other_machine};
+use crate::commands::watch::text;
+use crate::failure::Failure;
+use crate::output::print;
+use crate::servers;
+use crate::settings::{ShopDatabaseSettings, ShopSettings};
+use crate::watch_report::{self, Extent};
+
+/// Number of orders that the printed report of a watch lists per group.
+const ORDERS_PRINTED: u32 = 2;
+
+/// Runs the shop in the configured database, or else in a temporary MariaDB server.
+pub(super) async fn run(args: &Args) -> Result<Report, Failure> {
+    let broker = prepare_servers(args).await?;
+    let url = args.shop_database.mysql_url()?;
+    if let Some(url) = &url {
+        reject_other_machine(args, url.is_local(), &url.address())?;
+    }
+    preflight::reject_other_shop(&servers::single_client(&args.database)?).await?;
+
+    if url.is_some() {
+        return run_in_database(args, &broker, args.shop_database.clone()).await;
+    }
+
+    print("Starting MariaDB for the shop's tables.");
+    let mariadb = PrivateMariaDb::start().await?;
+    let report = run_in_database(args, &broker, ShopDatabaseSettings::at(&mariadb.url())).await;
+    mariadb.stop().await;
+    report
+}
+
+/// Runs the shop in an empty database, and deletes its tables at the end.
+async fn run_in_database(args: &Args, broker: &Broker, settings: ShopDatabaseSettings) -> Result<Report, Failure> {
+    let url = settings
+        .mysql_url()?
+        .ok_or_else(|| Failure::other("the database of the shop has no URL"))?;
+    let database = MallDatabase::connect(&url).await?;
+
+    let report = run_shop(args, broker, settings, &database).await;
+    let cleanup = database.clean_up().await;
+
+    // If both have failed, the error of the demo is the more useful one.
+    let report = report?;
+    cleanup?;
+    Ok(report)
+}
+
+/// Opens the shop, starts Overdue's roles, and runs the chosen scenario.
+async fn run_shop(
+    args: &Args,
+    broker: &Broker,
+    settings: ShopDatabaseSettings,
+    database: &MallDatabase,
+) -> Result<Report, Failure> {
+    let arrivals = Arrivals::of(args.orders);
+    let pool = servers::pool(&args.database, 1, Purpose::Shop)?;
+    let shop = database.open_shop(pool, arrivals, args.skus).await?;
+
+    let settings = ShopSettings::described_by(shop.write_shop_file()?, settings)?;
+    let deployment = Deployment::start(args, broker, shop.gateway(), settings).await?;
+    wait_for_search(servers::single_client(&args.database)?).await?;
+
+    let report = if args.watch {
+        watch_orders(shop, arrivals, deployment).await?
+    } else {
+        close_orders(shop, arrivals, deployment).await?
+    };
+
+    // The orders are deleted with the shop, so the next process may use another location of orders.
+    store::reset_order_location(&servers::single_client(&args.database)?, true).await?;
+    Ok(report)
+}
+
+/// Scenario in which Overdue closes the orders.
+async fn close_orders(shop: MallShop, arrivals: Arrivals, deployment: Deployment) -> Result<Report, Failure> {
+    print("Overdue warns of payments that the shop has missed, and of trades that Alipay cannot find yet.");
+    let visits = shop.serve(&deployment.traffic(arrivals)).await?;
+
+    let audit = deployment.audit().await?;
+    deployment.stop().await?;
+
+    Ok(shop.report(visits, audit).await?)
+}
+
+/// Scenario in which the shop's cron job closes the orders, and Overdue only watches.
+async fn watch_orders(shop: MallShop, arrivals: Arrivals, deployment: Deployment) -> Result<Report, Failure> {
+    let shop = ShopWithJob::new(shop, servers::single_client(&deployment.scope.database)?);
+    shop.serve(&deployment.traffic(arrivals)).await?;
+
+    // A short report is printed, and one with all orders is verified.
+    let mut lines = text::lines(&report_of_watch(&deployment, ORDERS_PRINTED).await?);
+    let complete = report_of_watch(&deployment, u32::MAX).await?;
+    deployment.stop().await?;
+
+    let verification = shop.verify(complete.comparison).await?;
+    lines.extend(verification.lines);
+    Ok(Report { lines, ..verification })
+}
+
+async fn report_of_watch(deployment: &Deployment, orders_max: u32) -> Result<watch::Report, Failure> {
+    let extent = Extent {
+        orders_max,
+        ..Extent::default()
+    };
+
+    watch_report::make(&deployment.scope, extent)
+        .await?
+        .ok_or_else(|| Failure::other("Overdue has not watched"))
+}
