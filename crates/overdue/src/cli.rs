@@ -6,15 +6,15 @@ use clap::builder::styling::{AnsiColor, Styles};
 use clap::{CommandFactory, Parser, Subcommand};
 
 use crate::commands::{
-    audit, console_password, gateway, healthcheck, late_payments, manual, migrate, notify, order, parked, prune,
-    publish, refunds, shop, stock, timer, topology, vectors, watch, webhook,
+    audit, console_password, doctor, gateway, healthcheck, late_payments, manual, migrate, notify, order, parked,
+    prune, publish, refunds, shop, stock, timer, topology, vectors, watch, webhook,
 };
 use crate::failure::{EXIT_CODES, Failure};
 use crate::installed::Invocation;
 use crate::private_servers::supervisor;
 use crate::settings::env::{self, ArgExt as _};
 use crate::settings::{AuthoritySettings, LogSettings, SETTINGS_DIR};
-use crate::{demo, dev, doctor, effective_settings, run, setup};
+use crate::{demo, dev, effective_settings, run, setup};
 
 /// Location of the pages that messages name.
 const MANUAL: &str = "Manual:

@@ -8,6 +8,7 @@ use broker::{BrokerError, ManagementError, PublishError};
 use connector::{ConnectorError, ErrorKind};
 use database::{DatabaseError, SchemaError, means_busy};
 use demo::DemoError;
+use doctor::DoctorError;
 use shop::{OrderError, SqlError};
 use store::{StoreError, WATCHING};
 
@@ -195,26 +196,24 @@ impl From<OrderError> for Failure {
 
 impl From<SqlError> for Failure {
     fn from(error: SqlError) -> Self {
+        let message = doctor::describe_sql_error(&error);
         let is_outage = is_outage(&error);
-        let Some(refusal) = error.as_database_error() else {
+        let Some(server_error) = error.as_database_error() else {
             return Self {
                 is_outage,
-                ..Self::new(Kind::Unreachable, format!("database: {error}"))
+                ..Self::new(Kind::Unreachable, message)
             };
         };
-        // Only the message is used, because sqlx's own text adds the line of PostgreSQL's source code that raised the
-        // error.
-        let message = refusal.message();
-        let advice = "docs/database-roles.sql lists the rights that each role needs";
-        // 42501 is a missing right. Overdue's SQL functions raise the others, with a message for users: an invalid
-        // timer (OV004), a view with two rows for one key (OV006), a change during a watch (OV007), unwritten stock
-        // (OV008).
-        match refusal.code().as_deref() {
-            Some("42501") => Self::new(Kind::Unreachable, format!("database: {message}; {advice}")),
-            Some("OV004" | "OV006" | "OV007" | "OV008") => Self::negative(message),
+
+        match server_error.code().as_deref() {
+            // A privilege is missing.
+            Some("42501") => Self::new(Kind::Unreachable, message),
+            // Overdue's SQL functions raise these with a message for users: an invalid timer (OV004), a view with two
+            // rows for one key (OV006), a change during a watch (OV007), unwritten stock (OV008).
+            Some("OV004" | "OV006" | "OV007" | "OV008") => Self::negative(server_error.message()),
             _ => Self {
                 is_outage,
-                ..Self::other(format!("database: {message}"))
+                ..Self::other(message)
             },
         }
     }
@@ -285,6 +284,20 @@ impl From<DemoError> for Failure {
             DemoError::Order(error) => error.into(),
             DemoError::Store(error) => error.into(),
             DemoError::Other(error) => error.into(),
+        }
+    }
+}
+
+impl From<DoctorError> for Failure {
+    fn from(error: DoctorError) -> Self {
+        match error {
+            DoctorError::CopiedDatabase(message) => Self::settings(message),
+            DoctorError::ForeignVhost(message) => Self::new(Kind::Mismatch, message),
+            DoctorError::CannotMark(message) => Self::negative(message),
+            DoctorError::Broker(error) => error.into(),
+            DoctorError::Database(error) => error.into(),
+            DoctorError::Sql(error) => error.into(),
+            DoctorError::Store(error) => error.into(),
         }
     }
 }

@@ -2,20 +2,17 @@
 
 mod cli;
 mod commands;
-mod copied_database;
 mod demo;
 mod dev;
-mod doctor;
+mod diagnosis;
 mod effective_settings;
 mod evidence_text;
 mod failure;
-mod gateway_checks;
 mod gateways;
 mod installed;
 mod log_filter;
 mod order_location;
 mod output;
-mod ownership;
 mod private_servers;
 mod renewed_gateway;
 mod run;

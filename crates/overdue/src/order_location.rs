@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use connector::Connector;
 use database::Client;
+use doctor::copied_database::register_services;
 use order::LatePayments;
 use remote::{OrderBackend, RemoteStore, ShopService, ShopServiceSettings, TableBackend};
 use signed::Environment;
 use store::{OrderStore, PostgresStore, RemoteOrderTable, ServiceKind};
 use watch::OrderReader;
 
-use crate::copied_database::register_services;
 use crate::failure::Failure;
 use crate::servers;
 use crate::settings::{DatabaseSettings, ShopSettings};

@@ -8,9 +8,9 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use comfy_table::{Row, Table, presets};
+pub(crate) use doctor::escape;
 use serde::Serialize;
 use serde_json::json;
-use support::text;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
@@ -25,19 +25,6 @@ pub(crate) fn print_json_lines() {
 /// Prints a line to standard output.
 pub(crate) fn print(line: impl Display) {
     let _ = writeln!(stdout(), "{line}");
-}
-
-/// Escapes control characters and invisible characters, so that a text from outside cannot control the terminal or be
-/// shown out of order.
-pub(crate) fn escape(text: &str) -> String {
-    let escaped = |c: char| {
-        if text::is_unprintable(c) {
-            c.escape_unicode().to_string()
-        } else {
-            c.to_string()
-        }
-    };
-    text.chars().map(escaped).collect()
 }
 
 /// Prints JSON to standard output, with line breaks.

@@ -7,7 +7,7 @@ use store::{Mode, WatchRecords};
 use support::finding::{Diagnosis, Evidence, Finding};
 use watch::{Report, ReportRequest};
 
-use crate::doctor::{self, Scope};
+use crate::diagnosis::{self, Scope};
 use crate::failure::Failure;
 use crate::order_location::OrderLocation;
 use crate::servers;
@@ -76,7 +76,7 @@ pub(crate) async fn make(
             findings,
             unchecked,
             ..
-        } = doctor::examine(scope, false).boxed().await?;
+        } = diagnosis::examine(scope, false).boxed().await?;
         let not_verified = unchecked
             .into_iter()
             .map(|text| Finding::new("deployment", text, "overdue doctor"))

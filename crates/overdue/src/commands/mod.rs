@@ -1,10 +1,11 @@
-//! The subcommands of `overdue`, except `run`, `doctor`, `setup`, `settings`, `dev` and `demo`, which are modules
+//! The subcommands of `overdue`, except `run`, `setup`, `settings`, `dev` and `demo`, which are modules
 //! beside this one. `cli.rs` calls them. The private modules are parts of `publish` (`id_list`, `csv_quotes`) and of
 //! `shop` (`shop_service`, whose report `gateway` also uses).
 
 pub(crate) mod audit;
 pub(crate) mod console_password;
 mod csv_quotes;
+pub(crate) mod doctor;
 pub(crate) mod gateway;
 pub(crate) mod healthcheck;
 mod id_list;

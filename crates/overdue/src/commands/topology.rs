@@ -1,12 +1,12 @@
 //! `overdue topology`: creates, verifies and prints the exchanges, queues and bindings in RabbitMQ. `declare` and
-//! `claim` also mark the virtual host as belonging to this database (see `ownership.rs`).
+//! `claim` also mark the virtual host as belonging to this database (see [`ownership`]).
 
 use broker::Topology;
 use clap::Subcommand;
+use doctor::ownership;
 
 use crate::failure::Failure;
 use crate::output::{print, print_to_stderr};
-use crate::ownership;
 use crate::servers;
 use crate::settings::{BrokerSettings, DatabaseSettings, LaneSettings, ManagementSettings, WebhookSettings};
 
@@ -100,7 +100,9 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
                 broker.vhost()
             ));
             let marked = match client {
-                Some(Ok(client)) => ownership::mark(&client, &broker, &topology).await,
+                Some(Ok(client)) => ownership::mark(&client, &broker, &topology)
+                    .await
+                    .map_err(Failure::from),
                 Some(Err(failure)) => Err(failure),
                 None => Ok(()),
             };

@@ -5,20 +5,21 @@ use std::time::{Duration, Instant};
 use broker::Broker;
 use clap::Parser;
 use demo::{Arrivals, DemoGateway, Traffic};
+use doctor::ownership;
 use store::Audit;
 use tokio_util::sync::CancellationToken;
 
 use super::args::Args;
 use super::progress_line::ProgressLine;
-use crate::doctor::Scope;
+use crate::diagnosis::Scope;
 use crate::failure::Failure;
 use crate::output::print;
 use crate::run::{REPORT_EVERY, Roles, SHUTDOWN_TIMEOUT, retry_during_short_outage, watch_signals};
+use crate::servers;
 use crate::settings::{
     GatewaySettings, HttpSettings, LaneSettings, ModeSettings, ReminderSettings, Role, RoleSettings, ShopSettings,
     Tuning, WebhookSettings, defaults, env,
 };
-use crate::{ownership, servers};
 
 /// Running roles.
 pub(super) struct Deployment {

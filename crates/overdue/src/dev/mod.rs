@@ -7,6 +7,7 @@ mod summary;
 mod variables;
 
 use anyhow::Context as _;
+use doctor::ownership;
 use local::{Profile, Servers, State};
 use tokio_util::sync::CancellationToken;
 
@@ -17,8 +18,8 @@ use crate::failure::Failure;
 use crate::output::print;
 use crate::private_servers::PrivateServers;
 use crate::run::{self, Roles, retry_during_short_outage, watch_signals};
+use crate::servers;
 use crate::telemetry::log_panics;
-use crate::{ownership, servers};
 
 pub(crate) async fn run(args: Args) -> Result<(), Failure> {
     match args.action {
@@ -143,7 +144,8 @@ async fn prepare_servers(run: &run::Args) -> Result<(), Failure> {
     let topology = run.roles.webhooks.topology(&run.lanes.lanes())?;
     let broker = servers::broker(&run.roles.broker, "dev").await?;
     broker::declare(&topology, &broker).await?;
-    ownership::mark(&servers::single_client(database)?, &broker, &topology).await
+    ownership::mark(&servers::single_client(database)?, &broker, &topology).await?;
+    Ok(())
 }
 
 /// Prints shell commands that replace the shell's settings by those of the running `overdue dev`.

@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use broker::{Broker, Topology};
 use database::{Purpose, SqlxPool};
+use doctor::copied_database::register_services;
+use doctor::ownership;
 use relay::Relay;
 use store::{Mode, ServiceKind};
 use tokio::sync::watch;
@@ -13,11 +15,10 @@ use super::context::Context;
 use super::mode::ProcessMode;
 use super::server_wait::retry_during_outage;
 use super::{late_payments, mode};
-use crate::copied_database::register_services;
 use crate::failure::Failure;
 use crate::gateways::agree;
+use crate::servers;
 use crate::settings::{DatabaseSettings, Role};
-use crate::{ownership, servers};
 
 /// Requirements for the broker: it has the queues and exchanges that the roles use, and belongs to this database.
 pub(super) struct BrokerRequirements {

@@ -1,11 +1,11 @@
 //! `overdue gateway check`: tests the credentials at their gateways. It needs no database and changes nothing.
 
+use doctor::gateway_checks::Accounts;
 use order::Trade;
 use support::finding::{Evidence, Finding};
 
 use crate::evidence_text;
 use crate::failure::Failure;
-use crate::gateway_checks::Accounts;
 use crate::gateways::gateways;
 use crate::output::print;
 use crate::settings::GatewaySettings;

@@ -8,6 +8,7 @@ use std::io::{IsTerminal, Write, stderr, stdin};
 use broker::Publisher;
 use clap::Subcommand;
 use database::Purpose;
+use doctor::ownership;
 use order::ParkReason;
 use store::{PARKED_RETENTION, ParkedState, ParkedTable};
 use tokio_util::sync::CancellationToken;
@@ -16,7 +17,6 @@ use worker::{BulkProgress, ParkedRecorder, RequeueResult};
 use self::selection::Selection;
 use crate::failure::Failure;
 use crate::output::{print, print_to_stderr};
-use crate::ownership;
 use crate::servers;
 use crate::settings::{BrokerSettings, DatabaseSettings};
 

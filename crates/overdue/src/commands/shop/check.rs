@@ -3,13 +3,13 @@
 use std::path::Path;
 
 use connector::{Connector, PlannedStatement, Report, Severity, Trial};
+use doctor::gateway_checks::{Accounts, verify_paid_orders};
 use order::{Deadline, OrderId};
 use support::finding::Finding;
 
 use super::row_table::row_table;
 use crate::evidence_text;
 use crate::failure::Failure;
-use crate::gateway_checks::{Accounts, verify_paid_orders};
 use crate::gateways::gateways;
 use crate::output::{escape, print};
 use crate::settings::GatewaySettings;

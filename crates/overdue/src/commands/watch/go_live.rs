@@ -7,7 +7,7 @@ use store::{Mode, Processes};
 use support::finding::Finding;
 
 use super::text;
-use crate::doctor::Scope;
+use crate::diagnosis::Scope;
 use crate::failure::Failure;
 use crate::output::print;
 use crate::settings::{HumanDuration, positive};

@@ -4,7 +4,7 @@ pub(crate) mod go_live;
 mod start;
 pub(crate) mod text;
 
-use crate::doctor::Scope;
+use crate::diagnosis::Scope;
 use crate::failure::Failure;
 use crate::output::{print, print_json};
 use crate::settings::{DatabaseSettings, HumanDuration, positive};

@@ -7,7 +7,7 @@ use order::Deadline;
 use support::finding::Finding;
 use time::OffsetDateTime;
 
-use crate::failure::Failure;
+use crate::error::DoctorError;
 
 /// Difference between the clocks above which there is a finding. A difference of up to five minutes affects only the
 /// times in logs. With a larger one, the process settles nothing (`order::compare_clocks`).
@@ -19,32 +19,67 @@ const COMPARISONS_MAX: u32 = 5;
 /// Duration of a query of the clock that is short enough to make further comparisons unnecessary.
 const SHORT_QUERY: Duration = Duration::from_millis(100);
 
-/// Adds a finding if the clocks of this machine and of the database differ. Returns the database's time, and the
-/// `Instant` at which it was read, from which the caller can compute the database's time later.
+/// A reading of the database's clock, from which its later time can be computed.
+#[derive(Clone, Copy)]
+pub(crate) struct DatabaseClock {
+    time: OffsetDateTime,
+    read_at: Instant,
+}
+
+impl DatabaseClock {
+    pub(crate) fn now(self) -> OffsetDateTime {
+        self.time + self.read_at.elapsed()
+    }
+}
+
+/// Readings of both clocks, taken during one query.
+#[derive(Clone, Copy)]
+struct Comparison {
+    database: DatabaseClock,
+    local_time: OffsetDateTime,
+    round_trip: Duration,
+}
+
+/// Adds a finding if the clocks of this machine and of the database differ, and returns the database's clock.
 ///
-/// On a slow machine the two clocks are read seconds apart, so the shortest of several queries decides.
-pub(super) async fn compare_clocks(
+/// On a slow machine the two clocks are read seconds apart, so the fastest of several queries decides.
+pub(crate) async fn compare_clocks(
     connection: &mut SqlxConnection,
     findings: &mut Vec<Finding>,
-) -> Result<(OffsetDateTime, Instant), Failure> {
-    // Duration of the shortest query, this machine's time in the middle of it, and the database's time.
-    let mut shortest: Option<(Duration, OffsetDateTime, OffsetDateTime)> = None;
-    let mut last_reading = None;
-    for _ in 0..COMPARISONS_MAX {
-        let (before, started) = (OffsetDateTime::now_utc(), Instant::now());
-        let now = database::read_clock(connection).await?;
-        let took = started.elapsed();
-        last_reading = Some((now, Instant::now()));
-        if shortest.is_none_or(|(shortest, ..)| took < shortest) {
-            // The database read its clock at some moment during the query; the middle is the best estimate.
-            shortest = Some((took, before + took / 2, now));
-        }
-        if took < SHORT_QUERY {
+) -> Result<DatabaseClock, DoctorError> {
+    let mut latest = read_clocks(connection).await?;
+    let mut fastest = latest;
+
+    for _ in 1..COMPARISONS_MAX {
+        if latest.round_trip < SHORT_QUERY {
             break;
         }
+
+        latest = read_clocks(connection).await?;
+        if latest.round_trip < fastest.round_trip {
+            fastest = latest;
+        }
     }
-    findings.extend(shortest.and_then(|(took, here, there)| skew(here, there, took / 2)));
-    Ok(last_reading.unwrap_or_else(|| (OffsetDateTime::now_utc(), Instant::now())))
+
+    findings.extend(skew(fastest.local_time, fastest.database.time, fastest.round_trip / 2));
+    Ok(latest.database)
+}
+
+async fn read_clocks(connection: &mut SqlxConnection) -> Result<Comparison, DoctorError> {
+    let sent_at = OffsetDateTime::now_utc();
+    let started = Instant::now();
+    let time = database::read_clock(connection).await?;
+    let round_trip = started.elapsed();
+
+    Ok(Comparison {
+        database: DatabaseClock {
+            time,
+            read_at: Instant::now(),
+        },
+        // The database read its clock at some moment during the query; the middle is the best estimate.
+        local_time: sent_at + round_trip / 2,
+        round_trip,
+    })
 }
 
 /// Returns a finding if this machine's time (`here`) and the database's (`there`) differ by more than `SKEW_MAX`.

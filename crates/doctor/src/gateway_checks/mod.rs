@@ -4,6 +4,6 @@ mod accounts;
 mod paid_orders;
 mod recorded_trades;
 
-pub(crate) use self::accounts::Accounts;
-pub(crate) use self::paid_orders::verify_paid_orders;
-pub(crate) use self::recorded_trades::verify_recorded_trades;
+pub use self::accounts::Accounts;
+pub use self::paid_orders::verify_paid_orders;
+pub use self::recorded_trades::verify_recorded_trades;

@@ -1,21 +1,18 @@
 //! Facts about a deployment that its operator should know, and that are no faults.
 
-use database::Client;
 use store::{LatePaymentRule, Mode};
 use support::finding::Finding;
 
-use crate::settings::{LatePaymentSettings, RetentionSettings};
+use crate::deployment::Deployment;
 
 /// Number of settled orders from which a note suggests setting `OVERDUE_KEEP_ORDERS`.
 const MANY_ORDERS: i64 = 1_000_000;
 
-/// Returns the notes about a database. Errors are ignored, because `database.rs` reports them as findings.
-pub(super) async fn of_deployment(
-    client: &Client,
-    late_payments: LatePaymentSettings,
-    retention: RetentionSettings,
-) -> Vec<Finding> {
+/// Returns the notes about a database. Errors are ignored, because `postgresql.rs` reports them as findings.
+pub(crate) async fn of_deployment(deployment: &Deployment<'_>) -> Vec<Finding> {
+    let client = &deployment.client;
     let mut notes = Vec::new();
+
     if Mode::of(client).await == Ok(Mode::Watching) {
         notes.push(Finding::new(
             "deployment",
@@ -23,14 +20,21 @@ pub(super) async fn of_deployment(
             "see `overdue watch`",
         ));
     }
+
     if let Ok((registered, _)) = LatePaymentRule::registered(client).await
-        && registered != late_payments.rule()
+        && registered != deployment.late_payments
     {
-        let problem = format!("follow {}, not {late_payments}", LatePaymentSettings::of(registered));
+        let describe = deployment.describe_rule;
+        let problem = format!(
+            "follow {}, not {}",
+            describe(registered),
+            describe(deployment.late_payments)
+        );
         let advice = "a process with these settings starts only if no other runs, and then changes the rule";
         notes.push(Finding::new("late payments", problem, advice));
     }
-    if retention.keep_orders.is_none() && store::keeps_settled_orders(client, MANY_ORDERS).await == Ok(true) {
+
+    if !deployment.has_retention && store::keeps_settled_orders(client, MANY_ORDERS).await == Ok(true) {
         let advice =
             "set OVERDUE_KEEP_ORDERS for the sweep; `overdue prune --dry-run --keep-orders 90days` counts first";
         notes.push(Finding::new(
@@ -39,5 +43,6 @@ pub(super) async fn of_deployment(
             advice,
         ));
     }
+
     notes
 }

@@ -3,81 +3,64 @@
 
 use std::time::Duration;
 
+use connector::GatewayName;
 use database::{Client, SqlxConnection};
 use store::{
-    GatewayEntry, MissingStock, OrderStore, PageRequest, ParkedGroup, ParkedTable, Processes, Sightings,
-    StoppedEndpoint, StoppedEndpoints, StoreError,
+    MissingStock, OrderStore, PageRequest, ParkedGroup, ParkedTable, Processes, Sightings, StoppedEndpoint,
+    StoppedEndpoints, StoreError,
 };
 use support::finding::Finding;
 
-use crate::failure::Failure;
-use crate::order_location::OrderLocation;
-use crate::output::escape;
-use crate::settings::GatewayName;
+use crate::deployment::Deployment;
+use crate::error::DoctorError;
+use crate::escape::{escape, escaped};
 
 /// Maximum age of a row in the outbox.
 const OUTBOX_AGE_MAX: Duration = Duration::from_secs(60);
 
-/// Settings of this process that are compared with those of the processes in the database.
-pub(super) struct LocalSettings<'a> {
-    pub(super) gateways: &'a [GatewayEntry],
-    /// Payment gateway of orders without a row in `payments`. `None` means that it is not set here.
-    pub(super) default_gateway: Option<GatewayName>,
-    /// True if the settings name a file of webhook endpoints.
-    pub(super) has_endpoints: bool,
-    pub(super) orders: &'a OrderLocation,
-}
-
 /// Adds a finding for each fault that the contents of the database show.
-pub(super) async fn examine_contents(
+pub(crate) async fn examine_contents(
     connection: &mut SqlxConnection,
-    client: &Client,
-    settings: &LocalSettings<'_>,
+    deployment: &Deployment<'_>,
     findings: &mut Vec<Finding>,
-) -> Result<(), Failure> {
+) -> Result<(), DoctorError> {
+    let client = &deployment.client;
+
     findings.extend(store::missing_indexes(client).await?);
-    findings.extend(process_findings(client, settings).await?);
+    findings.extend(process_findings(client, deployment).await?);
     findings.extend(overdue_outbox(connection).await?);
     findings.extend(missing_stock(client).await?);
     findings.extend(overdue_work(client).await?);
     findings.extend(stopped_endpoints(client).await?);
     let has_leader = store::has_sweep_leader(client).await?;
-    match sweep(&*settings.orders.store(client), has_leader).await {
+    match sweep(&*deployment.orders.store, has_leader).await {
         Ok(finding) => findings.extend(finding),
         // With remote orders, a failed listing is not an error here, because it has two expected causes. The shop may
         // be unreachable, which `shop.rs` reports. Or Overdue is watching, and the database refuses the copies of
         // orders that the listing writes.
-        Err(_) if settings.orders.shop().is_some() => findings.extend(missing_sweep(has_leader)),
+        Err(_) if deployment.orders.location.is_remote() => findings.extend(missing_sweep(has_leader)),
         Err(error) => return Err(error.into()),
     }
     findings.extend(parked_messages(client).await?);
-    findings.extend(gateway_findings(client, settings).await?);
+    findings.extend(gateway_findings(client, deployment).await?);
     findings.extend(stuck_refunds(client).await?);
     Ok(())
 }
 
-/// Escapes the problem, which may quote texts from the database.
-pub(super) fn escaped(finding: Finding) -> Finding {
-    Finding {
-        problem: escape(&finding.problem),
-        ..finding
-    }
-}
-
 /// Findings about the running processes, their circuit breakers and gateways, the setup of the database, the location
 /// of the orders, and held orders.
-async fn process_findings(client: &Client, settings: &LocalSettings<'_>) -> Result<Vec<Finding>, Failure> {
+async fn process_findings(client: &Client, deployment: &Deployment<'_>) -> Result<Vec<Finding>, DoctorError> {
     let mut findings = Vec::new();
-    if let Some(conflict) = store::order_location_conflict(client, settings.orders.registered()).await? {
+    if let Some(conflict) = store::order_location_conflict(client, deployment.orders.location.clone()).await? {
         let advice =
             "correct the settings: no process starts with them, because it would query the wrong location for orders";
         findings.push(Finding::new("order store", conflict.to_string(), advice));
     }
     let processes = Processes::new(client.clone()).all().await?;
-    let mut of_store = store::process_findings(&processes, settings.has_endpoints);
+    let mut of_store = store::process_findings(&processes, deployment.has_endpoints);
     of_store.extend(store::circuit_findings(&processes));
     of_store.extend(store::setup_findings(client).await?);
-    if settings.orders.registered().is_remote() {
+    if deployment.orders.location.is_remote() {
         of_store.extend(store::remote_order_findings(client).await?);
         of_store.extend(Sightings::new(client.clone()).clock().await?.finding());
     }
@@ -97,7 +80,7 @@ async fn process_findings(client: &Client, settings: &LocalSettings<'_>) -> Resu
 
 /// Returns a finding if rows wait in the outbox for too long. Events that a queue has refused do not count, because the
 /// findings about the broker report them.
-async fn overdue_outbox(connection: &mut SqlxConnection) -> Result<Option<Finding>, Failure> {
+async fn overdue_outbox(connection: &mut SqlxConnection) -> Result<Option<Finding>, DoctorError> {
     let (_, backlog) = relay::refused_events(connection).await?;
     let age = Duration::try_from_secs_f64(backlog.oldest_age_s).unwrap_or_default();
     let finding = || {
@@ -108,7 +91,7 @@ async fn overdue_outbox(connection: &mut SqlxConnection) -> Result<Option<Findin
     Ok((age > OUTBOX_AGE_MAX).then(finding))
 }
 
-async fn missing_stock(client: &Client) -> Result<Vec<Finding>, Failure> {
+async fn missing_stock(client: &Client) -> Result<Vec<Finding>, DoctorError> {
     let finding = |MissingStock { order, items }: MissingStock| {
         let items = escape(&items);
         let problem = format!("was paid after its stock had been released, and this stock is missing now: {items}");
@@ -122,7 +105,7 @@ async fn missing_stock(client: &Client) -> Result<Vec<Finding>, Failure> {
 }
 
 /// Findings about orders and timers that are past their time.
-async fn overdue_work(client: &Client) -> Result<Vec<Finding>, Failure> {
+async fn overdue_work(client: &Client) -> Result<Vec<Finding>, DoctorError> {
     let mut findings = Vec::new();
     let problem = "are pending although their deadline passed at least a minute ago";
     let advice = "start worker and sweep; if they run, their logs name the orders that they cannot settle";
@@ -153,7 +136,7 @@ async fn overdue_work(client: &Client) -> Result<Vec<Finding>, Failure> {
     Ok(findings)
 }
 
-async fn stuck_refunds(client: &Client) -> Result<Vec<Finding>, Failure> {
+async fn stuck_refunds(client: &Client) -> Result<Vec<Finding>, DoctorError> {
     let problem = "have waited for an hour or more for their gateway to accept them";
     let advice = "`overdue refunds list --state requested` shows the reasons; after a day each needs an operator";
     let waiting = counted("refunds", store::refunds_waiting(client).await?, problem, advice);
@@ -172,7 +155,7 @@ fn counted(object: &str, count: i64, problem: &str, advice: &str) -> Option<Find
     (count > 0).then(|| Finding::new(object, format!("{count} {problem}"), advice))
 }
 
-async fn stopped_endpoints(client: &Client) -> Result<Vec<Finding>, Failure> {
+async fn stopped_endpoints(client: &Client) -> Result<Vec<Finding>, DoctorError> {
     let finding = |StoppedEndpoint {
                        name,
                        stopped_by,
@@ -211,7 +194,7 @@ fn missing_sweep(has_leader: bool) -> Option<Finding> {
     (!has_leader).then(|| Finding::new("sweep", "no process sweeps", advice))
 }
 
-async fn parked_messages(client: &Client) -> Result<Vec<Finding>, Failure> {
+async fn parked_messages(client: &Client) -> Result<Vec<Finding>, DoctorError> {
     let finding = |ParkedGroup {
                        reason,
                        messages,
@@ -234,10 +217,10 @@ async fn parked_messages(client: &Client) -> Result<Vec<Finding>, Failure> {
         .collect())
 }
 
-async fn gateway_findings(client: &Client, settings: &LocalSettings<'_>) -> Result<Vec<Finding>, Failure> {
+async fn gateway_findings(client: &Client, deployment: &Deployment<'_>) -> Result<Vec<Finding>, DoctorError> {
     let mut findings = Vec::new();
-    let default = settings.default_gateway.map(GatewayName::as_str);
-    for conflict in store::gateway_conflicts(client, settings.gateways, default).await? {
+    let default = deployment.default_gateway.map(GatewayName::as_str);
+    for conflict in store::gateway_conflicts(client, &deployment.gateways.entries(), default).await? {
         let advice = "correct the settings: no process starts with them, because it would query fewer or other accounts than the others";
         findings.push(Finding::new("payment gateways", conflict.to_string(), advice));
     }

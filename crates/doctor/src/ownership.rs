@@ -6,11 +6,11 @@ use broker::{Broker, DatabaseIdentity, Topology, VhostOwner};
 use database::Client;
 use store::{ProcessRow, Processes, TablePlace};
 
-use crate::failure::{Failure, Kind};
+use crate::error::DoctorError;
 
 /// Owner of the virtual host.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Ownership {
+pub enum Ownership {
     /// Database that this process uses.
     Ours,
     /// The virtual host has no mark, or the mark names a database or schema that was deleted.
@@ -23,7 +23,7 @@ pub(crate) enum Ownership {
 
 /// Returns the owner that the mark names. The mark cannot be read directly: `broker::compare_owner` only tests whether
 /// it matches given identities. A `TablePlace` is such an identity: a server, a database and a schema.
-pub(crate) async fn ownership(client: &Client, broker: &Broker) -> Result<Ownership, Failure> {
+pub async fn ownership(client: &Client, broker: &Broker) -> Result<Ownership, DoctorError> {
     let places = store::table_places(client).await?;
     let Some(ours) = places.first() else {
         return Ok(Ownership::Unknown(
@@ -49,30 +49,30 @@ pub(crate) async fn ownership(client: &Client, broker: &Broker) -> Result<Owners
 
 /// Marks the virtual host as belonging to the database. Fails if it is marked for another one, if its owner is unknown,
 /// or if it has no owner and `others_consume` is true.
-pub(crate) async fn mark(client: &Client, broker: &Broker, topology: &Topology) -> Result<(), Failure> {
+pub async fn mark(client: &Client, broker: &Broker, topology: &Topology) -> Result<(), DoctorError> {
     match ownership(client, broker).await? {
         Ownership::Ours => Ok(()),
         Ownership::Free if others_consume(client, broker, topology).await => {
             let advice = "if its consumers belong to this database, run `overdue topology claim`";
-            Err(Failure::negative(format!("{OTHERS_CONSUME}; {advice}")))
+            Err(DoctorError::CannotMark(format!("{OTHERS_CONSUME}; {advice}")))
         }
         Ownership::Free => claim(client, broker).await.map(drop),
-        Ownership::Foreign(whose) => Err(Failure::negative(refusal(broker.vhost(), &whose))),
-        Ownership::Unknown(why) => Err(Failure::negative(why)),
+        Ownership::Foreign(whose) => Err(DoctorError::CannotMark(refusal(broker.vhost(), &whose))),
+        Ownership::Unknown(why) => Err(DoctorError::CannotMark(why)),
     }
 }
 
 /// Returns true if the due queues have consumers while no worker of this database runs. This database may then be a
 /// copy, and the consumers may be the workers of the original. The mark cannot show this, because a snapshot of a whole
 /// server has the same identity as the original. A failed query gives false, because it is no evidence of a copy.
-pub(crate) async fn others_consume(client: &Client, broker: &Broker, topology: &Topology) -> bool {
+pub async fn others_consume(client: &Client, broker: &Broker, topology: &Topology) -> bool {
     let consumers = broker::due_consumers(topology, broker).await.unwrap_or(0);
     let has_no_worker = |processes: Vec<ProcessRow>| !processes.iter().any(|process| process.serves("worker"));
     consumers > 0 && Processes::new(client.clone()).all().await.is_ok_and(has_no_worker)
 }
 
 /// Problem that [`others_consume`] finds, with advice.
-pub(crate) const OTHERS_CONSUME: &str = "the due queues of this virtual host have consumers, and no worker of this \
+pub const OTHERS_CONSUME: &str = "the due queues of this virtual host have consumers, and no worker of this \
     database runs. If this database is a copy, stop its processes, and give it a virtual host of its own";
 
 /// Returns the owner. `places` are this process's schema and then the server's other schemas and databases; `owners`
@@ -95,7 +95,7 @@ fn judge(places: &[TablePlace], owners: &[VhostOwner]) -> Ownership {
 
 /// Marks the virtual host as owned by this database. Returns `None` if PostgreSQL does not report its system
 /// identifier.
-pub(crate) async fn claim(client: &Client, broker: &Broker) -> Result<Option<()>, Failure> {
+pub async fn claim(client: &Client, broker: &Broker) -> Result<Option<()>, DoctorError> {
     match store::table_places(client).await?.first() {
         Some(ours) => Ok(Some(broker::claim_vhost(broker, &identity(ours)).await?)),
         None => Ok(None),
@@ -111,15 +111,15 @@ fn identity(place: &TablePlace) -> DatabaseIdentity {
 }
 
 /// Fails if another deployment owns the virtual host. Otherwise returns the owner.
-pub(crate) async fn not_foreign(client: &Client, broker: &Broker) -> Result<Ownership, Failure> {
+pub async fn not_foreign(client: &Client, broker: &Broker) -> Result<Ownership, DoctorError> {
     match ownership(client, broker).await? {
-        Ownership::Foreign(whose) => Err(Failure::new(Kind::Mismatch, refusal(broker.vhost(), &whose))),
+        Ownership::Foreign(whose) => Err(DoctorError::ForeignVhost(refusal(broker.vhost(), &whose))),
         owner => Ok(owner),
     }
 }
 
 /// Warns if another deployment may use the virtual host as well.
-pub(crate) fn warn(owner: &Ownership, vhost: &str) {
+pub fn warn(owner: &Ownership, vhost: &str) {
     match owner {
         Ownership::Ours | Ownership::Foreign(_) => {}
         Ownership::Free => {
@@ -141,7 +141,7 @@ pub(crate) fn warn(owner: &Ownership, vhost: &str) {
 }
 
 /// Returns the error for a virtual host that another deployment owns, with advice.
-pub(crate) fn refusal(vhost: &str, whose: &str) -> String {
+pub fn refusal(vhost: &str, whose: &str) -> String {
     format!(
         "the virtual host {vhost} belongs to {whose}, and two deployments in one would consume each other's messages. \
          Give this one a virtual host of its own. If the database has moved here, as from a backup, run `overdue \

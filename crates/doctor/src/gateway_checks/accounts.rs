@@ -15,11 +15,11 @@ use worker::Gateways;
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// Accounts whose credentials work, by gateway.
-pub(crate) struct Accounts(BTreeMap<String, Vec<Arc<dyn PaymentGateway>>>);
+pub struct Accounts(BTreeMap<String, Vec<Arc<dyn PaymentGateway>>>);
 
 impl Accounts {
     /// Queries each account for a trade that does not exist. A signed "not found" proves the keys of both sides.
-    pub(crate) async fn probe(gateways: &Gateways) -> (Self, Evidence) {
+    pub async fn probe(gateways: &Gateways) -> (Self, Evidence) {
         let mut clients = gateways.account_clients();
         clients.sort_by(|(one, _), (other, _)| one.cmp(other));
 
@@ -54,7 +54,7 @@ impl Accounts {
     }
 
     /// Tests the credentials that only refunds or notifications use.
-    pub(crate) async fn check_other_credentials(&self) -> Evidence {
+    pub async fn check_other_credentials(&self) -> Evidence {
         let mut evidence = Evidence::default();
         for client in self.0.values().flatten() {
             evidence.merge(client.check_other_credentials().await);
@@ -62,12 +62,13 @@ impl Accounts {
         evidence
     }
 
-    pub(crate) fn gateways(&self) -> Vec<String> {
+    /// Returns the names of the gateways with a working account.
+    pub fn gateways(&self) -> Vec<String> {
         self.0.keys().cloned().collect()
     }
 
     /// Returns the payment of a trade, even one that is refunded or under way, from any account at its gateway.
-    pub(crate) async fn payment(&self, trade: &connector::Trade) -> Result<Option<Trade>, String> {
+    pub async fn payment(&self, trade: &connector::Trade) -> Result<Option<Trade>, String> {
         let connector::Trade { gateway, trade_no } = trade;
         let clients = self
             .0

@@ -5,15 +5,15 @@
 use database::Client;
 use store::ServiceKind;
 
-use crate::failure::Failure;
+use crate::error::DoctorError;
 
 /// Registers services that this process will call, each with its name and URL. Fails if this database is a copy of the
 /// one that has registered them.
-pub(crate) async fn register_services(
+pub async fn register_services(
     client: &Client,
     kind: ServiceKind,
     services: &[(&str, &str)],
-) -> Result<(), Failure> {
+) -> Result<(), DoctorError> {
     let foreign = store::register_services(client, kind, services).await?;
     let Some((_, owner)) = foreign.first() else {
         return Ok(());
@@ -23,7 +23,7 @@ pub(crate) async fn register_services(
         ServiceKind::Webhook => "webhook endpoints",
         ServiceKind::OrderService => "order service",
     };
-    Err(Failure::settings(format!(
+    Err(DoctorError::CopiedDatabase(format!(
         "this database is a copy of {owner}, which uses the same {what}: {}. In a copy for tests, configure different \
          ones. If this database has replaced the other one, as after a restore, run `overdue topology claim`",
         names.join(", ")

@@ -17,7 +17,7 @@ const ORDERS_MAX: usize = 50;
 const ERRORS_MAX: usize = 3;
 
 /// Returns the evidence about the payments of a shop file. `command` repeats the test.
-pub(crate) async fn verify_paid_orders(
+pub async fn verify_paid_orders(
     shop: &dyn Connector,
     accounts: &Accounts,
     command: &str,

@@ -10,7 +10,7 @@ use worker::Gateways;
 const SAMPLE_SIZE: i64 = 5;
 
 /// Returns the evidence about the present account of each such gateway.
-pub(crate) async fn verify_recorded_trades(trades: &Trades, gateways: &Gateways) -> Result<Evidence, StoreError> {
+pub async fn verify_recorded_trades(trades: &Trades, gateways: &Gateways) -> Result<Evidence, StoreError> {
     let mut evidence = Evidence::default();
 
     for (name, client) in gateways.present_clients() {

@@ -9,7 +9,7 @@ use worker::Gateways;
 use crate::gateway_checks::verify_recorded_trades;
 
 /// Names the gateways whose credentials this command lacks, and compares recent paid orders with their payments.
-pub(super) async fn examine(
+pub(crate) async fn examine(
     client: &Client,
     gateways: &Gateways,
     tables: Option<&dyn Connector>,

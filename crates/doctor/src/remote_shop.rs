@@ -12,7 +12,7 @@ use support::finding::Finding;
 const SKEW_MAX: time::Duration = time::Duration::seconds(5);
 
 /// Examines a database with the shop's orders.
-pub(super) async fn examine_database(database: &dyn Connector) -> Vec<Finding> {
+pub(crate) async fn examine_database(database: &dyn Connector) -> Vec<Finding> {
     let object = format!("the shop's database at {}", database.profile().address);
     let examined = async {
         database.ready().await?;
@@ -30,7 +30,7 @@ pub(super) async fn examine_database(database: &dyn Connector) -> Vec<Finding> {
 }
 
 /// Examines a service with the shop's orders, and whether it offers what reminders and late payments need.
-pub(super) async fn examine_service(service: &ShopService, reminds: bool, late_payments: LatePayments) -> Vec<Finding> {
+pub(crate) async fn examine_service(service: &ShopService, reminds: bool, late_payments: LatePayments) -> Vec<Finding> {
     let object = format!("the shop's service at {}", service.host());
     let started = Instant::now();
     let described = match service.described().await {

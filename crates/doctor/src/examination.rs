@@ -1,0 +1,155 @@
+//! Runs the checks of `overdue doctor` in order, and collects their results.
+
+use broker::{Broker, Management, RefusedEvents, Topology};
+use futures_util::FutureExt as _;
+use support::finding::{Diagnosis, Finding};
+
+use crate::clock::DatabaseClock;
+use crate::deployment::Deployment;
+use crate::error::DoctorError;
+use crate::gateway_checks::Accounts;
+use crate::ownership::{OTHERS_CONSUME, Ownership, others_consume, ownership, refusal};
+use crate::{notes, payments, postgresql, remote_shop};
+
+/// An examination of a deployment. [`Self::start`] checks everything except RabbitMQ, which some roles do not use. One
+/// of the `finish_…` methods then returns the result.
+pub struct Examination<'a> {
+    deployment: &'a Deployment<'a>,
+    report: Diagnosis,
+    /// `None` if the database could not be examined.
+    clock: Option<DatabaseClock>,
+}
+
+impl<'a> Examination<'a> {
+    /// Examines the database, the payment gateways and the shop. An unreachable server is a finding, not an error.
+    pub async fn start(deployment: &'a Deployment<'a>) -> Result<Self, DoctorError> {
+        let mut report = Diagnosis::default();
+
+        // The futures are boxed because every caller would otherwise contain them, and compile seconds longer.
+        let clock = postgresql::examine(deployment, &mut report).boxed().await?;
+        if report.findings.is_empty() {
+            report
+                .verified
+                .push("PostgreSQL: schema, clock, processes and backlogs".to_owned());
+        }
+
+        let (_, evidence) = Accounts::probe(deployment.gateways).boxed().await;
+        report.merge(evidence);
+
+        let mut examination = Self {
+            deployment,
+            report,
+            clock,
+        };
+        if clock.is_some() {
+            examination.report.notes.extend(notes::of_deployment(deployment).await);
+            examination.examine_payments().await;
+        }
+        examination.examine_shop().await;
+
+        Ok(examination)
+    }
+
+    /// Examines RabbitMQ, and returns the result of all checks.
+    pub async fn finish_with_broker(
+        mut self,
+        broker: &Broker,
+        topology: &Topology,
+        management: Option<&Management>,
+    ) -> Result<Diagnosis, DoctorError> {
+        let mut findings = Vec::new();
+        findings.extend(self.shared_vhost(broker, topology).await);
+
+        let now = self.clock.map(DatabaseClock::now);
+        let verification = broker::diagnose(topology, broker, management, now).await?;
+        findings.extend(verification.findings);
+        self.report.notes.extend(verification.notes);
+        self.report.unchecked.extend(verification.unchecked);
+
+        // An error is ignored, because `start` has already reported an unreadable database.
+        let rejected = self.rejected_events().await.unwrap_or_default();
+        findings.extend(broker::diagnose_events(broker, management, &rejected).await?);
+
+        self.record(findings, "RabbitMQ: login, exchanges and queues");
+        Ok(self.report)
+    }
+
+    /// Returns the result, with the error from connecting to RabbitMQ as a finding.
+    pub fn finish_with_unreachable_broker(mut self, error: String) -> Diagnosis {
+        let advice = "check that the broker runs, and that URL, user, password and virtual host are correct";
+        self.report.findings.push(Finding::new("broker", error, advice));
+        self.report
+    }
+
+    /// Returns the result, with RabbitMQ listed as not checked.
+    pub fn finish_without_broker(mut self) -> Diagnosis {
+        let reason = "RabbitMQ: OVERDUE_AMQP_URL is not set for this process";
+        self.report.unchecked.push(reason.to_owned());
+        self.report
+    }
+
+    async fn examine_payments(&mut self) {
+        let Deployment {
+            client,
+            gateways,
+            orders,
+            ..
+        } = self.deployment;
+
+        match payments::examine(client, gateways, orders.tables).boxed().await {
+            Ok(evidence) => self.report.merge(evidence),
+            Err(error) => {
+                let reason = format!("paid orders: {error}; fix that, then run overdue doctor");
+                self.report.unchecked.push(reason);
+            }
+        }
+    }
+
+    async fn examine_shop(&mut self) {
+        let deployment = self.deployment;
+
+        if let Some(service) = &deployment.orders.service {
+            let late_payments = deployment.late_payments.treatment;
+            let findings = remote_shop::examine_service(service, deployment.has_reminders, late_payments).await;
+            self.record(findings, "the shop's service responds, and its clock is right");
+        }
+
+        if let Some(tables) = deployment.orders.tables {
+            let findings = remote_shop::examine_database(tables).await;
+            self.record(findings, "the shop's database accepts the statements of the shop file");
+        }
+    }
+
+    /// Returns a finding if another deployment uses the virtual host.
+    async fn shared_vhost(&self, broker: &Broker, topology: &Topology) -> Option<Finding> {
+        let client = &self.deployment.client;
+
+        if let Ok(Ownership::Foreign(owner)) = ownership(client, broker).await {
+            let problem = refusal(broker.vhost(), &owner);
+            let advice = "start no process with these settings";
+            return Some(Finding::new("virtual host", problem, advice));
+        }
+
+        if others_consume(client, broker, topology).await {
+            let advice = "if this database is not a copy, start a worker, or find out why the running workers do not \
+                          reach the database";
+            return Some(Finding::new("virtual host", OTHERS_CONSUME, advice));
+        }
+        None
+    }
+
+    /// Counts the events that a queue has rejected, by type.
+    async fn rejected_events(&self) -> Result<RefusedEvents, DoctorError> {
+        let mut connection = self.deployment.connect_sqlx().await?;
+        let (rejected, _) = relay::refused_events(&mut connection).await?;
+        Ok(rejected)
+    }
+
+    /// Adds the findings of a check, or lists `statement` as verified if there are none.
+    fn record(&mut self, findings: Vec<Finding>, statement: &str) {
+        if findings.is_empty() {
+            self.report.verified.push(statement.to_owned());
+        }
+        self.report.findings.extend(findings);
+    }
+}

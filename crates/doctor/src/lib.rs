@@ -1,0 +1,22 @@
+//! Checks of a deployment, which return findings with advice and print nothing. Start with [`Examination`], which runs
+//! the checks of `overdue doctor`; other commands share its [`gateway_checks`]. [`ownership`] and [`copied_database`]
+//! keep a deployment from using the virtual host or the services of another one.
+
+mod clock;
+mod contents;
+pub mod copied_database;
+mod deployment;
+mod error;
+mod escape;
+mod examination;
+pub mod gateway_checks;
+mod notes;
+pub mod ownership;
+mod payments;
+mod postgresql;
+mod remote_shop;
+
+pub use deployment::{Deployment, Orders};
+pub use error::{DoctorError, describe_sql_error};
+pub use escape::escape;
+pub use examination::Examination;

@@ -1,0 +1,55 @@
+//! `overdue doctor`: reports the problems of a deployment, each with advice.
+
+use support::finding::{Diagnosis, Finding};
+
+use crate::diagnosis::{self, Scope};
+use crate::evidence_text;
+use crate::failure::Failure;
+use crate::output::{escape, print, print_json, print_to_stderr};
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Args {
+    #[command(flatten)]
+    scope: Scope,
+    /// Output as JSON
+    #[arg(long)]
+    json: bool,
+}
+
+pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
+    let report = diagnosis::examine(&args.scope, true).await?;
+
+    if args.json {
+        print_json(&report)?;
+    } else {
+        print_text(&report);
+    }
+
+    match report.findings.len() {
+        0 if args.json => Ok(()),
+        0 => {
+            print("no faults found");
+            Ok(())
+        }
+        1 => Err(Failure::negative("1 fault found")),
+        count => Err(Failure::negative(format!("{count} faults found"))),
+    }
+}
+
+/// Prints the findings to standard output, and the rest to standard error.
+fn print_text(report: &Diagnosis) {
+    for statement in &report.verified {
+        print_to_stderr(format_args!("verified: {}", escape(statement)));
+    }
+
+    for item in evidence_text::items(&Finding::summarize(&report.findings)) {
+        print(item);
+    }
+
+    for note in &report.notes {
+        print_to_stderr(format_args!("note: {note}"));
+    }
+    for unchecked in &report.unchecked {
+        print_to_stderr(format_args!("not verified: {}", escape(unchecked)));
+    }
+}

@@ -1,0 +1,109 @@
+//! Runs the checks of the crate `doctor` with the settings of this process, for commands and for the console.
+
+use doctor::{Deployment, Examination, Orders};
+use futures_util::FutureExt as _;
+use support::finding::Diagnosis;
+
+use crate::failure::Failure;
+use crate::gateways::gateways;
+use crate::order_location::OrderLocation;
+use crate::servers;
+use crate::settings::{
+    BrokerSettings, DatabaseSettings, GatewaySettings, LaneSettings, LatePaymentSettings, ManagementSettings,
+    ReminderSettings, RetentionSettings, RoleSettings, ShopSettings, WebhookSettings,
+};
+
+/// Settings of the parts that are examined.
+#[derive(Debug, Clone, clap::Args)]
+pub(crate) struct Scope {
+    #[command(flatten)]
+    pub(crate) database: DatabaseSettings,
+    #[command(flatten)]
+    pub(crate) broker: BrokerSettings,
+    #[command(flatten)]
+    pub(crate) lanes: LaneSettings,
+    #[command(flatten)]
+    pub(crate) webhooks: WebhookSettings,
+    #[command(flatten)]
+    pub(crate) management: ManagementSettings,
+    #[command(flatten)]
+    pub(crate) gateways: GatewaySettings,
+    #[command(flatten)]
+    pub(crate) shop: ShopSettings,
+    #[command(flatten)]
+    pub(crate) reminders: ReminderSettings,
+    #[command(flatten)]
+    pub(crate) late_payments: LatePaymentSettings,
+    #[command(flatten)]
+    pub(crate) retention: RetentionSettings,
+}
+
+impl Scope {
+    /// Returns the scope of a running process, for the console and the demo.
+    pub(crate) fn of(settings: &RoleSettings, lanes: &LaneSettings, management: &ManagementSettings) -> Self {
+        let settings = settings.clone();
+
+        Self {
+            database: settings.database,
+            broker: settings.broker,
+            lanes: lanes.clone(),
+            webhooks: settings.webhooks,
+            management: management.clone(),
+            gateways: settings.gateways,
+            shop: settings.shop,
+            reminders: settings.reminders,
+            late_payments: settings.late_payments,
+            retention: settings.retention,
+        }
+    }
+}
+
+/// Examines the whole deployment. A server that cannot be reached is a finding. The broker is skipped if its URL is not
+/// set and `needs_broker` is false.
+pub(crate) async fn examine(scope: &Scope, needs_broker: bool) -> Result<Diagnosis, Failure> {
+    let gateways = gateways(&scope.gateways)?;
+    let location = OrderLocation::of(&scope.shop)?;
+    let client = servers::single_client(&scope.database)?;
+
+    let deployment = Deployment {
+        orders: Orders {
+            location: location.registered(),
+            store: location.store(&client),
+            service: location.service(),
+            tables: location.tables(),
+        },
+        client,
+        database_url: scope.database.url()?,
+        statement_timeout: scope.database.statement_timeout.0,
+        gateways: &gateways,
+        default_gateway: scope.gateways.default,
+        has_endpoints: scope.webhooks.webhooks.is_some(),
+        has_reminders: !scope.reminders.remind_before.is_empty(),
+        has_retention: scope.retention.keep_orders.is_some(),
+        late_payments: scope.late_payments.rule(),
+        describe_rule: |rule| LatePaymentSettings::of(rule).to_string(),
+    };
+    let examination = Examination::start(&deployment).await?;
+
+    if needs_broker || scope.broker.is_set() {
+        examine_broker(scope, examination).boxed().await
+    } else {
+        Ok(examination.finish_without_broker())
+    }
+}
+
+async fn examine_broker(scope: &Scope, examination: Examination<'_>) -> Result<Diagnosis, Failure> {
+    let management = scope.management.management()?;
+    let broker = match servers::broker(&scope.broker, "doctor").await {
+        Ok(broker) => broker,
+        Err(failure) if failure.is_unreachable() => {
+            return Ok(examination.finish_with_unreachable_broker(failure.to_string()));
+        }
+        Err(failure) => return Err(failure),
+    };
+
+    let topology = scope.webhooks.topology(&scope.lanes.lanes())?;
+    Ok(examination
+        .finish_with_broker(&broker, &topology, management.as_ref())
+        .await?)
+}
