@@ -140,6 +140,7 @@ fmt: ## format the code
 	$(CARGO) fmt --all
 
 definitions: ## update the files that are generated from the code: topology, users, HTTP API, test vectors
-	programs=$$(scripts/build --bins --tests) && "$$programs/overdue" vectors docs/vectors && \
+	programs=$$(scripts/build --bins --tests) && \
 	"$$programs/overdue" topology export >rabbitmq/definitions.json && "$$programs/overdue" topology users >rabbitmq/users.json
 	OVERDUE_WRITE_DEFINITIONS=1 $(CARGO) test --package overdue-api description::
+	OVERDUE_WRITE_DEFINITIONS=1 $(CARGO) test --test vectors

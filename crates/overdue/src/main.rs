@@ -20,7 +20,6 @@ mod servers;
 mod settings;
 mod setup;
 mod telemetry;
-mod vectors;
 mod watch_report;
 
 use std::process::ExitCode;

@@ -7,7 +7,7 @@ use data_encoding::BASE64;
 use order::{TimeoutId, TimeoutKind};
 use serde_json::json;
 
-use super::group::{Group, Test};
+use crate::group::{Group, Test};
 
 /// Java object `Long` with the value 842317, in the format of `ObjectOutputStream`.
 const JAVA_LONG: &[u8] = b"\xac\xed\x00\x05sr\x00\x0ejava.lang.Long;\x8b\xe4\x90\xcc\x8f#\xdf\x02\x00\x01J\
@@ -18,7 +18,7 @@ const JAVA_LONG: &[u8] = b"\xac\xed\x00\x05sr\x00\x0ejava.lang.Long;\x8b\xe4\x90
 const GZIP: &[u8] =
     b"\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\x03\xb3\x30\x31\x32\x36\x34\x07\x00\x7b\xf3\xa5\x0f\x06\x00\x00\x00";
 
-pub(super) fn groups() -> Vec<Group> {
+pub(crate) fn groups() -> Vec<Group> {
     // Comment, body, content encoding, and the configured field with the ID. An empty text stands for none.
     let cases: [(&str, &[u8], &str, &str); 26] = [
         ("a bare ID", b"842317", "", ""),

@@ -1,6 +1,6 @@
-//! Test vectors for publishers, services and receivers in other languages. Overdue's own code generates them, so they
-//! match its behaviour. Their format is that of Wycheproof: groups of tests, each with a number, a comment and a
-//! result.
+//! Generates the test vectors in `docs/vectors`, for publishers, services and receivers in other languages. Overdue's
+//! own code computes the expected results. The format is that of Wycheproof: groups of tests, each with a number, a
+//! comment and a result.
 
 mod bodies;
 mod decisions;
@@ -12,11 +12,27 @@ mod requests;
 mod signatures;
 
 use serde_json::{Value, json};
+use tests::{read, repository};
 
 use self::group::{Group, Test};
 
-/// Returns the names and contents of the files in docs/vectors.
-pub(crate) fn all() -> Vec<(&'static str, String)> {
+/// Variable that makes the test rewrite the files first. `make definitions` sets it.
+const WRITE: &str = "OVERDUE_WRITE_DEFINITIONS";
+
+#[test]
+fn committed_vectors_match_the_code() {
+    for (name, generated) in generate_files() {
+        let path = format!("docs/vectors/{name}.json");
+        if std::env::var(WRITE).as_deref() == Ok("1") {
+            std::fs::write(repository(&path), &generated).unwrap();
+        }
+
+        assert_eq!(read(&path), generated, "{path} is out of date: run `make definitions`");
+    }
+}
+
+/// Returns the name and content of each file.
+fn generate_files() -> Vec<(&'static str, String)> {
     let files = [
         (
             "ids",

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use signed::hmac_signature;
 use webhook::{Key, Signer};
 
-use super::group::{Group, Test};
+use crate::group::{Group, Test};
 
 const SECRET: &str = "a-secret-that-guards-nothing-at-all";
 const NONCE: &str = "593bec0c930bf1afeb40b4a08c8fb242";
@@ -18,7 +18,7 @@ const RESPONSE: &str = r#"{"now":"2026-11-22T08:30:00Z","items":[]}"#;
 const NOW: i64 = 1_700_000_000;
 const WEBHOOK_KEY: &str = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
 
-pub(super) fn groups() -> Vec<Group> {
+pub(crate) fn groups() -> Vec<Group> {
     vec![
         Group {
             kind: "HmacSha256",

@@ -3,10 +3,10 @@
 use serde_json::Value;
 
 /// One test vector: its comment, whether its input is valid, and a JSON object with its input and expected output.
-pub(super) type Test = (String, bool, Value);
+pub(crate) type Test = (String, bool, Value);
 
 /// Tests of one kind.
-pub(super) struct Group {
-    pub(super) kind: &'static str,
-    pub(super) tests: Vec<Test>,
+pub(crate) struct Group {
+    pub(crate) kind: &'static str,
+    pub(crate) tests: Vec<Test>,
 }

@@ -6,9 +6,9 @@ use std::time::Duration;
 use order::{Hop, Lanes, Shards};
 use serde_json::json;
 
-use super::group::Group;
+use crate::group::Group;
 
-pub(super) fn groups() -> Vec<Group> {
+pub(crate) fn groups() -> Vec<Group> {
     let ids = [
         "842317",
         "#1001",

@@ -6,9 +6,9 @@ use order::{Deadline, OrderId};
 use serde_json::value::to_raw_value;
 use serde_json::{Value, json};
 
-use super::group::Group;
+use crate::group::Group;
 
-pub(super) fn groups() -> Vec<Group> {
+pub(crate) fn groups() -> Vec<Group> {
     let (items, now) = (json!([{ "sku": "tea", "quantity": 2 }]), "2026-11-22T08:30:00Z");
     let closed = json!({
         "closed_at": now, "payment_deadline": now, "reason": "payment timeout", "actor": "worker", "items": items,

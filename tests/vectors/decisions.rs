@@ -10,7 +10,7 @@ use time::format_description::well_known::Rfc3339;
 use time::macros::datetime;
 use time::{Duration, OffsetDateTime};
 
-use super::group::Group;
+use crate::group::Group;
 
 const DEADLINE: OffsetDateTime = datetime!(2026-11-18 11:06:40 UTC);
 
@@ -21,7 +21,7 @@ const STATUSES: [OrderStatus; 4] = [
     OrderStatus::Closed,
 ];
 
-pub(super) fn groups() -> Vec<Group> {
+pub(crate) fn groups() -> Vec<Group> {
     let amount = Money {
         minor: 1999,
         currency: "CNY".to_owned(),

@@ -7,13 +7,13 @@ use api::ProblemKind::{
 use serde_json::{Value, json};
 
 use self::Response::{Problem, Replayed, Success};
-use super::group::{Group, Test};
+use crate::group::{Group, Test};
 
 /// Path of the order `订单/V 3`.
 const ENCODED: &str = "/orders/%E8%AE%A2%E5%8D%95%2FV%203";
 
 /// Returns requests in the order in which a test sends them to a server with ten pieces of `tea` and no orders.
-pub(super) fn groups() -> Vec<Group> {
+pub(crate) fn groups() -> Vec<Group> {
     let order = |id: &str, quantity: i64| {
         let items = json!([{ "sku": "tea", "quantity": quantity }]);
         json!({ "id": id, "items": items, "amount_minor": 1999, "currency": "CNY", "payment_timeout_s": 1800 })

@@ -4,9 +4,9 @@ use data_encoding::BASE64;
 use order::{BadOrderId, OrderId};
 use serde_json::json;
 
-use super::group::{Group, Test};
+use crate::group::{Group, Test};
 
-pub(super) fn groups() -> Vec<Group> {
+pub(crate) fn groups() -> Vec<Group> {
     let longest = "9".repeat(OrderId::LENGTH_MAX);
     let texts = [
         ("digits", "842317"),
