@@ -9,6 +9,7 @@ use connector::{ConnectorError, ErrorKind};
 use database::{DatabaseError, SchemaError, means_busy};
 use demo::DemoError;
 use doctor::DoctorError;
+use payment::config::ConfigError;
 use shop::{OrderError, SqlError};
 use store::{StoreError, WATCHING};
 
@@ -299,5 +300,11 @@ impl From<DoctorError> for Failure {
             DoctorError::Sql(error) => error.into(),
             DoctorError::Store(error) => error.into(),
         }
+    }
+}
+
+impl From<ConfigError> for Failure {
+    fn from(error: ConfigError) -> Self {
+        Self::settings(error)
     }
 }

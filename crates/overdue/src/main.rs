@@ -14,7 +14,6 @@ mod log_filter;
 mod order_location;
 mod output;
 mod private_servers;
-mod renewed_gateway;
 mod run;
 mod servers;
 mod settings;

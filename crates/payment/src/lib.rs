@@ -5,11 +5,13 @@
 mod alipay;
 mod beijing_time;
 mod capabilities;
+pub mod config;
 #[cfg(test)]
 mod fakes;
 mod gateway;
 mod keys;
 mod refund_number;
+mod renewed_gateway;
 mod report;
 mod signed_http;
 mod stripe;
@@ -25,6 +27,7 @@ pub use gateway::{
 };
 pub use keys::{BadKey, Certificate, KeyFile, PrivateKey, PublicKey};
 pub use refund_number::{earlier_refund_no, refund_no};
+pub use renewed_gateway::RenewedGateway;
 pub use report::{LastRequest, Phase, PhaseAction, TradeReport};
 pub use signed_http::{SignedHttp, SignedHttpSettings};
 pub use stripe::{Stripe, StripeSettings};

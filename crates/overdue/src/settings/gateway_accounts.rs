@@ -1,17 +1,18 @@
 //! Credentials and URLs of the merchant's accounts at payment gateways. `env.rs` describes the variables, and
-//! `src/gateways/` builds the clients from them.
+//! [`payment::config`] validates them and builds the clients.
 
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
+use payment::config::{AlipayConfig, StripeConfig, WeChatConfig};
 use payment::{Alipay, Language, SignType, Stripe, WeChatPay};
-use secrecy::{ExposeSecret, SecretString};
-use support::text;
+use secrecy::SecretString;
 use url::Url;
 
 use super::duration::{HumanDuration, up_to_a_day};
-use super::env::{self, ArgExt as _, Variable};
+use super::env::{self, ArgExt as _};
 use super::secret::value_or_file;
+use super::service_url::service_url;
 use crate::failure::Failure;
 
 /// Settings of one account at each gateway.
@@ -141,38 +142,47 @@ impl WeChatSettings {
         has_key || ids.into_iter().any(Option::is_some) || self.files().next().is_some()
     }
 
-    /// Returns true if a credential is set that only API v3 uses.
-    pub(crate) fn has_v3(&self) -> bool {
-        self.wechat_api_v3_key.is_some()
-            || self.wechat_api_v3_key_file.is_some()
-            || self.wechat_public_key_file.is_some()
-            || self.wechat_public_key_id.is_some()
-            || self.wechat_serial_no.is_some()
-            || !self.wechat_certificate_files.is_empty()
+    pub(crate) fn config(&self) -> Result<WeChatConfig, Failure> {
+        Ok(WeChatConfig {
+            base_url: service_url(&self.wechat_base_url, env::OVERDUE_WECHAT_BASE_URL)?,
+            mchid: self.wechat_mchid.clone(),
+            appid: self.wechat_appid.clone(),
+            merchant_certificate_file: self.wechat_merchant_certificate_file.clone(),
+            serial_no: self.wechat_serial_no.clone(),
+            private_key_file: self.wechat_private_key_file.clone(),
+            certificate_files: self.wechat_certificate_files.clone(),
+            public_key_file: self.wechat_public_key_file.clone(),
+            public_key_id: self.wechat_public_key_id.clone(),
+            api_v2_key: self.api_v2_key()?,
+            api_v3_key: self.api_v3_key()?,
+            sign_type: self.sign_type(),
+            min_close_age: self.wechat_min_close_age.0,
+            refund_language: self.refund_language(),
+        })
     }
 
-    pub(crate) fn sign_type(&self) -> SignType {
+    fn sign_type(&self) -> SignType {
         match self.wechat_v2_sign_type {
             SignTypeName::HmacSha256 => SignType::HmacSha256,
             SignTypeName::Md5 => SignType::Md5,
         }
     }
 
-    pub(crate) fn refund_language(&self) -> Language {
+    fn refund_language(&self) -> Language {
         match self.wechat_refund_language {
             LanguageName::Zh => Language::Chinese,
             LanguageName::En => Language::English,
         }
     }
 
-    pub(crate) fn api_v2_key(&self) -> Result<Option<SecretString>, Failure> {
+    fn api_v2_key(&self) -> Result<Option<SecretString>, Failure> {
         let variables = [env::OVERDUE_WECHAT_API_V2_KEY, env::OVERDUE_WECHAT_API_V2_KEY_FILE];
-        api_key(&self.wechat_api_v2_key, &self.wechat_api_v2_key_file, variables)
+        value_or_file(&self.wechat_api_v2_key, &self.wechat_api_v2_key_file, variables)
     }
 
-    pub(crate) fn api_v3_key(&self) -> Result<Option<SecretString>, Failure> {
+    fn api_v3_key(&self) -> Result<Option<SecretString>, Failure> {
         let variables = [env::OVERDUE_WECHAT_API_V3_KEY, env::OVERDUE_WECHAT_API_V3_KEY_FILE];
-        api_key(&self.wechat_api_v3_key, &self.wechat_api_v3_key_file, variables)
+        value_or_file(&self.wechat_api_v3_key, &self.wechat_api_v3_key_file, variables)
     }
 
     fn files(&self) -> impl Iterator<Item = &PathBuf> {
@@ -187,54 +197,54 @@ impl WeChatSettings {
     }
 }
 
-/// Reads an API key of WeChat Pay, and checks its length.
-fn api_key(
-    value: &Option<SecretString>,
-    file: &Option<PathBuf>,
-    variables @ [name, _]: [Variable; 2],
-) -> Result<Option<SecretString>, Failure> {
-    let Some(key) = value_or_file(value, file, variables)? else {
-        return Ok(None);
-    };
-
-    match text::bare(key.expose_secret()) {
-        key if key.len() == 32 => Ok(Some(key.into())),
-        key => Err(Failure::settings(format!(
-            "{name} has {} bytes, and must have 32 bytes",
-            key.len()
-        ))),
-    }
-}
-
 impl AlipaySettings {
     /// Returns true if the application ID or any credential is set.
     pub(crate) fn is_set(&self) -> bool {
         self.alipay_app_id.is_some() || self.files().next().is_some()
     }
 
-    pub(crate) fn has_certificates(&self) -> bool {
-        self.certificate_files().next().is_some()
+    pub(crate) fn config(&self) -> Result<AlipayConfig, Failure> {
+        Ok(AlipayConfig {
+            base_url: service_url(&self.alipay_base_url, env::OVERDUE_ALIPAY_BASE_URL)?,
+            app_id: self.alipay_app_id.clone(),
+            private_key_file: self.alipay_private_key_file.clone(),
+            public_key_file: self.alipay_public_key_file.clone(),
+            app_certificate_file: self.alipay_app_certificate_file.clone(),
+            certificate_file: self.alipay_certificate_file.clone(),
+            root_certificate_file: self.alipay_root_certificate_file.clone(),
+        })
     }
 
-    fn certificate_files(&self) -> impl Iterator<Item = &PathBuf> {
+    fn files(&self) -> impl Iterator<Item = &PathBuf> {
         let files = [
+            &self.alipay_private_key_file,
+            &self.alipay_public_key_file,
             &self.alipay_app_certificate_file,
             &self.alipay_certificate_file,
             &self.alipay_root_certificate_file,
         ];
         files.into_iter().flatten()
     }
-
-    fn files(&self) -> impl Iterator<Item = &PathBuf> {
-        self.alipay_private_key_file
-            .iter()
-            .chain(&self.alipay_public_key_file)
-            .chain(self.certificate_files())
-    }
 }
 
 impl StripeSettings {
-    pub(crate) fn key(&self) -> Result<Option<SecretString>, Failure> {
+    /// Returns true if the account ID or any credential is set.
+    pub(crate) fn is_set(&self) -> bool {
+        let has_secret = self.stripe_key.is_some() || self.stripe_webhook_secret.is_some();
+        has_secret || self.stripe_account.is_some() || self.files().next().is_some()
+    }
+
+    pub(crate) fn config(&self) -> Result<StripeConfig, Failure> {
+        Ok(StripeConfig {
+            base_url: service_url(&self.stripe_base_url, env::OVERDUE_STRIPE_BASE_URL)?,
+            account: self.stripe_account.clone(),
+            key: self.key()?,
+            webhook_secret: self.webhook_secret()?,
+            calls_per_second_max: self.stripe_calls_per_second_max,
+        })
+    }
+
+    fn key(&self) -> Result<Option<SecretString>, Failure> {
         value_or_file(
             &self.stripe_key,
             &self.stripe_key_file,
@@ -242,7 +252,7 @@ impl StripeSettings {
         )
     }
 
-    pub(crate) fn webhook_secret(&self) -> Result<Option<SecretString>, Failure> {
+    fn webhook_secret(&self) -> Result<Option<SecretString>, Failure> {
         let variables = [
             env::OVERDUE_STRIPE_WEBHOOK_SECRET,
             env::OVERDUE_STRIPE_WEBHOOK_SECRET_FILE,
@@ -294,17 +304,5 @@ impl AccountSettings {
             .chain(secrets)
             .cloned()
             .collect()
-    }
-}
-
-/// Returns an ID, or a list of IDs, that `gateway` needs.
-pub(crate) fn required_id(gateway: &str, value: &Option<String>, variable: Variable) -> Result<String, Failure> {
-    // U+FF0C is the full-width comma of Chinese keyboards.
-    let is_blank = |text: &str| text.split([',', '\u{ff0c}']).all(|part| part.trim().is_empty());
-
-    match value.as_deref() {
-        None => Err(Failure::settings(format!("{gateway} needs {variable} as well"))),
-        Some(value) if is_blank(value) => Err(Failure::settings(format!("{variable} is blank"))),
-        Some(value) => Ok(text::bare(value).to_owned()),
     }
 }

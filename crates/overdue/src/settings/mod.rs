@@ -35,9 +35,7 @@ pub(crate) use self::command_line::{CommandLine, defaults, from_variables, parse
 pub(crate) use self::console::ConsoleSettings;
 pub(crate) use self::database::DatabaseSettings;
 pub(crate) use self::duration::{HumanDuration, duration, positive};
-pub(crate) use self::gateway_accounts::{
-    AccountSettings, AlipaySettings, HttpGatewaySettings, StripeSettings, WeChatSettings, required_id,
-};
+pub(crate) use self::gateway_accounts::{AccountSettings, HttpGatewaySettings};
 pub(crate) use self::gateways::{GatewayName, GatewaySettings};
 pub(crate) use self::http::{HttpSettings, address};
 pub(crate) use self::lanes::LaneSettings;
@@ -49,7 +47,6 @@ pub(crate) use self::programs::ProgramSettings;
 pub(crate) use self::reminders::{ReminderSettings, reminder_times};
 pub(crate) use self::retention::RetentionSettings;
 pub(crate) use self::roles::{Role, RoleSettings, Tuning};
-pub(crate) use self::secret::check_is_path;
 pub(crate) use self::service_url::service_url;
 pub(crate) use self::shop::ShopSettings;
 pub(crate) use self::timers::{TimerKinds, TimerSettings, timer_kind};

@@ -1,9 +1,9 @@
 //! Secrets that are set either directly or as the path of a file, such as `OVERDUE_AMQP_URL` and
 //! `OVERDUE_AMQP_URL_FILE`.
 
-use std::fmt::Display;
 use std::path::{Path, PathBuf};
 
+use payment::config::check_is_path;
 use secrecy::{ExposeSecret, SecretString};
 use support::text;
 
@@ -36,20 +36,6 @@ pub(super) fn value_or_file(
 /// Returns the URL without blanks and quotes around it.
 pub(super) fn bare_url(url: SecretString) -> SecretString {
     text::bare(url.expose_secret()).into()
-}
-
-/// Fails if a setting seems to hold a key instead of its path, so that no later error prints the key.
-pub(crate) fn check_is_path(name: impl Display, file: &Path) -> Result<(), Failure> {
-    let text = file.to_string_lossy();
-    let is_api_key = text.len() >= 32 && !text.contains(['/', '.']);
-    let is_rsa_key = text.len() > 300 || text.contains("-----BEGIN");
-
-    if (is_api_key || is_rsa_key) && !file.exists() {
-        return Err(Failure::settings(format!(
-            "{name} must be a path: save the key in a file, and name that"
-        )));
-    }
-    Ok(())
 }
 
 fn read(name: Variable, file: &Path) -> Result<SecretString, Failure> {

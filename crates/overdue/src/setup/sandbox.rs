@@ -4,13 +4,14 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use clap::{Args as _, Command};
+use payment::config::check_is_path;
 use url::form_urlencoded;
 
 use super::layout::CREDENTIALS;
 use crate::failure::Failure;
 use crate::installed::Variables;
 use crate::run;
-use crate::settings::{AuthoritySettings, check_is_path, env};
+use crate::settings::{AuthoritySettings, env};
 
 /// Folders that the sandbox hides.
 const HIDDEN_FOLDERS: [&str; 5] = ["/home", "/root", "/run/user", "/tmp", "/var/tmp"];

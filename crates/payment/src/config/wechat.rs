@@ -4,13 +4,63 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use payment::{Certificate, PrivateKey, V2Credentials, V3Credentials, VerificationKey, WeChatPay};
+use secrecy::{ExposeSecret as _, SecretString};
 use signed::{Environment, HttpTransport, Transport};
 use support::text;
+use url::Url;
 
 use super::credential_file::CredentialFile;
-use crate::failure::Failure;
-use crate::settings::{WeChatSettings, env, required_id, service_url};
+use super::validation::{ConfigError, required_id};
+use crate::{
+    Certificate, Language, PrivateKey, SignType, V2Credentials, V3Credentials, VerificationKey, WeChatPay,
+    WeChatSettings,
+};
+
+/// Length of an APIv2 or APIv3 key.
+const API_KEY_BYTES: usize = 32;
+
+/// Unvalidated configuration of a WeChat Pay account.
+pub struct WeChatConfig {
+    /// URL of the API.
+    pub base_url: Url,
+    /// Merchant number.
+    pub mchid: Option<String>,
+    /// Application IDs, separated by commas.
+    pub appid: Option<String>,
+    /// Key that enables API v2.
+    pub api_v2_key: Option<SecretString>,
+    /// Signature algorithm of requests in API v2.
+    pub sign_type: SignType,
+    /// The merchant's certificate.
+    pub merchant_certificate_file: Option<PathBuf>,
+    /// Serial number of that certificate, for API v3 without its file.
+    pub serial_no: Option<String>,
+    /// The merchant's private key.
+    pub private_key_file: Option<PathBuf>,
+    /// Key that decrypts notifications and platform certificates in API v3.
+    pub api_v3_key: Option<SecretString>,
+    /// WeChat Pay's platform certificates.
+    pub certificate_files: Vec<PathBuf>,
+    /// WeChat Pay's public key, which replaces the platform certificates.
+    pub public_key_file: Option<PathBuf>,
+    /// ID of that public key.
+    pub public_key_id: Option<String>,
+    /// Minimum age of a trade before it is closed.
+    pub min_close_age: Duration,
+    /// Language of the refund reason that customers see.
+    pub refund_language: Language,
+}
+
+impl WeChatConfig {
+    /// Returns true if a credential is set that only API v3 uses.
+    fn has_v3(&self) -> bool {
+        self.api_v3_key.is_some()
+            || self.public_key_file.is_some()
+            || self.public_key_id.is_some()
+            || self.serial_no.is_some()
+            || !self.certificate_files.is_empty()
+    }
+}
 
 /// Private key of the merchant, and its certificate if a file has it.
 struct Identity {
@@ -18,54 +68,49 @@ struct Identity {
     certificate: Option<Certificate>,
 }
 
-/// Returns the client, or `None` if it has no settings.
-pub(super) fn client(
-    settings: &WeChatSettings,
+/// Validates the configuration, reads its files, and returns the client.
+pub fn build_wechat(
+    config: &WeChatConfig,
     environment: &Environment,
     call_timeout: Duration,
-) -> Result<Option<WeChatPay>, Failure> {
-    if !settings.is_set() {
-        return Ok(None);
-    }
-    let mchid = required_id("WeChat Pay", &settings.wechat_mchid, env::OVERDUE_WECHAT_MCHID)?;
-    let appid = required_id("WeChat Pay", &settings.wechat_appid, env::OVERDUE_WECHAT_APPID)?;
+) -> Result<WeChatPay, ConfigError> {
+    let mchid = required_id("WeChat Pay", &config.mchid, "OVERDUE_WECHAT_MCHID")?;
+    let appid = required_id("WeChat Pay", &config.appid, "OVERDUE_WECHAT_APPID")?;
 
-    let identity = identity(settings, &mchid)?;
-    let v2 = v2_credentials(settings, identity.as_ref(), call_timeout)?;
-    let v3 = v3_credentials(settings, identity, &mchid)?;
+    let identity = identity(config, &mchid)?;
+    let v2 = v2_credentials(config, identity.as_ref(), call_timeout)?;
+    let v3 = v3_credentials(config, identity, &mchid)?;
     if v2.is_none() && v3.is_none() {
-        return Err(Failure::settings(
+        return Err(ConfigError::new(
             "WeChat Pay needs OVERDUE_WECHAT_API_V2_KEY for API v2. For API v3, it needs \
              OVERDUE_WECHAT_PRIVATE_KEY_FILE, and OVERDUE_WECHAT_PUBLIC_KEY_FILE or OVERDUE_WECHAT_API_V3_KEY \
              (docs/wechat-pay.md)",
         ));
     }
 
-    let account = payment::WeChatSettings {
-        base_url: service_url(&settings.wechat_base_url, env::OVERDUE_WECHAT_BASE_URL)?,
+    let account = WeChatSettings {
+        base_url: config.base_url.clone(),
         mchid,
         appid,
         v2,
         v3,
-        min_close_age: settings.wechat_min_close_age.0,
-        refund_language: settings.refund_language(),
+        min_close_age: config.min_close_age,
+        refund_language: config.refund_language,
     };
-    WeChatPay::new(account, environment.clone())
-        .map(Some)
-        .map_err(Failure::settings)
+    WeChatPay::new(account, environment.clone()).map_err(ConfigError::new)
 }
 
 /// Reads the merchant's key and certificate. Either file may hold both, as `apiclient_cert.p12` does.
-fn identity(settings: &WeChatSettings, mchid: &str) -> Result<Option<Identity>, Failure> {
+fn identity(config: &WeChatConfig, mchid: &str) -> Result<Option<Identity>, ConfigError> {
     let read = |variable, path: &Option<PathBuf>| {
         path.as_ref()
             .map(|path| CredentialFile::read(variable, path, mchid))
             .transpose()
     };
-    let key_file = read(env::OVERDUE_WECHAT_PRIVATE_KEY_FILE, &settings.wechat_private_key_file)?;
+    let key_file = read("OVERDUE_WECHAT_PRIVATE_KEY_FILE", &config.private_key_file)?;
     let certificate_file = read(
-        env::OVERDUE_WECHAT_MERCHANT_CERTIFICATE_FILE,
-        &settings.wechat_merchant_certificate_file,
+        "OVERDUE_WECHAT_MERCHANT_CERTIFICATE_FILE",
+        &config.merchant_certificate_file,
     )?;
 
     let key_file = match (&key_file, &certificate_file) {
@@ -96,11 +141,11 @@ fn identity(settings: &WeChatSettings, mchid: &str) -> Result<Option<Identity>, 
 }
 
 fn v2_credentials(
-    settings: &WeChatSettings,
+    config: &WeChatConfig,
     identity: Option<&Identity>,
     call_timeout: Duration,
-) -> Result<Option<V2Credentials>, Failure> {
-    let Some(key) = settings.api_v2_key()? else {
+) -> Result<Option<V2Credentials>, ConfigError> {
+    let Some(key) = api_key(&config.api_v2_key, "OVERDUE_WECHAT_API_V2_KEY")? else {
         return Ok(None);
     };
 
@@ -110,7 +155,7 @@ fn v2_credentials(
             certificate: Some(certificate),
         }) => {
             let transport = HttpTransport::with_identity(call_timeout, &certificate.identity(key))
-                .map_err(|error| Failure::settings(format!("OVERDUE_WECHAT_MERCHANT_CERTIFICATE_FILE: {error}")))?;
+                .map_err(|error| ConfigError::new(format!("OVERDUE_WECHAT_MERCHANT_CERTIFICATE_FILE: {error}")))?;
             Some(Arc::new(transport))
         }
         _ => {
@@ -122,31 +167,31 @@ fn v2_credentials(
     };
     Ok(Some(V2Credentials {
         key,
-        sign_type: settings.sign_type(),
+        sign_type: config.sign_type,
         refund_transport,
     }))
 }
 
 fn v3_credentials(
-    settings: &WeChatSettings,
+    config: &WeChatConfig,
     identity: Option<Identity>,
     mchid: &str,
-) -> Result<Option<V3Credentials>, Failure> {
-    if !settings.has_v3() {
+) -> Result<Option<V3Credentials>, ConfigError> {
+    if !config.has_v3() {
         return Ok(None);
     }
     let Some(Identity { key, certificate }) = identity else {
-        return Err(Failure::settings(
+        return Err(ConfigError::new(
             "WeChat Pay v3 needs OVERDUE_WECHAT_PRIVATE_KEY_FILE, or apiclient_cert.p12 in \
              OVERDUE_WECHAT_MERCHANT_CERTIFICATE_FILE",
         ));
     };
 
-    let api_v3_key = settings.api_v3_key()?;
-    let mut keys: Vec<VerificationKey> = public_key(settings, &key, mchid)?.into_iter().collect();
+    let api_v3_key = api_key(&config.api_v3_key, "OVERDUE_WECHAT_API_V3_KEY")?;
+    let mut keys: Vec<VerificationKey> = public_key(config, &key, mchid)?.into_iter().collect();
 
-    for path in &settings.wechat_certificate_files {
-        let file = CredentialFile::read(env::OVERDUE_WECHAT_CERTIFICATE_FILES, path, mchid)?;
+    for path in &config.certificate_files {
+        let file = CredentialFile::read("OVERDUE_WECHAT_CERTIFICATE_FILES", path, mchid)?;
         let certificates = file.certificates()?;
 
         if key.matches(&certificates[0].public_key) {
@@ -165,32 +210,48 @@ fn v3_credentials(
     }
 
     if keys.is_empty() && api_v3_key.is_none() {
-        return Err(Failure::settings(
+        return Err(ConfigError::new(
             "OVERDUE_WECHAT_SERIAL_NO enables API v3, but Overdue cannot verify its responses: set \
              OVERDUE_WECHAT_PUBLIC_KEY_FILE, OVERDUE_WECHAT_CERTIFICATE_FILES or OVERDUE_WECHAT_API_V3_KEY. If the \
              shop uses only API v2, set OVERDUE_WECHAT_API_V2_KEY and remove the serial number",
         ));
     }
     Ok(Some(V3Credentials {
-        serial_no: serial_no(settings, certificate)?,
+        serial_no: serial_no(config, certificate)?,
         private_key: key,
         api_v3_key,
         keys,
     }))
 }
 
+/// Trims an API key, and checks its length.
+fn api_key(key: &Option<SecretString>, variable: &str) -> Result<Option<SecretString>, ConfigError> {
+    let Some(key) = key else {
+        return Ok(None);
+    };
+
+    let key = text::bare(key.expose_secret());
+    if key.len() != API_KEY_BYTES {
+        return Err(ConfigError::new(format!(
+            "{variable} has {} bytes, and must have {API_KEY_BYTES} bytes",
+            key.len()
+        )));
+    }
+    Ok(Some(key.into()))
+}
+
 /// Reads WeChat Pay's public key, which newer merchants have instead of platform certificates.
-fn public_key(settings: &WeChatSettings, own: &PrivateKey, mchid: &str) -> Result<Option<VerificationKey>, Failure> {
-    let (path, id) = match (&settings.wechat_public_key_file, &settings.wechat_public_key_id) {
+fn public_key(config: &WeChatConfig, own: &PrivateKey, mchid: &str) -> Result<Option<VerificationKey>, ConfigError> {
+    let (path, id) = match (&config.public_key_file, &config.public_key_id) {
         (Some(path), Some(id)) => (path, text::bare(id)),
         (None, None) => return Ok(None),
         _ => {
             let advice = "OVERDUE_WECHAT_PUBLIC_KEY_FILE and OVERDUE_WECHAT_PUBLIC_KEY_ID must be set together";
-            return Err(Failure::settings(advice));
+            return Err(ConfigError::new(advice));
         }
     };
 
-    let file = CredentialFile::read(env::OVERDUE_WECHAT_PUBLIC_KEY_FILE, path, mchid)?;
+    let file = CredentialFile::read("OVERDUE_WECHAT_PUBLIC_KEY_FILE", path, mchid)?;
     let key = &file.public_keys()?[0];
     if own.matches(key) {
         return Err(file.error("this is the merchant's own public key; use WeChat Pay's (pub_key.pem)"));
@@ -198,13 +259,13 @@ fn public_key(settings: &WeChatSettings, own: &PrivateKey, mchid: &str) -> Resul
 
     let key = VerificationKey::from_public_key(id, key);
     key.map(Some)
-        .map_err(|error| Failure::settings(format!("OVERDUE_WECHAT_PUBLIC_KEY_ID: {error}")))
+        .map_err(|error| ConfigError::new(format!("OVERDUE_WECHAT_PUBLIC_KEY_ID: {error}")))
 }
 
 /// Returns the serial number of the merchant's certificate. The setting is needed only without the certificate.
-fn serial_no(settings: &WeChatSettings, certificate: Option<Certificate>) -> Result<String, Failure> {
+fn serial_no(config: &WeChatConfig, certificate: Option<Certificate>) -> Result<String, ConfigError> {
     let Some(Certificate { serial_hex, .. }) = certificate else {
-        return required_id("WeChat Pay", &settings.wechat_serial_no, env::OVERDUE_WECHAT_SERIAL_NO);
+        return required_id("WeChat Pay", &config.serial_no, "OVERDUE_WECHAT_SERIAL_NO");
     };
 
     let digits = |serial: &str| {
@@ -213,8 +274,8 @@ fn serial_no(settings: &WeChatSettings, certificate: Option<Certificate>) -> Res
             .trim_start_matches('0')
             .to_ascii_uppercase()
     };
-    match &settings.wechat_serial_no {
-        Some(given) if digits(given) != digits(&serial_hex) => Err(Failure::settings(format!(
+    match &config.serial_no {
+        Some(given) if digits(given) != digits(&serial_hex) => Err(ConfigError::new(format!(
             "OVERDUE_WECHAT_SERIAL_NO is {given}, but the merchant's certificate has {serial_hex}; remove the setting, \
              or use the certificate with that number"
         ))),

@@ -1,22 +1,17 @@
 //! Clients of the payment gateways, made from the settings.
 
-mod alipay;
-mod credential_file;
-mod stripe;
-mod wechat;
-
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use database::Client;
-use payment::{Alipay, PaymentGateway, SignedHttp, SignedHttpSettings, Stripe, WeChatPay};
+use payment::config::{build_alipay, build_stripe, build_wechat};
+use payment::{Alipay, PaymentGateway, RenewedGateway, SignedHttp, SignedHttpSettings, Stripe, WeChatPay};
 use signed::Environment;
 use store::Mode;
 use worker::Gateways;
 
 use crate::failure::Failure;
-use crate::renewed_gateway::RenewedGateway;
 use crate::settings::{
     AccountSettings, GatewayName, GatewaySettings, HttpGatewaySettings, env, service_url, with_previous_names,
 };
@@ -42,12 +37,18 @@ fn build(
         call_timeout,
     } = http;
 
+    let AccountSettings {
+        wechat, alipay, stripe, ..
+    } = settings;
+
     Ok(match name {
-        GatewayName::None => None,
-        GatewayName::Wechat => wechat::client(&settings.wechat, environment, *call_timeout)?.map(shared),
-        GatewayName::Alipay => alipay::client(&settings.alipay, environment)?.map(shared),
-        GatewayName::Stripe => stripe::client(&settings.stripe, environment)?.map(shared),
+        GatewayName::Wechat if wechat.is_set() => {
+            Some(shared(build_wechat(&wechat.config()?, environment, *call_timeout)?))
+        }
+        GatewayName::Alipay if alipay.is_set() => Some(shared(build_alipay(&alipay.config()?, environment)?)),
+        GatewayName::Stripe if stripe.is_set() => Some(shared(build_stripe(&stripe.config()?, environment)?)),
         GatewayName::Http => signed_http(&settings.http, environment)?.map(shared),
+        GatewayName::None | GatewayName::Wechat | GatewayName::Alipay | GatewayName::Stripe => None,
     })
 }
 

@@ -11,17 +11,18 @@ use std::time::Duration;
 use async_trait::async_trait;
 use http::HeaderMap;
 use order::{CloseOutcome, Trade};
-use payment::{
+use support::finding::Evidence;
+use support::reloadable::{ReloadOptions, Reloadable, Verdict};
+
+use crate::{
     Acknowledgement, Capabilities, GatewayFault, Language, LastRequest, Notification, PaymentGateway, Refund,
     RefundRequest, TradeReport,
 };
-use support::finding::Evidence;
-use support::reloadable::{ReloadOptions, Reloadable, Verdict};
 
 type Gateway = Arc<dyn PaymentGateway>;
 
 /// Wrapper around the client of a gateway. `files` are its key files, and `build` creates a new client from them.
-pub(crate) struct RenewedGateway {
+pub struct RenewedGateway {
     files: Vec<PathBuf>,
     keys: Reloadable<Keys>,
     build: Box<dyn Fn() -> Option<Gateway> + Send + Sync>,
@@ -38,7 +39,7 @@ const TRY_EVERY: Duration = Duration::from_secs(1);
 
 impl RenewedGateway {
     /// Creates the wrapper. `build` builds the gateway from the current files, or returns `None` if they are invalid.
-    pub(crate) fn new(
+    pub fn new(
         gateway: Gateway,
         files: Vec<PathBuf>,
         build: impl Fn() -> Option<Gateway> + Send + Sync + 'static,

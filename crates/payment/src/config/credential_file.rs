@@ -3,13 +3,11 @@
 use std::fmt::Display;
 use std::path::Path;
 
-use payment::{Certificate, KeyFile, PrivateKey, PublicKey};
 use support::text;
 use time::OffsetDateTime;
 
-use crate::failure::Failure;
-use crate::settings::check_is_path;
-use crate::settings::env::Variable;
+use super::validation::{ConfigError, check_is_path};
+use crate::{Certificate, KeyFile, PrivateKey, PublicKey};
 
 /// Maximum size of a file. Real ones have a few KiB.
 const BYTES_MAX: u64 = 1024 * 1024;
@@ -22,11 +20,11 @@ pub(super) struct CredentialFile {
 
 impl CredentialFile {
     /// Reads the file that `variable` names. `password` opens a PKCS#12 archive.
-    pub(super) fn read(variable: Variable, path: &Path, password: &str) -> Result<Self, Failure> {
+    pub(super) fn read(variable: &str, path: &Path, password: &str) -> Result<Self, ConfigError> {
         check_is_path(variable, path)?;
 
         let label = format!("{variable} ({})", path.display());
-        let error = |problem: String| Failure::settings(format!("{label}: {problem}"));
+        let error = |problem: String| ConfigError::new(format!("{label}: {problem}"));
         if path.metadata().is_ok_and(|metadata| metadata.len() > BYTES_MAX) {
             return Err(error(
                 "the file has more than 1 MiB, so it is not a key or certificate".to_owned(),
@@ -39,20 +37,20 @@ impl CredentialFile {
         Ok(Self { label, content })
     }
 
-    pub(super) fn private_key(&self) -> Result<&PrivateKey, Failure> {
+    pub(super) fn private_key(&self) -> Result<&PrivateKey, ConfigError> {
         self.content.private_key().map_err(|cause| self.error(cause))
     }
 
-    pub(super) fn public_keys(&self) -> Result<&[PublicKey], Failure> {
+    pub(super) fn public_keys(&self) -> Result<&[PublicKey], ConfigError> {
         self.content.public_keys().map_err(|cause| self.error(cause))
     }
 
-    pub(super) fn certificates(&self) -> Result<&[Certificate], Failure> {
+    pub(super) fn certificates(&self) -> Result<&[Certificate], ConfigError> {
         self.content.certificates().map_err(|cause| self.error(cause))
     }
 
     /// Returns the certificate of the private key in `key_file`.
-    pub(super) fn certificate_for(&self, key_file: &Self) -> Result<&Certificate, Failure> {
+    pub(super) fn certificate_for(&self, key_file: &Self) -> Result<&Certificate, ConfigError> {
         let (certificates, key) = (self.certificates()?, key_file.private_key()?);
         let Some(certificate) = certificates
             .iter()
@@ -72,7 +70,7 @@ impl CredentialFile {
         Ok(certificate)
     }
 
-    pub(super) fn error(&self, problem: impl Display) -> Failure {
-        Failure::settings(format!("{}: {problem}", self.label))
+    pub(super) fn error(&self, problem: impl Display) -> ConfigError {
+        ConfigError::new(format!("{}: {problem}", self.label))
     }
 }
