@@ -6,7 +6,7 @@ use support::text;
 
 use crate::failure::Failure;
 use crate::installed::{Invocation, Variables};
-use crate::output::{escape, plain_table, print_list, print_to_stderr};
+use crate::output::{plain_table, print_list, print_to_stderr};
 use crate::run;
 use crate::settings::env;
 
@@ -73,7 +73,7 @@ pub(crate) fn run(args: &Args, invocation: &Invocation, program: Command) -> Res
 
     let rows = settings
         .iter()
-        .map(|setting| [&setting.name, &setting.value, &setting.source].map(|text| escape(text)));
+        .map(|setting| [&setting.name, &setting.value, &setting.source]);
     let if_empty = format!(
         "nothing is set, and this user can read no settings in {}",
         invocation.folder.display()

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc;
 use std::time::Duration;
 
-use comfy_table::{Row, Table, presets};
+use comfy_table::{Table, presets};
 pub(crate) use doctor::escape;
 use serde::Serialize;
 use serde_json::json;
@@ -43,18 +43,23 @@ pub(crate) fn print_list(list: &[impl Serialize], json: bool, if_empty: &str, ta
     Ok(())
 }
 
-/// Returns a table with a line between its rows.
-pub(crate) fn table(header: &[&str], rows: impl IntoIterator<Item: Into<Row>>) -> Table {
+/// Returns a table with a line between its rows. Cells are escaped here, so callers pass untrusted strings as they are.
+/// An empty `header` is omitted.
+pub(crate) fn table(header: &[&str], rows: impl IntoIterator<Item: IntoIterator<Item: AsRef<str>>>) -> Table {
     let mut table = Table::new();
-    table
-        .load_preset(presets::UTF8_HORIZONTAL_ONLY)
-        .set_header(header)
-        .add_rows(rows);
+    table.load_preset(presets::UTF8_HORIZONTAL_ONLY);
+    if !header.is_empty() {
+        table.set_header(header);
+    }
+
+    for row in rows {
+        table.add_row(row.into_iter().map(|cell| escape(cell.as_ref())));
+    }
     table
 }
 
-/// Returns a table without lines.
-pub(crate) fn plain_table(header: &[&str], rows: impl IntoIterator<Item: Into<Row>>) -> Table {
+/// Like [`table`], but without lines.
+pub(crate) fn plain_table(header: &[&str], rows: impl IntoIterator<Item: IntoIterator<Item: AsRef<str>>>) -> Table {
     let mut table = table(header, rows);
     table.load_preset(presets::NOTHING);
     table
@@ -100,5 +105,22 @@ pub(crate) fn show_status(text: impl Display) {
     if stderr().is_terminal() {
         // The carriage return goes to the start of the line; the escape sequence erases the rest of a longer text.
         let _ = write!(stderr(), "\r{text}\x1b[K");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tables_escape_each_cell_once() {
+        let header = ["order", "reason", "path"];
+        let rows = [["a\x1b[2J", "two\nlines\u{202e}", r"订单\1"]];
+
+        for table in [table(&header, rows), plain_table(&header, rows)] {
+            let cells: Vec<String> = table.row(0).unwrap().cell_iter().map(|cell| cell.content()).collect();
+
+            assert_eq!(cells, [r"a\u{1b}[2J", r"two\u{a}lines\u{202e}", r"订单\1"]);
+        }
     }
 }

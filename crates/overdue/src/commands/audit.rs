@@ -7,7 +7,7 @@ use order::Money;
 use store::{Balance, Check};
 
 use crate::failure::Failure;
-use crate::output::{escape, print, print_json, table};
+use crate::output::{print, print_json, table};
 use crate::servers;
 use crate::settings::{DatabaseSettings, HumanDuration};
 
@@ -60,7 +60,7 @@ fn row(check: &Check) -> [String; 3] {
     } else {
         check.violations.to_string()
     };
-    [check.rule.to_owned(), broken_by, escape(&check.examples.join(" "))]
+    [check.rule.to_owned(), broken_by, check.examples.join(" ")]
 }
 
 const BALANCE_HEADER: [&str; 9] = [
@@ -82,7 +82,7 @@ fn balance_row(balance: &Balance) -> [String; 9] {
     };
 
     [
-        escape(&balance.gateway),
+        balance.gateway.clone(),
         amount(balance.received_minor),
         amount(balance.applied_minor),
         amount(balance.refunded_minor),

@@ -5,7 +5,7 @@ use store::{OperatorReason, RefundRecord, Refunds};
 use time::format_description::well_known::Rfc3339;
 
 use crate::failure::Failure;
-use crate::output::{escape, print, print_list, table};
+use crate::output::{print, print_list, table};
 use crate::servers::migrated_client;
 use crate::settings::DatabaseSettings;
 
@@ -134,15 +134,15 @@ fn row(refund: &RefundRecord) -> [String; 8] {
     // The transaction ID is cut to 64 characters for the table, because a gateway may send one of any length.
     let transaction_id = format!("{:.64}", refund.transaction_id.as_deref().unwrap_or("unknown"));
     [
-        escape(&refund.order_id),
+        refund.order_id.clone(),
         refund.refund_no.clone(),
         refund
             .amount()
             .map_or_else(|| "unknown".to_owned(), |amount| amount.readable()),
         refund.state.clone(),
         refund.created_at.format(&Rfc3339).unwrap_or_default(),
-        format!("{} {}", refund.gateway, escape(&transaction_id)),
-        format!("{}: {}", refund.cause, escape(&refund.reason)),
-        escape(refund.problem.as_deref().unwrap_or_default()),
+        format!("{} {transaction_id}", refund.gateway),
+        format!("{}: {}", refund.cause, refund.reason),
+        refund.problem.clone().unwrap_or_default(),
     ]
 }

@@ -7,7 +7,7 @@ use signed::conformance::{Check, Verdict};
 use store::{LocationReset, OrderLocation};
 
 use crate::failure::Failure;
-use crate::output::{escape, plain_table, print, print_json};
+use crate::output::{plain_table, print, print_json};
 use crate::servers::migrated_client;
 use crate::settings::{DatabaseSettings, ShopSettings};
 
@@ -113,9 +113,9 @@ pub(super) fn report(checks: &[Check], json: bool) -> Result<(), Failure> {
 fn row(Check { name, rule, verdict }: &Check) -> [String; 3] {
     let verdict = match verdict {
         Verdict::Passed => "passed".to_owned(),
-        Verdict::Failed(why) => format!("FAILED: {}", escape(why)),
-        Verdict::Skipped(why) => format!("skipped: {}", escape(why)),
-        Verdict::NotOffered(why) => format!("omitted: {}", escape(why)),
+        Verdict::Failed(why) => format!("FAILED: {why}"),
+        Verdict::Skipped(why) => format!("skipped: {why}"),
+        Verdict::NotOffered(why) => format!("omitted: {why}"),
     };
     [name.clone(), rule.to_string(), verdict]
 }

@@ -193,7 +193,7 @@ fn row(timer: &TimerView) -> [String; 5] {
         &timer.due_at,
         &timer.revision.to_string(),
     ]
-    .map(|text| escape(text))
+    .map(String::clone)
 }
 
 fn subject(text: &str) -> Result<String, String> {

@@ -8,7 +8,7 @@ use store::{StoppedEndpoint, StoppedEndpoints};
 use webhook::Endpoint;
 
 use crate::failure::Failure;
-use crate::output::{escape, print, print_list, table};
+use crate::output::{print, print_list, table};
 use crate::servers::migrated_client;
 use crate::settings::{DatabaseSettings, WebhookSettings};
 
@@ -146,14 +146,7 @@ fn cells(
              stopped_by,
              reason,
              ..
-         }| {
-            format!(
-                "{} by {}: {}",
-                Deadline::at(*stopped_at),
-                escape(stopped_by),
-                escape(reason)
-            )
-        },
+         }| { format!("{} by {stopped_by}: {reason}", Deadline::at(*stopped_at)) },
     );
     let url = url.as_deref().unwrap_or("(not in this file)");
     [

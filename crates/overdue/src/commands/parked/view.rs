@@ -34,7 +34,7 @@ pub(super) fn groups(groups: &[ParkedGroup], json: bool) -> Result<(), Failure> 
                  }: &ParkedGroup| {
         let advice = advice(reason).unwrap_or_default().to_owned();
         [
-            escape(reason),
+            reason.clone(),
             messages.to_string(),
             format_time(*first_at),
             format_time(*last_at),
@@ -57,10 +57,8 @@ pub(super) fn groups(groups: &[ParkedGroup], json: bool) -> Result<(), Failure> 
 pub(super) fn list(rows: &[ParkedRow], json: bool, if_empty: &str) -> Result<(), Failure> {
     let cells = |row: &ParkedRow| {
         let ParkedRow { id, record, times, .. } = row;
-        let (reason, detail) = (
-            escape(&record.reason),
-            escape(record.detail.as_deref().unwrap_or_default()),
-        );
+        let reason = record.reason.clone();
+        let detail = record.detail.clone().unwrap_or_default();
         let attempts = record.attempts.to_string();
         [
             id.to_string(),
@@ -158,7 +156,7 @@ fn orders(row: &ParkedRow) -> String {
     let shown = orders
         .iter()
         .take(SHOWN_MAX)
-        .map(|id| escape(id))
+        .map(String::as_str)
         .collect::<Vec<_>>()
         .join(" ");
     let more = orders.len().saturating_sub(SHOWN_MAX);

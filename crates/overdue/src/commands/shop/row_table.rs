@@ -1,14 +1,12 @@
 //! Changed rows as text.
 
-use comfy_table::{Table, presets};
 use connector::{RowChange, RowChangeKind};
 
-use crate::output::escape;
+use crate::output::plain_table;
 
 /// Returns a line per changed column. New rows start with `+`, and deleted ones with `-`.
 pub(super) fn row_table(rows: &[RowChange]) -> String {
-    let mut table = Table::new();
-    table.load_preset(presets::NOTHING);
+    let mut lines = Vec::new();
 
     for row in rows {
         let sign = match row.kind {
@@ -19,9 +17,8 @@ pub(super) fn row_table(rows: &[RowChange]) -> String {
 
         let mut title = format!("{sign} {} {}", row.table, row.key);
         for change in &row.columns {
-            table
-                .add_row([&std::mem::take(&mut title), &change.column, &row.describe(change)].map(|text| escape(text)));
+            lines.push([std::mem::take(&mut title), change.column.clone(), row.describe(change)]);
         }
     }
-    table.trim_fmt()
+    plain_table(&[], lines).trim_fmt()
 }

@@ -219,7 +219,7 @@ fn stock(sample: &StockSample) -> String {
         StockSample::Changes(changes) => {
             let rows = changes
                 .iter()
-                .map(|one| [&one.order, &one.row, &one.column, &one.change].map(|text| escape(text)));
+                .map(|one| [&one.order, &one.row, &one.column, &one.change]);
             format!(
                 "closes would make these changes:\n{}",
                 plain_table(&["order", "row", "column", "change"], rows)
@@ -323,12 +323,7 @@ fn group(group: &OrderGroup, fate: &str) -> Option<String> {
     let rows = group.orders.iter().map(|order| {
         let at = |at: Option<OffsetDateTime>| at.map(time).unwrap_or_default();
         let ended = format!("{} {}", order.status.as_deref().unwrap_or("unread"), at(order.ended_at));
-        [
-            escape(&order.id),
-            at(order.payment_deadline),
-            ended,
-            escape(&details(order)),
-        ]
+        [order.id.clone(), at(order.payment_deadline), ended, details(order)]
     });
     let mut text = format!("{} {fate}", number(group.count));
     if !group.orders.is_empty() {
