@@ -14,6 +14,7 @@ mod log_filter;
 mod order_location;
 mod output;
 mod private_servers;
+mod restart;
 mod run;
 mod servers;
 mod settings;

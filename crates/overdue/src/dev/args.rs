@@ -39,7 +39,7 @@ pub(super) enum Action {
 
 /// Corrects the help for the flags of `overdue run` that differ here.
 fn adapt_help(argument: clap::Arg) -> clap::Arg {
-    match argument.get_env().and_then(|name| name.to_str()) {
+    match env::name_of(&argument) {
         Some(name) if is_server_url(name) => argument.hide(true),
         Some(name) if name == env::OVERDUE_LISTEN.name => {
             argument.help("Address of the API and the console; default: 127.0.0.1:8080, or a free port if it is in use")

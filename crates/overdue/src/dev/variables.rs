@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 
 use clap::parser::ValueSource;
@@ -12,6 +11,7 @@ use local::{State, shell_quote};
 
 use crate::failure::Failure;
 use crate::output::print_to_stderr;
+use crate::restart::restart_with;
 use crate::run;
 use crate::settings::env::{self, Variable};
 
@@ -89,12 +89,10 @@ pub(super) fn restart_without_inherited() -> Failure {
         names.join(", ")
     ));
 
-    let (Ok(error) | Err(error)) = std::env::current_exe().map(|program| {
-        let mut command = std::process::Command::new(program);
+    let error = restart_with(|command| {
         for name in names {
             command.env_remove(name);
         }
-        command.args(std::env::args_os().skip(1)).exec()
     });
     Failure::other(format!("cannot restart without these variables: {error}; unset them"))
 }
@@ -102,7 +100,7 @@ pub(super) fn restart_without_inherited() -> Failure {
 /// Returns the arguments of `overdue run` that have a variable, with its name.
 fn run_settings() -> Vec<(String, Arg)> {
     let command = run::Args::augment_args(Command::new("run"));
-    let with_variable = |argument: &Arg| Some((argument.get_env()?.to_str()?.to_owned(), argument.clone()));
+    let with_variable = |argument: &Arg| Some((env::name_of(argument)?.to_owned(), argument.clone()));
     command.get_arguments().filter_map(with_variable).collect()
 }
 

@@ -2,7 +2,6 @@
 //! never receive the credentials of this machine's deployment.
 
 use std::io::ErrorKind;
-use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 
 use clap::parser::ValueSource;
@@ -12,6 +11,7 @@ use support::text;
 use super::{SETTINGS_FILE, Variables};
 use crate::failure::Failure;
 use crate::output::print_to_stderr;
+use crate::restart::restart_with;
 use crate::settings::env::{self, Variable, is_same_setting};
 
 /// Settings that select a deployment.
@@ -37,13 +37,9 @@ pub(crate) fn apply(invocation: &Invocation) -> Result<(), Failure> {
         return Ok(());
     }
 
-    let restart = |program| {
-        std::process::Command::new(program)
-            .args(std::env::args_os().skip(1))
-            .envs(defaults)
-            .exec()
-    };
-    let (Ok(error) | Err(error)) = std::env::current_exe().map(restart);
+    let error = restart_with(|command| {
+        command.envs(defaults);
+    });
     Err(Failure::other(format!(
         "cannot apply the settings in {}: {error}",
         invocation.folder.display()
