@@ -19,115 +19,129 @@ const GZIP: &[u8] =
     b"\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\x03\xb3\x30\x31\x32\x36\x34\x07\x00\x7b\xf3\xa5\x0f\x06\x00\x00\x00";
 
 pub(crate) fn groups() -> Vec<Group> {
-    // Comment, body, content encoding, and the configured field with the ID. An empty text stands for none.
-    let cases: [(&str, &[u8], &str, &str); 26] = [
-        ("a bare ID", b"842317", "", ""),
-        ("a bare ID with a line end", b"842317\r\n", "", ""),
-        ("a bare ID after a byte-order mark", b"\xef\xbb\xbf842317", "", ""),
-        ("a JSON string", b"\"842317\"", "", ""),
-        ("a JSON list of IDs", b"[842317,\"#1001\"]", "", ""),
-        (
-            "the envelope",
-            br#"{"v":1,"orders":[{"id":"842317","due":"2026-11-22T08:30:00Z"},{"id":"842318"}]}"#,
-            "",
-            "",
-        ),
-        (
-            "a due time in another form is ignored",
-            br#"{"v":1,"orders":[{"id":"842317","due":1795000000}]}"#,
-            "",
-            "",
-        ),
-        (
-            "unknown fields are ignored",
-            br#"{"v":1,"orders":[{"id":"842317","total":7}],"shop":7}"#,
-            "",
-            "",
-        ),
-        ("IDs as numbers", br#"{"v":1,"orders":[{"id":842317},842318]}"#, "", ""),
-        (
-            "an invalid entry does not affect the others",
-            br#"{"v":1,"orders":[{"id":"842317"},{"id":""},{"id":7.5},null]}"#,
-            "",
-            "",
-        ),
-        (
-            "an object of the shop, with a configured field",
-            br#"{"orderId":842317}"#,
-            "",
-            "orderId",
-        ),
-        (
-            "a field of a nested object, by JSON pointer",
-            br#"{"data":{"no":12345678901234567890123}}"#,
-            "",
-            "/data/no",
-        ),
-        (
-            "a list of the shop's objects",
-            br#"[{"id":7,"orderId":842317},{"orderId":"842318"}]"#,
-            "",
-            "orderId",
-        ),
-        ("a Celery task", br#"[[842317],{},{"callbacks":null}]"#, "", "/0/0"),
-        ("an object without a configured field", br#"{"orderId":842317}"#, "", ""),
-        ("compressed by gzip", GZIP, "gzip", ""),
-        ("a character set in the content encoding", b"842317", "utf-8", ""),
-        (
-            "uncompressed, although the content encoding is gzip",
-            b"842317",
-            "gzip",
-            "",
-        ),
-        ("a serialized Java `Long`", JAVA_LONG, "", ""),
-        (
-            "another serialized Java object",
-            b"\xac\xed\x00\x05sr\x00\x11java.util.HashMap\x05\x07\xda\xc1",
-            "",
-            "",
-        ),
-        ("an unknown version", br#"{"v":2,"orders":[{"id":"842317"}]}"#, "", ""),
-        ("broken JSON", b"{\"v\":1,", "", ""),
-        ("no orders", br#"{"v":1,"orders":[]}"#, "", ""),
-        ("not UTF-8", b"84\xff", "", ""),
-        ("an empty body", b"", "", ""),
-        ("a tab within an ID", b"842\t317", "", ""),
-    ];
-    let mut tests: Vec<Test> = cases
-        .into_iter()
-        .map(|(comment, body, encoding, field)| test(comment, body, encoding, field))
-        .collect();
-    let many = format!(
+    let too_many = format!(
         r#"{{"v":1,"orders":[{}]}}"#,
         vec!["1"; broker::wire::ORDERS_MAX + 1].join(",")
     );
-    tests.push(test("more than 256 orders", many.as_bytes(), "", ""));
-    vec![Group { kind: "Body", tests }]
+
+    let cases = [
+        Case::new("a bare ID", b"842317"),
+        Case::new("a bare ID with a line end", b"842317\r\n"),
+        Case::new("a bare ID after a byte-order mark", b"\xef\xbb\xbf842317"),
+        Case::new("a JSON string", b"\"842317\""),
+        Case::new("a JSON list of IDs", b"[842317,\"#1001\"]"),
+        Case::new(
+            "the envelope",
+            br#"{"v":1,"orders":[{"id":"842317","due":"2026-11-22T08:30:00Z"},{"id":"842318"}]}"#,
+        ),
+        Case::new(
+            "a due time in another form is ignored",
+            br#"{"v":1,"orders":[{"id":"842317","due":1795000000}]}"#,
+        ),
+        Case::new(
+            "unknown fields are ignored",
+            br#"{"v":1,"orders":[{"id":"842317","total":7}],"shop":7}"#,
+        ),
+        Case::new("IDs as numbers", br#"{"v":1,"orders":[{"id":842317},842318]}"#),
+        Case::new(
+            "an invalid entry does not affect the others",
+            br#"{"v":1,"orders":[{"id":"842317"},{"id":""},{"id":7.5},null]}"#,
+        ),
+        Case::new(
+            "an object of the shop, with a configured field",
+            br#"{"orderId":842317}"#,
+        )
+        .id_field("orderId"),
+        Case::new(
+            "a field of a nested object, by JSON pointer",
+            br#"{"data":{"no":12345678901234567890123}}"#,
+        )
+        .id_field("/data/no"),
+        Case::new(
+            "a list of the shop's objects",
+            br#"[{"id":7,"orderId":842317},{"orderId":"842318"}]"#,
+        )
+        .id_field("orderId"),
+        Case::new("a Celery task", br#"[[842317],{},{"callbacks":null}]"#).id_field("/0/0"),
+        Case::new("an object without a configured field", br#"{"orderId":842317}"#),
+        Case::new("compressed by gzip", GZIP).encoding("gzip"),
+        Case::new("a character set in the content encoding", b"842317").encoding("utf-8"),
+        Case::new("uncompressed, although the content encoding is gzip", b"842317").encoding("gzip"),
+        Case::new("a serialized Java `Long`", JAVA_LONG),
+        Case::new(
+            "another serialized Java object",
+            b"\xac\xed\x00\x05sr\x00\x11java.util.HashMap\x05\x07\xda\xc1",
+        ),
+        Case::new("an unknown version", br#"{"v":2,"orders":[{"id":"842317"}]}"#),
+        Case::new("broken JSON", b"{\"v\":1,"),
+        Case::new("no orders", br#"{"v":1,"orders":[]}"#),
+        Case::new("not UTF-8", b"84\xff"),
+        Case::new("an empty body", b""),
+        Case::new("a tab within an ID", b"842\t317"),
+        Case::new("more than 256 orders", too_many.as_bytes()),
+    ];
+
+    vec![Group {
+        kind: "Body",
+        tests: cases.map(Case::into_test).into(),
+    }]
 }
 
-/// Returns the test for a body: the order IDs that `read_body` finds in it, or the reason for which it is parked.
-fn test(comment: &str, body: &[u8], encoding: &str, field: &str) -> Test {
-    // An empty `field` does not parse, and gives the default: no configured field.
-    let fields = field.parse::<IdFields>().unwrap_or_default();
-    let mut test = json!({ "base64": BASE64.encode(body) });
-    for (name, value) in [("content_encoding", encoding), ("id_field", field)] {
-        if !value.is_empty() {
-            test[name] = json!(value);
+/// A message, and the setting with which it is read.
+struct Case<'a> {
+    comment: &'a str,
+    body: &'a [u8],
+    encoding: Option<&'a str>,
+    id_field: Option<&'a str>,
+}
+
+impl<'a> Case<'a> {
+    fn new(comment: &'a str, body: &'a [u8]) -> Self {
+        Self {
+            comment,
+            body,
+            encoding: None,
+            id_field: None,
         }
     }
-    let encoding = Some(encoding).filter(|encoding| !encoding.is_empty());
-    let read = read_body(TimeoutKind::Payment, body, encoding, &fields);
-    match &read {
-        Ok(decoded) => {
-            test["orders"] = decoded.ids.iter().map(TimeoutId::as_str).collect();
-            test["bad_entries"] = decoded
-                .bad_entries
-                .iter()
-                .map(|bad| bad.error.reason().code())
-                .collect();
-        }
-        Err(error) => test["fault"] = json!(error.reason().code()),
+
+    fn encoding(mut self, encoding: &'a str) -> Self {
+        self.encoding = Some(encoding);
+        self
     }
-    let is_valid = read.is_ok();
-    (comment.to_owned(), is_valid, test)
+
+    fn id_field(mut self, id_field: &'a str) -> Self {
+        self.id_field = Some(id_field);
+        self
+    }
+
+    /// Adds the expected result: the order IDs that `read_body` finds, or the reason for which the message is parked.
+    fn into_test(self) -> Test {
+        let mut fields = json!({ "base64": BASE64.encode(self.body) });
+        if let Some(encoding) = self.encoding {
+            fields["content_encoding"] = json!(encoding);
+        }
+
+        let mut id_fields = IdFields::default();
+        if let Some(id_field) = self.id_field {
+            fields["id_field"] = json!(id_field);
+            id_fields = id_field.parse().unwrap();
+        }
+
+        match read_body(TimeoutKind::Payment, self.body, self.encoding, &id_fields) {
+            Ok(decoded) => {
+                fields["orders"] = decoded.ids.iter().map(TimeoutId::as_str).collect();
+                fields["bad_entries"] = decoded
+                    .bad_entries
+                    .iter()
+                    .map(|bad| bad.error.reason().code())
+                    .collect();
+                Test::valid(self.comment, fields)
+            }
+            Err(error) => {
+                fields["fault"] = json!(error.reason().code());
+                Test::invalid(self.comment, fields)
+            }
+        }
+    }
 }

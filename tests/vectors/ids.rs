@@ -40,21 +40,22 @@ pub(crate) fn groups() -> Vec<Group> {
         ("a control character of two bytes", "842\u{85}317"),
         ("a line separator", "842\u{2028}317"),
     ];
-    let test = |(comment, text): (&str, &str)| {
-        let read = OrderId::new(text);
-        let mut fields = json!({ "text": text });
-        if let Err(error) = &read {
-            fields["fault"] = json!(fault(error));
-        }
-        (comment.to_owned(), read.is_ok(), fields)
-    };
-    let mut tests: Vec<Test> = texts.into_iter().map(test).collect();
+
+    let mut tests: Vec<Test> = texts.into_iter().map(|(comment, text)| test(comment, text)).collect();
     let bytes = json!({ "base64": BASE64.encode(b"84\xff"), "fault": "not_utf8" });
-    tests.push(("not UTF-8".to_owned(), false, bytes));
+    tests.push(Test::invalid("not UTF-8", bytes));
+
     vec![Group { kind: "OrderId", tests }]
 }
 
-fn fault(error: &BadOrderId) -> &'static str {
+fn test(comment: &str, text: &str) -> Test {
+    match OrderId::new(text) {
+        Ok(_) => Test::valid(comment, json!({ "text": text })),
+        Err(error) => Test::invalid(comment, json!({ "text": text, "fault": error_code(&error) })),
+    }
+}
+
+fn error_code(error: &BadOrderId) -> &'static str {
     match error {
         BadOrderId::Empty => "empty",
         BadOrderId::TooLong(_) => "too_long",

@@ -6,9 +6,22 @@ use std::time::Duration;
 use order::{Hop, Lanes, Shards};
 use serde_json::json;
 
-use crate::group::Group;
+use crate::group::{Group, Test};
 
 pub(crate) fn groups() -> Vec<Group> {
+    vec![
+        Group {
+            kind: "Shard",
+            tests: shard_tests(),
+        },
+        Group {
+            kind: "Hop",
+            tests: hop_tests(),
+        },
+    ]
+}
+
+fn shard_tests() -> Vec<Test> {
     let ids = [
         "842317",
         "#1001",
@@ -18,28 +31,21 @@ pub(crate) fn groups() -> Vec<Group> {
         "SO 2024 001",
         "9f1c2b6e-9a53-4f0e-8d57-3f0a8f6f2c11",
     ];
-    let mut shards = Vec::new();
+
+    let mut tests = Vec::new();
     for count in [1, 2, 4, 16] {
-        let Ok(set) = Shards::new(count) else { continue };
+        let shards = Shards::new(count).unwrap();
+
         for id in ids {
-            let fields = json!({ "id": id, "shards": count, "shard": set.iter().position(|each| each == set.of(id)) });
-            shards.push((format!("CRC-32 of the ID modulo {count}"), true, fields));
+            let index = shards.iter().position(|shard| shard == shards.of(id));
+            let fields = json!({ "id": id, "shards": count, "shard": index });
+            tests.push(Test::valid(&format!("CRC-32 of the ID modulo {count}"), fields));
         }
     }
-    let lanes = Lanes::standard(&[]);
-    let hop = |remaining_ms: u64| {
-        // The lane `now` stands for no lane: the message goes straight to the due queue.
-        let mut fields = json!({ "remaining_ms": remaining_ms, "margin_ms": 10_000, "lane": "now" });
-        if let Hop::Lane { lane, wait_ms } = lanes.choose(Duration::from_millis(remaining_ms)) {
-            fields["lane"] = json!(lane.to_string());
-            fields["expiration_ms"] = json!(wait_ms);
-        }
-        (
-            "the longest lane that the message leaves in time".to_owned(),
-            true,
-            fields,
-        )
-    };
+    tests
+}
+
+fn hop_tests() -> Vec<Test> {
     let times_ms = [
         0,
         1_000,
@@ -53,14 +59,19 @@ pub(crate) fn groups() -> Vec<Group> {
         86_400_000,
         3_000_000_000,
     ];
-    vec![
-        Group {
-            kind: "Shard",
-            tests: shards,
-        },
-        Group {
-            kind: "Hop",
-            tests: times_ms.map(hop).into(),
-        },
-    ]
+
+    times_ms.map(hop_test).into()
+}
+
+fn hop_test(remaining_ms: u64) -> Test {
+    let lanes = Lanes::standard(&[]);
+
+    // The lane `now` means no lane: the message goes straight to the due queue.
+    let mut fields = json!({ "remaining_ms": remaining_ms, "margin_ms": 10_000, "lane": "now" });
+    if let Hop::Lane { lane, wait_ms } = lanes.choose(Duration::from_millis(remaining_ms)) {
+        fields["lane"] = json!(lane.to_string());
+        fields["expiration_ms"] = json!(wait_ms);
+    }
+
+    Test::valid("the longest lane that the message leaves in time", fields)
 }

@@ -14,79 +14,69 @@ const ENCODED: &str = "/orders/%E8%AE%A2%E5%8D%95%2FV%203";
 
 /// Returns requests in the order in which a test sends them to a server with ten pieces of `tea` and no orders.
 pub(crate) fn groups() -> Vec<Group> {
-    let order = |id: &str, quantity: i64| {
-        let items = json!([{ "sku": "tea", "quantity": quantity }]);
-        json!({ "id": id, "items": items, "amount_minor": 1999, "currency": "CNY", "payment_timeout_s": 1800 })
-    };
-    let create = |key, body| post("/orders", key, body);
-    let pay = |key, id: &str| post("/orders/V-1/pay", Some(key), json!({ "transaction_id": id }));
-    let closing = json!({ "operator_type": "merchant", "operator": "alice", "reason": "out of stock" });
-    let close = |key| post("/orders/V-1/close", key, closing.clone());
-    let get = |path: &str| json!({ "method": "GET", "path": path });
     let first_order = create(Some("k-1"), order("V-1", 2));
-    let cases = [
-        ("an order", first_order.clone(), Success(201)),
-        (
+
+    let tests = vec![
+        test("an order", first_order.clone(), Success(201)),
+        test(
             "the same request again: the same response, and no second order",
             first_order,
             Replayed(201),
         ),
-        (
+        test(
             "another request under the same key",
             create(Some("k-1"), order("V-2", 2)),
             Problem(IdempotencyKeyReused),
         ),
-        (
+        test(
             "the same order under another key",
             create(Some("k-2"), order("V-1", 2)),
             Problem(OrderExists),
         ),
-        (
+        test(
             "an ID with Chinese characters, a slash and a space",
             create(Some("k-3"), order("订单/V 3", 1)),
             Success(201),
         ),
-        (
+        test(
             "more than the available stock",
             create(None, order("V-4", 20)),
             Problem(NotEnoughStock),
         ),
-        (
+        test(
             "a line feed in an ID",
             create(None, order("V\n4", 1)),
             Problem(IllegalOrderId),
         ),
-        (
+        test(
             "a quantity of zero",
             create(None, order("V-4", 0)),
             Problem(InvalidOrder),
         ),
-        ("no items", create(None, json!({ "id": "V-4" })), Problem(MalformedBody)),
-        (
+        test("no items", create(None, json!({ "id": "V-4" })), Problem(MalformedBody)),
+        test(
             "an order with its ID percent-encoded in the path",
             get(ENCODED),
             Success(200),
         ),
-        (
+        test(
             "an order that does not exist",
             get("/orders/V-9"),
             Problem(UnknownOrder),
         ),
-        ("a payment", pay("k-4", "t-1"), Success(200)),
-        ("a payment of a paid order", pay("k-5", "t-2"), Problem(OrderNotPending)),
-        ("a close without a key", close(None), Problem(IdempotencyKeyMissing)),
-        ("a close of a paid order", close(Some("k-6")), Problem(OrderNotPending)),
-        (
+        test("a payment", pay("k-4", "t-1"), Success(200)),
+        test("a payment of a paid order", pay("k-5", "t-2"), Problem(OrderNotPending)),
+        test("a close without a key", close(None), Problem(IdempotencyKeyMissing)),
+        test("a close of a paid order", close(Some("k-6")), Problem(OrderNotPending)),
+        test(
             "a cancel",
             post(&format!("{ENCODED}/cancel"), Some("k-7"), json!({})),
             Success(200),
         ),
-        ("an unknown path", get("/order/V-1"), Problem(NoSuchResource)),
+        test("an unknown path", get("/order/V-1"), Problem(NoSuchResource)),
     ];
-    vec![Group {
-        kind: "Request",
-        tests: cases.map(test).into(),
-    }]
+
+    vec![Group { kind: "Request", tests }]
 }
 
 /// Expected response.
@@ -97,6 +87,33 @@ enum Response {
     Problem(ProblemKind),
 }
 
+fn order(id: &str, quantity: i64) -> Value {
+    let items = json!([{ "sku": "tea", "quantity": quantity }]);
+    json!({ "id": id, "items": items, "amount_minor": 1999, "currency": "CNY", "payment_timeout_s": 1800 })
+}
+
+/// Returns a request that creates an order. Here and below, `key` is the idempotency key.
+fn create(key: Option<&str>, body: Value) -> Value {
+    post("/orders", key, body)
+}
+
+fn pay(key: &str, transaction_id: &str) -> Value {
+    post(
+        "/orders/V-1/pay",
+        Some(key),
+        json!({ "transaction_id": transaction_id }),
+    )
+}
+
+fn close(key: Option<&str>) -> Value {
+    let body = json!({ "operator_type": "merchant", "operator": "alice", "reason": "out of stock" });
+    post("/orders/V-1/close", key, body)
+}
+
+fn get(path: &str) -> Value {
+    json!({ "method": "GET", "path": path })
+}
+
 fn post(path: &str, key: Option<&str>, body: Value) -> Value {
     let mut fields = json!({ "method": "POST", "path": path, "body": body });
     if let Some(key) = key {
@@ -105,19 +122,22 @@ fn post(path: &str, key: Option<&str>, body: Value) -> Value {
     fields
 }
 
-fn test((comment, mut fields, response): (&str, Value, Response)) -> Test {
-    let is_valid = !matches!(response, Problem(_));
+fn test(comment: &str, mut fields: Value, response: Response) -> Test {
     match response {
-        Success(status) => fields["status"] = json!(status),
+        Success(status) => {
+            fields["status"] = json!(status);
+            Test::valid(comment, fields)
+        }
         Replayed(status) => {
             fields["status"] = json!(status);
             fields["Idempotent-Replayed"] = json!("true");
+            Test::valid(comment, fields)
         }
         Problem(kind) => {
             let (status, name) = kind.status_and_name();
             fields["status"] = json!(status.as_u16());
             fields["type"] = json!(format!("urn:overdue:problem:{name}"));
+            Test::invalid(comment, fields)
         }
     }
-    (comment.to_owned(), is_valid, fields)
 }

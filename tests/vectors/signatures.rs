@@ -33,64 +33,64 @@ pub(crate) fn groups() -> Vec<Group> {
 
 /// Returns signatures between Overdue and payment services or order services.
 fn calls() -> Vec<Test> {
-    let signed = |first_line: &str, nonce: &str, body: &str| {
-        let timestamp = NOW.to_string();
-        json!({
-            "secret": SECRET, "first": first_line, "timestamp": timestamp, "nonce": nonce, "body": body, "now": NOW,
-            "signature": hmac_signature(SECRET.as_bytes(), first_line, &timestamp, nonce, body.as_bytes()),
-        })
-    };
-    let (body, status, other_nonce) = (r#"{"ids":["订单-1"]}"#, format!("207 {NONCE}"), "0".repeat(32));
-    let (get, post, response) = (
-        signed("GET /a", NONCE, ""),
-        signed("POST /a", NONCE, body),
-        signed(&status, NONCE, "{}"),
-    );
-    let (encoded, own_nonce) = (
-        "GET /payments/trades/SO%2F2024%2F001",
-        signed(&status, RESPONSE_NONCE, RESPONSE),
-    );
+    let body = r#"{"ids":["订单-1"]}"#;
+    let status = format!("207 {NONCE}");
+    let other_nonce = "0".repeat(32);
+    let encoded = "GET /payments/trades/SO%2F2024%2F001";
+
+    let get = signed("GET /a", NONCE, "");
+    let post = signed("POST /a", NONCE, body);
+    let response = signed(&status, NONCE, "{}");
+
     vec![
-        valid(
+        Test::valid(
             "a request of the payment service",
             signed("GET /payments/trades/842317", NONCE, ""),
         ),
-        valid(
+        Test::valid(
             "a request of the order service",
             signed("POST /overdue/orders/load", NONCE, body),
         ),
-        valid(
+        Test::valid(
             "a path is signed as it stands on the request line",
             signed(encoded, NONCE, ""),
         ),
-        valid(
+        Test::valid(
             "a response, signed over the nonce of its request, with a nonce of its own",
-            own_nonce,
+            signed(&status, RESPONSE_NONCE, RESPONSE),
         ),
-        valid("a notification", signed("NOTIFICATION", NONCE, r#"{"event":"trade"}"#)),
-        valid("299 s old", with(&get, "now", NOW + 299)),
-        invalid("300 s old", with(&get, "now", NOW + 300)),
-        invalid("300 s ahead", with(&get, "now", NOW - 300)),
-        invalid("another body", with(&post, "body", r#"{"ids":["订单-2"]}"#)),
-        invalid("another path", with(&post, "first", "POST /b")),
-        invalid(
+        Test::valid("a notification", signed("NOTIFICATION", NONCE, r#"{"event":"trade"}"#)),
+        Test::valid("299 s old", with(&get, "now", NOW + 299)),
+        Test::invalid("300 s old", with(&get, "now", NOW + 300)),
+        Test::invalid("300 s ahead", with(&get, "now", NOW - 300)),
+        Test::invalid("another body", with(&post, "body", r#"{"ids":["订单-2"]}"#)),
+        Test::invalid("another path", with(&post, "first", "POST /b")),
+        Test::invalid(
             "a response to another request",
             with(&response, "first", format!("207 {other_nonce}")),
         ),
-        invalid("another status", with(&response, "first", format!("200 {NONCE}"))),
-        invalid("another nonce", with(&post, "nonce", other_nonce)),
-        invalid(
+        Test::invalid("another status", with(&response, "first", format!("200 {NONCE}"))),
+        Test::invalid("another nonce", with(&post, "nonce", other_nonce)),
+        Test::invalid(
             "another secret",
             with(&post, "secret", "another secret, which nobody shares"),
         ),
-        invalid("no signature", with(&post, "signature", "")),
+        Test::invalid("no signature", with(&post, "signature", "")),
     ]
 }
 
+fn signed(first_line: &str, nonce: &str, body: &str) -> Value {
+    let timestamp = NOW.to_string();
+
+    json!({
+        "secret": SECRET, "first": first_line, "timestamp": timestamp, "nonce": nonce, "body": body, "now": NOW,
+        "signature": hmac_signature(SECRET.as_bytes(), first_line, &timestamp, nonce, body.as_bytes()),
+    })
+}
+
 fn webhooks() -> Vec<Test> {
-    let Ok(key) = Key::parse(&SecretString::from(WEBHOOK_KEY)) else {
-        return Vec::new();
-    };
+    let key = Key::parse(&SecretString::from(WEBHOOK_KEY)).unwrap();
+
     let body = r#"{"specversion":"1.0","type":"order.closed","subject":"订单-1"}"#;
     let id = webhook::message_id("payment-timeout:842317:2026-11-22T08:30:00Z", None);
     let signature = Signer::new(vec![key]).signature(&id, NOW, body.as_bytes());
@@ -99,20 +99,21 @@ fn webhooks() -> Vec<Test> {
         "webhook-signature": signature,
     });
     let both = format!("v1,AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA= {signature}");
+
     vec![
-        valid("an event", event.clone()),
-        valid(
+        Test::valid("an event", event.clone()),
+        Test::valid(
             "one of two signatures, while a key is changed",
             with(&event, "webhook-signature", both),
         ),
-        invalid("301 s old", with(&event, "now", NOW + 301)),
-        invalid("another body", with(&event, "body", "{}")),
-        invalid("another ID", with(&event, "webhook-id", "evt_1")),
-        invalid(
+        Test::invalid("301 s old", with(&event, "now", NOW + 301)),
+        Test::invalid("another body", with(&event, "body", "{}")),
+        Test::invalid("another ID", with(&event, "webhook-id", "evt_1")),
+        Test::invalid(
             "a signature of another kind",
             with(&event, "webhook-signature", signature.replace("v1,", "v2,")),
         ),
-        invalid("no signature", with(&event, "webhook-signature", "")),
+        Test::invalid("no signature", with(&event, "webhook-signature", "")),
     ]
 }
 
@@ -121,12 +122,4 @@ fn with(message: &Value, field: &str, value: impl Into<Value>) -> Value {
     let mut message = message.clone();
     message[field] = value.into();
     message
-}
-
-fn valid(comment: &str, fields: Value) -> Test {
-    (comment.to_owned(), true, fields)
-}
-
-fn invalid(comment: &str, fields: Value) -> Test {
-    (comment.to_owned(), false, fields)
 }
