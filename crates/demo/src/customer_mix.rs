@@ -56,7 +56,7 @@ const TIMEOUTS_S: [(u64, usize); 3] = [(5, 14), (2, 3), (9, 3)];
 
 /// Minimum payment timeout of customers who pay or cancel, so that they are on time even if the machine is busy for a
 /// moment.
-const TIMEOUT_OF_ACTING_MIN_S: u64 = 5;
+const ACTIVE_CUSTOMER_TIMEOUT_MIN_S: u64 = 5;
 
 /// Maximum time until a customer pays or cancels.
 pub(crate) const THINKING_TIME_MAX: Duration = Duration::from_secs(2);
@@ -74,10 +74,12 @@ pub(crate) fn timeout_s(number: u32, behaviour: Behaviour) -> u64 {
     let mut one_per_order = TIMEOUTS_S
         .iter()
         .flat_map(|&(seconds, orders)| repeat_n(seconds, orders));
+
     // 7 and 20 have no common divisor, so any 20 orders in a row use each entry once, in mixed order.
     let seconds = one_per_order.nth(number as usize * 7 % 20).unwrap_or_default();
+
     if behaviour.acts() {
-        seconds.max(TIMEOUT_OF_ACTING_MIN_S)
+        seconds.max(ACTIVE_CUSTOMER_TIMEOUT_MIN_S)
     } else {
         seconds
     }
@@ -106,6 +108,7 @@ mod tests {
         for number in 0..3000 {
             let behaviour = behaviour(number);
             let timeout = Duration::from_secs(timeout_s(number, behaviour));
+
             assert!(
                 !behaviour.acts() || timeout >= THINKING_TIME_MAX + Duration::from_secs(3),
                 "customer {number}: {timeout:?}"
@@ -116,6 +119,7 @@ mod tests {
     #[test]
     fn the_mix_has_every_behaviour_and_timeout() {
         let count = |wanted| (0..60).filter(|number| behaviour(*number) == wanted).count();
+
         for wanted in [
             Behaviour::Pay,
             Behaviour::Cancel,
@@ -127,6 +131,7 @@ mod tests {
         ] {
             assert!(count(wanted) > 0, "{wanted:?}");
         }
+
         for (seconds, _) in TIMEOUTS_S {
             assert!(
                 (0..60).any(|number| timeout_s(number, behaviour(number)) == seconds),

@@ -13,12 +13,12 @@ use crate::error::DemoError;
 pub struct DemoGateway {
     simulator: Simulator,
     directory: PathBuf,
-    needs: Needs,
+    profile: ShopProfile,
 }
 
 /// Configuration that differs between the shops of the demo.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Needs {
+pub(crate) struct ShopProfile {
     /// Type of the events that the shop's own service receives.
     pub(crate) event: &'static str,
     /// Settings of the roles besides the addresses and keys of the gateways.
@@ -34,7 +34,7 @@ pub(crate) struct LedgerCounts {
     pub(crate) refunded: i64,
     /// Trades that can still be paid.
     pub(crate) open: i64,
-    /// Refunds with different numbers.
+    /// Distinct refund numbers.
     pub(crate) refunds: i64,
 }
 
@@ -46,16 +46,17 @@ impl Drop for DemoGateway {
 
 impl DemoGateway {
     /// Starts the simulator on a free port of 127.0.0.1.
-    pub(crate) async fn start(needs: Needs) -> Result<Self, DemoError> {
+    pub(crate) async fn start(profile: ShopProfile) -> Result<Self, DemoError> {
         let directory = std::env::temp_dir().join(format!("overdue-demo-{}", uuid::Uuid::now_v7().simple()));
-        // `create_dir` fails if the directory exists, so nobody else has files in it.
+        // `create_dir` fails if the directory exists, so no other user has files in it.
         std::fs::create_dir(&directory)
             .map_err(|error| DemoError::Settings(format!("cannot create {}: {error}", directory.display())))?;
+
         let simulator = Simulator::start(0, Keys::in_directory(&directory)?).await?;
         Ok(Self {
             simulator,
             directory,
-            needs,
+            profile,
         })
     }
 
@@ -66,16 +67,18 @@ impl DemoGateway {
 
     /// Returns the flags of `overdue run` that the shop needs.
     pub fn flags(&self) -> &'static [&'static str] {
-        self.needs.flags
+        self.profile.flags
     }
 
     /// Writes a file of webhook endpoints with the shop's own service, and returns its path.
     pub fn endpoints(&self) -> Result<PathBuf, DemoError> {
-        let (url, event) = (self.simulator.url(), self.needs.event);
+        let url = self.simulator.url();
+        let event = self.profile.event;
         let text = format!(
             "[[endpoint]]\nname = 'demo'\nurl = '{url}/hooks'\ntypes = ['{event}']\nkeys = ['{HOOKS_KEY}']\n\
              allow_private = true\n"
         );
+
         self.file("endpoints.toml", &text)
     }
 
@@ -102,7 +105,9 @@ impl DemoGateway {
 
     /// Counts the trades and refunds.
     pub(crate) fn counts(&self) -> LedgerCounts {
-        let (trades, refunds) = (self.ledger().trades(), self.ledger().refunds().len() as i64);
+        let trades = self.ledger().trades();
+        let refunds = self.ledger().refunds().len() as i64;
+
         let count = |state| trades.values().filter(|trade| trade.state == state).count() as i64;
         LedgerCounts {
             paid: count(State::Paid),

@@ -8,7 +8,7 @@ use store::{HEARTBEAT_EVERY, LocationConflict, Mode, OrderLocation, ProcessRow, 
 use crate::error::DemoError;
 
 /// Regular expression for the IDs of the orders of all demos in Overdue's tables.
-const ORDERS: &str = "^demo-[0-9a-f]{12}-[0-9]+$";
+const ORDER_ID_PATTERN: &str = "^demo-[0-9a-f]{12}-[0-9]+$";
 
 /// Roles that must not run in other processes, because only the demo's own roles have its lanes and the settings
 /// of its payment gateways.
@@ -80,6 +80,6 @@ pub async fn reject_running_processes(client: &Client, before: &[ProcessRow]) ->
 
 /// Marks the open trades of killed demos as final, so that the worker does not query gateways that are gone.
 pub async fn write_off_old_trades(connection: &mut SqlxConnection) -> Result<(), DemoError> {
-    shop::write_off_trades(connection, ORDERS).await?;
+    shop::write_off_trades(connection, ORDER_ID_PATTERN).await?;
     Ok(())
 }

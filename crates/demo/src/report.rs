@@ -6,8 +6,8 @@ use store::{Audit, Check};
 pub struct Report {
     /// Summary of at most twenty lines, or the report of a watch.
     pub lines: Vec<String>,
-    /// Sentence for each fault.
-    pub faults: Vec<String>,
+    /// Sentence for each problem.
+    pub problems: Vec<String>,
 }
 
 /// Maximum number of broken rules in the summary.
@@ -22,6 +22,7 @@ pub(crate) fn verdict(is_exact: bool) -> &'static str {
 /// its number is 0.
 pub(crate) fn exceptions(pending: i64, too_late: u32) -> Vec<String> {
     let mut lines = Vec::new();
+
     if pending > 0 {
         lines.push(format!("{pending:7} still pending"));
     }
@@ -30,6 +31,7 @@ pub(crate) fn exceptions(pending: i64, too_late: u32) -> Vec<String> {
             "{too_late} customers were too late to pay or cancel, because the machine was busy"
         ));
     }
+
     lines
 }
 
@@ -39,11 +41,13 @@ pub(crate) fn audit_lines(audit: &Audit) -> Vec<String> {
     if broken.is_empty() {
         return vec![format!("Audit: all {} rules hold", audit.checks.len())];
     }
+
     let mut lines = vec![format!(
         "Audit: {} of {} rules are broken; `overdue audit` prints all",
         broken.len(),
         audit.checks.len()
     )];
+
     lines.extend(broken.iter().take(RULES_MAX).map(|check| {
         let example = check.examples.first().map_or("", String::as_str);
         format!(
@@ -54,21 +58,12 @@ pub(crate) fn audit_lines(audit: &Audit) -> Vec<String> {
     lines
 }
 
-/// Returns whether the audit has found a fault, and its sentence.
-pub(crate) fn audit_fault(audit: &Audit) -> (bool, String) {
-    (
-        !audit.clean,
-        format!("the audit has found {} broken rules", broken(audit).count()),
-    )
-}
-
-/// Returns the sentences whose condition is true.
-pub(crate) fn found<const N: usize>(faults: [(bool, String); N]) -> Vec<String> {
-    faults
-        .into_iter()
-        .filter(|(is_wrong, _)| *is_wrong)
-        .map(|(_, fault)| fault)
-        .collect()
+/// Returns a sentence if the audit has failed.
+pub(crate) fn audit_problem(audit: &Audit) -> Option<String> {
+    if audit.clean {
+        return None;
+    }
+    Some(format!("the audit has found {} broken rules", broken(audit).count()))
 }
 
 fn broken(audit: &Audit) -> impl Iterator<Item = &Check> {
@@ -77,16 +72,24 @@ fn broken(audit: &Audit) -> impl Iterator<Item = &Check> {
 
 #[cfg(test)]
 pub(crate) mod tests {
-    /// Word of the sentence about a fault, and a change that causes the fault.
-    pub(crate) type Fault<O> = (&'static str, fn(&mut O));
+    /// A fragment of the expected message, and a change that causes the problem.
+    pub(crate) type ProblemCase<O> = (&'static str, fn(&mut O));
 
-    /// Checks that each fault in the data of a demo is named by one sentence.
-    pub(crate) fn each_fault_is_named<O>(faultless: fn() -> O, faults: fn(&O) -> Vec<String>, cases: &[Fault<O>]) {
-        for (fault, breaks) in cases {
-            let mut outcome = faultless();
-            breaks(&mut outcome);
-            let faults = faults(&outcome);
-            assert!(faults.len() == 1 && faults[0].contains(fault), "{fault}: {faults:?}");
+    /// Applies each case to the data of a successful demo, and asserts that exactly its problem is reported.
+    pub(crate) fn assert_each_problem_is_reported<O>(
+        successful_demo: fn() -> O,
+        problems: fn(&O) -> Vec<String>,
+        cases: &[ProblemCase<O>],
+    ) {
+        for (fragment, corrupt) in cases {
+            let mut outcome = successful_demo();
+            corrupt(&mut outcome);
+
+            let problems = problems(&outcome);
+            assert!(
+                problems.len() == 1 && problems[0].contains(fragment),
+                "{fragment}: {problems:?}"
+            );
         }
     }
 }

@@ -44,11 +44,11 @@ pub(crate) trait DemoShop {
     /// Counts the orders.
     async fn counts(&self) -> Result<Counts, DemoError>;
 
-    /// Returns true if all orders have ended, and nothing about their payments is left to do.
+    /// Returns true if no order is pending, and all payments are resolved.
     async fn is_settled(&self, visits: &VisitCounts) -> Result<bool, DemoError>;
 }
 
-/// Future for what a customer does after placing the order: wait, and then pay, cancel or do nothing.
+/// The rest of a visit after the order is placed: the customer waits, and then pays, cancels or does nothing.
 pub(crate) type Visit = BoxFuture<'static, Result<VisitOutcome, DemoError>>;
 
 /// Result of a customer's visit.
@@ -129,27 +129,31 @@ async fn serve_until_settled(shop: &impl DemoShop, traffic: &Traffic) -> Result<
     Ok(visits)
 }
 
-/// Serves one of the two waiting lines: line 0 has the customers with even numbers, and line 1 the others. Orders are
-/// placed one after another. The rest of each visit runs in a task of its own, and does not hold up the line.
+/// Serves one of the two checkout lines: line 0 has the customers with even numbers, and line 1 the others. Orders are
+/// placed one after another. The rest of each visit runs in a separate task, and does not block the line.
 async fn serve_line(
     shop: &impl DemoShop,
     traffic: &Traffic,
     line: u32,
     visits: &RefCell<VisitCounts>,
 ) -> Result<(), DemoError> {
-    let (opened, mut number) = (Instant::now(), line);
+    let opened = Instant::now();
+    let mut number = line;
     let mut customers = JoinSet::new();
     while traffic.arrivals.has_next(number, opened.elapsed()) && !traffic.closing.is_cancelled() {
         let started = Instant::now();
         let visit = shop.place_order(number).await?;
-        let took = started.elapsed();
+        let order_duration = started.elapsed();
+
         customers.spawn(visit);
         while let Some(visit) = customers.try_join_next() {
             visits.borrow_mut().count(outcome(visit)?);
         }
-        tokio::time::sleep(Arrivals::wait_after(took)).await;
+
+        tokio::time::sleep(Arrivals::wait_after(order_duration)).await;
         number += LINES;
     }
+
     while let Some(visit) = customers.join_next().await {
         visits.borrow_mut().count(outcome(visit)?);
     }

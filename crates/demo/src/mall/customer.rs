@@ -36,24 +36,29 @@ impl Customer {
             }
             Behaviour::Cancel => {
                 tokio::time::sleep(self.thinking_time).await;
-                match self.mall.cancel(self.id).await? {
-                    true => Ok(VisitOutcome::Cancelled),
-                    false => Ok(VisitOutcome::TooLate),
+                if self.mall.cancel(self.id).await? {
+                    Ok(VisitOutcome::Cancelled)
+                } else {
+                    Ok(VisitOutcome::TooLate)
                 }
             }
             Behaviour::Pay => {
                 if !self.pay().await {
                     return Ok(VisitOutcome::TooLate);
                 }
+
                 // The shop records the payment, as on Alipay's notification. If the deadline has passed meanwhile,
                 // Overdue may already have reported the payment to the shop, so the result is ignored.
                 self.mall.record_payment(self.id).await?;
                 Ok(VisitOutcome::PaidInShop)
             }
-            Behaviour::PayAtGateway => match self.pay().await {
-                true => Ok(VisitOutcome::Done),
-                false => Ok(VisitOutcome::TooLate),
-            },
+            Behaviour::PayAtGateway => {
+                if self.pay().await {
+                    Ok(VisitOutcome::Done)
+                } else {
+                    Ok(VisitOutcome::TooLate)
+                }
+            }
             // Customers of mall pay late instead of paying twice or after a cancel, which also causes a refund.
             Behaviour::CancelAndPayAtGateway | Behaviour::PayTwice => self.pay_after_close().await,
         }
@@ -78,6 +83,7 @@ impl Customer {
         while self.mall.is_waiting(self.id).await? {
             tokio::time::sleep(POLL_EVERY).await;
         }
+
         self.open_trade();
         self.gateway.ledger().pay(&self.order.number);
         Ok(VisitOutcome::Done)

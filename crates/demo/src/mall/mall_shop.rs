@@ -31,7 +31,9 @@ pub struct MallShop {
 
 impl DemoShop for MallShop {
     async fn place_order(&self, number: u32) -> Result<Visit, DemoError> {
-        let (behaviour, order) = (behaviour(number), self.order(number));
+        let behaviour = behaviour(number);
+        let order = self.order(number);
+
         let customer = Customer {
             id: self.mall.create_order(&order).await?,
             mall: self.mall.clone(),
@@ -44,17 +46,13 @@ impl DemoShop for MallShop {
     }
 
     async fn counts(&self) -> Result<Counts, DemoError> {
-        let mall_sim::Counts {
-            waiting,
-            paid,
-            cancelled,
-            closed,
-        } = self.mall.counts().await?;
+        let counts = self.mall.counts().await?;
+
         Ok(Counts {
-            pending: waiting,
-            paid,
-            cancelled,
-            closed,
+            pending: counts.waiting,
+            paid: counts.paid,
+            cancelled: counts.cancelled,
+            closed: counts.closed,
             refunded: 0,
         })
     }
@@ -62,10 +60,12 @@ impl DemoShop for MallShop {
     /// Returns true if no order is pending, neither in the shop's tables nor in Overdue's copy of them, no trade can be
     /// paid, and late payments are refunded.
     async fn is_settled(&self, _: &VisitCounts) -> Result<bool, DemoError> {
-        let (counts, ledger) = (self.counts().await?, self.gateway.counts());
+        let counts = self.counts().await?;
+        let ledger = self.gateway.counts();
         if counts.pending > 0 || ledger.open > 0 || ledger.paid != counts.paid {
             return Ok(false);
         }
+
         let copy = shop::counts(&mut *self.overdue.get().await?, "").await?;
         Ok(copy.pending == 0 && copy.refunded >= ledger.refunded)
     }
@@ -103,17 +103,21 @@ impl MallShop {
 
         Ok(Report {
             lines: outcome.summary(),
-            faults: outcome.faults(),
+            problems: outcome.problems(),
         })
     }
 
     /// Records the payments that Overdue reports because their notification was lost, as the shop's own service does.
     async fn record_reported_payments(&self, mut events: UnboundedReceiver<Value>) -> Result<Infallible, DemoError> {
         while let Some(event) = events.recv().await {
-            let id = event["data"]["order_id"].as_str().and_then(|id| id.parse().ok());
-            let id = id.ok_or_else(|| anyhow::anyhow!("an event names no order of the shop: {event}"))?;
+            let id = event["data"]["order_id"]
+                .as_str()
+                .and_then(|id| id.parse().ok())
+                .ok_or_else(|| anyhow::anyhow!("an event names no order of the shop: {event}"))?;
+
             self.mall.record_payment(id).await?;
         }
+
         Err(anyhow::anyhow!("the shop's own service receives no more events").into())
     }
 
@@ -126,8 +130,10 @@ impl MallShop {
                 quantity: 1 + (number + line) % 3,
             })
             .collect();
+
         // The lines are sorted so that all transactions lock the SKUs in the same sequence, which prevents deadlocks.
         lines.sort_unstable_by_key(|line| line.sku);
+
         NewOrder {
             number: format!("{}{number:06}", self.opening.last_id),
             customer: number.into(),

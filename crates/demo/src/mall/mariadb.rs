@@ -10,8 +10,8 @@ use tokio::process::{Child, Command};
 
 use crate::error::DemoError;
 
-/// Server with a folder of its own, which listens on a Unix-domain socket there. It ends and the folder is deleted when
-/// this process ends, however that happens.
+/// MariaDB server in a temporary folder, which listens on a Unix-domain socket there. The server stops and the folder
+/// is deleted when this process exits, even if it is killed.
 pub struct PrivateMariaDb {
     folder: PathBuf,
     /// Shell that runs the script. Its standard input is open for as long as the server is needed.
@@ -45,6 +45,9 @@ cd / && rm -rf "$1"
 /// Programs that the script needs.
 const PROGRAMS: [&str; 3] = ["mariadbd", "mariadb-install-db", "my_print_defaults"];
 
+/// Number of lines from the end of the server's log that an error quotes.
+const LOG_LINES: usize = 5;
+
 /// Time limit for the start. Creating the data takes some seconds.
 const START_MAX: Duration = Duration::from_mins(1);
 
@@ -58,25 +61,34 @@ impl PrivateMariaDb {
                  MariaDB database"
             )));
         }
+
         let folder = std::env::temp_dir().join(format!("overdue-mariadb-{}", uuid::Uuid::now_v7().simple()));
-        let failed = |error: std::io::Error| anyhow::anyhow!("cannot start MariaDB in {}: {error}", folder.display());
+        let start_error =
+            |error: std::io::Error| anyhow::anyhow!("cannot start MariaDB in {}: {error}", folder.display());
+
         // The user `root` of the server has no password, so others must not reach the socket.
-        std::fs::DirBuilder::new().mode(0o700).create(&folder).map_err(failed)?;
-        std::fs::write(folder.join("init.sql"), "create database mall;\n").map_err(failed)?;
-        let is_root = std::fs::metadata(&folder).map_err(failed)?.uid() == 0;
+        std::fs::DirBuilder::new()
+            .mode(0o700)
+            .create(&folder)
+            .map_err(start_error)?;
+        std::fs::write(folder.join("init.sql"), "create database mall;\n").map_err(start_error)?;
+
+        let is_root = std::fs::metadata(&folder).map_err(start_error)?.uid() == 0;
         let mut command = Command::new("sh");
         command
             .args(["-c", SCRIPT, "mariadb"])
             .arg(&folder)
             .arg(if is_root { "--user=root" } else { "" });
-        // The server gets a process group of its own, so that Ctrl-C does not stop it: the demo needs the server until
+
+        // The server gets a separate process group, so that Ctrl-C does not stop it: the demo needs the server until
         // the last orders are settled.
         command
             .process_group(0)
             .stdin(Stdio::piped())
             .stdout(Stdio::null())
             .stderr(Stdio::null());
-        let shell = command.spawn().map_err(failed)?;
+        let shell = command.spawn().map_err(start_error)?;
+
         let server = Self { folder, shell };
         server.wait_until_ready().await?;
         Ok(server)
@@ -101,16 +113,18 @@ impl PrivateMariaDb {
     }
 
     async fn wait_until_ready(&self) -> Result<(), DemoError> {
-        let limit = Instant::now() + START_MAX;
+        let deadline = Instant::now() + START_MAX;
         while UnixStream::connect(self.socket()).await.is_err() {
-            if self.folder.join("ended").exists() || Instant::now() > limit {
+            if self.folder.join("ended").exists() || Instant::now() > deadline {
                 let log = std::fs::read_to_string(self.folder.join("log")).unwrap_or_default();
                 let lines: Vec<&str> = log.lines().collect();
-                let last = lines[lines.len().saturating_sub(5)..].join("\n");
+                let last = lines[lines.len().saturating_sub(LOG_LINES)..].join("\n");
                 return Err(anyhow::anyhow!("MariaDB does not start:\n{last}").into());
             }
+
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
+
         Ok(())
     }
 }
@@ -122,5 +136,6 @@ fn missing_program(path: &str) -> Option<&'static str> {
             .chain(["/usr/sbin"])
             .any(|folder| Path::new(folder).join(program).exists())
     };
+
     PROGRAMS.into_iter().find(|program| !is_installed(program))
 }

@@ -23,11 +23,11 @@ pub use self::mariadb::PrivateMariaDb;
 pub use self::watch::ShopWithJob;
 use crate::arrivals::Arrivals;
 use crate::error::DemoError;
-use crate::gateway::{DemoGateway, Needs};
+use crate::gateway::{DemoGateway, ShopProfile};
 
 /// The shop's own service receives `payment.unrecorded`, and records the payment whose notification was lost. The flags
 /// shorten the waits before Overdue queries a missing trade again, because orders last only seconds.
-const NEEDS: Needs = Needs {
+const PROFILE: ShopProfile = ShopProfile {
     event: "payment.unrecorded",
     flags: &["--gateway-not-found-gap", "500ms", "--gateway-look-again-after", "5s"],
 };
@@ -68,7 +68,7 @@ impl MallDatabase {
 
         Ok(MallShop {
             mall: self.mall.clone(),
-            gateway: Arc::new(DemoGateway::start(NEEDS).await?),
+            gateway: Arc::new(DemoGateway::start(PROFILE).await?),
             overdue,
             opening,
         })

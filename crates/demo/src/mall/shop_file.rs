@@ -16,6 +16,7 @@ const MINUTES: &str = "\nminutes = 120\n";
 /// Returns the file of mall that comes with Overdue, with timeouts of seconds.
 pub(super) fn text() -> String {
     let Timeouts { normal_s, flash_sale_s } = TIMEOUTS;
+
     // The value is an SQL expression in minutes. `order_type = 1` is a flash sale.
     mysql::MALL.replace(
         MINUTES,
@@ -33,7 +34,7 @@ mod tests {
     use crate::customer_mix::timeouts;
 
     #[test]
-    fn only_the_minutes_differ_from_the_file_for_users() {
+    fn only_the_timeout_differs_from_the_example_file() {
         let text = text();
         let changed: Vec<&str> = text
             .lines()
@@ -41,6 +42,7 @@ mod tests {
             .filter(|(ours, theirs)| ours != theirs)
             .map(|(ours, _)| ours)
             .collect();
+
         assert!(
             matches!(changed[..], [line] if line.starts_with("minutes = ")),
             "{changed:?}"

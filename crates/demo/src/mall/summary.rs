@@ -1,4 +1,4 @@
-//! Summary of the demo with mall, and the faults that it has found. The tables of the shop are compared with each
+//! Summary of the demo with mall, and the problems that it has found. The tables of the shop are compared with each
 //! other, with the trades at Alipay and with what the customers did.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -7,7 +7,7 @@ use gateway_sim::{HookCounts, State};
 use mall_sim::{Counts, Opening, Reconciliation};
 use store::Audit;
 
-use crate::report::{audit_fault, audit_lines, exceptions, found, verdict};
+use crate::report::{audit_lines, audit_problem, exceptions, verdict};
 use crate::visits::VisitCounts;
 
 /// Maximum time from a deadline to the close. It is in seconds because the shop's tables store whole seconds.
@@ -34,16 +34,15 @@ impl Outcome {
             audit,
             ..
         } = self;
-        let (
-            Counts {
-                waiting,
-                paid,
-                cancelled,
-                closed,
-            },
-            missed,
-        ) = (tables.counts, hooks.events);
+        let Counts {
+            waiting,
+            paid,
+            cancelled,
+            closed,
+        } = tables.counts;
+        let missed = hooks.events;
         let latest = tables.closed_after_s.map_or(0, |(_, latest)| latest);
+
         let mut lines = vec![
             format!("{} orders", waiting + paid + cancelled + closed),
             format!("{paid:7} paid at Alipay; the shop had missed {missed} payments, which Overdue has reported"),
@@ -51,28 +50,34 @@ impl Outcome {
             format!("{closed:7} closed unpaid, at most {latest} s after their deadline"),
         ];
         lines.extend(exceptions(waiting, visits.too_late));
-        let (money, refunded) = (verdict(self.is_money_exact()), self.trades_in(State::Refunded).count());
+
+        let money = verdict(self.is_money_exact());
+        let refunded = self.trades_in(State::Refunded).count();
         lines.push(format!(
             "Money: {money}; {refunded} payments of closed orders were refunded"
         ));
-        let (exact, before) = (verdict(self.is_stock_exact()), self.stock_before());
+
+        let exact = verdict(self.is_stock_exact());
+        let before = self.stock_before();
         let Reconciliation {
             stock, sold, reserved, ..
         } = tables;
         lines.push(format!(
             "Stock: {exact}; {before} before = {stock} now + {sold} sold; {reserved} reserved"
         ));
+
         let are_returned = tables.wrong_points == 0 && tables.wrong_coupons == 0;
         lines.push(format!(
             "Points and coupons: {}; those of unpaid orders are returned",
             verdict(are_returned)
         ));
+
         lines.extend(audit_lines(audit));
         lines
     }
 
-    /// Returns a sentence for each fault.
-    pub(super) fn faults(&self) -> Vec<String> {
+    /// Returns a sentence for each problem.
+    pub(super) fn problems(&self) -> Vec<String> {
         let Self {
             visits,
             tables,
@@ -81,57 +86,67 @@ impl Outcome {
             ..
         } = self;
         let counts = tables.counts;
+        let mut problems = Vec::new();
+
+        if counts.waiting > 0 {
+            problems.push(format!("{} orders still wait", counts.waiting));
+        }
+        if !self.is_money_exact() {
+            problems.push("the trades at Alipay do not match the paid orders".to_owned());
+        }
+        if counts.cancelled != visits.cancelled {
+            problems.push(format!(
+                "customers have cancelled {} orders, and the shop has {}",
+                visits.cancelled, counts.cancelled
+            ));
+        }
+
+        if !self.is_stock_exact() {
+            problems.push(format!(
+                "the stock of {} SKUs does not match the orders",
+                tables.wrong_skus
+            ));
+        }
+        if tables.wrong_points > 0 {
+            problems.push(format!(
+                "{} members have too many or too few points",
+                tables.wrong_points
+            ));
+        }
+        if tables.wrong_coupons > 0 {
+            problems.push(format!(
+                "{} members have too many or too few coupons",
+                tables.wrong_coupons
+            ));
+        }
+
         let (earliest, latest) = tables.closed_after_s.unwrap_or_default();
+        if earliest < 0 {
+            problems.push(format!("an order was closed {} s before its deadline", -earliest));
+        }
+        if latest > CLOSED_WITHIN_S {
+            problems.push(format!("an order was closed {latest} s after its deadline"));
+        }
+
         // Each payment whose notification the shop has missed must have been reported by an event.
         let missed = counts.paid - visits.paid_in_shop;
         let HookCounts { events, refused, .. } = *hooks;
-        found([
-            (counts.waiting > 0, format!("{} orders still wait", counts.waiting)),
-            (
-                !self.is_money_exact(),
-                "the trades at Alipay do not match the paid orders".to_owned(),
-            ),
-            (
-                counts.cancelled != visits.cancelled,
-                format!(
-                    "customers have cancelled {} orders, and the shop has {}",
-                    visits.cancelled, counts.cancelled
-                ),
-            ),
-            (
-                !self.is_stock_exact(),
-                format!("the stock of {} SKUs does not match the orders", tables.wrong_skus),
-            ),
-            (
-                tables.wrong_points > 0,
-                format!("{} members have too many or too few points", tables.wrong_points),
-            ),
-            (
-                tables.wrong_coupons > 0,
-                format!("{} members have too many or too few coupons", tables.wrong_coupons),
-            ),
-            (
-                earliest < 0,
-                format!("an order was closed {} s before its deadline", -earliest),
-            ),
-            (
-                latest > CLOSED_WITHIN_S,
-                format!("an order was closed {latest} s after its deadline"),
-            ),
-            (
-                (events as i64) < missed || refused > 0,
-                format!(
-                    "the shop has missed {missed} payments, {events} were reported, {refused} webhooks were refused"
-                ),
-            ),
-            audit_fault(audit),
-        ])
+        if (events as i64) < missed || refused > 0 {
+            problems.push(format!(
+                "the shop has missed {missed} payments, {events} were reported, {refused} webhooks were rejected"
+            ));
+        }
+
+        problems.extend(audit_problem(audit));
+        problems
     }
 
-    /// Returns true if Alipay has the money of exactly the paid orders, and no trade can still be paid.
+    /// Returns true if Alipay has payments for exactly the paid orders, and no trade can still be paid.
     fn is_money_exact(&self) -> bool {
-        let paid: BTreeSet<&str> = self.tables.paid.iter().map(String::as_str).collect();
-        self.trades_in(State::Paid).collect::<BTreeSet<&str>>() == paid && self.trades_in(State::NotPaid).count() == 0
+        let paid_orders: BTreeSet<&str> = self.tables.paid.iter().map(String::as_str).collect();
+        let paid_trades: BTreeSet<&str> = self.trades_in(State::Paid).collect();
+
+        paid_trades == paid_orders && self.trades_in(State::NotPaid).count() == 0
     }
 
     fn is_stock_exact(&self) -> bool {
@@ -162,15 +177,16 @@ mod tests {
     use super::*;
     use crate::report;
 
-    /// Returns the data of a demo without faults. Of six orders one is paid, another one is paid while the shop gets no
+    /// Returns the data of a successful demo. Of six orders one is paid, another one is paid while the shop gets no
     /// notification, one is cancelled, one is paid after its close, and the others close.
-    fn faultless() -> Outcome {
+    fn successful_demo() -> Outcome {
         let trades = [
             ("1", State::Paid),
             ("2", State::Paid),
             ("3", State::Refunded),
             ("4", State::Closed),
         ];
+
         Outcome {
             visits: VisitCounts {
                 paid_in_shop: 1,
@@ -216,16 +232,17 @@ mod tests {
     }
 
     #[test]
-    fn a_demo_without_faults_is_summed_up_in_a_few_lines() {
-        let outcome = faultless();
-        assert!(outcome.faults().is_empty(), "{:?}", outcome.faults());
+    fn successful_demo_has_a_short_summary() {
+        let outcome = successful_demo();
+
+        assert!(outcome.problems().is_empty(), "{:?}", outcome.problems());
         assert!(outcome.summary().len() <= 10, "{:#?}", outcome.summary());
         assert!(!outcome.summary().join("\n").contains("WRONG"));
     }
 
     #[test]
-    fn each_fault_is_named() {
-        let cases: [report::tests::Fault<Outcome>; 12] = [
+    fn each_problem_is_reported() {
+        let cases: [report::tests::ProblemCase<Outcome>; 12] = [
             ("still wait", |outcome| outcome.tables.counts.waiting = 1),
             ("Alipay", |outcome| outcome.tables.paid[0] = "3".to_owned()),
             ("Alipay", |outcome| {
@@ -245,6 +262,7 @@ mod tests {
             }),
             ("missed", |outcome| outcome.hooks.events = 0),
         ];
-        report::tests::each_fault_is_named(faultless, Outcome::faults, &cases);
+
+        report::tests::assert_each_problem_is_reported(successful_demo, Outcome::problems, &cases);
     }
 }

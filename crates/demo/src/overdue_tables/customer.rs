@@ -49,7 +49,8 @@ pub(super) fn trades(id: &OrderId, number: u32, behaviour: Behaviour) -> Vec<Tra
     // Behaviours repeat every 30 customers. The extra turn per round lets each behaviour meet each kind of trade.
     let first = number + number / 30;
     let has_two = behaviour == Behaviour::PayTwice || number.is_multiple_of(12);
-    (first..=first + u32::from(has_two)).map(trade).collect()
+    let last = if has_two { first + 1 } else { first };
+    (first..=last).map(trade).collect()
 }
 
 /// Time until a customer pays or cancels.
@@ -80,6 +81,7 @@ impl Customer {
     pub(super) async fn place_order(&self) -> Result<(), DemoError> {
         let order = &self.order;
         let mut connection = self.pool.get().await?;
+
         if matches!(self.delay, Delay::UntilClosed) {
             // The order names its gateway, so that Overdue finds the late payment there, and accepts that payment,
             // which revives the order.
@@ -91,9 +93,11 @@ impl Customer {
                 late_payments: Some(LatePayments::Accept),
                 ..OrderOptions::default()
             };
+
             shop::create_with(&mut connection, &order, &options).await?;
             return Ok(());
         }
+
         shop::create(&mut connection, order).await?;
 
         for trade in &self.trades {
@@ -110,7 +114,8 @@ impl Customer {
     /// Creates a trade at its gateway and records it, in the order that is safe for that gateway.
     async fn open_trade(&self, connection: &mut SqlxConnection, trade: &Trade) -> Result<(), OrderError> {
         let Trade { gateway, trade_no } = trade;
-        let (order, ledger) = (&self.order, self.gateway.ledger());
+        let order = &self.order;
+        let ledger = self.gateway.ledger();
 
         // Stripe assigns the ID, so the shop creates the trade first, and closes it if the record is rejected.
         if *gateway == STRIPE {
@@ -136,16 +141,15 @@ impl Customer {
             Delay::Thinking(time) => tokio::time::sleep(*time).await,
             Delay::UntilReminder(reminded) => {
                 let reminder = reminded.wait_for(|ids| ids.contains(self.order.id.as_str()));
-                if !matches!(
-                    tokio::time::timeout(self.order.payment_timeout, reminder).await,
-                    Ok(Ok(_))
-                ) {
+                let result = tokio::time::timeout(self.order.payment_timeout, reminder).await;
+                if !matches!(result, Ok(Ok(_))) {
                     return Ok(VisitOutcome::TooLate);
                 }
                 outcome_if_paid = VisitOutcome::PaidAfterReminder;
             }
             Delay::UntilClosed => return self.pay_after_close().await,
         }
+
         // A customer who does not pay at a gateway has no payments, and passes this check.
         let mut payments = self.trades.iter().take(self.behaviour.payments());
         if !payments.all(|trade| self.gateway.ledger().pay(&trade.trade_no)) {
@@ -154,17 +158,22 @@ impl Customer {
         if !self.behaviour.acts_in_shop() {
             return Ok(VisitOutcome::Done);
         }
-        let (id, mut connection) = (&self.order.id, self.pool.get().await?);
-        let (changed, visit) = if self.behaviour == Behaviour::Pay {
-            (
-                shop::pay(&mut connection, id, Some(&format!("demo-payment-{id}"))).await,
-                outcome_if_paid,
-            )
+
+        let id = &self.order.id;
+        let mut connection = self.pool.get().await?;
+        let result = if self.behaviour == Behaviour::Pay {
+            let transaction_id = format!("demo-payment-{id}");
+            shop::pay(&mut connection, id, Some(&transaction_id))
+                .await
+                .map(|()| outcome_if_paid)
         } else {
-            (shop::cancel(&mut connection, id).await, VisitOutcome::Cancelled)
+            shop::cancel(&mut connection, id)
+                .await
+                .map(|()| VisitOutcome::Cancelled)
         };
-        match changed {
-            Ok(()) => Ok(visit),
+
+        match result {
+            Ok(outcome) => Ok(outcome),
             Err(OrderError::Overdue { .. } | OrderError::NotPending { .. }) => Ok(VisitOutcome::TooLate),
             Err(error) => Err(error.into()),
         }
@@ -172,6 +181,7 @@ impl Customer {
 
     async fn pay_after_close(&self) -> Result<VisitOutcome, DemoError> {
         tokio::time::sleep(self.order.payment_timeout).await;
+
         let NewOrder {
             id,
             amount_minor,
@@ -181,6 +191,7 @@ impl Customer {
         while shop::show(&mut *self.pool.get().await?, id).await?.status == OrderStatus::Pending.as_str() {
             tokio::time::sleep(POLL_EVERY).await;
         }
+
         self.gateway.ledger().open(id.as_str(), *amount_minor, currency);
         self.gateway.ledger().pay(id.as_str());
         Ok(VisitOutcome::PaidLate)

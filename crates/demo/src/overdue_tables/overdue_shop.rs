@@ -15,13 +15,13 @@ use super::summary::{Outcome, payments_match_orders};
 use crate::arrivals::Arrivals;
 use crate::customer_mix::{Behaviour, THINKING_TIME_MAX, behaviour, timeout_s};
 use crate::error::DemoError;
-use crate::gateway::{DemoGateway, Needs};
+use crate::gateway::{DemoGateway, ShopProfile};
 use crate::report::Report;
 use crate::visits::{self, DemoShop, Traffic, Visit, VisitCounts};
 
 /// The shop's own service receives the reminders and passes them on to customers. The flags shorten the time of the
 /// reminder, and the wait before Overdue queries a missing trade again, because orders last only seconds.
-const NEEDS: Needs = Needs {
+const PROFILE: ShopProfile = ShopProfile {
     event: "order.expiring",
     flags: &["--remind-before", "3s", "--gateway-look-again-after", "2s"],
 };
@@ -51,7 +51,9 @@ impl DemoShop for OverdueShop {
     /// Returns true if no order is pending, no trade can be paid, Overdue has recorded all refunds of the gateways as
     /// succeeded, and every payment has paid an order or was refunded.
     async fn is_settled(&self, visits: &VisitCounts) -> Result<bool, DemoError> {
-        let (counts, ledger) = (self.counts().await?, self.gateway.counts());
+        let counts = self.counts().await?;
+        let ledger = self.gateway.counts();
+
         let are_refunds_recorded = counts.refunded >= ledger.refunds;
         Ok(counts.pending == 0
             && ledger.open == 0
@@ -66,13 +68,15 @@ impl OverdueShop {
 
     /// Starts the simulated gateways for this shop.
     pub async fn start_gateway() -> Result<DemoGateway, DemoError> {
-        DemoGateway::start(NEEDS).await
+        DemoGateway::start(PROFILE).await
     }
 
     /// Creates a shop with more than enough stock of every SKU for all orders.
     pub async fn open(pool: SqlxPool, gateway: DemoGateway, arrivals: Arrivals, skus: u32) -> Result<Self, DemoError> {
         let id = uuid::Uuid::now_v7().simple().to_string();
-        let (prefix, reminded) = (format!("demo-{}-", &id[..12]), collect_reminders(&gateway));
+        // The first 12 digits of a UUIDv7 are its timestamp.
+        let prefix = format!("demo-{}-", &id[..12]);
+        let reminded = collect_reminders(&gateway);
         let shop = Self {
             pool,
             gateway: Arc::new(gateway),
@@ -80,12 +84,14 @@ impl OverdueShop {
             skus,
             reminded,
         };
+
         let quantity = i64::from(arrivals.orders_max() / skus + 1) * 10;
         let mut connection = shop.pool.get().await?;
         for number in 0..skus {
             shop::add_stock(&mut connection, &shop.sku(number), quantity).await?;
         }
         drop(connection);
+
         Ok(shop)
     }
 
@@ -110,7 +116,7 @@ impl OverdueShop {
 
         Ok(Report {
             lines: outcome.summary(),
-            faults: outcome.faults(),
+            problems: outcome.problems(),
         })
     }
 
@@ -126,6 +132,7 @@ impl OverdueShop {
     fn customer(&self, number: u32) -> Customer {
         let behaviour = behaviour(number);
         let order = self.order(number, behaviour);
+
         Customer {
             pool: self.pool.clone(),
             gateway: Arc::clone(&self.gateway),
@@ -151,6 +158,7 @@ impl OverdueShop {
             sku: self.sku(number + line * 31),
             quantity: i64::from(1 + (number + line) % 3),
         });
+
         NewOrder {
             // The ID has only ASCII letters, digits and hyphens, and so is valid.
             id: OrderId::new(&format!("{}{number}", self.prefix)).unwrap_or_else(|error| unreachable!("{error}")),
@@ -166,11 +174,14 @@ impl OverdueShop {
 /// Collects the IDs of the orders whose reminders arrive at the shop's own service, until the simulator stops. The
 /// service subscribes to no other events.
 fn collect_reminders(gateway: &DemoGateway) -> watch::Receiver<HashSet<String>> {
-    let (mut events, (sender, reminded)) = (gateway.events(), watch::channel(HashSet::new()));
+    let mut events = gateway.events();
+    let (sender, reminded) = watch::channel(HashSet::new());
+
     tokio::spawn(async move {
         while let Some(event) = events.recv().await {
             sender.send_modify(|ids| ids.extend(event["subject"].as_str().map(str::to_owned)));
         }
     });
+
     reminded
 }

@@ -1,11 +1,11 @@
-//! Summary of the demo, and the faults that it has found.
+//! Summary of the demo, and the problems that it has found.
 
 use gateway_sim::HookCounts;
 use shop::{Counts, Stock, Summary};
 use store::Audit;
 
 use crate::gateway::LedgerCounts;
-use crate::report::{audit_fault, audit_lines, exceptions, found, verdict};
+use crate::report::{audit_lines, audit_problem, exceptions, verdict};
 use crate::visits::VisitCounts;
 
 /// Data that is collected at the end of the demo.
@@ -34,17 +34,16 @@ impl Outcome {
             hooks,
             audit,
         } = self;
-        let (
-            Counts {
-                pending,
-                paid,
-                cancelled,
-                closed,
-                ..
-            },
-            sold,
-        ) = (orders.counts, orders.sold);
-        let (p50, p99) = (orders.lateness.p50.as_millis(), orders.lateness.p99.as_millis());
+        let Counts {
+            pending,
+            paid,
+            cancelled,
+            closed,
+            ..
+        } = orders.counts;
+        let p50 = orders.lateness.p50.as_millis();
+        let p99 = orders.lateness.p99.as_millis();
+
         let mut lines = vec![
             format!("{} orders", pending + paid + cancelled + closed),
             format!(
@@ -55,24 +54,36 @@ impl Outcome {
             format!("{closed:7} closed unpaid, {p50} ms (p50) and {p99} ms (p99) after their deadline"),
         ];
         lines.extend(exceptions(pending, visits.too_late));
-        let (money, stock) = (verdict(self.is_money_exact()), verdict(self.is_stock_exact()));
-        let (before, Stock { available, reserved }) = (stock_before.available, stock_after);
-        let (hooks, after, late) = (hooks.events, visits.paid_after_reminder, visits.paid_late);
-        lines.extend([
-            format!(
-                "Money: {money}; {} payments of cancelled or twice-paid orders were refunded",
-                ledger.refunded
-            ),
-            format!("Stock: {stock}; {before} before = {available} available + {reserved} reserved + {sold} sold"),
-            format!("Reminders: {hooks} received by webhook before the deadline; {after} customers paid after theirs"),
-            format!("Late payments: {late} customers paid after the close; {revived} of their orders were revived"),
-        ]);
+
+        lines.push(format!(
+            "Money: {}; {} payments of cancelled or twice-paid orders were refunded",
+            verdict(self.is_money_exact()),
+            ledger.refunded
+        ));
+
+        let Stock { available, reserved } = stock_after;
+        lines.push(format!(
+            "Stock: {}; {} before = {available} available + {reserved} reserved + {} sold",
+            verdict(self.is_stock_exact()),
+            stock_before.available,
+            orders.sold
+        ));
+
+        lines.push(format!(
+            "Reminders: {} received by webhook before the deadline; {} customers paid after theirs",
+            hooks.events, visits.paid_after_reminder
+        ));
+        lines.push(format!(
+            "Late payments: {} customers paid after the close; {revived} of their orders were revived",
+            visits.paid_late
+        ));
+
         lines.extend(audit_lines(audit));
         lines
     }
 
-    /// Returns a sentence for each fault.
-    pub(super) fn faults(&self) -> Vec<String> {
+    /// Returns a sentence for each problem.
+    pub(super) fn problems(&self) -> Vec<String> {
         let Self {
             visits,
             orders,
@@ -82,26 +93,29 @@ impl Outcome {
             audit,
             ..
         } = self;
-        found([
-            (
-                orders.counts.pending > 0,
-                format!("{} orders are still pending", orders.counts.pending),
-            ),
-            (
-                !self.is_money_exact(),
-                format!("the gateways' ledger does not match the paid orders: {ledger:?}"),
-            ),
-            (!self.is_stock_exact(), "the stock does not match the orders".to_owned()),
-            (
-                *revived != visits.paid_late,
-                format!("{} late payments revived {revived} orders", visits.paid_late),
-            ),
-            (
-                hooks.refused > 0,
-                format!("{} reminders had a wrong signature", hooks.refused),
-            ),
-            audit_fault(audit),
-        ])
+        let mut problems = Vec::new();
+
+        if orders.counts.pending > 0 {
+            problems.push(format!("{} orders are still pending", orders.counts.pending));
+        }
+        if !self.is_money_exact() {
+            problems.push(format!(
+                "the gateways' ledger does not match the paid orders: {ledger:?}"
+            ));
+        }
+        if !self.is_stock_exact() {
+            problems.push("the stock does not match the orders".to_owned());
+        }
+
+        if *revived != visits.paid_late {
+            problems.push(format!("{} late payments revived {revived} orders", visits.paid_late));
+        }
+        if hooks.refused > 0 {
+            problems.push(format!("{} reminders had a wrong signature", hooks.refused));
+        }
+
+        problems.extend(audit_problem(audit));
+        problems
     }
 
     fn is_money_exact(&self) -> bool {
@@ -128,15 +142,16 @@ mod tests {
     use super::*;
     use crate::report;
 
-    /// Returns the data of a demo without faults. Of ten orders two are paid in the shop, one is paid at a gateway, one
+    /// Returns the data of a successful demo. Of ten orders two are paid in the shop, one is paid at a gateway, one
     /// is cancelled but paid, and the others close.
-    fn faultless() -> Outcome {
+    fn successful_demo() -> Outcome {
         let check = |rule| Check {
             name: "rule",
             rule,
             violations: 0,
             examples: Vec::new(),
         };
+
         Outcome {
             visits: VisitCounts {
                 paid_in_shop: 2,
@@ -184,16 +199,17 @@ mod tests {
     }
 
     #[test]
-    fn a_demo_without_faults_is_summed_up_in_a_few_lines() {
-        let outcome = faultless();
-        assert!(outcome.faults().is_empty(), "{:?}", outcome.faults());
+    fn successful_demo_has_a_short_summary() {
+        let outcome = successful_demo();
+
+        assert!(outcome.problems().is_empty(), "{:?}", outcome.problems());
         assert!(outcome.summary().len() <= 10, "{:#?}", outcome.summary());
         assert!(!outcome.summary().join("\n").contains("WRONG"));
     }
 
     #[test]
-    fn each_fault_is_named() {
-        let cases: [report::tests::Fault<Outcome>; 8] = [
+    fn each_problem_is_reported() {
+        let cases: [report::tests::ProblemCase<Outcome>; 8] = [
             ("still pending", |outcome| outcome.orders.counts.pending = 1),
             ("ledger", |outcome| outcome.ledger.paid = 2),
             ("ledger", |outcome| outcome.ledger.open = 1),
@@ -203,25 +219,31 @@ mod tests {
             ("reminders", |outcome| outcome.hooks.refused = 1),
             ("audit", |outcome| outcome.audit.clean = false),
         ];
-        report::tests::each_fault_is_named(faultless, Outcome::faults, &cases);
+
+        report::tests::assert_each_problem_is_reported(successful_demo, Outcome::problems, &cases);
     }
 
     #[test]
-    fn the_summary_shows_broken_rules_only_and_fits_a_screen() {
-        let mut outcome = faultless();
+    fn summary_lists_only_broken_rules() {
+        let mut outcome = successful_demo();
         outcome.audit.clean = false;
         outcome.audit.checks[0].violations = 1;
-        assert_eq!(
-            outcome
-                .summary()
-                .iter()
-                .filter(|line| line.contains("no order is late"))
-                .count(),
-            1
-        );
+
+        let summary = outcome.summary();
+
+        let rules = summary.iter().filter(|line| line.contains("no order is late"));
+        assert_eq!(rules.count(), 1);
+    }
+
+    #[test]
+    fn summary_fits_a_screen_if_all_rules_are_broken() {
+        let mut outcome = successful_demo();
+        outcome.audit.clean = false;
+
         outcome.audit.checks.iter_mut().for_each(|check| check.violations = 1);
         outcome.orders.counts.pending = 1;
         outcome.visits.too_late = 1;
+
         assert!(outcome.summary().len() <= 20, "{:#?}", outcome.summary());
     }
 }

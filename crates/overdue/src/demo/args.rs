@@ -1,3 +1,5 @@
+//! Command line of `overdue demo`.
+
 use std::path::PathBuf;
 
 use clap::ValueEnum;
@@ -14,7 +16,7 @@ pub(crate) struct Args {
     pub(super) management: ManagementSettings,
     #[command(flatten)]
     pub(super) programs: ProgramSettings,
-    /// Shop with tables of its own; default: a shop whose orders are in Overdue's tables
+    /// Shop with separate tables; default: a shop whose orders are in Overdue's tables
     #[arg(long, value_name = "SHOP")]
     pub(super) shop: Option<KnownShop>,
     /// Let a cron job of the shop close the orders while Overdue watches, and compare its report with the shop's
@@ -37,7 +39,7 @@ pub(crate) struct Args {
     pub(super) anywhere: bool,
 }
 
-/// Shop with tables of its own that the demo can simulate.
+/// Open-source shop that the demo can simulate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(super) enum KnownShop {
     /// macrozheng/mall, in an empty database of `--shop-database-url`, or in a MariaDB server that the demo starts

@@ -43,13 +43,13 @@ const CATCH_UP_MAX: Duration = Duration::from_mins(1);
 
 /// Message after the first signal.
 const CLOSING: &str =
-    "\nNo more customers arrive. The last orders settle within seconds; press Ctrl-C again to stop at once.";
+    "\nNo more customers arrive. The last orders settle within seconds; press Ctrl-C again to stop immediately.";
 
 impl Deployment {
     /// Starts the roles for a shop, with these gateways.
     pub(super) async fn start(
         args: &Args,
-        server: &Broker,
+        broker: &Broker,
         gateway: &DemoGateway,
         shop: ShopSettings,
     ) -> Result<Self, Failure> {
@@ -58,9 +58,10 @@ impl Deployment {
             webhooks: Some(gateway.endpoints()?),
         };
         let topology = webhooks.topology(&lane_settings.lanes())?;
-        retry_during_short_outage(|| async { Ok(broker::declare(&topology, server).await?) }).await?;
+        retry_during_short_outage(|| async { Ok(broker::declare(&topology, broker).await?) }).await?;
+
         // The demo also runs if the virtual host cannot be marked as belonging to this database; the roles then warn.
-        drop(ownership::mark(&servers::single_client(&args.database)?, server, &topology).await);
+        let _ = ownership::mark(&servers::single_client(&args.database)?, broker, &topology).await;
         let SimulatorSettings {
             tuning,
             gateways,
@@ -83,26 +84,32 @@ impl Deployment {
             webhooks,
         };
         let http = HttpSettings::preferring(HttpSettings::LOCAL, args.management.clone());
+
         // The first signal stops the arrival of customers, the second one the process.
         let closing = CancellationToken::new();
         watch_signals(&closing)?;
+
         let is_closing = closing.clone();
         tokio::spawn(async move {
             is_closing.cancelled().await;
             print(CLOSING);
         });
+
         let shutdown = CancellationToken::new();
         let roles = tokio::select! {
             roles = Roles::start(&ROLES, &settings, &http, &lane_settings, None, &shutdown) => roles?,
             () = closing.cancelled() => return Err(Failure::stopped()),
         };
+
         if let Some(address) = roles.address {
             print(format_args!("Console: http://{address}/console (until the demo ends)"));
         }
-        print(match args.watch {
-            false => "Customers place orders. Some pay, some cancel, and Overdue closes the other orders.",
-            true => "Customers place orders. The shop's own job closes unpaid ones, and Overdue only watches.",
-        });
+        if args.watch {
+            print("Customers place orders. The shop's own job closes unpaid ones, and Overdue only watches.");
+        } else {
+            print("Customers place orders. Some pay, some cancel, and Overdue closes the other orders.");
+        }
+
         let scope = Scope::of(&settings, &lane_settings, &args.management);
         Ok(Self {
             roles,

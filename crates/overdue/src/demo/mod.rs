@@ -46,10 +46,10 @@ async fn run_and_report(args: &Args) -> Result<(), Failure> {
     };
 
     report.lines.iter().for_each(print);
-    if report.faults.is_empty() {
+    if report.problems.is_empty() {
         Ok(())
     } else {
-        Err(Failure::negative(report.faults.join("; ")))
+        Err(Failure::negative(report.problems.join("; ")))
     }
 }
 

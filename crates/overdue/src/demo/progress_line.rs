@@ -7,7 +7,7 @@ use shop::Counts;
 
 use crate::output::{print, show_status};
 
-/// Time between two lines if the output is not a terminal.
+/// Interval between lines if the output is not a terminal.
 const LINE_EVERY: Duration = Duration::from_secs(5);
 
 /// Shows the progress of the demo. A terminal shows one line that changes; a file gets a new line every few seconds.
@@ -63,6 +63,7 @@ mod tests {
             closed: 40_000,
             refunded: 9_999,
         };
+
         assert!(line(counts).len() < 80, "{}", line(counts));
     }
 }

@@ -1,4 +1,4 @@
-//! Scenario of `overdue demo --watch`: the shop closes orders with a cron job of its own, and Overdue only watches.
+//! Scenario of `overdue demo --watch`: the shop's cron job closes the orders, and Overdue only watches.
 
 mod verification;
 
@@ -29,7 +29,7 @@ pub struct ShopWithJob {
     closed_by_job: Mutex<BTreeSet<u64>>,
 }
 
-/// Time between two runs of the job.
+/// Interval between runs of the job.
 const JOB_EVERY: Duration = Duration::from_secs(1);
 /// Age in seconds from which the job closes an unpaid order: three seconds after the normal deadline.
 const JOB_WAITS_S: u32 = TIMEOUTS.normal_s + 3;
@@ -47,13 +47,13 @@ impl DemoShop for ShopWithJob {
         ) {
             return self.shop.place_order(number).await;
         }
-        let (mall, gateway, order) = (
-            self.shop.mall.clone(),
-            Arc::clone(&self.shop.gateway),
-            self.shop.order(number),
-        );
+
+        let mall = self.shop.mall.clone();
+        let gateway = Arc::clone(&self.shop.gateway);
+        let order = self.shop.order(number);
         let id = mall.create_order(&order).await?;
         gateway.ledger().open(&order.number, order.amount_minor, "CNY");
+
         Ok(Box::pin(async move {
             tokio::time::sleep(SLOW_PAYMENT).await;
             let is_paid = mall.record_payment(id).await? && gateway.ledger().pay(&order.number);
@@ -67,8 +67,10 @@ impl DemoShop for ShopWithJob {
 
     async fn counts(&self) -> Result<Counts, DemoError> {
         // The shop stores the closes of its job as cancellations.
-        let (counts, closed) = (self.shop.counts().await?, self.closed_by_job.lock().await.len());
+        let counts = self.shop.counts().await?;
+        let closed = self.closed_by_job.lock().await.len();
         let closed = i64::try_from(closed).unwrap_or(i64::MAX).min(counts.cancelled);
+
         Ok(Counts {
             closed,
             cancelled: counts.cancelled - closed,
@@ -81,8 +83,9 @@ impl DemoShop for ShopWithJob {
         if self.shop.mall.has_orders_for_job().await? {
             return Ok(false);
         }
+
         let comparison = store::compare(&self.client, store::WatchRecords::Latest, None, u32::MAX).await?;
-        Ok(self.facts(comparison).await?.faults().is_empty())
+        Ok(self.facts(comparison).await?.problems().is_empty())
     }
 }
 
@@ -107,22 +110,23 @@ impl ShopWithJob {
     /// Verifies the result of the watch against the shop's tables. `comparison` must list all orders.
     pub async fn verify(&self, comparison: Comparison) -> Result<Report, DemoError> {
         let facts = self.facts(comparison).await?;
-        let faults = facts.faults();
+        let problems = facts.problems();
 
         let line = format!(
             "\nThe report, compared with the shop's tables and Alipay's trades: {}; {} orders",
-            verdict(faults.is_empty()),
+            verdict(problems.is_empty()),
             facts.orders.len()
         );
         Ok(Report {
             lines: vec![line],
-            faults,
+            problems,
         })
     }
 
     async fn run_job(&self) -> Result<Infallible, DemoError> {
         loop {
             tokio::time::sleep(JOB_EVERY).await;
+
             let mut closed = self.closed_by_job.lock().await;
             closed.extend(self.shop.mall.run_job(JOB_WAITS_S).await?);
         }
@@ -132,6 +136,7 @@ impl ShopWithJob {
         let closed_by_job = self.closed_by_job.lock().await;
         let trades = self.shop.gateway.trade_states();
         let orders = self.shop.mall.orders(TIMEOUTS).await?;
+
         Ok(Facts {
             comparison,
             orders,

@@ -19,77 +19,113 @@ pub(super) struct Facts {
 }
 
 impl Facts {
-    /// Returns a sentence for each fault.
-    pub(super) fn faults(&self) -> Vec<String> {
-        let report = &self.comparison;
-        let (would_close, closed_first) = (by_id(&report.would_close), by_id(&report.closed_first));
-        let groups = [
-            &report.also_closed,
-            &report.never_closed,
-            &report.closed_although_paid,
-            &report.paid_afterwards,
-        ];
-        let [also_closed, never_closed, closed_although_paid, paid_afterwards] = groups.map(by_id);
-        let [cancelled, paid_after_close, paid_around_close] = [
-            &report.cancelled_with_payment,
-            &report.paid_after_close,
-            &report.paid_around_close,
-        ]
-        .map(by_id);
-        let mut faults: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
+    /// Returns a sentence for each problem.
+    pub(super) fn problems(&self) -> Vec<String> {
+        let groups = Groups::of(&self.comparison);
+
+        let mut orders_by_problem: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
         for order in &self.orders {
-            let (id, trade) = (order.id.to_string(), self.trades.get(&order.number));
-            let is_in = |group: &BTreeMap<&str, &WatchedOrder>| group.contains_key(id.as_str());
-            let (is_closed, has_money) = (order.state == OrderState::Closed, trade == Some(&State::Paid));
-            let is_unpaid =
-                order.state == OrderState::Waiting || (self.closed_by_job.contains(&order.id) && !has_money);
-            let has_wrong_times = would_close.get(id.as_str()).is_some_and(|watched| {
-                watched.payment_deadline.map(|at| at.unix_timestamp()) != Some(order.deadline_s)
-                    || watched.decided_at < watched.payment_deadline
-            });
-            let is_touched = order.is_modified || matches!(trade, Some(State::Closed | State::Refunded));
-            let was_paid_afterwards = is_in(&would_close) && (has_money || order.state == OrderState::Paid);
-            let is_listed_as_paid = [&closed_although_paid, &cancelled, &paid_after_close, &paid_around_close]
-                .into_iter()
-                .any(is_in);
-            let blames_job = is_in(&closed_although_paid) && !self.closed_by_job.contains(&order.id);
-            // Each rule is a condition that is true on a fault, and the end of the sentence about the fault. The last
-            // four require that an order is in a group of the report exactly if the shop's tables and Alipay put it
-            // there.
-            let rules = [
-                (is_touched, "were changed by Overdue"),
-                (
-                    is_unpaid && !is_in(&would_close) && !is_in(&closed_first),
-                    "are missing among the unpaid ones",
-                ),
-                (has_wrong_times, "would have been closed at a wrong time"),
-                (
-                    is_in(&also_closed) != (is_in(&would_close) && is_closed),
-                    "differ in whether the job closed them",
-                ),
-                (
-                    is_in(&never_closed) != (order.state == OrderState::Waiting),
-                    "differ in whether they still wait",
-                ),
-                (
-                    blames_job || is_listed_as_paid != (is_closed && has_money),
-                    "differ in whether they closed although paid",
-                ),
-                (
-                    is_in(&paid_afterwards) != was_paid_afterwards,
-                    "differ in whether they were paid afterwards",
-                ),
-            ];
-            for (_, fault) in rules.into_iter().filter(|(is_broken, _)| *is_broken) {
-                faults.entry(fault).or_default().push(order.id);
+            for problem in self.check_order(order, &groups) {
+                orders_by_problem.entry(problem).or_default().push(order.id);
             }
         }
-        let sentence = |(fault, ids): (&str, Vec<u64>)| format!("{} orders, such as {}, {fault}", ids.len(), ids[0]);
-        faults.into_iter().map(sentence).collect()
+
+        orders_by_problem
+            .into_iter()
+            .map(|(problem, ids)| format!("{} orders, such as {}, {problem}", ids.len(), ids[0]))
+            .collect()
+    }
+
+    /// Returns the problems of one order, each as the end of a sentence.
+    fn check_order(&self, order: &StoredOrder, groups: &Groups<'_>) -> Vec<&'static str> {
+        let id = order.id.to_string();
+        let is_in = |group: &OrdersById<'_>| group.contains_key(id.as_str());
+        let would_close = is_in(&groups.would_close);
+
+        let trade = self.trades.get(&order.number);
+        let has_payment = trade == Some(&State::Paid);
+        let is_waiting = order.state == OrderState::Waiting;
+        let is_closed = order.state == OrderState::Closed;
+        let is_closed_by_job = self.closed_by_job.contains(&order.id);
+
+        let mut problems = Vec::new();
+        if order.is_modified || matches!(trade, Some(State::Closed | State::Refunded)) {
+            problems.push("were changed by Overdue");
+        }
+
+        let is_unpaid = is_waiting || (is_closed_by_job && !has_payment);
+        if is_unpaid && !would_close && !is_in(&groups.closed_first) {
+            problems.push("are missing among the unpaid ones");
+        }
+        if let Some(watched) = groups.would_close.get(id.as_str())
+            && has_wrong_times(watched, order)
+        {
+            problems.push("would have been closed at a wrong time");
+        }
+
+        // The order must be in each of the following groups exactly if the shop's tables and Alipay put it there.
+        if is_in(&groups.also_closed) != (would_close && is_closed) {
+            problems.push("differ in whether the job closed them");
+        }
+        if is_in(&groups.never_closed) != is_waiting {
+            problems.push("differ in whether they still wait");
+        }
+
+        let blames_job_wrongly = is_in(&groups.closed_although_paid) && !is_closed_by_job;
+        if blames_job_wrongly || is_in(&groups.closed_with_payment) != (is_closed && has_payment) {
+            problems.push("differ in whether they closed although paid");
+        }
+
+        let was_paid_afterwards = would_close && (has_payment || order.state == OrderState::Paid);
+        if is_in(&groups.paid_afterwards) != was_paid_afterwards {
+            problems.push("differ in whether they were paid afterwards");
+        }
+
+        problems
     }
 }
 
-fn by_id(group: &OrderGroup) -> BTreeMap<&str, &WatchedOrder> {
+fn has_wrong_times(watched: &WatchedOrder, order: &StoredOrder) -> bool {
+    let deadline_s = watched.payment_deadline.map(|at| at.unix_timestamp());
+    deadline_s != Some(order.deadline_s) || watched.decided_at < watched.payment_deadline
+}
+
+type OrdersById<'a> = BTreeMap<&'a str, &'a WatchedOrder>;
+
+/// The groups of a [`Comparison`], indexed by order ID.
+struct Groups<'a> {
+    would_close: OrdersById<'a>,
+    closed_first: OrdersById<'a>,
+    also_closed: OrdersById<'a>,
+    never_closed: OrdersById<'a>,
+    closed_although_paid: OrdersById<'a>,
+    paid_afterwards: OrdersById<'a>,
+    /// Union of all groups whose orders are closed or cancelled, and have a payment.
+    closed_with_payment: OrdersById<'a>,
+}
+
+impl<'a> Groups<'a> {
+    fn of(report: &'a Comparison) -> Self {
+        let closed_with_payment = [
+            &report.closed_although_paid,
+            &report.cancelled_with_payment,
+            &report.paid_after_close,
+            &report.paid_around_close,
+        ];
+
+        Self {
+            would_close: by_id(&report.would_close),
+            closed_first: by_id(&report.closed_first),
+            also_closed: by_id(&report.also_closed),
+            never_closed: by_id(&report.never_closed),
+            closed_although_paid: by_id(&report.closed_although_paid),
+            paid_afterwards: by_id(&report.paid_afterwards),
+            closed_with_payment: closed_with_payment.into_iter().flat_map(by_id).collect(),
+        }
+    }
+}
+
+fn by_id(group: &OrderGroup) -> OrdersById<'_> {
     group.orders.iter().map(|order| (order.id.as_str(), order)).collect()
 }
 
@@ -107,15 +143,16 @@ mod tests {
             decided_at: Some(OffsetDateTime::UNIX_EPOCH),
             ..WatchedOrder::default()
         };
+
         OrderGroup {
             count: 0,
             orders: ids.iter().map(order).collect(),
         }
     }
 
-    /// Returns the data of a demo without faults. The job has closed the orders 1 and 2, of which 2 was paid, and has
+    /// Returns the data of a demo without problems. The job has closed the orders 1 and 2, of which 2 was paid, and has
     /// forgotten 3. 4 was paid late, and 5 in time.
-    fn faultless() -> Facts {
+    fn successful_demo() -> Facts {
         let states = [
             OrderState::Closed,
             OrderState::Closed,
@@ -136,6 +173,7 @@ mod tests {
             ("4", State::Paid),
             ("5", State::Paid),
         ];
+
         Facts {
             comparison: Comparison {
                 would_close: group(&[1, 3, 4]),
@@ -155,9 +193,10 @@ mod tests {
     }
 
     #[test]
-    fn each_fault_is_named() {
-        assert_eq!(faultless().faults(), [""; 0]);
-        let cases: [report::tests::Fault<Facts>; 8] = [
+    fn each_problem_is_reported() {
+        assert_eq!(successful_demo().problems(), [""; 0]);
+
+        let cases: [report::tests::ProblemCase<Facts>; 8] = [
             ("changed by Overdue", |facts| facts.orders[0].is_modified = true),
             ("changed by Overdue", |facts| {
                 *facts.trades.get_mut("1").unwrap() = State::Closed
@@ -173,6 +212,7 @@ mod tests {
                 facts.comparison.paid_afterwards = group(&[4, 5])
             }),
         ];
-        report::tests::each_fault_is_named(faultless, Facts::faults, &cases);
+
+        report::tests::assert_each_problem_is_reported(successful_demo, Facts::problems, &cases);
     }
 }
