@@ -82,19 +82,25 @@ async fn read_clocks(connection: &mut SqlxConnection) -> Result<Comparison, Doct
     })
 }
 
-/// Returns a finding if this machine's time (`here`) and the database's (`there`) differ by more than `SKEW_MAX`.
+/// Returns a finding if this machine's time (`local`) and the database's (`database`) differ by more than `SKEW_MAX`.
 /// `uncertainty` is the precision of the comparison.
-fn skew(here: OffsetDateTime, there: OffsetDateTime, uncertainty: Duration) -> Option<Finding> {
-    let skew: time::Duration = here - there;
+fn skew(local: OffsetDateTime, database: OffsetDateTime, uncertainty: Duration) -> Option<Finding> {
+    let skew: time::Duration = local - database;
     if skew.abs() <= SKEW_MAX + uncertainty {
         return None;
     }
-    let (seconds, here_text, there_text) = (skew.whole_seconds(), Deadline::at(here), Deadline::at(there));
-    let problem = format!("is {seconds} s off the database's: it shows {here_text}, and the database's {there_text}");
-    let advice = match order::compare_clocks(there, here) {
+
+    let problem = format!(
+        "is {} s off the database's: it shows {}, and the database's {}",
+        skew.whole_seconds(),
+        Deadline::at(local),
+        Deadline::at(database)
+    );
+    let advice = match order::compare_clocks(database, local) {
         Ok(()) => "synchronize the clocks of all machines by NTP",
         Err(_) => "synchronize the clocks of all machines by NTP; until then, no order closes and no timer fires here",
     };
+
     Some(Finding::new("clock of this machine", problem, advice))
 }
 
@@ -102,23 +108,35 @@ fn skew(here: OffsetDateTime, there: OffsetDateTime, uncertainty: Duration) -> O
 mod tests {
     use super::*;
 
-    #[test]
-    fn a_wrong_clock_is_a_finding() {
+    fn finding_at_offset(offset_s: i64, uncertainty: Duration) -> Option<Finding> {
         let now = OffsetDateTime::UNIX_EPOCH;
-        for (offset_s, is_off) in [(0, false), (5, false), (-5, false), (6, true), (-6, true), (3600, true)] {
-            let found = skew(now + time::Duration::seconds(offset_s), now, Duration::ZERO);
-            assert_eq!(found.is_some(), is_off, "{offset_s} s");
-            let imprecise = skew(now + time::Duration::seconds(offset_s), now, Duration::from_secs(2));
-            assert_eq!(
-                imprecise.is_some(),
-                offset_s > 7,
-                "{offset_s} s, with a query that took four"
-            );
-            let is_stopped = found
-                .as_ref()
-                .is_some_and(|finding| finding.advice.contains("no order closes"));
-            assert_eq!(is_stopped, offset_s == 3600, "{offset_s} s");
-            assert!(found.is_none_or(|finding| finding.problem.contains(&format!("is {offset_s} s off"))));
+        skew(now + time::Duration::seconds(offset_s), now, uncertainty)
+    }
+
+    #[test]
+    fn skew_of_up_to_five_seconds_is_tolerated() {
+        for offset_s in [0, 5, -5] {
+            assert_eq!(finding_at_offset(offset_s, Duration::ZERO), None, "{offset_s} s");
         }
+    }
+
+    #[test]
+    fn larger_skew_is_reported_with_its_consequence() {
+        for (offset_s, stops_closing) in [(6, false), (-6, false), (3600, true)] {
+            let finding = finding_at_offset(offset_s, Duration::ZERO).unwrap();
+
+            assert!(finding.problem.contains(&format!("is {offset_s} s off")), "{finding}");
+            assert_eq!(finding.advice.contains("no order closes"), stops_closing, "{finding}");
+        }
+    }
+
+    #[test]
+    fn slow_query_widens_the_tolerance() {
+        let uncertainty = Duration::from_secs(2);
+
+        for offset_s in [0, 5, -5, 6, -6] {
+            assert_eq!(finding_at_offset(offset_s, uncertainty), None, "{offset_s} s");
+        }
+        assert!(finding_at_offset(3600, uncertainty).is_some());
     }
 }

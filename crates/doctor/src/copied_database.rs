@@ -1,4 +1,4 @@
-//! Protection against a copy of a production database, as is made for tests. A process on the copy must not call the
+//! Protection against a copy of a production database, such as one for staging. A process on the copy must not call the
 //! order service or the webhook endpoints of production, because it would close real orders and send events about them.
 //! Each service is therefore registered with the identity of the database, and a copy has another identity.
 
@@ -14,18 +14,21 @@ pub async fn register_services(
     kind: ServiceKind,
     services: &[(&str, &str)],
 ) -> Result<(), DoctorError> {
-    let foreign = store::register_services(client, kind, services).await?;
-    let Some((_, owner)) = foreign.first() else {
+    let conflicts = store::register_services(client, kind, services).await?;
+    let Some((_, owner)) = conflicts.first() else {
         return Ok(());
     };
-    let names: Vec<&str> = foreign.iter().map(|(name, _)| name.as_str()).collect();
-    let what = match kind {
+
+    let names: Vec<&str> = conflicts.iter().map(|(name, _)| name.as_str()).collect();
+    let description = match kind {
         ServiceKind::Webhook => "webhook endpoints",
         ServiceKind::OrderService => "order service",
     };
+
     Err(DoctorError::CopiedDatabase(format!(
-        "this database is a copy of {owner}, which uses the same {what}: {}. In a copy for tests, configure different \
-         ones. If this database has replaced the other one, as after a restore, run `overdue topology claim`",
+        "this database is a copy of {owner}, which uses the same {description}: {}. In a copy for tests, \
+         configure different ones. If this database has replaced the other one, as after a restore, run \
+         `overdue topology claim`",
         names.join(", ")
     )))
 }

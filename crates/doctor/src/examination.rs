@@ -8,7 +8,7 @@ use crate::clock::DatabaseClock;
 use crate::deployment::Deployment;
 use crate::error::DoctorError;
 use crate::gateway_checks::Accounts;
-use crate::ownership::{OTHERS_CONSUME, Ownership, others_consume, ownership, refusal};
+use crate::ownership::{OTHERS_CONSUME, Ownership, foreign_vhost_message, others_consume, ownership};
 use crate::{notes, payments, postgresql, remote_shop};
 
 /// An examination of a deployment. [`Self::start`] checks everything except RabbitMQ, which some roles do not use. One
@@ -125,7 +125,7 @@ impl<'a> Examination<'a> {
         let client = &self.deployment.client;
 
         if let Ok(Ownership::Foreign(owner)) = ownership(client, broker).await {
-            let problem = refusal(broker.vhost(), &owner);
+            let problem = foreign_vhost_message(broker.vhost(), &owner);
             let advice = "start no process with these settings";
             return Some(Finding::new("virtual host", problem, advice));
         }

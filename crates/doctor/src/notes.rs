@@ -1,4 +1,4 @@
-//! Facts about a deployment that its operator should know, and that are no faults.
+//! Facts about a deployment that are not problems, but that its operator should know.
 
 use store::{LatePaymentRule, Mode};
 use support::finding::Finding;

@@ -4,7 +4,7 @@
 
 use broker::{Broker, DatabaseIdentity, Topology, VhostOwner};
 use database::Client;
-use store::{ProcessRow, Processes, TablePlace};
+use store::{Processes, TablePlace};
 
 use crate::error::DoctorError;
 
@@ -15,9 +15,9 @@ pub enum Ownership {
     Ours,
     /// The virtual host has no mark, or the mark names a database or schema that was deleted.
     Free,
-    /// Another deployment, which the text describes.
+    /// Another deployment, with its description.
     Foreign(String),
-    /// The owner cannot be determined, for the reason in the text.
+    /// The owner cannot be determined, for the given reason.
     Unknown(String),
 }
 
@@ -30,6 +30,7 @@ pub async fn ownership(client: &Client, broker: &Broker) -> Result<Ownership, Do
             "PostgreSQL does not report its system identifier".to_owned(),
         ));
     };
+
     let owners = match broker::compare_owner(broker, &[identity(ours)]).await {
         // The mark names this server, but another database or schema. It is compared with all others on the server, to
         // find out whether its owner still exists.
@@ -38,8 +39,9 @@ pub async fn ownership(client: &Client, broker: &Broker) -> Result<Ownership, Do
         }
         own => own,
     };
+
     Ok(match owners {
-        Ok(Some(owners)) => judge(&places, &owners),
+        Ok(Some(owners)) => resolve_owner(&places, &owners),
         Ok(None) => Ownership::Unknown(
             "a queue is bound to overdue.lanes for every message, so that the mark cannot be read".to_owned(),
         ),
@@ -57,7 +59,7 @@ pub async fn mark(client: &Client, broker: &Broker, topology: &Topology) -> Resu
             Err(DoctorError::CannotMark(format!("{OTHERS_CONSUME}; {advice}")))
         }
         Ownership::Free => claim(client, broker).await.map(drop),
-        Ownership::Foreign(whose) => Err(DoctorError::CannotMark(refusal(broker.vhost(), &whose))),
+        Ownership::Foreign(owner) => Err(DoctorError::CannotMark(foreign_vhost_message(broker.vhost(), &owner))),
         Ownership::Unknown(why) => Err(DoctorError::CannotMark(why)),
     }
 }
@@ -67,8 +69,14 @@ pub async fn mark(client: &Client, broker: &Broker, topology: &Topology) -> Resu
 /// server has the same identity as the original. A failed query gives false, because it is no evidence of a copy.
 pub async fn others_consume(client: &Client, broker: &Broker, topology: &Topology) -> bool {
     let consumers = broker::due_consumers(topology, broker).await.unwrap_or(0);
-    let has_no_worker = |processes: Vec<ProcessRow>| !processes.iter().any(|process| process.serves("worker"));
-    consumers > 0 && Processes::new(client.clone()).all().await.is_ok_and(has_no_worker)
+    if consumers == 0 {
+        return false;
+    }
+
+    let Ok(processes) = Processes::new(client.clone()).all().await else {
+        return false;
+    };
+    !processes.iter().any(|process| process.serves("worker"))
 }
 
 /// Problem that [`others_consume`] finds, with advice.
@@ -77,13 +85,14 @@ pub const OTHERS_CONSUME: &str = "the due queues of this virtual host have consu
 
 /// Returns the owner. `places` are this process's schema and then the server's other schemas and databases; `owners`
 /// has the result of comparing the mark with each.
-fn judge(places: &[TablePlace], owners: &[VhostOwner]) -> Ownership {
+fn resolve_owner(places: &[TablePlace], owners: &[VhostOwner]) -> Ownership {
     let found = places.iter().zip(owners).find_map(|(place, owner)| match owner {
         VhostOwner::Same => Some(place),
-        // Schema 0 stands for another database, whose schemas cannot be listed. The mark names that database.
+        // Schema 0 represents another database, whose schemas cannot be listed. The mark names that database.
         VhostOwner::OtherSchema if place.schema == 0 => Some(place),
         _ => None,
     });
+
     match (found, owners.first()) {
         (Some(place), _) if place == &places[0] => Ownership::Ours,
         (Some(place), _) => Ownership::Foreign(format!("{} of the same server", place.name)),
@@ -93,13 +102,16 @@ fn judge(places: &[TablePlace], owners: &[VhostOwner]) -> Ownership {
     }
 }
 
-/// Marks the virtual host as owned by this database. Returns `None` if PostgreSQL does not report its system
+/// Marks the virtual host as owned by this database. Returns false if PostgreSQL does not report its system
 /// identifier.
-pub async fn claim(client: &Client, broker: &Broker) -> Result<Option<()>, DoctorError> {
-    match store::table_places(client).await?.first() {
-        Some(ours) => Ok(Some(broker::claim_vhost(broker, &identity(ours)).await?)),
-        None => Ok(None),
-    }
+pub async fn claim(client: &Client, broker: &Broker) -> Result<bool, DoctorError> {
+    let places = store::table_places(client).await?;
+    let Some(ours) = places.first() else {
+        return Ok(false);
+    };
+
+    broker::claim_vhost(broker, &identity(ours)).await?;
+    Ok(true)
 }
 
 fn identity(place: &TablePlace) -> DatabaseIdentity {
@@ -111,15 +123,15 @@ fn identity(place: &TablePlace) -> DatabaseIdentity {
 }
 
 /// Fails if another deployment owns the virtual host. Otherwise returns the owner.
-pub async fn not_foreign(client: &Client, broker: &Broker) -> Result<Ownership, DoctorError> {
+pub async fn ensure_not_foreign(client: &Client, broker: &Broker) -> Result<Ownership, DoctorError> {
     match ownership(client, broker).await? {
-        Ownership::Foreign(whose) => Err(DoctorError::ForeignVhost(refusal(broker.vhost(), &whose))),
+        Ownership::Foreign(owner) => Err(DoctorError::ForeignVhost(foreign_vhost_message(broker.vhost(), &owner))),
         owner => Ok(owner),
     }
 }
 
 /// Warns if another deployment may use the virtual host as well.
-pub fn warn(owner: &Ownership, vhost: &str) {
+pub fn warn_if_unprotected(owner: &Ownership, vhost: &str) {
     match owner {
         Ownership::Ours | Ownership::Foreign(_) => {}
         Ownership::Free => {
@@ -141,9 +153,9 @@ pub fn warn(owner: &Ownership, vhost: &str) {
 }
 
 /// Returns the error for a virtual host that another deployment owns, with advice.
-pub fn refusal(vhost: &str, whose: &str) -> String {
+pub fn foreign_vhost_message(vhost: &str, owner: &str) -> String {
     format!(
-        "the virtual host {vhost} belongs to {whose}, and two deployments in one would consume each other's messages. \
+        "the virtual host {vhost} belongs to {owner}, and two deployments in one would consume each other's messages. \
          Give this one a virtual host of its own. If the database has moved here, as from a backup, run `overdue \
          topology claim`"
     )
@@ -151,61 +163,56 @@ pub fn refusal(vhost: &str, whose: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use broker::VhostOwner::{OtherDatabase, OtherSchema, OtherServer, Same};
+
     use super::*;
 
-    #[test]
-    fn a_mark_counts_while_its_owner_is_there() {
-        let at = |database, schema, name: &str| TablePlace {
+    /// Resolves the results of comparing the mark with our schema, a sibling schema, and another database.
+    fn resolve(comparisons: [VhostOwner; 3]) -> Ownership {
+        let place = |database, schema, name: &str| TablePlace {
             server: "7".to_owned(),
             database,
             schema,
             name: name.to_owned(),
         };
         let places = [
-            at(1, 10, "this database"),
-            at(1, 11, "the schema b"),
-            at(2, 0, "the database shop"),
+            place(1, 10, "this database"),
+            place(1, 11, "the schema b"),
+            place(2, 0, "the database shop"),
         ];
-        let of = |owners: [VhostOwner; 3]| judge(&places, &owners);
-        assert_eq!(
-            of([VhostOwner::Same, VhostOwner::OtherSchema, VhostOwner::OtherDatabase]),
-            Ownership::Ours
-        );
-        assert_eq!(of([VhostOwner::Nobody; 3]), Ownership::Free);
-        assert_eq!(
-            of([
-                VhostOwner::OtherSchema,
-                VhostOwner::OtherSchema,
-                VhostOwner::OtherDatabase
-            ]),
-            Ownership::Free,
-            "that schema is gone"
-        );
-        assert_eq!(
-            of([VhostOwner::OtherDatabase; 3]),
-            Ownership::Free,
-            "that database is gone"
-        );
-        let foreign = |ownership| match ownership {
-            Ownership::Foreign(whose) => whose,
-            other => panic!("{other:?}"),
-        };
-        assert!(
-            foreign(of([
-                VhostOwner::OtherSchema,
-                VhostOwner::Same,
-                VhostOwner::OtherDatabase
-            ]))
-            .contains("the schema b")
-        );
-        assert!(
-            foreign(of([
-                VhostOwner::OtherDatabase,
-                VhostOwner::OtherDatabase,
-                VhostOwner::OtherSchema
-            ]))
-            .contains("the database shop")
-        );
-        assert!(foreign(of([VhostOwner::OtherServer; 3])).contains("another server"));
+
+        resolve_owner(&places, &comparisons)
+    }
+
+    #[test]
+    fn mark_of_our_schema_is_ours() {
+        assert_eq!(resolve([Same, OtherSchema, OtherDatabase]), Ownership::Ours);
+    }
+
+    #[test]
+    fn unmarked_vhost_is_free() {
+        assert_eq!(resolve([VhostOwner::Nobody; 3]), Ownership::Free);
+    }
+
+    #[test]
+    fn mark_of_a_deleted_schema_or_database_is_ignored() {
+        assert_eq!(resolve([OtherSchema, OtherSchema, OtherDatabase]), Ownership::Free);
+        assert_eq!(resolve([OtherDatabase; 3]), Ownership::Free);
+    }
+
+    #[test]
+    fn mark_of_another_deployment_names_its_owner() {
+        for (comparisons, expected) in [
+            ([OtherSchema, Same, OtherDatabase], "the schema b"),
+            ([OtherDatabase, OtherDatabase, OtherSchema], "the database shop"),
+            ([OtherServer; 3], "another server"),
+        ] {
+            let ownership = resolve(comparisons);
+
+            assert!(
+                matches!(&ownership, Ownership::Foreign(owner) if owner.contains(expected)),
+                "{ownership:?}"
+            );
+        }
     }
 }

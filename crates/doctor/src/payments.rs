@@ -24,7 +24,7 @@ pub(crate) async fn examine(
             .evidence(&in_use, "overdue doctor");
     }
 
-    // Only a shop file can declare wallet payments, so elsewhere a missing payment is no proof of a fault.
+    // Only a shop file can declare wallet payments, so elsewhere a missing payment is no proof of a problem.
     if tables.is_none() {
         evidence.not_verified.append(&mut evidence.failed);
     }

@@ -119,12 +119,14 @@ async fn examine_tables(
 /// Compares the servers that the two drivers have reached, which must be the same.
 fn compare_servers(by_sqlx: &SessionProperties, by_tokio: &SessionProperties) -> Vec<Finding> {
     let mut findings = Vec::new();
+
     for difference in database::differences(by_sqlx, by_tokio) {
         let database::Difference { what, sqlx, tokio } = difference;
         let problem = format!("{what} is {sqlx} for the relay and the order service, but {tokio} for worker and sweep");
         let advice = "configure the load balancer or pooler in between to send all connections to the same server";
         findings.push(Finding::new("database sessions", problem, advice));
     }
+
     if by_tokio.in_recovery || by_tokio.read_only {
         let problem = if by_tokio.in_recovery {
             "is a standby"
@@ -134,11 +136,13 @@ fn compare_servers(by_sqlx: &SessionProperties, by_tokio: &SessionProperties) ->
         let advice = "name the primary in the URL, or all hosts, so that Overdue finds the one that accepts writes";
         findings.push(Finding::new("database", problem, advice));
     }
+
     if !by_tokio.is_as_set {
         let problem = "lack the settings that Overdue has requested, because a pooler in between drops them";
         let advice = "use a pooler in session mode, or none";
         findings.push(Finding::new("database sessions", problem, advice));
     }
+
     findings
 }
 
@@ -146,23 +150,32 @@ fn compare_servers(by_sqlx: &SessionProperties, by_tokio: &SessionProperties) ->
 mod tests {
     use super::*;
 
-    #[test]
-    fn drivers_that_reach_different_servers_are_a_finding() {
-        let seen = |database: &str, read_only| SessionProperties {
+    fn session(database: &str) -> SessionProperties {
+        SessionProperties {
             facts: vec![("database", database.to_owned())],
             in_recovery: false,
-            read_only,
+            read_only: false,
             is_as_set: true,
+        }
+    }
+
+    #[test]
+    fn drivers_must_reach_the_same_database() {
+        assert_eq!(compare_servers(&session("shop"), &session("shop")), []);
+
+        let findings = compare_servers(&session("shop"), &session("stock"));
+        assert!(findings[0].problem.contains("shop"));
+    }
+
+    #[test]
+    fn read_only_server_is_reported() {
+        let read_only = SessionProperties {
+            read_only: true,
+            ..session("shop")
         };
-        assert_eq!(compare_servers(&seen("shop", false), &seen("shop", false)), []);
-        assert!(
-            compare_servers(&seen("shop", false), &seen("stock", false))[0]
-                .problem
-                .contains("shop")
-        );
-        assert_eq!(
-            compare_servers(&seen("shop", true), &seen("shop", true))[0].problem,
-            "does not accept writes"
-        );
+
+        let findings = compare_servers(&read_only, &read_only);
+
+        assert_eq!(findings[0].problem, "does not accept writes");
     }
 }

@@ -14,40 +14,49 @@ const SKEW_MAX: time::Duration = time::Duration::seconds(5);
 /// Examines a database with the shop's orders.
 pub(crate) async fn examine_database(database: &dyn Connector) -> Vec<Finding> {
     let object = format!("the shop's database at {}", database.profile().address);
-    let examined = async {
+    let examination = async {
         database.ready().await?;
         database.examine().await
     };
-    let error = match examined.await {
+
+    let error = match examination.await {
         Ok(findings) => return findings,
         Err(error) => error,
     };
+
     let advice = match error.kind {
         ErrorKind::Misconfigured => "`overdue shop check` tests the shop file",
         _ => "check that the database runs and can be reached from this machine; no order is settled until then",
     };
+
     vec![Finding::new(object, error.to_string(), advice)]
 }
 
 /// Examines a service with the shop's orders, and whether it offers what reminders and late payments need.
-pub(crate) async fn examine_service(service: &ShopService, reminds: bool, late_payments: LatePayments) -> Vec<Finding> {
+pub(crate) async fn examine_service(
+    service: &ShopService,
+    has_reminders: bool,
+    late_payments: LatePayments,
+) -> Vec<Finding> {
     let object = format!("the shop's service at {}", service.host());
     let started = Instant::now();
     let described = match service.described().await {
         Ok(described) => described,
-        Err(fault) => {
-            let advice = match fault {
+        Err(error) => {
+            let advice = match error {
                 CallFault::Misconfigured(_) => {
-                    "compare OVERDUE_SHOP_SECRET, OVERDUE_SHOP_KEY_ID and OVERDUE_SHOP_URL with the service's settings, and the clocks; `overdue shop verify` checks the details"
+                    "compare OVERDUE_SHOP_SECRET, OVERDUE_SHOP_KEY_ID and OVERDUE_SHOP_URL with the service's \
+                     settings, and the clocks; `overdue shop verify` checks the details"
                 }
                 _ => "check that the service runs and can be reached from this machine; no order is settled until then",
             };
-            return vec![Finding::new(object, fault.to_string(), advice)];
+            return vec![Finding::new(object, error.to_string(), advice)];
         }
     };
+
     let mut findings = Vec::new();
     let advice = "implement it as docs/order-service.md describes";
-    if reminds && !described.offers(Feature::Overdue) {
+    if has_reminders && !described.offers(Feature::Overdue) {
         findings.push(Finding::new(
             &object,
             "lacks the feature `overdue`, so its orders get no reminders",
@@ -61,6 +70,7 @@ pub(crate) async fn examine_service(service: &ShopService, reminds: bool, late_p
             advice,
         ));
     }
+
     let skew = service.skew(&described);
     // The duration of the call is allowed in addition, because the service read its clock at any moment during it.
     if skew.abs() > SKEW_MAX + started.elapsed() {
@@ -71,5 +81,6 @@ pub(crate) async fn examine_service(service: &ShopService, reminds: bool, late_p
         let advice = "synchronize both clocks by NTP, because deadlines are compared with the service's clock";
         findings.push(Finding::new(object, problem, advice));
     }
+
     findings
 }

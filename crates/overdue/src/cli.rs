@@ -13,10 +13,10 @@ use crate::failure::{EXIT_CODES, Failure};
 use crate::installed::Invocation;
 use crate::private_servers::supervisor;
 use crate::settings::env::{self, ArgExt as _};
-use crate::settings::{AuthoritySettings, LogSettings, SETTINGS_DIR};
+use crate::settings::{CaSettings, LogSettings, SETTINGS_DIR};
 use crate::{demo, dev, effective_settings, run, setup};
 
-/// Location of the pages that messages name.
+/// Help text on where to find the manual pages that messages refer to.
 const MANUAL: &str = "Manual:
   Files such as docs/runbook.md are in the repository, in /usr/share/doc/overdue of the Debian
   package and of the image, and in doc/ of the archive.";
@@ -29,7 +29,7 @@ pub(crate) struct Cli {
     #[command(flatten)]
     pub(crate) log: LogSettings,
     #[command(flatten)]
-    pub(crate) authorities: AuthoritySettings,
+    pub(crate) ca_certificates: CaSettings,
     #[arg(long, variable = env::OVERDUE_SETTINGS_DIR, global = true, hide = true, default_value = SETTINGS_DIR)]
     pub(crate) settings_dir: PathBuf,
     #[command(subcommand)]
@@ -50,7 +50,7 @@ pub(crate) enum Command {
     #[command(subcommand)]
     Topology(topology::Args),
     /// Run Overdue's roles (relay, worker, sweep and others) until SIGTERM or SIGINT; a second signal ends the process
-    /// at once
+    /// immediately
     Run(Box<run::Args>),
     /// Print the OpenAPI description of the HTTP API
     Openapi,
@@ -85,7 +85,7 @@ pub(crate) enum Command {
     /// location of orders
     #[command(subcommand, visible_alias = "book")]
     Shop(Box<shop::Args>),
-    /// Report the faults of this deployment, each with advice; exit 1 if there are any
+    /// Report the problems of this deployment, each with advice; exit 1 if there are any
     Doctor(Box<doctor::Args>),
     /// Check that orders, payments, stock and messages match; exit 1 if a rule is broken
     Audit(audit::Args),
@@ -113,7 +113,7 @@ pub(crate) enum Command {
 }
 
 impl Command {
-    /// Returns true if the command connects to servers, so that `main` must install the certificate authorities.
+    /// Returns true if the command connects to servers, so that `main` must install the CA certificates.
     /// `healthcheck` does not count, because it only calls a local process, without TLS.
     pub(crate) fn uses_servers(&self) -> bool {
         !matches!(
@@ -141,6 +141,7 @@ impl Command {
     /// Returns the shop file that the command has as a positional argument.
     pub(crate) fn shop_file(&self) -> Option<&Path> {
         let Self::Shop(args) = self else { return None };
+
         match &**args {
             shop::Args::Check { file, .. } | shop::Args::Compare { file, .. } => Some(file),
             shop::Args::Init { .. } | shop::Args::Service(_) => None,
@@ -188,10 +189,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn book_is_a_second_name_of_shop() {
+    fn book_is_an_alias_of_shop() {
         for arguments in [["verify", "--json"], ["forget", "--cancel-pending"]] {
-            let parsed = |name| Cli::try_parse_from(["overdue", name].into_iter().chain(arguments)).unwrap();
-            assert_eq!(format!("{:?}", parsed("book")), format!("{:?}", parsed("shop")));
+            let parse = |name| Cli::try_parse_from(["overdue", name].into_iter().chain(arguments)).unwrap();
+
+            assert_eq!(format!("{:?}", parse("book")), format!("{:?}", parse("shop")));
         }
     }
 }

@@ -20,6 +20,7 @@ pub(crate) struct Args {
     /// Output as JSON
     #[arg(long)]
     json: bool,
+    // Accepts the flags of `overdue run`. Their values are read from the `Invocation`.
     #[command(flatten)]
     _flags: run::Args,
 }
@@ -37,22 +38,22 @@ pub(crate) fn run(args: &Args, invocation: &Invocation, program: Command) -> Res
     let program = <run::Args as clap::Args>::augment_args(program);
     let arguments: Vec<(&str, &Arg)> = program
         .get_arguments()
-        .filter_map(|it| Some((env::name_of(it)?, it)))
+        .filter_map(|argument| Some((env::name_of(argument)?, argument)))
         .collect();
 
     let installed = invocation.defaults();
+    let defaults = if args.all {
+        default_values(&arguments)
+    } else {
+        Variables::new()
+    };
+
+    // In order of precedence.
     let sources = [
         ("flag", &invocation.flags),
         ("variable", &env::current()),
         (&invocation.folder.display().to_string(), &installed),
-        (
-            "default",
-            &if args.all {
-                default_values(&arguments)
-            } else {
-                Variables::new()
-            },
-        ),
+        ("default", &defaults),
     ];
 
     let mut settings = Vec::new();
@@ -98,14 +99,16 @@ pub(crate) fn run(args: &Args, invocation: &Invocation, program: Command) -> Res
 }
 
 fn default_values(arguments: &[(&str, &Arg)]) -> Variables {
-    let default = |(name, argument): &(&str, &Arg)| {
-        let value = argument
-            .get_default_values()
-            .first()
-            .filter(|_| !argument.is_hide_set())?;
-        Some((name.to_string(), value.to_string_lossy().into_owned()))
-    };
-    arguments.iter().filter_map(default).collect()
+    let mut defaults = Variables::new();
+
+    for (name, argument) in arguments {
+        if !argument.is_hide_set()
+            && let Some(value) = argument.get_default_values().first()
+        {
+            defaults.insert(name.to_string(), value.to_string_lossy().into_owned());
+        }
+    }
+    defaults
 }
 
 fn without_secrets(argument: &Arg, value: &str) -> String {
@@ -114,6 +117,7 @@ fn without_secrets(argument: &Arg, value: &str) -> String {
         let exists = env::paths_in(argument, value).iter().all(|path| path.exists());
         return if exists { value } else { "(hidden: no such file)" }.to_owned();
     }
+
     if argument.is_hide_env_values_set() {
         return HIDDEN.to_owned();
     }

@@ -23,7 +23,7 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 #[derive(Debug)]
 pub(crate) struct Failure {
     kind: Kind,
-    /// True if a server is unavailable for a while, and nothing has to be changed before the next attempt.
+    /// True if a server is temporarily unavailable, so that a retry may succeed.
     is_outage: bool,
     message: String,
 }
@@ -31,11 +31,11 @@ pub(crate) struct Failure {
 /// Exit codes other than 0. `EXIT_CODES` describes them to users.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// A check failed, or an order was refused.
+    /// A check failed, or an order was rejected.
     Negative = 1,
     /// A setting is invalid. clap exits with this code, too.
     Settings = 2,
-    /// A server cannot be reached, or refused access.
+    /// A server cannot be reached, or denied access.
     Unreachable = 3,
     /// The schema or the topology does not fit this version.
     Mismatch = 4,
@@ -47,9 +47,9 @@ pub(crate) enum Kind {
 
 pub(crate) const EXIT_CODES: &str = "Exit codes:
   0  success
-  1  a check failed, or an order or an ID was refused
+  1  a check failed, or an order or an ID was rejected
   2  a setting or an argument is invalid
-  3  a server refused access or cannot be reached; `run` waits for servers that cannot be reached
+  3  a server denied access or cannot be reached; `run` waits for servers that cannot be reached
   4  schema or topology does not match this version, or another deployment owns the virtual host
   5  the shutdown timeout expired before all work was finished (unfinished messages are delivered again),
      or `shop compare` reached no conclusion
@@ -76,7 +76,7 @@ impl Failure {
         Self::new(Kind::Other, message)
     }
 
-    /// Creates the failure of a server that is unavailable for a while.
+    /// Creates the failure for a server that is temporarily unavailable.
     pub(crate) fn outage(message: impl Display) -> Self {
         Self {
             is_outage: true,
@@ -97,12 +97,12 @@ impl Failure {
         }
     }
 
-    /// Returns true if a server cannot be reached, or refused access.
+    /// Returns true if a server cannot be reached, or denied access.
     pub(crate) fn is_unreachable(&self) -> bool {
         self.kind == Kind::Unreachable
     }
 
-    /// Returns true if a server is unavailable for a while, and nothing has to be changed before the next attempt.
+    /// Returns true if a server is temporarily unavailable, so that a retry may succeed.
     pub(crate) fn is_outage(&self) -> bool {
         self.is_outage
     }
@@ -144,6 +144,7 @@ impl From<BrokerError> for Failure {
             | BrokerError::AccessRefused(_) => Kind::Unreachable,
             BrokerError::Protocol(_) => Kind::Other,
         };
+
         Self {
             is_outage: error.is_outage(),
             ..Self::new(kind, error)
@@ -158,6 +159,7 @@ impl From<ManagementError> for Failure {
         } else {
             Kind::Unreachable
         };
+
         Self::new(kind, error)
     }
 }
@@ -223,7 +225,7 @@ impl From<SqlError> for Failure {
 /// Returns true if the connection broke, or the server cannot execute the statement now.
 fn is_outage(error: &SqlError) -> bool {
     match error.as_database_error() {
-        Some(refusal) => refusal.code().is_some_and(|code| means_busy(&code)),
+        Some(server_error) => server_error.code().is_some_and(|code| means_busy(&code)),
         None => matches!(
             error,
             SqlError::Io(_) | SqlError::PoolTimedOut | SqlError::WorkerCrashed
@@ -261,6 +263,7 @@ impl From<ConnectorError> for Failure {
             ErrorKind::Misconfigured if !error.is_access_denied => Kind::Settings,
             _ => Kind::Unreachable,
         };
+
         Self::new(kind, error)
     }
 }

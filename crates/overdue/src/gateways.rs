@@ -16,7 +16,7 @@ use crate::settings::{
     AccountSettings, GatewayName, GatewaySettings, HttpGatewaySettings, env, service_url, with_previous_names,
 };
 
-/// HTTP client that the gateways share, and its timeout for those that need another one.
+/// HTTP client that the gateways share, and the timeout for gateways that need a separate client.
 #[derive(Clone)]
 struct Http {
     environment: Environment,
@@ -32,18 +32,14 @@ fn build(
     settings: &AccountSettings,
     http: &Http,
 ) -> Result<Option<Arc<dyn PaymentGateway>>, Failure> {
-    let Http {
-        environment,
-        call_timeout,
-    } = http;
-
+    let environment = &http.environment;
     let AccountSettings {
         wechat, alipay, stripe, ..
     } = settings;
 
     Ok(match name {
         GatewayName::Wechat if wechat.is_set() => {
-            Some(shared(build_wechat(&wechat.config()?, environment, *call_timeout)?))
+            Some(shared(build_wechat(&wechat.config()?, environment, http.call_timeout)?))
         }
         GatewayName::Alipay if alipay.is_set() => Some(shared(build_alipay(&alipay.config()?, environment)?)),
         GatewayName::Stripe if stripe.is_set() => Some(shared(build_stripe(&stripe.config()?, environment)?)),
@@ -63,10 +59,9 @@ pub(crate) fn gateways(settings: &GatewaySettings) -> Result<Gateways, Failure> 
 
 /// Returns the gateways that have settings, for a process in this mode.
 pub(crate) fn gateways_in(mode: Mode, settings: &GatewaySettings) -> Result<Gateways, Failure> {
-    settings
-        .default
-        .map_or(Ok(()), GatewayName::check_as_default)
-        .map_err(Failure::settings)?;
+    if let Some(default) = settings.default {
+        default.check_as_default().map_err(Failure::settings)?;
+    }
 
     let call_timeout = settings.calls.gateway_call_timeout.0;
     let http = Http {
@@ -74,13 +69,14 @@ pub(crate) fn gateways_in(mode: Mode, settings: &GatewaySettings) -> Result<Gate
         call_timeout,
     };
 
-    // `present` are the merchant accounts in use. `previous` are accounts that they have replaced, which are still
+    // `current` are the merchant accounts in use. `previous` are accounts that they have replaced, which are still
     // queried about their own open trades.
-    let present: HashMap<_, _> = accounts(&settings.accounts, &http)?.into_iter().collect();
+    let current: HashMap<_, _> = accounts(&settings.accounts, &http)?.into_iter().collect();
     let previous = accounts(&settings.previous.0, &http)
         .map_err(|failure| Failure::settings(with_previous_names(&failure.to_string())))?;
+
     if let Some(default) = settings.default.filter(|name| *name != GatewayName::None)
-        && !present.contains_key(default.as_str())
+        && !current.contains_key(default.as_str())
     {
         return Err(Failure::settings(format!(
             "--gateway (OVERDUE_GATEWAY) is {}, but the settings of that gateway are not given; see `overdue run \
@@ -88,11 +84,12 @@ pub(crate) fn gateways_in(mode: Mode, settings: &GatewaySettings) -> Result<Gate
             default.as_str()
         )));
     }
+
     let calls = worker::GatewaySettings {
         is_watching: mode == Mode::Watching,
         ..settings.calls.worker_settings()?
     };
-    Ok(Gateways::with_previous(present, previous, calls))
+    Ok(Gateways::with_previous(current, previous, calls))
 }
 
 /// Returns a client for each account that has settings, with the name of its gateway. Each client is wrapped in a
@@ -103,20 +100,23 @@ fn accounts(settings: &AccountSettings, http: &Http) -> Result<Vec<NamedGateway>
         let Some(gateway) = build(name, settings, http)? else {
             continue;
         };
-        let (settings, http, files) = (settings.clone(), http.clone(), settings.files());
+
+        let files = settings.files();
+        let settings = settings.clone();
+        let http = http.clone();
         let rebuild = move || build(name, &settings, &http).ok().flatten();
-        accounts.push((
-            name.as_str().to_owned(),
-            shared(RenewedGateway::new(gateway, files, rebuild)),
-        ));
+
+        let gateway = RenewedGateway::new(gateway, files, rebuild);
+        accounts.push((name.as_str().to_owned(), shared(gateway)));
     }
+
     Ok(accounts)
 }
 
 /// Registers the gateways of this process, and fails if other processes have registered them with other settings.
 /// `takes_any_order` is true for a worker or sweep. These roles cannot choose their orders, so they must also have the
 /// settings of the default gateway.
-pub(crate) async fn agree(
+pub(crate) async fn register_gateways(
     gateways: &Gateways,
     settings: &GatewaySettings,
     client: &Client,
@@ -125,11 +125,13 @@ pub(crate) async fn agree(
     let default = settings.default.map(GatewayName::as_str);
     let conflicts = store::register_gateways(client, &gateways.entries(), default).await?;
     if !conflicts.is_empty() {
-        let sentences: Vec<String> = conflicts.iter().map(ToString::to_string).collect();
-        return Err(Failure::settings(sentences.join("; ")));
+        let messages: Vec<String> = conflicts.iter().map(ToString::to_string).collect();
+        return Err(Failure::settings(messages.join("; ")));
     }
+
     let registered = store::registered_gateways(client).await?;
     gateways.assign(&registered, &store::table_places(client).await?);
+
     let default_without_settings = registered
         .iter()
         .find(|gateway| gateway.is_default && !gateways.names().contains(&gateway.name));
@@ -149,6 +151,7 @@ fn signed_http(settings: &HttpGatewaySettings, environment: &Environment) -> Res
     let Some(settings) = signed_http_settings(settings)? else {
         return Ok(None);
     };
+
     SignedHttp::new(&settings, environment.clone())
         .map(Some)
         .map_err(Failure::settings)
@@ -164,6 +167,7 @@ pub(crate) fn signed_http_settings(settings: &HttpGatewaySettings) -> Result<Opt
             return Err(Failure::settings(advice));
         }
     };
+
     Ok(Some(SignedHttpSettings {
         base_url: service_url(url, env::OVERDUE_HTTP_GATEWAY_URL)?,
         key_id: settings.http_gateway_key_id.clone(),

@@ -31,7 +31,10 @@ use crate::settings::{CommandLine, LogFormat};
 
 #[tokio::main]
 async fn main() -> ExitCode {
-    execute().await.map_or_else(Failure::report, |()| ExitCode::SUCCESS)
+    match execute().await {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(failure) => failure.report(),
+    }
 }
 
 async fn execute() -> Result<(), Failure> {
@@ -52,14 +55,17 @@ async fn execute() -> Result<(), Failure> {
 
     // rustls needs the process to choose a provider before the first TLS connection.
     let _ = rustls::crypto::ring::default_provider().install_default();
-    // The company's certificate authorities are installed before telemetry, because an HTTP client reads them when it
+
+    // The company's CA certificates are installed before telemetry, because an HTTP client reads them when it
     // is created, and telemetry creates the first client. `ignored` has a reason for each unusable certificate.
     let ignored = if cli.command.uses_servers() {
-        cli.authorities.install()?
+        cli.ca_certificates.install()?
     } else {
         Vec::new()
     };
-    let telemetry = telemetry::init(&cli.log, matches!(cli.command, Command::Demo(_) | Command::Dev(_)))?;
+    let is_interactive = matches!(cli.command, Command::Demo(_) | Command::Dev(_));
+    let telemetry = telemetry::init(&cli.log, is_interactive)?;
+
     for flag in exposed_flags {
         let advice = "set its variable, or name a file that holds it";
         tracing::warn!(
@@ -70,9 +76,10 @@ async fn execute() -> Result<(), Failure> {
     for reason in ignored {
         tracing::warn!(
             reason,
-            "a certificate in the file of authorities (--ca-file, OVERDUE_CA_FILE) is ignored"
+            "a certificate in the CA file (--ca-file, OVERDUE_CA_FILE) is ignored"
         );
     }
+
     let outcome = cli.command.run(&invocation).await;
     telemetry.finish();
     outcome

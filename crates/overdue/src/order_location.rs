@@ -30,11 +30,13 @@ pub(crate) enum OrderLocation {
 impl OrderLocation {
     pub(crate) fn of(settings: &ShopSettings) -> Result<Self, Failure> {
         if let Some(database) = settings.tables()? {
-            let service =
-                |url: String| shop_service(settings, move |settings| settings.payment_service(&url).map(Some));
-            let payments = database.profile().payment_service.clone().map_or(Ok(None), service)?;
+            let payments = match database.profile().payment_service.clone() {
+                Some(url) => shop_service(settings, move |settings| settings.payment_service(&url).map(Some))?,
+                None => None,
+            };
             return Ok(Self::ShopTables(database, payments));
         }
+
         let service = shop_service(settings, ShopSettings::service)?;
         Ok(service.map_or(Self::Database, Self::ShopService))
     }
@@ -47,7 +49,7 @@ impl OrderLocation {
         }
     }
 
-    /// Returns access to the orders that can only read them.
+    /// Returns read-only access to the orders.
     pub(crate) fn reader(&self, client: &Client) -> OrderReader {
         OrderReader::new(client, self.remote(client))
     }
@@ -79,39 +81,45 @@ impl OrderLocation {
         }
     }
 
-    /// Checks the location when a process starts, and logs a remote one. Fails if other processes of the deployment use
-    /// another location. `settles` is true if this process settles orders. The first such process registers its
-    /// location. Each fails if this database is a copy of one that uses the same shop, and warns of held orders in
-    /// Overdue's database.
-    pub(crate) async fn agree(&self, client: &Client, settles: bool) -> Result<(), Failure> {
-        if settles && let Err(error) = store::set_function_search_paths(client).await {
+    /// Registers the location when a process that settles orders starts. Fails if the deployment uses another location,
+    /// or if this database is a copy of one that uses the same shop.
+    pub(crate) async fn register(&self, client: &Client) -> Result<(), Failure> {
+        if let Err(error) = store::set_function_search_paths(client).await {
             tracing::warn!(%error, "functions in the database cannot find their tables: run `overdue migrate`");
         }
-        let conflict = match settles {
-            true => store::register_order_location(client, self.registered()).await?,
-            false => store::order_location_conflict(client, self.registered()).await?,
-        };
-        if let Some(conflict) = conflict {
+
+        if let Some(conflict) = store::register_order_location(client, self.registered()).await? {
             return Err(Failure::settings(conflict));
         }
+
         match self.shop_address() {
-            Some((place, address)) => {
-                if settles {
-                    register_services(client, ServiceKind::OrderService, &[(&address, &address)]).await?;
-                }
-                match self {
-                    Self::ShopTables(..) => tracing::info!(database = address, "orders are in {place}"),
-                    _ => tracing::info!(service = address, "orders are in {place}"),
-                }
-            }
-            None if settles => match store::held_orders_finding(client).await {
-                Ok(Some(held)) => tracing::warn!(advice = held.advice, "{}: {}", held.object, held.problem),
-                Ok(None) => {}
-                Err(error) => tracing::warn!(%error, "cannot check whether old orders are held back"),
-            },
-            None => {}
+            Some((_, address)) => register_services(client, ServiceKind::OrderService, &[(&address, &address)]).await?,
+            None => warn_of_orders_on_hold(client).await,
         }
+
+        self.log_if_remote();
         Ok(())
+    }
+
+    /// Checks the location when a process that only reads orders starts. Fails if the deployment uses another one.
+    pub(crate) async fn check(&self, client: &Client) -> Result<(), Failure> {
+        if let Some(conflict) = store::order_location_conflict(client, self.registered()).await? {
+            return Err(Failure::settings(conflict));
+        }
+
+        self.log_if_remote();
+        Ok(())
+    }
+
+    fn log_if_remote(&self) {
+        let Some((place, address)) = self.shop_address() else {
+            return;
+        };
+
+        match self {
+            Self::ShopTables(..) => tracing::info!(database = address, "orders are in {place}"),
+            _ => tracing::info!(service = address, "orders are in {place}"),
+        }
     }
 
     /// Returns the location as processes register it in the database.
@@ -140,6 +148,14 @@ impl OrderLocation {
     }
 }
 
+async fn warn_of_orders_on_hold(client: &Client) {
+    match store::held_orders_finding(client).await {
+        Ok(Some(finding)) => tracing::warn!(advice = finding.advice, "{}: {}", finding.object, finding.problem),
+        Ok(None) => {}
+        Err(error) => tracing::warn!(%error, "cannot check whether old orders are on hold"),
+    }
+}
+
 /// Returns the client for a service of the shop, or `None` if `read` finds no settings for one. The client calls `read`
 /// again when its secret may have changed, so that a new secret needs no restart.
 fn shop_service(
@@ -149,14 +165,17 @@ fn shop_service(
     let Some(service) = read(settings)? else {
         return Ok(None);
     };
+
     let environment = Environment::system(service.call_timeout).map_err(Failure::settings)?;
     let service = ShopService::new(&service, environment).map_err(Failure::settings)?;
+
     let settings = settings.clone();
     let reread = move || {
         read(&settings)
             .ok()?
             .map(|service| (service.secret, service.old_secret))
     };
+
     Ok(Some(Arc::new(service.rereading(reread))))
 }
 
@@ -174,7 +193,6 @@ pub(crate) fn check_late_payments(location: &store::OrderLocation, treatment: La
 /// Returns true if processes have registered that the shop has the orders.
 pub(crate) async fn are_remote(database: &DatabaseSettings) -> Result<bool, Failure> {
     let client = servers::single_client(database)?;
-    Ok(store::order_location_conflict(&client, store::OrderLocation::Database)
-        .await?
-        .is_some())
+    let conflict = store::order_location_conflict(&client, store::OrderLocation::Database).await?;
+    Ok(conflict.is_some())
 }

@@ -35,10 +35,12 @@ pub(crate) fn print_json(value: &impl Serialize) -> Result<(), anyhow::Error> {
 
 /// Prints a list to standard output as JSON or as its table, or `if_empty` in place of an empty table.
 pub(crate) fn print_list(list: &[impl Serialize], json: bool, if_empty: &str, table: Table) -> anyhow::Result<()> {
-    match list {
-        _ if json => print_json(&list)?,
-        [] => print(if_empty),
-        _ => print(table),
+    if json {
+        print_json(&list)?;
+    } else if list.is_empty() {
+        print(if_empty);
+    } else {
+        print(table);
     }
     Ok(())
 }
@@ -67,35 +69,38 @@ pub(crate) fn plain_table(header: &[&str], rows: impl IntoIterator<Item: IntoIte
 
 /// Prints a line to standard error.
 pub(crate) fn print_to_stderr(line: impl Display) {
-    match JSON_LINES.load(Ordering::Relaxed) {
-        true => print_json_line("INFO", &line.to_string()),
-        false => drop(writeln!(stderr(), "{line}")),
+    if JSON_LINES.load(Ordering::Relaxed) {
+        print_json_line("INFO", &line.to_string());
+    } else {
+        let _ = writeln!(stderr(), "{line}");
     }
 }
 
 /// Prints the error with which the program ends to standard error.
 pub(crate) fn print_error(error: &str) {
-    match JSON_LINES.load(Ordering::Relaxed) {
-        true => print_json_line("ERROR", error),
-        false => drop(writeln!(stderr(), "error: {error}")),
+    if JSON_LINES.load(Ordering::Relaxed) {
+        print_json_line("ERROR", error);
+    } else {
+        let _ = writeln!(stderr(), "error: {error}");
     }
 }
 
-/// Prints a line with the fields that lines of the log have.
+/// Prints a line in the format of the JSON log.
 fn print_json_line(level: &str, message: &str) {
     let timestamp = OffsetDateTime::now_utc().format(&Rfc3339).unwrap_or_default();
     let line = json!({ "timestamp": timestamp, "level": level, "fields": { "message": message }, "target": "overdue" });
     let _ = writeln!(stderr(), "{line}");
 }
 
-/// Runs `work` on a thread of its own, and returns when it is done or after `limit`. Use it for output that may block
-/// because nobody reads it.
+/// Runs `work` on a separate thread, and returns when it is done or after `limit`. Use it for output that may block
+/// on a full pipe.
 pub(crate) fn run_within(limit: Duration, work: impl FnOnce() + Send + 'static) {
     let (sender, receiver) = mpsc::channel();
     std::thread::spawn(move || {
         work();
         let _ = sender.send(());
     });
+
     let _ = receiver.recv_timeout(limit);
 }
 

@@ -9,7 +9,7 @@ use store::{Mode, WATCHING};
 use crate::failure::{Failure, Kind};
 use crate::settings::{BrokerSettings, DatabaseSettings};
 
-/// Returns a connection to a database that answers.
+/// Probes the database, and returns a connection to it.
 pub(crate) async fn database(settings: &DatabaseSettings) -> Result<SqlxConnection, Failure> {
     probe(settings).await?;
     Ok(pool(settings, 1, Purpose::Shop)?.get().await?)
@@ -43,13 +43,14 @@ pub(crate) async fn migrated_pool(
 
 /// Checks the schema, within a time limit, because sqlx does not notice that a server has vanished.
 async fn check_schema(settings: &DatabaseSettings, connection: &mut SqlxConnection) -> Result<(), Failure> {
-    let checked = tokio::time::timeout(2 * settings.statement_timeout.0, database::check(&mut *connection)).await;
-    checked.map_err(|_| Failure::outage("the database does not respond"))??;
+    tokio::time::timeout(2 * settings.statement_timeout.0, database::check(&mut *connection))
+        .await
+        .map_err(|_| Failure::outage("the database does not respond"))??;
     Ok(())
 }
 
 /// Tests the server with tokio-postgres before sqlx connects, because sqlx checks certificates less strictly: it trusts
-/// the system's authorities even if the URL names others. The test needs two connections, whose sessions it compares to
+/// the system's CAs even if the URL names others. The test needs two connections, whose sessions it compares to
 /// detect a pooler such as PgBouncer.
 async fn probe(settings: &DatabaseSettings) -> Result<(), Failure> {
     Ok(client(settings, 2, Purpose::Shop)?.probe_sessions().await?)
@@ -79,19 +80,20 @@ pub(crate) async fn check_columns(client: &Client) -> Result<(), Failure> {
     if unfit.is_empty() {
         return Ok(());
     }
+
     let error = format!("{}; docs/own-tables.md lists the required columns", unfit.join("; "));
     Err(Failure::new(Kind::Mismatch, error))
 }
 
 /// Fails during a watch, in which Overdue changes no order and no stock.
-pub(crate) async fn refuse_watch(client: &Client) -> Result<(), Failure> {
+pub(crate) async fn reject_watch(client: &Client) -> Result<(), Failure> {
     match Mode::of(client).await? {
         Mode::Watching => Err(Failure::negative(WATCHING)),
         Mode::Closing => Ok(()),
     }
 }
 
-/// Returns a broker that answers.
+/// Returns a broker, after a test connection to it.
 pub(crate) async fn broker(settings: &BrokerSettings, name: &str) -> Result<Broker, Failure> {
     let broker = unprobed_broker(settings, name)?;
     broker.probe().await?;
@@ -100,17 +102,12 @@ pub(crate) async fn broker(settings: &BrokerSettings, name: &str) -> Result<Brok
 
 /// Returns a broker without connecting to it.
 pub(crate) fn unprobed_broker(settings: &BrokerSettings, name: &str) -> Result<Broker, Failure> {
-    let (url, ca_file, name) = (
-        settings.url()?,
-        settings.amqp_ca_file.clone(),
-        format!("overdue {name}"),
-    );
-    let id_fields = settings.order_id_field.clone().unwrap_or_default();
-    Ok(Broker::new(&broker::BrokerSettings {
-        url,
-        ca_file,
-        name,
-        id_fields,
-    })?
-    .with_url_file(settings.amqp_url_file.clone()))
+    let broker = Broker::new(&broker::BrokerSettings {
+        url: settings.url()?,
+        ca_file: settings.amqp_ca_file.clone(),
+        name: format!("overdue {name}"),
+        id_fields: settings.order_id_field.clone().unwrap_or_default(),
+    })?;
+
+    Ok(broker.with_url_file(settings.amqp_url_file.clone()))
 }

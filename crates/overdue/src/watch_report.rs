@@ -18,7 +18,7 @@ pub(crate) const ORDERS_LISTED: u32 = 10;
 /// Records that a report covers.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Extent {
-    /// Number of the watch. `None` means the present or last one.
+    /// Number of the watch. `None` means the current or last one.
     pub(crate) number: Option<i32>,
     /// Length of the period at the end of the watch. `None` means all of it.
     pub(crate) within: Option<Duration>,
@@ -38,19 +38,14 @@ impl Default for Extent {
 
 /// Returns the report about a watch, or `None` if there is no such watch. While it lasts, the report includes the
 /// results of `overdue doctor`.
-pub(crate) async fn make(
-    scope: &Scope,
-    Extent {
-        number,
-        within,
-        orders_max,
-    }: Extent,
-) -> Result<Option<Report>, Failure> {
+pub(crate) async fn make(scope: &Scope, extent: Extent) -> Result<Option<Report>, Failure> {
     let client = servers::single_client(&scope.database)?;
     let latest = store::watch_period(&client).await?.map(|period| period.number);
-    let records = number
-        .filter(|_| number != latest)
-        .map_or(WatchRecords::Latest, WatchRecords::Earlier);
+    let records = match extent.number {
+        Some(number) if Some(number) != latest => WatchRecords::Earlier(number),
+        _ => WatchRecords::Latest,
+    };
+
     let Some(period) = store::recorded_period(&client, records).await? else {
         return Ok(None);
     };
@@ -65,8 +60,8 @@ pub(crate) async fn make(
         reader: &reader,
         tables: orders.tables(),
         records,
-        within,
-        orders_max,
+        within: extent.within,
+        orders_max: extent.orders_max,
     };
     let mut report = watch::report(period, request).boxed().await?;
 
@@ -81,11 +76,13 @@ pub(crate) async fn make(
             .into_iter()
             .map(|text| Finding::new("deployment", text, "overdue doctor"))
             .collect();
+
         report.merge(Evidence {
             verified,
             failed: Finding::summarize(&findings),
             not_verified,
         });
     }
+
     Ok(Some(report))
 }

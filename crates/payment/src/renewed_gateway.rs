@@ -1,6 +1,6 @@
 //! Payment gateway that reads its keys again when their files change.
 //!
-//! If the gateway refuses our keys, or its signature is invalid, and the files have changed, the call is repeated with
+//! If the gateway rejects our keys, or its signature is invalid, and the files have changed, the call is repeated with
 //! the new keys. They replace the old ones only after a call has succeeded with them, because a file may change before
 //! the variable with the key's ID, or before the gateway accepts the key.
 
@@ -50,13 +50,9 @@ impl RenewedGateway {
             returns_first_refusal: true,
             on_change: Some(|| tracing::info!("the changed keys of a payment gateway are in use")),
         };
-        let keys = Reloadable::with_options(
-            Keys {
-                gateway,
-                contents: read_files(&files),
-            },
-            options,
-        );
+        let contents = read_files(&files);
+        let keys = Reloadable::with_options(Keys { gateway, contents }, options);
+
         Self {
             files,
             keys,
@@ -70,13 +66,18 @@ impl RenewedGateway {
 
     /// Makes a call, and repeats it with the changed keys if there are any and they may help.
     async fn call<T, F: Future<Output = Result<T, GatewayFault>>>(&self, send: impl Fn(Gateway) -> F) -> F::Output {
-        let read = |refused: &Keys| {
-            let contents = Some(read_files(&self.files)).filter(|contents| *contents != refused.contents)?;
+        let read = |rejected: &Keys| {
+            let contents = read_files(&self.files);
+            if contents == rejected.contents {
+                return None;
+            }
+
             Some(Keys {
                 gateway: (self.build)()?,
                 contents,
             })
         };
+
         self.keys
             .call(|keys| send(Arc::clone(&keys.gateway)), verdict, read)
             .await
@@ -93,6 +94,7 @@ fn read_files(files: &[PathBuf]) -> Vec<Vec<u8>> {
             Vec::new()
         }
     };
+
     files.iter().map(read).collect()
 }
 
@@ -198,26 +200,25 @@ impl PaymentGateway for RenewedGateway {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Mutex;
-
     use order::TradeState;
+    use parking_lot::Mutex;
 
     use super::*;
 
-    /// Gateway that accepts calls with the right key.
-    struct Keyed {
+    /// Gateway client whose calls succeed only if its key is the accepted one.
+    struct FakeGateway {
         key: Vec<u8>,
-        right: Arc<Mutex<&'static str>>,
+        accepted_key: Arc<Mutex<&'static str>>,
     }
 
     #[async_trait]
-    impl PaymentGateway for Keyed {
+    impl PaymentGateway for FakeGateway {
         fn min_close_age(&self) -> Duration {
             Duration::ZERO
         }
 
         async fn query(&self, _trade_no: &str) -> Result<Trade, GatewayFault> {
-            if self.key == self.right.lock().unwrap().as_bytes() {
+            if self.key == self.accepted_key.lock().as_bytes() {
                 Ok(Trade::in_state(TradeState::NotPaid))
             } else {
                 Err(GatewayFault::Unauthenticated("a wrong key".to_owned()))
@@ -241,44 +242,54 @@ mod tests {
         }
     }
 
+    fn create_gateway(file: PathBuf, accepted_key: Arc<Mutex<&'static str>>) -> RenewedGateway {
+        let files = vec![file.clone()];
+        let build = move || -> Option<Gateway> {
+            Some(Arc::new(FakeGateway {
+                key: std::fs::read(&file).unwrap(),
+                accepted_key: Arc::clone(&accepted_key),
+            }))
+        };
+
+        RenewedGateway::new(build().unwrap(), files, build)
+    }
+
     #[tokio::test]
     async fn changed_keys_replace_the_old_ones_after_a_successful_call() {
         let file = std::env::temp_dir().join(format!("overdue-key-{}", std::process::id()));
-        let right = Arc::new(Mutex::new("one"));
-        let is = |key: &'static str| *right.lock().unwrap() = key;
         std::fs::write(&file, "one").unwrap();
-        let (path, shared) = (file.clone(), Arc::clone(&right));
-        let build = move || -> Option<Gateway> {
-            Some(Arc::new(Keyed {
-                key: std::fs::read(&path).unwrap(),
-                right: Arc::clone(&shared),
-            }))
-        };
-        let gateway = RenewedGateway::new(build().unwrap(), vec![file.clone()], build);
-        std::fs::write(&file, "half").unwrap();
-        is("nobody's");
+        let accepted_key = Arc::new(Mutex::new("one"));
+        let gateway = create_gateway(file.clone(), Arc::clone(&accepted_key));
+
+        // The gateway rejects both the old key and the changed one.
+        std::fs::write(&file, "half-written").unwrap();
+        *accepted_key.lock() = "neither";
         assert!(gateway.query("1").await.is_err());
-        is("one");
+
+        *accepted_key.lock() = "one";
         assert!(
             gateway.query("1").await.is_ok(),
-            "a key that the gateway refuses does not replace the old one"
+            "a rejected key does not replace the old one"
         );
+
+        // The key is rotated on both sides.
         std::fs::write(&file, "two").unwrap();
-        is("two");
+        *accepted_key.lock() = "two";
         assert!(
             gateway.query("1").await.is_err(),
             "changed files are tried once a second at most"
         );
+
         tokio::time::sleep(TRY_EVERY).await;
         assert!(gateway.query("1").await.is_ok());
+
         std::fs::remove_file(&file).unwrap();
     }
 
     #[test]
     fn a_rate_limit_does_not_show_that_keys_are_accepted() {
-        assert!(matches!(
-            verdict::<()>(&Err(GatewayFault::RateLimited("HTTP 429".to_owned()))),
-            Verdict::Untested
-        ));
+        let result: Result<(), _> = Err(GatewayFault::RateLimited("HTTP 429".to_owned()));
+
+        assert!(matches!(verdict(&result), Verdict::Untested));
     }
 }

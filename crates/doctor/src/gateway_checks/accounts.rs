@@ -25,10 +25,11 @@ impl Accounts {
 
         let responses = join_all(clients.iter().map(|(_, client)| query_unknown_trade(&**client))).await;
 
-        let (mut working, mut evidence) = (Self(BTreeMap::new()), Evidence::default());
+        let mut working = Self(BTreeMap::new());
+        let mut evidence = Evidence::default();
         for ((name, client), response) in clients.into_iter().zip(responses) {
             let account = format!("{name} ({})", client.account());
-            let Err(fault) = response else {
+            let Err(error) = response else {
                 evidence
                     .verified
                     .push(format!("{account} accepts the credentials for queries"));
@@ -36,20 +37,21 @@ impl Accounts {
                 continue;
             };
 
-            let (list, advice) = match fault {
-                GatewayFault::RateLimited(_) => (&mut evidence.not_verified, "run this command again later"),
-                GatewayFault::Transient(_) => (&mut evidence.failed, "check its URL, and that this machine reaches it"),
-                _ => (
-                    &mut evidence.failed,
-                    "compare keys and IDs with the gateway's back office (docs/payments.md)",
-                ),
-            };
-            list.push(Finding::new(
-                format!("payment gateway {account}"),
-                format!("a test query failed: {fault}"),
-                advice,
-            ));
+            let object = format!("payment gateway {account}");
+            let finding = |advice| Finding::new(object, format!("a test query failed: {error}"), advice);
+            match error {
+                GatewayFault::RateLimited(_) => evidence.not_verified.push(finding("run this command again later")),
+                GatewayFault::Transient(_) => {
+                    let advice = "check its URL, and that this machine reaches it";
+                    evidence.failed.push(finding(advice));
+                }
+                _ => {
+                    let advice = "compare keys and IDs with the gateway's back office (docs/payments.md)";
+                    evidence.failed.push(finding(advice));
+                }
+            }
         }
+
         (working, evidence)
     }
 
@@ -76,17 +78,19 @@ impl Accounts {
             .ok_or_else(|| format!("{gateway} cannot be queried"))?;
 
         for client in clients.iter().filter(|client| client.check_trade_no(trade_no).is_ok()) {
-            let found = query(&**client, trade_no)
+            let report = query(&**client, trade_no)
                 .await
-                .map_err(|fault| format!("{gateway}: {fault}"))?;
+                .map_err(|error| format!("{gateway}: {error}"))?;
             let is_paid = matches!(
-                found.trade.state,
+                report.trade.state,
                 TradeState::Paid | TradeState::Refunded | TradeState::Authorized
             );
-            if is_paid || found.phase == Some(Phase::UnderWay) {
-                return Ok(Some(found.trade));
+
+            if is_paid || report.phase == Some(Phase::UnderWay) {
+                return Ok(Some(report.trade));
             }
         }
+
         Ok(None)
     }
 }

@@ -33,6 +33,7 @@ pub async fn verify_paid_orders(
 
     let ids = shop.newest_paid(ORDERS_MAX).await?;
     let (_, orders) = shop.load(&ids).await?;
+
     let mut sample = Sample {
         profile,
         accounts,
@@ -40,7 +41,8 @@ pub async fn verify_paid_orders(
         matches: 0,
         mismatches: Vec::new(),
     };
-    let (mut tally, mut errors) = (PaymentTally::default(), Vec::new());
+    let mut tally = PaymentTally::default();
+    let mut errors = Vec::new();
 
     for id in &ids {
         match sample.look_up(id).await {
@@ -54,19 +56,18 @@ pub async fn verify_paid_orders(
 
     evidence.merge(tally.evidence(&accounts.gateways(), command));
     evidence.merge(sample.amounts());
+
     if let Some(error) = errors.first() {
-        let list = if errors.len() == ERRORS_MAX {
-            &mut evidence.failed
-        } else {
-            &mut evidence.not_verified
-        };
         let problem = format!("some could not be looked up, such as {error}");
-        list.push(Finding::new(
-            "paid orders",
-            problem,
-            format!("fix that, then run {command}"),
-        ));
+        let finding = Finding::new("paid orders", problem, format!("fix that, then run {command}"));
+
+        if errors.len() == ERRORS_MAX {
+            evidence.failed.push(finding);
+        } else {
+            evidence.not_verified.push(finding);
+        }
     }
+
     Ok(evidence)
 }
 
@@ -93,6 +94,7 @@ fn unqueried(profile: &Profile, accounts: &Accounts, command: &str) -> Option<Fi
     } else {
         return None;
     };
+
     Some(Finding::new(
         "payments and amounts",
         problem,
@@ -100,6 +102,7 @@ fn unqueried(profile: &Profile, accounts: &Accounts, command: &str) -> Option<Fi
     ))
 }
 
+/// Recent paid orders, and the results of comparing their amounts with the payments so far.
 struct Sample<'a> {
     profile: &'a Profile,
     accounts: &'a Accounts,
@@ -112,6 +115,7 @@ struct Sample<'a> {
 }
 
 impl Sample<'_> {
+    /// Finds the payment of an order, and records whether its amount matches.
     async fn look_up(&mut self, id: &OrderId) -> Result<PaymentLookup, String> {
         let order = match self.orders.get(id) {
             Some(OrderLookup::Order(order)) => order,
@@ -119,11 +123,10 @@ impl Sample<'_> {
             None => return Ok(PaymentLookup::Exempt),
         };
 
-        for trade in order
-            .trades
-            .iter()
-            .filter(|trade| !self.profile.unqueried_gateways.contains(&trade.gateway))
-        {
+        for trade in &order.trades {
+            if self.profile.unqueried_gateways.contains(&trade.gateway) {
+                continue;
+            }
             let Some(payment) = self.accounts.payment(trade).await? else {
                 continue;
             };
@@ -141,8 +144,10 @@ impl Sample<'_> {
                     ));
                 }
             }
+
             return Ok(PaymentLookup::Found(trade.gateway.clone()));
         }
+
         Ok(PaymentLookup::without_payment(order, self.profile))
     }
 
@@ -152,27 +157,31 @@ impl Sample<'_> {
             OrderLookup::Order(other) if other.trades.contains(trade) => Some(other.amount.minor),
             _ => None,
         });
+
         Money {
             minor: shares.fold(0, i64::saturating_add),
             currency: order.amount.currency.clone(),
         }
     }
 
-    /// One mismatch fails, because a price before discounts is wrong only for the orders with a discount.
+    /// Returns the evidence about the amounts. A single mismatch is a failure, because a price before discounts is
+    /// wrong only for the orders with a discount.
     fn amounts(&self) -> Evidence {
         let mut evidence = Evidence::default();
-        let (wrong, all) = (self.mismatches.len(), self.mismatches.len() + self.matches);
+        let wrong = self.mismatches.len();
+        let all = wrong + self.matches;
 
         if let Some(example) = self.mismatches.first() {
             let problem = format!("{wrong} of {all} do not fit their order, such as {example}");
-            let advice = "`amount_minor` and `currency` must be what the gateway charges, after discounts; `trades` must \
-                          return all orders of a trade; and all application IDs of the shop must be configured";
+            let advice = "`amount_minor` and `currency` must be what the gateway charges, after discounts; `trades` \
+                          must return all orders of a trade; and all application IDs of the shop must be configured";
             evidence.failed.push(Finding::new("payments", problem, advice));
         } else if all > 0 {
             evidence.verified.push(format!(
                 "`amount_minor` and `currency` equal the payments that were found ({all})"
             ));
         }
+
         evidence
     }
 }

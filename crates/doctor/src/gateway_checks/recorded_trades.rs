@@ -9,7 +9,7 @@ use worker::Gateways;
 
 const SAMPLE_SIZE: i64 = 5;
 
-/// Returns the evidence about the present account of each such gateway.
+/// Returns the evidence about the current account of each such gateway.
 pub async fn verify_recorded_trades(trades: &Trades, gateways: &Gateways) -> Result<Evidence, StoreError> {
     let mut evidence = Evidence::default();
 
@@ -20,13 +20,15 @@ pub async fn verify_recorded_trades(trades: &Trades, gateways: &Gateways) -> Res
             evidence.merge(look_up(&name, &*client, &sample).await);
         }
     }
+
     Ok(evidence)
 }
 
 async fn look_up(name: &str, client: &dyn PaymentGateway, sample: &[String]) -> Evidence {
     let account = format!("{name} ({})", client.account());
     let mut evidence = Evidence::default();
-    let (mut found, mut problem) = (0, None);
+    let mut found = 0;
+    let mut problem = None;
 
     for trade_no in sample {
         match client.query(trade_no).await {
@@ -37,7 +39,7 @@ async fn look_up(name: &str, client: &dyn PaymentGateway, sample: &[String]) -> 
             }
             Ok(_) => found += 1,
             Err(GatewayFault::Transient(_) | GatewayFault::RateLimited(_)) => break,
-            Err(fault) => problem = Some(format!("{trade_no}: {fault}")),
+            Err(error) => problem = Some(format!("{trade_no}: {error}")),
         }
     }
 
@@ -67,5 +69,6 @@ async fn look_up(name: &str, client: &dyn PaymentGateway, sample: &[String]) -> 
                 .push(Finding::new(subject, problem, "run `overdue gateway check --paid ID`"));
         }
     }
+
     evidence
 }

@@ -28,11 +28,11 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     match report.findings.len() {
         0 if args.json => Ok(()),
         0 => {
-            print("no faults found");
+            print("no problems found");
             Ok(())
         }
-        1 => Err(Failure::negative("1 fault found")),
-        count => Err(Failure::negative(format!("{count} faults found"))),
+        1 => Err(Failure::negative("1 problem found")),
+        count => Err(Failure::negative(format!("{count} problems found"))),
     }
 }
 

@@ -27,7 +27,7 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     let keep = args.retention.keep_orders.ok_or_else(missing)?;
     let client = servers::migrated_client(&args.database).await?;
     if !args.dry_run {
-        servers::refuse_watch(&client).await?;
+        servers::reject_watch(&client).await?;
     }
     let mut pruning = Pruning::begin(&client, keep.0, args.dry_run).await?;
     while pruning.next_page().await?.is_some() {}

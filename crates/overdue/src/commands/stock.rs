@@ -36,7 +36,7 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
     }
     // During a watch, the stock must not change. A trigger normally refuses the change, but `inventory` may be a view,
     // which cannot have that trigger, so the mode is checked here.
-    servers::refuse_watch(&servers::single_client(&database)?).await?;
+    servers::reject_watch(&servers::single_client(&database)?).await?;
     let stock = shop::add_stock(&mut connection, &sku, quantity).await?;
     print(format_args!(
         "{sku}: {} available, {} reserved",

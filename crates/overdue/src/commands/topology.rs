@@ -67,9 +67,11 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
         Args::Claim { broker, database } => {
             let client = servers::migrated_client(&database).await?;
             let broker = servers::broker(&broker, "topology").await?;
-            let claimed = ownership::claim(&client, &broker).await?;
-            claimed
-                .ok_or_else(|| Failure::negative("PostgreSQL does not report the identity of the server".to_owned()))?;
+            if !ownership::claim(&client, &broker).await? {
+                return Err(Failure::negative(
+                    "PostgreSQL does not report the identity of the server",
+                ));
+            }
             store::claim_registrations(&client).await?;
             print(format_args!(
                 "the virtual host {} belongs to this database, and so do its payment gateways and webhook endpoints",
@@ -92,7 +94,7 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
                 None
             };
             if let Some(Ok(client)) = &client {
-                ownership::not_foreign(client, &broker).await?;
+                ownership::ensure_not_foreign(client, &broker).await?;
             }
             broker::declare(&topology, &broker).await?;
             print(format_args!(

@@ -32,14 +32,12 @@ impl PrivateServers {
             "Starting PostgreSQL and RabbitMQ in {}",
             directory.display()
         ));
-        Self::start(
-            Data {
-                directory: directory.to_owned(),
-                temporary: false,
-            },
-            programs,
-        )
-        .await
+
+        let data = Data {
+            directory: directory.to_owned(),
+            temporary: false,
+        };
+        Self::start(data, programs).await
     }
 
     /// Starts servers whose data is deleted when they stop.
@@ -47,20 +45,17 @@ impl PrivateServers {
         let directory = std::env::temp_dir().join(format!("overdue-servers-{}", uuid::Uuid::now_v7().simple()));
         let programs = settings.find(&directory)?;
 
-        // Others may pass the directory, because root runs PostgreSQL as another user. The files in it are private.
+        // Other users may traverse the directory, because root runs PostgreSQL as another user. Its files are private.
         std::fs::create_dir(&directory)
             .and_then(|()| std::fs::set_permissions(&directory, std::fs::Permissions::from_mode(0o711)))
             .map_err(|error| Failure::other(format!("cannot create {}: {error}; check TMPDIR", directory.display())))?;
 
         print("Starting PostgreSQL and RabbitMQ with temporary data");
-        Self::start(
-            Data {
-                directory,
-                temporary: true,
-            },
-            &programs,
-        )
-        .await
+        let data = Data {
+            directory,
+            temporary: true,
+        };
+        Self::start(data, &programs).await
     }
 
     async fn start(data: Data, programs: &Programs) -> Result<Self, Failure> {
@@ -91,7 +86,9 @@ fn spawn_supervisor(data: &Data, programs: &Programs) -> std::io::Result<Child> 
     command
         .arg(supervisor::COMMAND)
         .args([&programs.postgres, &programs.rabbitmq, &data.directory]);
-    command.args(data.temporary.then_some("--temporary"));
+    if data.temporary {
+        command.arg("--temporary");
+    }
 
     // Ctrl-C must not reach the supervisor, because the roles need the servers to finish their work.
     command
@@ -101,6 +98,7 @@ fn spawn_supervisor(data: &Data, programs: &Programs) -> std::io::Result<Child> 
         .spawn()
 }
 
+/// Waits until the supervisor reports whether the servers have started.
 async fn read_report(supervisor: &mut Child) -> Result<(), Failure> {
     let output = supervisor
         .stdout

@@ -34,13 +34,13 @@ pub(super) struct Data {
     pub(super) temporary: bool,
 }
 
-pub(crate) fn run(
-    Args {
+pub(crate) fn run(args: Args) -> Result<()> {
+    let Args {
         postgres,
         rabbitmq,
         data,
-    }: Args,
-) -> Result<()> {
+    } = args;
+
     // `pkill overdue` also signals this process, which must wait until its parent has finished.
     let _ignored = [SignalKind::terminate(), SignalKind::interrupt(), SignalKind::hangup()].map(signal);
 
@@ -52,6 +52,7 @@ pub(crate) fn run(
     let report: Report = started.map(drop).map_err(|error| format!("{error:#}"));
     print(serde_json::to_string(&report)?);
 
+    // Blocks until the parent closes the pipe or exits.
     let _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
     data.shut_down()
 }

@@ -3,7 +3,7 @@ use std::time::Duration;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-/// A task that runs beside the roles and stores its last data when the process ends.
+/// A task that runs alongside the roles, and flushes its data when the process stops.
 pub(super) struct BackgroundTask {
     stop: CancellationToken,
     task: JoinHandle<()>,

@@ -1,5 +1,4 @@
-//! The first part of the start of a process: chooses its roles and checks their settings, before it connects to a
-//! server.
+//! First phase of startup: chooses the roles of the process and validates their settings, without any connection.
 
 use std::sync::Arc;
 
@@ -22,7 +21,7 @@ use crate::order_location::{OrderLocation, check_late_payments};
 use crate::servers;
 use crate::settings::{HttpSettings, LaneSettings, Role, RoleSettings, topology};
 
-/// Everything that the roles of a process are started with, made from settings that fit each other.
+/// The validated settings and shared state with which the roles start.
 pub(super) struct Context<'a> {
     /// The roles of this process, in the order in which they start.
     pub(super) roles: Vec<Role>,
@@ -48,7 +47,7 @@ pub(super) struct Context<'a> {
 
 impl<'a> Context<'a> {
     /// Checks the settings and binds the HTTP port, but connects to nothing. `only` names the roles; an empty list
-    /// stands for all that the settings allow. `listener` is the port, if earlier roles of this process have bound it.
+    /// means all that the settings allow. `listener` is the port, if earlier roles of this process have bound it.
     pub(super) async fn prepare(
         only: &[Role],
         settings: &'a RoleSettings,
@@ -62,23 +61,28 @@ impl<'a> Context<'a> {
             .into_iter()
             .filter(|role| is_wanted(*role, only, settings, http))
             .collect();
+
         let settles = settles(&roles);
         let gateways = if settles {
             gateways_in(Mode::Watching, &settings.gateways)?
         } else {
             Gateways::none()
         };
+
         let orders = OrderLocation::of(&settings.shop)?;
         if settles {
             check_late_payments(&orders.registered(), settings.late_payments.rule().treatment)?;
         }
+
         let endpoints = if roles.contains(&Role::Webhooks) {
             endpoints(settings)?
         } else {
             Vec::new()
         };
+
         let mut port = Port::bind(http, &roles, listener).await?;
-        if let Some(port) = port.as_mut().filter(|_| roles.contains(&Role::Console))
+        if roles.contains(&Role::Console)
+            && let Some(port) = &mut port
             && let Some(access) = port.console_access(http, only.contains(&Role::Console))?
         {
             // The console shows the endpoints' queues even if another process delivers to them.
@@ -86,11 +90,15 @@ impl<'a> Context<'a> {
         } else {
             roles.retain(|role| *role != Role::Console);
         }
+
         let broker_roles: Vec<BrokerRole> = roles.iter().filter_map(broker_role).collect();
         let topology = topology(&lanes, &endpoints).used_by(&broker_roles);
-        let broker = (!broker_roles.is_empty())
-            .then(|| servers::unprobed_broker(&settings.broker, "run"))
-            .transpose()?;
+        let broker = if broker_roles.is_empty() {
+            None
+        } else {
+            Some(servers::unprobed_broker(&settings.broker, "run")?)
+        };
+
         let context = Self {
             roles,
             settings,
@@ -145,11 +153,14 @@ impl<'a> Context<'a> {
 /// Returns true if the process runs this role: because `--only` names it, or, without `--only`, because the settings
 /// have what the role needs.
 fn is_wanted(role: Role, only: &[Role], settings: &RoleSettings, http: &HttpSettings) -> bool {
-    match (only, role) {
-        ([], Role::Api | Role::Console) => http.listen.is_some(),
-        ([], Role::Webhooks) => settings.webhooks.webhooks.is_some(),
-        ([], _) => true,
-        (only, role) => only.contains(&role),
+    if !only.is_empty() {
+        return only.contains(&role);
+    }
+
+    match role {
+        Role::Api | Role::Console => http.listen.is_some(),
+        Role::Webhooks => settings.webhooks.webhooks.is_some(),
+        Role::Relay | Role::Worker | Role::Sweep => true,
     }
 }
 
@@ -157,7 +168,7 @@ fn settles(roles: &[Role]) -> bool {
     Role::SETTLING.iter().any(|role| roles.contains(role))
 }
 
-/// Returns the rights on RabbitMQ that a role needs, or `None` if it works without a broker.
+/// Returns the RabbitMQ permissions that a role needs, or `None` if it works without a broker.
 fn broker_role(role: &Role) -> Option<BrokerRole> {
     match role {
         Role::Relay => Some(BrokerRole::Relay),
@@ -170,11 +181,12 @@ fn broker_role(role: &Role) -> Option<BrokerRole> {
 /// The endpoints of a process with the role webhooks.
 fn endpoints(settings: &RoleSettings) -> Result<Vec<Endpoint>, Failure> {
     let endpoints = settings.webhooks.endpoints()?;
-    let needed = "the role webhooks needs --webhooks FILE (OVERDUE_WEBHOOKS) with an endpoint in it; \
-                  docs/webhooks.md describes it";
     if endpoints.is_empty() {
-        Err(Failure::settings(needed))
-    } else {
-        Ok(endpoints)
+        return Err(Failure::settings(
+            "the role webhooks needs --webhooks FILE (OVERDUE_WEBHOOKS) with an endpoint in it; docs/webhooks.md \
+             describes it",
+        ));
     }
+
+    Ok(endpoints)
 }

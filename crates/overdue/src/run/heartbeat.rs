@@ -1,6 +1,6 @@
 //! The heartbeat of a process: every five seconds it stores its counters and circuit breakers in the database, for the
 //! console and `overdue doctor`. It also reads which open circuit breakers operators want to be probed now.
-//! Once a minute it records the totals for the curves of the console.
+//! Once a minute it records the totals for the console's charts.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -39,7 +39,7 @@ pub(super) struct HeartbeatWriter {
     warnings: Throttle,
     /// True once the database has a row for this process.
     is_stored: bool,
-    /// Time from which the totals of a minute are to be recorded again.
+    /// Time at which the next per-minute totals are due.
     next_minute: Instant,
 }
 
@@ -71,20 +71,22 @@ impl HeartbeatWriter {
                 break;
             }
         }
+
         // A last heartbeat stores the work that was done since the previous one.
         self.store().await;
         let _ = self.processes.remove(&self.id).await;
     }
 
     async fn store(&mut self) {
-        let late = self
+        let lateness = self
             .source
             .metrics
             .worker
             .as_ref()
             .map_or_else(Lateness::default, WorkerMetrics::take_lateness);
-        let beat = self.heartbeat(late.clone());
-        match self.processes.record_heartbeat(&beat).await {
+        let heartbeat = self.heartbeat(lateness.clone());
+
+        match self.processes.record_heartbeat(&heartbeat).await {
             Ok(probes) => {
                 self.is_stored = true;
                 probes.into_iter().for_each(|probe| self.probe(probe));
@@ -92,7 +94,7 @@ impl HeartbeatWriter {
             Err(error) => {
                 if let Some(worker) = &self.source.metrics.worker {
                     // `take_lateness` has reset the figures. They are put back, so that the next heartbeat has them.
-                    worker.restore_lateness(&late);
+                    worker.restore_lateness(&lateness);
                 }
                 if let Some(more) = self.warnings.lets_through("beat") {
                     tracing::warn!(%error, more, "cannot store the heartbeat of this process");
@@ -105,10 +107,16 @@ impl HeartbeatWriter {
         if Instant::now() < self.next_minute {
             return;
         }
-        // The failure is not a warning, because heartbeats report an outage, and the curves show a gap.
-        let recorded = store::record_minute(&self.client).await;
-        let pause = recorded.inspect_err(|error| tracing::debug!(%error, "cannot record the totals of this minute"));
-        self.next_minute = Instant::now() + pause.unwrap_or(MINUTE_RETRY_DELAY);
+
+        let pause = match store::record_minute(&self.client).await {
+            Ok(pause) => pause,
+            Err(error) => {
+                // Not a warning, because heartbeats report an outage, and the charts show a gap.
+                tracing::debug!(%error, "cannot record the totals of this minute");
+                MINUTE_RETRY_DELAY
+            }
+        };
+        self.next_minute = Instant::now() + pause;
     }
 
     fn heartbeat(&self, lateness: Lateness) -> Heartbeat {
@@ -125,6 +133,7 @@ impl HeartbeatWriter {
             ("steps_left_out", gateways.step_log().left_out()),
             ("log_lines_dropped", dropped_lines()),
         ]);
+
         Heartbeat {
             id: self.id.clone(),
             host: self.host.clone(),
@@ -155,9 +164,11 @@ impl HeartbeatWriter {
             name,
             requested_at,
         } = probe;
-        if self.probed.insert((target, name.clone()), requested_at) == Some(requested_at) {
+        let previous = self.probed.insert((target, name.clone()), requested_at);
+        if previous == Some(requested_at) {
             return;
         }
+
         match target {
             CircuitTarget::Gateway => self.source.gateways.probe_now(&name),
             CircuitTarget::Endpoint => self.source.endpoints.probe_now(&name),

@@ -32,44 +32,102 @@ pub(super) struct Pages {
     pub(super) actions: TaskTracker,
 }
 
-/// Returns a future that serves the port until the process is to stop. `vitals` has the connections for health checks
-/// and for the metrics that are queried from the database.
+/// Returns a future that serves the port until shutdown. `monitoring_client` runs the health checks and the queries for
+/// metrics.
 pub(super) fn serve(
     context: &Context<'_>,
     port: Port,
     pages: Pages,
     stores: Option<Stores>,
     metrics: &RoleMetrics,
-    vitals: Client,
+    monitoring_client: Client,
 ) -> Result<impl Future<Output = ()> + Send + 'static, Failure> {
     let Pages {
         orders,
         console,
         actions,
     } = pages;
-    let (samples, shutdown) = (context.samples.clone(), context.shutdown.clone());
+    let samples = context.samples.clone();
+    let shutdown = context.shutdown.clone();
+
     let mut registry = Registry::with_prefix("overdue");
     metrics.register(&mut registry);
     registry.register_collector(Box::new(samples.clone()));
 
-    let paid_orders = context
-        .runs(Role::Sweep)
-        .then(|| PaidOrderMetrics::register(&mut registry));
-    let paid_orders = paid_orders.filter(|_| !context.gateways.names().is_empty());
-    let counting = paid_orders.map(|metrics| metrics.run(vitals.clone(), context.orders.clone()).boxed());
+    let mut count_paid_orders = None;
+    if context.runs(Role::Sweep) {
+        let paid_orders = PaidOrderMetrics::register(&mut registry);
+        if !context.gateways.names().is_empty() {
+            count_paid_orders = Some(
+                paid_orders
+                    .run(monitoring_client.clone(), context.orders.clone())
+                    .boxed(),
+            );
+        }
+    }
+
+    let health = Monitoring {
+        readiness: Arc::new(readiness(context, stores, orders.as_ref(), monitoring_client.clone())),
+        metrics: Arc::new(Metrics::new(registry)),
+    };
+    tracing::info!(address = %port.address, orders = orders.is_some(), "listening");
+
+    let sampler = Sampler {
+        pool: servers::pool(&context.settings.database, 1, Purpose::Shop)?,
+        client: monitoring_client,
+        management: port
+            .management
+            .zip(context.broker.as_ref().map(|broker| broker.vhost().to_owned())),
+    };
+
+    let delete_old_responses = orders
+        .as_ref()
+        .map(|orders| api::delete_old_responses(orders.pool.clone(), shutdown.clone()));
+    let router = api::router(health, orders, console);
+
+    Ok(async move {
+        let count_paid_orders = OptionFuture::from(count_paid_orders);
+        let delete_old_responses = OptionFuture::from(delete_old_responses);
+
+        // The background work is dropped when the server stops. The second branch never completes, because the sampler
+        // runs forever.
+        tokio::select! {
+            () = api::serve(port.listener, router, shutdown) => {}
+            _ = async { tokio::join!(sampler.run(samples), count_paid_orders, delete_old_responses) } => {}
+        }
+
+        actions.close();
+        actions.wait().await;
+    })
+}
+
+/// Builds the checks of `/readyz`. Each returns a reason if the process cannot settle orders, fire timers or serve
+/// requests now.
+fn readiness(context: &Context<'_>, stores: Option<Stores>, api: Option<&OrderService>, client: Client) -> Readiness {
+    let mut checks: Vec<ReadinessCheck> = Vec::new();
+    if let Some(Stores { orders, timers, .. }) = stores {
+        checks.push(Box::new(move || orders.problem().map(|(reason, _)| reason)));
+        checks.push(Box::new(move || timers.problem().map(|(reason, _)| reason)));
+    }
+    if let Some(api) = api {
+        checks.push(pool_exhaustion_check(api.pool.clone()));
+    }
+
+    let is_broker_checked = context.is_broker_checked.clone();
+    checks.push(Box::new(move || {
+        let reason = "the broker is available again, and the roles that need it start within seconds";
+        (!is_broker_checked.is_cancelled()).then(|| reason.to_owned())
+    }));
 
     let probe = context
         .broker
         .clone()
         .map(|broker| BrokerProbe::new(broker, context.topology.clone()));
-    let mut checks = readiness_checks(stores, orders.as_ref());
-    let is_broker_checked = context.is_broker_checked.clone();
-    checks.push(Box::new(move || {
-        let waits = "the broker is available again, and the roles that need it begin within seconds";
-        (!is_broker_checked.is_cancelled()).then(|| waits.to_owned())
-    }));
-    let mut readiness = Readiness::of(vitals.clone(), probe, checks);
-    if let (true, OrderLocation::ShopTables(shop, _)) = (context.settles(), &context.orders) {
+    let mut readiness = Readiness::of(client, probe, checks);
+
+    if context.settles()
+        && let OrderLocation::ShopTables(shop, _) = &context.orders
+    {
         let shop = Arc::clone(shop);
         let check = move || {
             let shop = Arc::clone(&shop);
@@ -77,54 +135,16 @@ pub(super) fn serve(
         };
         readiness = readiness.with_server("shop's database", Box::new(check));
     }
-    let health = Monitoring {
-        readiness: Arc::new(readiness),
-        metrics: Arc::new(Metrics::new(registry)),
-    };
-    tracing::info!(address = %port.address, orders = orders.is_some(), "listening");
-    let sampler = Sampler {
-        pool: servers::pool(&context.settings.database, 1, Purpose::Shop)?,
-        client: vitals,
-        management: port
-            .management
-            .zip(context.broker.as_ref().map(|broker| broker.vhost().to_owned())),
-    };
-    let tidying = orders
-        .as_ref()
-        .map(|orders| api::delete_old_responses(orders.pool.clone(), shutdown.clone()));
-    let router = api::router(health, orders, console);
-    Ok(async move {
-        let (counting, tidying) = (OptionFuture::from(counting), OptionFuture::from(tidying));
-
-        // The samplers and the deletion of old API responses run beside the server, and are dropped when it ends. The
-        // second branch never completes, because the sampler runs for ever.
-        tokio::select! {
-            () = api::serve(port.listener, router, shutdown) => {}
-            _ = async { tokio::join!(sampler.run(samples), counting, tidying) } => {}
-        }
-        actions.close();
-        actions.wait().await;
-    })
-}
-
-/// Returns the checks of `/readyz`. Each returns a reason if the process cannot settle orders, fire timers or serve
-/// requests now.
-fn readiness_checks(stores: Option<Stores>, orders: Option<&OrderService>) -> Vec<ReadinessCheck> {
-    let mut checks: Vec<ReadinessCheck> = Vec::new();
-    if let Some(Stores { orders, timers, .. }) = stores {
-        checks.push(Box::new(move || Some(orders.problem()?.0)));
-        checks.push(Box::new(move || Some(timers.problem()?.0)));
-    }
-    checks.extend(orders.map(|orders| exhausted(orders.pool.clone())));
-    checks
+    readiness
 }
 
 /// Reports a pool that is exhausted at two checks in a row: a single one may see a burst of requests.
-fn exhausted(pool: SqlxPool) -> ReadinessCheck {
+fn pool_exhaustion_check(pool: SqlxPool) -> ReadinessCheck {
     let before = AtomicBool::new(false);
     Box::new(move || {
         let is_exhausted = pool.state().is_exhausted();
         let was_exhausted = before.swap(is_exhausted, Ordering::Relaxed);
+
         (is_exhausted && was_exhausted)
             .then(|| "all connections for requests are in use, and requests wait for them".to_owned())
     })

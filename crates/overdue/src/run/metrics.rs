@@ -22,6 +22,7 @@ impl RoleMetrics {
     pub(super) fn register(&self, registry: &mut Registry) {
         let help = "1 if Overdue only watches; its counters of orders then show what it would do";
         registry.register("watching", help, ConstGauge::new(i64::from(self.is_watching)));
+
         if let Some(worker) = &self.worker {
             worker.register(registry);
         }
@@ -36,6 +37,7 @@ impl RoleMetrics {
     /// Returns the counters that heartbeats carry, by their names.
     pub(super) fn counters(&self) -> Vec<(&'static str, u64)> {
         let mut counters = Vec::new();
+
         if let Some(relay) = &self.relay {
             counters.extend([
                 ("relayed", relay.orders.get()),
@@ -43,6 +45,7 @@ impl RoleMetrics {
                 ("relay_failures", relay.failures.get()),
             ]);
         }
+
         if let Some(worker) = &self.worker {
             counters.extend([
                 ("closed", worker.orders(OutcomeKind::Closed)),
@@ -57,6 +60,7 @@ impl RoleMetrics {
                 ("refunds_arrived", worker.refunds_arrived.get()),
             ]);
         }
+
         counters
     }
 
@@ -64,22 +68,29 @@ impl RoleMetrics {
     /// also cover payments through the API, commands and the crate `shop`. A watch publishes no events, so its workers
     /// count the payments that they would record.
     pub(super) fn paid(&self) -> u64 {
-        let found = |worker: &WorkerMetrics| worker.orders(OutcomeKind::Paid) + worker.paid_by_notification.get();
-        let watched = self.worker.as_ref().filter(|_| self.is_watching).map_or(0, found);
-        watched + self.relay.as_ref().map_or(0, |relay| relay.paid_events.get())
+        let mut paid = 0;
+
+        if self.is_watching
+            && let Some(worker) = &self.worker
+        {
+            paid += worker.orders(OutcomeKind::Paid) + worker.paid_by_notification.get();
+        }
+        if let Some(relay) = &self.relay {
+            paid += relay.paid_events.get();
+        }
+        paid
     }
 
     /// Returns one line for the log about all that relay and worker have done since the start.
     pub(super) fn summary(&self) -> String {
-        let watching = self
-            .is_watching
-            .then(|| "only watching, so no order was changed".to_owned());
-        let parts = [
-            watching,
-            self.relay.as_ref().map(relay_line),
-            self.worker.as_ref().map(worker_line),
-        ];
-        parts.into_iter().flatten().collect::<Vec<String>>().join("; ")
+        let mut parts = Vec::new();
+        if self.is_watching {
+            parts.push("only watching, so no order was changed".to_owned());
+        }
+        parts.extend(self.relay.as_ref().map(relay_line));
+        parts.extend(self.worker.as_ref().map(worker_line));
+
+        parts.join("; ")
     }
 }
 
@@ -94,46 +105,52 @@ fn relay_line(relay: &RelayMetrics) -> String {
 }
 
 fn worker_line(worker: &WorkerMetrics) -> String {
-    let (orders, batches) = (worker.orders_seen(), worker.batches.get());
-    let of = |kind| worker.orders(kind);
+    let orders = worker.orders_seen();
+    let batches = worker.batches.get();
+    let count = |kind| worker.orders(kind);
     let mut line = format!(
         "worker settled {orders} orders in {batches} batches ({} per batch): {} closed, {} unchanged, {} early, {} \
          parked; {} waits for a server; at most {} ms late",
         orders.checked_div(batches).unwrap_or(0),
-        of(OutcomeKind::Closed),
-        of(OutcomeKind::Unchanged),
-        of(OutcomeKind::Waiting),
+        count(OutcomeKind::Closed),
+        count(OutcomeKind::Unchanged),
+        count(OutcomeKind::Waiting),
         worker.parked.get(),
         worker.waits.get(),
         worker.close_lateness_max().as_millis()
     );
-    let (rescued, stuck, passive) = (
-        worker.rescued.get(),
-        worker.sweep_stuck_orders.get(),
-        worker.passively_settled.get(),
-    );
+
+    let rescued = worker.rescued.get();
+    let stuck = worker.sweep_stuck_orders.get();
+    let passive = worker.passively_settled.get();
     if rescued + passive > 0 || stuck > 0 {
         line += &format!("; {rescued} rescued by the sweep, {stuck} stuck, {passive} settled when read");
     }
-    let (fired, timers_rescued) = (worker.timers(OutcomeKind::Fired), worker.timers_rescued.get());
+
+    let fired = worker.timers(OutcomeKind::Fired);
+    let timers_rescued = worker.timers_rescued.get();
     if fired > 0 {
         line += &format!("; {fired} timers fired, {timers_rescued} of them found by the sweep");
     }
-    // An order is handed over when it moves to the due queue of the kind `gateway`, and held while its gateway cannot
-    // be queried.
-    let (handed_over, calls) = (of(OutcomeKind::HandedOver), worker.gateway_calls.get());
-    let (held, refunded) = (of(OutcomeKind::Held), worker.refunds_arrived.get());
-    if handed_over + calls + held + refunded > 0 {
+
+    // An order is handed over when it moves to the due queue of the kind `gateway`, and deferred while its gateway
+    // cannot be queried.
+    let handed_over = count(OutcomeKind::HandedOver);
+    let deferred = count(OutcomeKind::Held);
+    let calls = worker.gateway_calls.get();
+    let refunded = worker.refunds_arrived.get();
+    if handed_over + calls + deferred + refunded > 0 {
         line += &format!(
-            "; gateways: {calls} calls, {} without an answer, at most {} at a time; {} orders found paid, {} queried \
-             again, {held} held; {} payments too late, {refunded} refunds arrived; {} kinds of calls suspended",
+            "; gateways: {calls} calls, {} without a response, at most {} at a time; {} orders found paid, {} queried \
+             again, {deferred} deferred; {} payments too late, {refunded} refunds arrived; {} kinds of calls suspended",
             worker.gateway_faults.get(),
             worker.gateway_calls_in_flight_max.get(),
-            of(OutcomeKind::Paid),
-            of(OutcomeKind::Retried),
-            of(OutcomeKind::LatePayment),
+            count(OutcomeKind::Paid),
+            count(OutcomeKind::Retried),
+            count(OutcomeKind::LatePayment),
             worker.gateway_circuits_open.get()
         );
     }
+
     line
 }

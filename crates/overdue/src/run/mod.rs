@@ -56,6 +56,9 @@ pub(crate) const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(20);
 /// Interval between progress summaries in the log.
 pub(crate) const REPORT_EVERY: Duration = Duration::from_secs(10);
 
+/// Signals within this time count as one, because some supervisors signal a process and then its group.
+const SIGNAL_DEBOUNCE: Duration = Duration::from_millis(300);
+
 pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     log_panics();
     for variable in env::ignored() {
@@ -64,7 +67,9 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
             "this variable has no effect; docs/operations.md lists the supported ones"
         );
     }
+
     args.roles.check()?;
+
     let shutdown = CancellationToken::new();
     watch_signals(&shutdown)?;
     let roles = match Roles::start(&args.only, &args.roles, &args.http, &args.lanes, None, &shutdown).await {
@@ -72,8 +77,9 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
             tracing::info!("stopped before the servers could be used");
             return Ok(());
         }
-        started => started?,
+        result => result?,
     };
+
     tracing::info!(roles = ?roles.names, gateways = ?roles.gateways, pid = std::process::id(), "running");
     supervise(roles, args, &shutdown).await
 }
@@ -85,35 +91,29 @@ pub(crate) async fn supervise(mut roles: Roles, args: &Args, shutdown: &Cancella
         let listener = roles.listener.take();
         let mut finishing = pin!(roles.finish(args.shutdown_timeout.0, args.report_every.0));
 
-        let Some(finished) = shutdown.run_until_cancelled(&mut finishing).await else {
+        let Some(result) = shutdown.run_until_cancelled(&mut finishing).await else {
             drop(listener);
             return finishing.await;
         };
-        if finished.is_err() || shutdown.is_cancelled() {
-            return finished;
+        if result.is_err() || shutdown.is_cancelled() {
+            return result;
         }
 
-        roles = match Box::pin(Roles::start(
-            &args.only,
-            &args.roles,
-            &args.http,
-            &args.lanes,
-            listener,
-            shutdown,
-        ))
-        .await
-        {
+        let restart = Roles::start(&args.only, &args.roles, &args.http, &args.lanes, listener, shutdown);
+        roles = match Box::pin(restart).await {
             Err(failure) if failure.is_stop() => return Ok(()),
-            started => started?,
+            result => result?,
         };
         tracing::info!(mode = ?roles.mode, "running in the new mode");
     }
 }
 
-/// The first signal asks the roles to stop; the second ends the process at once.
+/// Handles SIGTERM and SIGINT. The first signal cancels `shutdown`; the second exits the process immediately.
 pub(crate) fn watch_signals(shutdown: &CancellationToken) -> Result<(), Failure> {
     let listen = |kind| signal(kind).map_err(|error| anyhow!("cannot listen for signals: {error}"));
-    let (mut terminate, mut interrupt) = (listen(SignalKind::terminate())?, listen(SignalKind::interrupt())?);
+    let mut terminate = listen(SignalKind::terminate())?;
+    let mut interrupt = listen(SignalKind::interrupt())?;
+
     let shutdown = shutdown.clone();
     tokio::spawn(async move {
         let mut last = None;
@@ -123,19 +123,22 @@ pub(crate) fn watch_signals(shutdown: &CancellationToken) -> Result<(), Failure>
                 _ = terminate.recv() => 143,
                 _ = interrupt.recv() => 130,
             };
-            // Some programs signal a process and then its group. Both signals arrive together and count as one.
-            if last.is_some_and(|last: Instant| last.elapsed() < Duration::from_millis(300)) {
+
+            if last.is_some_and(|last: Instant| last.elapsed() < SIGNAL_DEBOUNCE) {
                 continue;
             }
             last = Some(Instant::now());
+
             if shutdown.is_cancelled() {
-                tracing::warn!("second signal: exiting at once; RabbitMQ delivers unfinished messages again");
+                tracing::warn!("second signal: exiting immediately; RabbitMQ delivers unfinished messages again");
                 write_last_lines();
                 std::process::exit(code);
             }
+
             shutdown.cancel();
             tracing::info!("stopping: the roles finish their work");
         }
     });
+
     Ok(())
 }

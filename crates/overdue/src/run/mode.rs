@@ -1,4 +1,7 @@
-//! Mode of a process. All processes have the mode that is stored in the database.
+//! Mode of a process: it either closes orders, or only watches them (a dry run). All processes share the mode that is
+//! stored in the database. A process "follows" if it restarts its roles when the stored mode changes.
+//!
+//! The table shows what a starting process does in each state of the deployment:
 //!
 //! | Process | Deployment closes | Watch by `overdue watch start` | Watch by `--watch` |
 //! | --- | --- | --- | --- |
@@ -18,7 +21,7 @@ use super::other_processes::conflicting_process;
 use crate::failure::Failure;
 use crate::settings::ModeSettings;
 
-/// Time between two comparisons of a running process with the deployment.
+/// Interval at which a running process reads the stored mode.
 const COMPARE_EVERY: Duration = Duration::from_secs(2);
 
 /// Mode in which the roles of a process run.
@@ -26,8 +29,8 @@ const COMPARE_EVERY: Duration = Duration::from_secs(2);
 pub(super) struct ProcessMode {
     pub(super) mode: Mode,
     /// True if the process was given `--watch`, and so never closes an order.
-    has_flag: bool,
-    /// Number of the present or last watch when the mode was chosen.
+    has_watch_flag: bool,
+    /// Number of the current or last watch when the mode was chosen.
     watch: Option<i32>,
 }
 
@@ -35,11 +38,11 @@ impl ProcessMode {
     /// Mode until the database has been read. No role starts with it.
     pub(super) const UNDECIDED: Self = Self {
         mode: Mode::Watching,
-        has_flag: true,
+        has_watch_flag: true,
         watch: None,
     };
 
-    /// Chooses the mode of a starting process, and starts a watch if its settings require one. It ends none.
+    /// Chooses the mode of a starting process, and starts a watch if its settings require one. Never ends a watch.
     pub(super) async fn choose(client: &Client, settings: ModeSettings, settles: bool) -> Result<Self, Failure> {
         let by_command = store::watch_period(client)
             .await?
@@ -49,7 +52,7 @@ impl ProcessMode {
         if starts_watch {
             enter(client, Mode::Watching).await?;
         } else if !by_command {
-            refuse_other_mode(client, Mode::Closing, Duration::ZERO).await?;
+            reject_other_mode(client, Mode::Closing, Duration::ZERO).await?;
         }
 
         let period = store::watch_period(client).await?;
@@ -64,16 +67,17 @@ impl ProcessMode {
                 "watching: no order is changed, but timers still fire; `overdue watch` reports what would happen"
             );
         }
+
         Ok(Self {
             mode,
-            has_flag: settings.watch,
+            has_watch_flag: settings.watch,
             watch: period.map(|period| period.number),
         })
     }
 
     /// Returns true if the process watches only as long as the deployment does.
     pub(super) fn is_following(self) -> bool {
-        self.mode == Mode::Watching && !self.has_flag
+        self.mode == Mode::Watching && !self.has_watch_flag
     }
 
     /// Cancels `roles` when the stored mode changes, so that they start again in the new one. Fails instead if this
@@ -91,7 +95,7 @@ impl ProcessMode {
             let stored = period.as_ref().map_or(Mode::Closing, WatchPeriod::mode);
             let by_command = period.as_ref().is_some_and(|period| period.by_command);
 
-            let may_follow = self.is_following() || (by_command && !self.has_flag);
+            let may_follow = self.is_following() || (by_command && !self.has_watch_flag);
             if stored != self.mode && !may_follow {
                 return Err(conflict(self.mode, "the deployment"));
             }
@@ -102,37 +106,40 @@ impl ProcessMode {
                 roles.cancel();
             }
         }
+
         Ok(())
     }
 }
 
 /// Fails if processes run in the other mode. Processes without a recent heartbeat get the time `grace` to send one.
-async fn refuse_other_mode(client: &Client, mode: Mode, grace: Duration) -> Result<(), Failure> {
-    let objects: fn(&ProcessRow) -> bool = match mode {
+async fn reject_other_mode(client: &Client, mode: Mode, grace: Duration) -> Result<(), Failure> {
+    let blocks_switch: fn(&ProcessRow) -> bool = match mode {
         Mode::Watching => |_| true,
         Mode::Closing => |process| !process.heartbeat.follows_mode,
     };
 
-    let other = conflicting_process(client, grace, objects, || needs_switch(client, mode));
-    other.await?.map_or(Ok(()), |other| Err(conflict(mode, &other)))
+    match conflicting_process(client, grace, blocks_switch, || needs_switch(client, mode)).await? {
+        Some(other) => Err(conflict(mode, &other)),
+        None => Ok(()),
+    }
 }
 
-/// Switches the deployment to this mode, unless it has it or an operator has started its watch.
+/// Switches the deployment to this mode, unless it is in that mode already or an operator has started its watch.
 pub(super) async fn enter(client: &Client, mode: Mode) -> Result<(), Failure> {
     while needs_switch(client, mode).await? {
         // Silent processes get the time `SILENT_AFTER` to send a heartbeat, because after an outage of the database
         // none has a recent one, although all may be running.
-        refuse_other_mode(client, mode, SILENT_AFTER).await?;
+        reject_other_mode(client, mode, SILENT_AFTER).await?;
+
         if store::switch_mode(client, mode, SILENT_AFTER).await?
-            && let Some(period) = store::watch_period(client).await?.filter(|_| mode == Mode::Closing)
+            && let Some(period) = store::watch_period(client).await?
+            && mode == Mode::Closing
         {
-            let (at_once, held) = (
-                period.closed_at_once.unwrap_or_default(),
-                period.held.unwrap_or_default(),
-            );
+            let recent = period.closed_at_once.unwrap_or_default();
+            let on_hold = period.held.unwrap_or_default();
             tracing::warn!(
-                "switching from watching to closing: {at_once} orders were due in the last hour and close at once; \
-                 {held} are older and wait for your decision"
+                "switching from watching to closing: {recent} orders were due in the last hour and close immediately; \
+                 {on_hold} are older and wait for your decision"
             );
         }
     }

@@ -24,46 +24,39 @@ pub(super) struct Port {
 }
 
 impl Port {
-    /// Checks the settings and binds the port, unless it is `open` already. Returns `None` if no address is set and none
-    /// of `roles` needs one.
+    /// Checks the settings and binds the port, unless it is `open` already. Returns `None` if no address is set and
+    /// none of `roles` needs one.
     pub(super) async fn bind(
         settings: &HttpSettings,
         roles: &[Role],
         open: Option<Listener>,
     ) -> Result<Option<Self>, Failure> {
         let Some(address) = settings.listen else {
-            return match roles
-                .iter()
-                .find(|role| matches!(role, Role::Api | Role::Console))
-                .map(|role| role.name())
-            {
+            return match roles.iter().find(|role| matches!(role, Role::Api | Role::Console)) {
                 None => Ok(None),
                 Some(role) => Err(Failure::settings(format!(
-                    "the role {role} needs --listen ADDRESS:PORT (OVERDUE_LISTEN), for example 127.0.0.1:8080"
+                    "the role {} needs --listen ADDRESS:PORT (OVERDUE_LISTEN), for example 127.0.0.1:8080",
+                    role.name()
                 ))),
             };
         };
+
         let token = settings.token()?;
         if roles.contains(&Role::Api) && token.is_none() && !address.ip().is_loopback() {
             return Err(Failure::settings(format!(
                 "--listen {address} can be reached from other machines: set OVERDUE_API_TOKEN, or listen on 127.0.0.1"
             )));
         }
-        let (management, read_database) = (settings.management.management()?, settings.read_database()?);
+
+        let management = settings.management.management()?;
+        let read_database = settings.read_database()?;
+
         let bound = match open {
             Some(listener) => listener.address().map(|address| (listener, address)),
             None => listen(address, settings.allows_other_port).await,
         };
-        let (listener, address) = bound.map_err(|error| {
-            let sentence = format!("cannot listen on {address}: {error}");
-            match error.kind() {
-                // Another try may succeed: the program that uses the port may end, and a machine that starts may not
-                // have its address yet.
-                ErrorKind::AddrInUse => Failure::other(format!("{sentence}; choose another port with --listen")),
-                ErrorKind::AddrNotAvailable => Failure::other(sentence),
-                _ => Failure::settings(sentence),
-            }
-        })?;
+        let (listener, address) = bound.map_err(|error| bind_failure(address, &error))?;
+
         Ok(Some(Self {
             listener,
             address,
@@ -78,11 +71,13 @@ impl Port {
     /// and other machines may connect, directly or through a proxy. If `is_required`, that is an error.
     pub(super) fn console_access(&self, settings: &HttpSettings, is_required: bool) -> Result<Option<Access>, Failure> {
         let access = settings.console.access()?;
+
         // With a token, clients may come from other machines through a proxy on this machine.
         let is_private = self.address.ip().is_loopback() && self.token.is_none();
         if access.identifies_users() || is_private {
             return Ok(Some(access));
         }
+
         let address = self.address;
         if is_required {
             return Err(Failure::settings(format!(
@@ -90,6 +85,7 @@ impl Port {
                  the console (OVERDUE_CONSOLE_USERS_FILE), or listen on 127.0.0.1 without a token"
             )));
         }
+
         let reason = "other machines can connect or an API token is set, and no users are configured \
                       (OVERDUE_CONSOLE_USERS_FILE)";
         tracing::info!("there is no console at {address}: {reason}");
@@ -104,8 +100,21 @@ async fn listen(address: SocketAddr, allows_other_port: bool) -> io::Result<(Lis
         Err(_) if allows_other_port => Listener::bind(SocketAddr::new(address.ip(), 0)).await?,
         bound => bound?,
     };
+
     let address = listener.address()?;
     Ok((listener, address))
+}
+
+fn bind_failure(address: SocketAddr, error: &io::Error) -> Failure {
+    let message = format!("cannot listen on {address}: {error}");
+
+    match error.kind() {
+        // A retry may succeed: the program that uses the port may end, and a machine that starts may not
+        // have its address yet.
+        ErrorKind::AddrInUse => Failure::other(format!("{message}; choose another port with --listen")),
+        ErrorKind::AddrNotAvailable => Failure::other(message),
+        _ => Failure::settings(message),
+    }
 }
 
 #[cfg(test)]
@@ -116,11 +125,13 @@ mod tests {
     use crate::settings::ManagementSettings;
 
     #[tokio::test]
-    async fn a_preferred_port_that_is_in_use_gives_way_to_another() {
+    async fn another_port_is_used_if_the_preferred_one_is_taken() {
         let other_program = TcpListener::bind("127.0.0.1:0").unwrap();
         let preferred = other_program.local_addr().unwrap();
         let settings = HttpSettings::preferring(preferred, ManagementSettings::default());
+
         let port = Port::bind(&settings, &[Role::Console], None).await.unwrap().unwrap();
+
         assert_eq!(port.address.ip(), preferred.ip());
         assert_ne!(port.address.port(), preferred.port());
         TcpStream::connect(port.address).unwrap();

@@ -16,7 +16,7 @@ use super::mode::ProcessMode;
 use super::server_wait::retry_during_outage;
 use super::{late_payments, mode};
 use crate::failure::Failure;
-use crate::gateways::agree;
+use crate::gateways::register_gateways;
 use crate::servers;
 use crate::settings::{DatabaseSettings, Role};
 
@@ -29,7 +29,7 @@ pub(super) struct BrokerRequirements {
     is_worker: bool,
 }
 
-/// Maximum time for checking the broker. Without it, a broker that hangs would hold up the check as long as it hangs.
+/// Timeout for checking the broker, which may hang.
 const CHECK_MAX: Duration = Duration::from_mins(1);
 
 /// Maximum time for which the start of a process waits for the broker.
@@ -41,32 +41,39 @@ pub(super) async fn check_servers(
     context: &mut Context<'_>,
     reason: &watch::Sender<String>,
 ) -> Result<(SqlxPool, Option<BrokerRequirements>), Failure> {
-    let (database, shutdown) = (&context.settings.database, &context.shutdown.clone());
-    let show = |failure: &Failure| drop(reason.send_replace(failure.to_string()));
+    let database = &context.settings.database;
+    let shutdown = &context.shutdown.clone();
+    let report_outage = |failure: &Failure| {
+        reason.send_replace(failure.to_string());
+    };
 
     // A watch starts first, so that the database already rejects changes of orders during the registrations.
-    let (relay_pool, mode) = retry_during_outage(shutdown, || connect(context), show).await?;
+    let (relay_pool, mode) = retry_during_outage(shutdown, || connect(context), report_outage).await?;
     context.set_mode(mode)?;
-    retry_during_outage(shutdown, || check_database(context), show).await?;
+    retry_during_outage(shutdown, || check_database(context), report_outage).await?;
 
     let mut unchecked = None;
     if let Some(broker) = context.broker.clone() {
         reason.send_replace("the process is starting, and the broker has not responded yet".to_owned());
-        let (topology, is_worker) = (context.topology.clone(), context.runs(Role::Worker));
+
         let requirements = BrokerRequirements {
             broker,
-            topology,
+            topology: context.topology.clone(),
             database: database.clone(),
-            is_worker,
+            is_worker: context.runs(Role::Worker),
         };
-        unchecked = (!requirements.are_met_soon(shutdown).await?).then_some(requirements);
+        if !requirements.are_met_soon(shutdown).await? {
+            unchecked = Some(requirements);
+        }
     }
+
     // Entering the mode `Closing` ends a watch for the whole deployment. It comes last, so that a process that fails
     // one of the checks above leaves the watch as it is.
     if context.mode() == Mode::Closing && context.settles() {
         let client = servers::single_client(database)?;
-        retry_during_outage(shutdown, || mode::enter(&client, Mode::Closing), show).await?;
+        retry_during_outage(shutdown, || mode::enter(&client, Mode::Closing), report_outage).await?;
     }
+
     Ok((relay_pool, unchecked))
 }
 
@@ -77,27 +84,27 @@ async fn connect(context: &Context<'_>) -> Result<(SqlxPool, ProcessMode), Failu
     let relay_pool = servers::migrated_pool(&settings.database, Relay::CONNECTIONS, Purpose::Relay).await?;
 
     let client = servers::single_client(&settings.database)?;
-    Ok((
-        relay_pool,
-        ProcessMode::choose(&client, settings.mode, context.settles()).await?,
-    ))
+    let mode = ProcessMode::choose(&client, settings.mode, context.settles()).await?;
+    Ok((relay_pool, mode))
 }
 
 /// Checks that the database has the columns, and that this process agrees with the others on the location of orders,
 /// the gateways, the rule for late payments and the endpoints.
 async fn check_database(context: &Context<'_>) -> Result<(), Failure> {
-    let (settings, settles) = (context.settings, context.settles());
+    let settings = context.settings;
     let client = servers::single_client(&settings.database)?;
 
-    if settles || context.runs(Role::Console) {
-        context.orders.agree(&client, settles).await?;
-    }
-    if settles {
+    if context.settles() {
+        context.orders.register(&client).await?;
+
         let takes_any_order = context.runs(Role::Worker) || context.runs(Role::Sweep);
-        agree(&context.gateways, &settings.gateways, &client, takes_any_order).await?;
+        register_gateways(&context.gateways, &settings.gateways, &client, takes_any_order).await?;
         servers::check_columns(&client).await?;
-        late_payments::agree(&client, settings.late_payments).await?;
+        late_payments::register(&client, settings.late_payments).await?;
+    } else if context.runs(Role::Console) {
+        context.orders.check(&client).await?;
     }
+
     if !context.endpoints.is_empty() {
         let urls = context
             .endpoints
@@ -105,6 +112,7 @@ async fn check_database(context: &Context<'_>) -> Result<(), Failure> {
             .map(|endpoint| (endpoint.name.as_str(), endpoint.url.as_str()));
         register_services(&client, ServiceKind::Webhook, &urls.collect::<Vec<_>>()).await?;
     }
+
     Ok(())
 }
 
@@ -113,19 +121,19 @@ impl BrokerRequirements {
     /// `FIRST_CHECK_MAX`. Fails if the broker responds and does not meet them.
     async fn are_met_soon(&self, shutdown: &CancellationToken) -> Result<bool, Failure> {
         tokio::select! {
-            checked = self.check() => match checked {
+            result = self.check() => match result {
                 Err(failure) if failure.is_outage() => Ok(false),
-                checked => checked.map(|()| true),
+                result => result.map(|()| true),
             },
             () = tokio::time::sleep(FIRST_CHECK_MAX) => Ok(false),
             () = shutdown.cancelled() => Err(Failure::stopped()),
         }
     }
 
-    /// Checks the broker.
+    /// Checks the broker. A timeout counts as an outage.
     pub(super) async fn check(&self) -> Result<(), Failure> {
-        let checked = tokio::time::timeout(CHECK_MAX, self.check_all()).await;
-        checked.unwrap_or_else(|_| {
+        let result = tokio::time::timeout(CHECK_MAX, self.check_all()).await;
+        result.unwrap_or_else(|_| {
             Err(Failure::outage(format!(
                 "the broker at {} hangs",
                 self.broker.address()
@@ -141,13 +149,16 @@ impl BrokerRequirements {
             is_worker,
         } = self;
         broker.probe().await?;
+
         let client = servers::single_client(database)?;
-        let owner = ownership::not_foreign(&client, broker).await?;
+        let owner = ownership::ensure_not_foreign(&client, broker).await?;
         broker::check_presence(topology, broker).await?;
-        ownership::warn(&owner, broker.vhost());
+
+        ownership::warn_if_unprotected(&owner, broker.vhost());
         if *is_worker && ownership::others_consume(&client, broker, topology).await {
             tracing::warn!(vhost = broker.vhost(), "{}", ownership::OTHERS_CONSUME);
         }
+
         Ok(())
     }
 }

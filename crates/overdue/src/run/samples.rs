@@ -1,11 +1,12 @@
 //! Metrics that are queried from the servers every ten seconds, and the state of the connection pools.
 
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use broker::{Management, QueueState};
 use database::{Client, PoolState, SqlxPool};
+use parking_lot::Mutex;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::metrics::MetricType;
@@ -44,15 +45,20 @@ struct Latest {
     failures: u64,
 }
 
-/// Name, help text and value of a gauge that counts rows.
-type Count = (&'static str, &'static str, Option<i64>);
+/// A gauge that counts rows.
+struct Count {
+    name: &'static str,
+    help: &'static str,
+    /// `None` if the query failed.
+    value: Option<i64>,
+}
 
 /// Function that returns the current state of a connection pool.
 type PoolProbe = Arc<dyn Fn() -> PoolState + Send + Sync>;
 
 type Labels = Vec<(&'static str, String)>;
 
-/// Time between two queries, and the longest time that one may take.
+/// Interval between queries, and the longest time that one may take.
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(10);
 
 impl Sampler {
@@ -61,52 +67,70 @@ impl Sampler {
         let mut ticks = tokio::time::interval(SAMPLE_INTERVAL);
         loop {
             ticks.tick().await;
-            let backlog = in_time(async { anyhow::Ok(relay::backlog(&mut *self.pool.get().await?).await?) }).await;
+
+            let backlog = with_timeout(self.backlog()).await;
             let counts = self.counts().await;
-            let shop_clock = in_time(Sightings::new(self.client.clone()).clock()).await;
+            let shop_clock = with_timeout(Sightings::new(self.client.clone()).clock()).await;
             let queues = match &self.management {
                 None => Some(Vec::new()),
-                Some((management, vhost)) => in_time(management.queues(vhost)).await,
+                Some((management, vhost)) => with_timeout(management.queues(vhost)).await,
             };
-            let mut latest = samples.latest.lock().unwrap_or_else(PoisonError::into_inner);
+
+            let mut latest = samples.latest.lock();
             if backlog.is_none()
                 || shop_clock.is_none()
-                || counts.iter().any(|(.., count)| count.is_none())
+                || counts.iter().any(|count| count.value.is_none())
                 || queues.is_none()
             {
                 latest.failures += 1;
             }
-            (latest.backlog, latest.counts) = (backlog, counts);
+
+            latest.backlog = backlog;
+            latest.counts = counts;
             latest.shop_clock = shop_clock;
             latest.queues = queues.unwrap_or_default();
             latest.queues.retain(|queue| queue.name.starts_with("overdue."));
         }
     }
 
+    async fn backlog(&self) -> anyhow::Result<Backlog> {
+        let mut connection = self.pool.get().await?;
+        Ok(relay::backlog(&mut connection).await?)
+    }
+
     async fn counts(&self) -> Vec<Count> {
-        let orders = in_time(store::orders_past_deadline(&self.client)).await;
-        let timers = in_time(store::timers_past_due(&self.client)).await;
-        let refunds = in_time(store::refunds_needing_operator(&self.client)).await;
-        let parked = in_time(store::parked_messages(&self.client)).await;
+        let orders = with_timeout(store::orders_past_deadline(&self.client)).await;
+        let timers = with_timeout(store::timers_past_due(&self.client)).await;
+        let refunds = with_timeout(store::refunds_needing_operator(&self.client)).await;
+        let parked = with_timeout(store::parked_messages(&self.client)).await;
+
         vec![
-            (
-                "orders_past_deadline",
-                "Pending orders whose deadline passed at least a minute ago",
-                orders,
-            ),
-            (
-                "timers_past_due",
-                "Armed timers that were due at least a minute ago",
-                timers,
-            ),
-            ("refunds_needing_person", "Refunds that need an operator", refunds),
-            ("parked_messages", "Parked messages that need an operator", parked),
+            Count {
+                name: "orders_past_deadline",
+                help: "Pending orders whose deadline passed at least a minute ago",
+                value: orders,
+            },
+            Count {
+                name: "timers_past_due",
+                help: "Armed timers that were due at least a minute ago",
+                value: timers,
+            },
+            Count {
+                name: "refunds_needing_person",
+                help: "Refunds that need an operator",
+                value: refunds,
+            },
+            Count {
+                name: "parked_messages",
+                help: "Parked messages that need an operator",
+                value: parked,
+            },
         ]
     }
 }
 
-/// Returns the result of a query, or `None` if it fails or the server does not answer.
-async fn in_time<T, E>(query: impl Future<Output = Result<T, E>>) -> Option<T> {
+/// Returns the result of a query, or `None` if it fails or times out.
+async fn with_timeout<T, E>(query: impl Future<Output = Result<T, E>>) -> Option<T> {
     timeout(SAMPLE_INTERVAL, query).await.ok()?.ok()
 }
 
@@ -128,24 +152,22 @@ impl Collector for Samples {
         let mut page = Page(encoder);
         let version = vec![("version", env!("CARGO_PKG_VERSION").to_owned())];
         page.gauges("build_info", "Version of the program", &[(version, 1.0)])?;
+
         let help = "Log lines that were dropped because standard error was not read";
         page.counter("log_lines_dropped", help, dropped_lines())?;
+
         let mut pools = Vec::new();
         for (name, probe) in &self.pools {
             let PoolState { open, idle, max, .. } = probe();
             for (state, count) in [("used", open.saturating_sub(idle)), ("idle", idle), ("max", max)] {
-                pools.push((
-                    vec![("pool", (*name).to_owned()), ("state", state.to_owned())],
-                    count as f64,
-                ));
+                let labels = vec![("pool", (*name).to_owned()), ("state", state.to_owned())];
+                pools.push((labels, count as f64));
             }
         }
         let help = "Database connections: used, idle, and the maximum";
         page.gauges("database_pool_connections", help, &pools)?;
-        self.latest
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .encode(&mut page)
+
+        self.latest.lock().encode(&mut page)
     }
 }
 
@@ -153,9 +175,10 @@ impl Latest {
     fn encode(&self, page: &mut Page<'_>) -> fmt::Result {
         page.counter(
             "sample_failures",
-            "Queries for metrics that a server did not answer",
+            "Queries for metrics that failed or timed out",
             self.failures,
         )?;
+
         if let Some(backlog) = self.backlog {
             let kind = |name: &str| vec![("kind", name.to_owned())];
             let rows = [
@@ -166,9 +189,13 @@ impl Latest {
             let help = "Age of the oldest row in the outbox";
             page.gauge("outbox_oldest_age_seconds", help, backlog.oldest_age_s)?;
         }
-        for &(name, help, count) in &self.counts {
-            count.map_or(Ok(()), |count| page.gauge(name, help, count as f64))?;
+
+        for count in &self.counts {
+            if let Some(value) = count.value {
+                page.gauge(count.name, count.help, value as f64)?;
+            }
         }
+
         if let Some(clock) = &self.shop_clock {
             let help = "Time by which new orders in the shop's table are consistently too old; negative: too young";
             let zone = vec![(
@@ -178,24 +205,35 @@ impl Latest {
             let offset = clock.offset().unwrap_or_default().as_seconds_f64();
             page.gauges("shop_time_offset_seconds", help, &[(zone, offset)])?;
         }
+
         if self.queues.is_empty() {
             return Ok(());
         }
-        let of = |value: fn(&QueueState) -> u64| -> Vec<(Labels, f64)> {
+
+        self.encode_queues(page)
+    }
+
+    fn encode_queues(&self, page: &mut Page<'_>) -> fmt::Result {
+        let per_queue = |value: fn(&QueueState) -> u64| -> Vec<(Labels, f64)> {
             self.queues
                 .iter()
                 .map(|queue| (vec![("queue", queue.name.clone())], value(queue) as f64))
                 .collect()
         };
+
         page.gauges(
             "queue_messages",
             "Messages in a queue",
-            &of(|queue| queue.messages.unwrap_or(0)),
+            &per_queue(|queue| queue.messages.unwrap_or(0)),
         )?;
         let help = "Expired messages whose dead-lettering is not confirmed: all messages of the queue, less ready and \
                     unacked ones";
-        page.gauges("queue_letters_held", help, &of(QueueState::held))?;
-        page.gauges("queue_consumers", "Consumers of a queue", &of(|queue| queue.consumers))
+        page.gauges("queue_letters_held", help, &per_queue(QueueState::held))?;
+        page.gauges(
+            "queue_consumers",
+            "Consumers of a queue",
+            &per_queue(|queue| queue.consumers),
+        )
     }
 }
 
@@ -213,6 +251,7 @@ impl Page<'_> {
 
     fn gauges(&mut self, name: &str, help: &str, values: &[(Labels, f64)]) -> fmt::Result {
         let mut metric = self.0.encode_descriptor(name, help, None, MetricType::Gauge)?;
+
         for (labels, value) in values {
             ConstGauge::new(*value).encode(metric.encode_family(labels)?)?;
         }

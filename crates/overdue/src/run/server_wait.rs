@@ -18,7 +18,7 @@ const SILENCE_MAX: Duration = Duration::from_secs(1);
 const SHORT_OUTAGE_MAX: Duration = Duration::from_mins(1);
 
 /// Calls `connect` until it succeeds, or fails for another reason than an outage, such as a wrong setting. `report`
-/// receives each outage before the next attempt. Fails with [`Failure::stopped`] if the process is to stop.
+/// receives each outage before the next attempt. Fails with [`Failure::stopped`] on shutdown.
 pub(super) async fn retry_during_outage<T, F: Future<Output = Result<T, Failure>>>(
     shutdown: &CancellationToken,
     connect: impl Fn() -> F,
@@ -65,22 +65,28 @@ pub(super) async fn respond_during<T>(
     listener: Option<&Listener>,
     start: impl AsyncFnOnce(&watch::Sender<String>) -> T,
 ) -> T {
-    let (reason, shown) = watch::channel("the process is starting, and the database has not responded yet".to_owned());
+    let (reason, reason_receiver) =
+        watch::channel("the process is starting, and the database has not responded yet".to_owned());
     let has_started = CancellationToken::new();
+
     let starting = async {
         let _guard = has_started.clone().drop_guard();
         start(&reason).await
     };
+
     let responding = async {
         let Some(listener) = listener else { return };
         tokio::select! {
             () = tokio::time::sleep(SILENCE_MAX) => {}
             () = has_started.cancelled() => return,
         }
+
         if let Ok(address) = listener.address() {
             tracing::info!(%address, "listening, but not ready");
         }
-        api::serve_not_ready(listener, shown, &has_started).await;
+        api::serve_not_ready(listener, reason_receiver, &has_started).await;
     };
-    tokio::join!(starting, responding).0
+
+    let (result, ()) = tokio::join!(starting, responding);
+    result
 }

@@ -22,31 +22,47 @@ pub(super) struct Stores {
 /// Connections for orders that clients request over HTTP.
 const REQUEST_CONNECTIONS: usize = 8;
 
+/// Connections of a worker in addition to its pipelines: for refunds, parked messages and commands.
+const WORKER_CONNECTIONS: usize = 3;
+
+/// Connections of the sweep: one for its rounds, and one for the gateway queries that run concurrently.
+const SWEEP_CONNECTIONS: usize = 2;
+
+/// Connections of the search for orders in the shop's tables: one per loop in `remote/src/search`.
+const SEARCH_CONNECTIONS: usize = 3;
+
+/// Connections of [`watch::Follower`]: one lists the pending orders, and the other reloads overdue ones.
+const WATCH_CONNECTIONS: usize = 2;
+
 impl Stores {
     /// Opens the stores that worker and sweep share. Returns `None` if neither runs.
     pub(super) fn of_worker(context: &mut Context<'_>) -> Result<Option<Self>, Failure> {
-        let connections = worker_connections(context);
+        let connections = worker_connections(context) + sweep_connections(context);
         if connections == 0 {
             return Ok(None);
         }
+
         let client = client(context, connections, "worker")?;
         let orders = SharedStore::new(context.store(&client, WatchingStore::for_messages));
         let timers = new_timers(context, Timers::new(client.clone()));
         Ok(Some(Self { client, orders, timers }))
     }
 
-    /// Opens the stores of the HTTP API. They have connections of their own, so that many requests cannot take those of
+    /// Opens the stores of the HTTP API. They have dedicated connections, so that many requests cannot take those of
     /// the worker. If the process also has the stores of a `worker`, both share one history of failures, which decides
     /// whether an order or the database is at fault.
     pub(super) fn of_api(context: &mut Context<'_>, worker: Option<&Self>) -> Result<Self, Failure> {
         // `passive` is the name of this pool in the metrics: the API settles an overdue order only when a client
         // requests it (`PassiveClose`).
         let client = client(context, REQUEST_CONNECTIONS, "passive")?;
-        let (orders, timers) = (context.store(&client, WatchingStore::new), Timers::new(client.clone()));
+
+        let orders = context.store(&client, WatchingStore::new);
+        let timers = Timers::new(client.clone());
         let (orders, timers) = match worker {
             Some(worker) => (worker.orders.through(orders), worker.timers.through(timers)),
             None => (SharedStore::new(orders), new_timers(context, timers)),
         };
+
         Ok(Self { client, orders, timers })
     }
 }
@@ -56,43 +72,48 @@ fn new_timers(context: &Context<'_>, timers: Timers) -> SharedTimers {
     SharedTimers::new(timers, kinds, context.gateways.metrics(), context.shutdown.clone())
 }
 
-/// Returns the number of connections that worker and sweep need at the same time.
 fn worker_connections(context: &Context<'_>) -> usize {
+    if !context.runs(Role::Worker) {
+        return 0;
+    }
+
     let PipelineSettings {
         pipelines,
         gateway_pipelines,
         timer_pipelines,
         ..
     } = context.settings.pipelines();
+
     // Each shard has at least one pipeline of each kind, and one more for foreign publishers.
     let shards = context.lanes.shards().count();
     let pipelines: usize = [pipelines, gateway_pipelines, timer_pipelines]
         .map(|count| count.max(shards) + shards)
         .iter()
         .sum();
-    // The search for orders in the shop's tables runs three loops (`remote/src/search`), each with one connection.
-    let search = if matches!(context.orders, OrderLocation::ShopTables(..)) {
-        3
-    } else {
-        0
-    };
-    // During a watch, two loops need one connection each (`watch/src/follower.rs`): one lists the pending orders, and
-    // the other reloads overdue ones.
-    let watch = if context.mode() == Mode::Watching { 2 } else { 0 };
-    // Besides its pipelines, the worker needs three connections: for refunds, parked messages and commands. The sweep
-    // needs two: one for its rounds, and one for the queries to gateways that run at the same time.
-    let needs = [(Role::Worker, pipelines + 3), (Role::Sweep, 2 + search + watch)];
-    needs
-        .iter()
-        .filter(|(role, _)| context.runs(*role))
-        .map(|(_, count)| count)
-        .sum()
+
+    pipelines + WORKER_CONNECTIONS
+}
+
+fn sweep_connections(context: &Context<'_>) -> usize {
+    if !context.runs(Role::Sweep) {
+        return 0;
+    }
+
+    let mut connections = SWEEP_CONNECTIONS;
+    if matches!(context.orders, OrderLocation::ShopTables(..)) {
+        connections += SEARCH_CONNECTIONS;
+    }
+    if context.mode() == Mode::Watching {
+        connections += WATCH_CONNECTIONS;
+    }
+    connections
 }
 
 /// Returns a pool of connections for settling orders, and adds it to the metrics under `name`.
 fn client(context: &mut Context<'_>, connections: usize, name: &'static str) -> Result<Client, Failure> {
     let client = servers::client(&context.settings.database, connections, Purpose::Settle)?;
-    let counted = client.clone();
-    context.samples.add_pool(name, move || counted.state());
+
+    let sampled_client = client.clone();
+    context.samples.add_pool(name, move || sampled_client.state());
     Ok(client)
 }

@@ -14,28 +14,24 @@ pub(super) struct Tasks {
 }
 
 impl Tasks {
-    pub(super) fn new(
-        Context {
-            is_broker_checked,
-            shutdown,
-            ..
-        }: &Context<'_>,
-    ) -> Self {
+    pub(super) fn new(context: &Context<'_>) -> Self {
         Self {
             running: JoinSet::new(),
-            is_broker_checked: is_broker_checked.clone(),
-            shutdown: shutdown.clone(),
+            is_broker_checked: context.is_broker_checked.clone(),
+            shutdown: context.shutdown.clone(),
         }
     }
 
-    /// Spawns a task that ends when the process is to stop. Its failure ends the process.
+    /// Spawns a task that ends on shutdown. Its failure ends the process.
     pub(super) fn spawn(&mut self, task: impl Future<Output = Result<(), Failure>> + Send + 'static) {
         self.running.spawn(task);
     }
 
-    /// Spawns a task that begins when the broker has been checked.
+    /// Spawns a task that starts when the broker has been checked.
     pub(super) fn spawn_with_broker(&mut self, task: impl Future<Output = Result<(), Failure>> + Send + 'static) {
-        let (is_checked, shutdown) = (self.is_broker_checked.clone(), self.shutdown.clone());
+        let is_checked = self.is_broker_checked.clone();
+        let shutdown = self.shutdown.clone();
+
         self.spawn(async move {
             tokio::select! {
                 () = is_checked.cancelled() => task.await,
@@ -44,7 +40,7 @@ impl Tasks {
         });
     }
 
-    /// Spawns a task that is dropped when the process is to stop.
+    /// Spawns a task that is dropped on shutdown.
     pub(super) fn spawn_until_shutdown(&mut self, task: impl Future<Output = ()> + Send + 'static) {
         self.spawn(self.shutdown.clone().run_until_cancelled_owned(task).map(|_| Ok(())));
     }
@@ -52,8 +48,8 @@ impl Tasks {
     /// Waits until all tasks have ended, or one has failed. A failure ends the process, so that its supervisor starts
     /// it again.
     pub(super) async fn join(&mut self) -> Result<(), Failure> {
-        while let Some(ended) = self.running.join_next().await {
-            ended.map_err(|error| Failure::other(format!("a role crashed: {error}")))??;
+        while let Some(result) = self.running.join_next().await {
+            result.map_err(|error| Failure::other(format!("a role crashed: {error}")))??;
         }
         Ok(())
     }

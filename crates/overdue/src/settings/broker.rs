@@ -37,7 +37,7 @@ pub(crate) struct ManagementSettings {
 }
 
 impl BrokerSettings {
-    /// Replaces the URL by that of a private server.
+    /// Replaces the URL with that of a private server.
     pub(crate) fn set_url(&mut self, url: String) {
         self.amqp_url = Some(url.into());
         self.amqp_url_file = None;
@@ -60,7 +60,7 @@ impl BrokerSettings {
 }
 
 impl ManagementSettings {
-    /// Replaces the URL by that of a private server.
+    /// Replaces the URL with that of a private server.
     pub(crate) fn set_url(&mut self, url: String) {
         self.management_url = Some(url.into());
         self.management_url_file = None;
@@ -69,10 +69,11 @@ impl ManagementSettings {
     /// Returns a client of the management API, if the settings name its URL.
     pub(crate) fn management(&self) -> Result<Option<Management>, Failure> {
         let variables = [env::OVERDUE_MANAGEMENT_URL, env::OVERDUE_MANAGEMENT_URL_FILE];
-        let url = value_or_file(&self.management_url, &self.management_url_file, variables)?.map(bare_url);
-        Ok(url
-            .map(|url| Management::new(&url))
-            .transpose()?
-            .map(|api| api.with_url_file(self.management_url_file.clone())))
+        let Some(url) = value_or_file(&self.management_url, &self.management_url_file, variables)? else {
+            return Ok(None);
+        };
+
+        let management = Management::new(&bare_url(url))?;
+        Ok(Some(management.with_url_file(self.management_url_file.clone())))
     }
 }

@@ -1,4 +1,4 @@
-//! Parser of the command line and of the environment variables that stand in for flags. It wraps clap to add three
+//! Parser of the command line and of the environment variables that replace flags. It wraps clap to add three
 //! things: values of variables are trimmed, errors name the variable and hide passwords, and secrets that were passed
 //! as flags are reported. An argument counts as a secret if it has `hide_env_values`.
 
@@ -22,24 +22,24 @@ use crate::output::{print_error, print_json_lines};
 pub(crate) fn parse_command_line<T: CommandFactory + FromArgMatches>() -> CommandLine<T> {
     let arguments: Vec<OsString> = std::env::args_os().collect();
     parse(&arguments).unwrap_or_else(|error| {
-        // Help is no error, and goes to standard output.
+        // clap reports `--help` as an error that goes to standard output. Help is never printed as JSON.
         if !error.use_stderr() || !wants_json(&arguments, var_os(OVERDUE_LOG_FORMAT.name)) {
             error.exit();
         }
+
         print_json_lines();
         print_error(&message_of(&error));
         std::process::exit(error.exit_code())
     })
 }
 
-/// Parses settings from these flags and the defaults alone, without the variables.
+/// Parses settings from these flags and the defaults only, ignoring the environment.
 pub(crate) fn parse_flags<T: Args>(flags: Vec<OsString>) -> Result<T, Error> {
-    let command = T::augment_args(Command::new("settings").no_binary_name(true));
-    T::from_arg_matches(
-        &command
-            .mut_args(|argument| argument.env(Resettable::Reset))
-            .try_get_matches_from(flags)?,
-    )
+    let matches = T::augment_args(Command::new("settings").no_binary_name(true))
+        .mut_args(|argument| argument.env(Resettable::Reset))
+        .try_get_matches_from(flags)?;
+
+    T::from_arg_matches(&matches)
 }
 
 /// Parses settings from these variables instead of those of the process.
@@ -47,7 +47,8 @@ pub(crate) fn from_variables<T: Args>(variables: &BTreeMap<String, String>) -> R
     let mut command = T::augment_args(Command::new("settings"));
     command.build();
 
-    let (mut flags, mut sources) = (Vec::new(), Vec::new());
+    let mut flags = Vec::new();
+    let mut sources = Vec::new();
     for argument in command.get_arguments() {
         if let Some((name, value)) = env::name_of(argument).and_then(|name| variables.get_key_value(name)) {
             let value = if argument.is_hide_env_values_set() {
@@ -56,7 +57,10 @@ pub(crate) fn from_variables<T: Args>(variables: &BTreeMap<String, String>) -> R
                 trimmed(argument, value)
             };
             flags.push(format!("--{}={value}", argument.get_long().unwrap_or_default()).into());
-            sources.push((argument.to_string(), name.clone()));
+            sources.push(VariableSource {
+                argument: argument.to_string(),
+                variable: name.clone(),
+            });
         }
     }
 
@@ -82,15 +86,19 @@ pub(crate) fn defaults<T: Args>() -> Result<T, Failure> {
 /// arguments for `--log-format`, because clap has rejected them. `variable` is the value of `OVERDUE_LOG_FORMAT`.
 fn wants_json(arguments: &[OsString], variable: Option<OsString>) -> bool {
     let texts: Vec<_> = arguments.iter().map(|argument| argument.to_string_lossy()).collect();
-    let flag = texts
-        .iter()
-        .enumerate()
-        .find_map(|(position, text)| match text.strip_prefix("--log-format")? {
-            "" => texts.get(position + 1).map(|value| value.as_ref()),
-            value => value.strip_prefix('='),
-        });
-    let variable = variable.unwrap_or_default();
-    flag.unwrap_or(bare(&variable.to_string_lossy())) == "json"
+
+    for (position, text) in texts.iter().enumerate() {
+        if let Some(value) = text.strip_prefix("--log-format=") {
+            return value == "json";
+        }
+        if text == "--log-format"
+            && let Some(value) = texts.get(position + 1)
+        {
+            return value == "json";
+        }
+    }
+
+    variable.is_some_and(|value| bare(&value.to_string_lossy()) == "json")
 }
 
 /// Parsed command line.
@@ -107,45 +115,54 @@ fn parse<T: CommandFactory + FromArgMatches>(arguments: &[OsString]) -> Result<C
     let mut original = T::command();
     // clap completes the names of values only when the command is built, and errors use those names.
     original.build();
-    let from_variables = arguments_from_variables(&original, arguments);
+    let sources = variable_sources(&original, arguments);
+    let explain = |error| with_variable(error, &sources);
+
     let mut command = with_trimmed_variables(T::command(), &|name| var_os(name));
     command.build();
-    let matches = command.try_get_matches_from_mut(arguments);
-    let parsed = matches.and_then(|matches| {
-        let exposed_flags = exposed_flags(&command, &matches);
-        Ok(CommandLine {
-            settings: T::from_arg_matches(&matches)?,
-            exposed_flags,
-            definition: original,
-            matches,
-        })
-    });
-    parsed.map_err(|error| with_variable(error, &from_variables))
+
+    let matches = command.try_get_matches_from_mut(arguments).map_err(explain)?;
+    Ok(CommandLine {
+        exposed_flags: exposed_flags(&command, &matches),
+        settings: T::from_arg_matches(&matches).map_err(explain)?,
+        definition: original,
+        matches,
+    })
 }
 
-/// Returns the flags on the command line that hold a secret. A URL is a secret if it has a password.
+/// Returns the flags on the command line that contain a secret.
 fn exposed_flags(command: &Command, matches: &ArgMatches) -> Vec<String> {
-    let is_secret = |value: &OsStr| match value.to_string_lossy().parse::<Url>() {
-        Ok(url) if url.has_host() => url.password().is_some(),
-        _ => true,
-    };
-    let is_exposed = |argument: &&Arg| {
-        let id = argument.get_id().as_str();
-        argument.is_hide_env_values_set()
-            && matches.value_source(id) == Some(ValueSource::CommandLine)
-            && matches.get_raw(id).is_some_and(|mut values| values.any(is_secret))
-    };
-    let flag = |argument: &Arg| format!("--{}", argument.get_long().unwrap_or_default());
-    let mut found: Vec<String> = command.get_arguments().filter(is_exposed).map(flag).collect();
+    let mut flags: Vec<String> = command
+        .get_arguments()
+        .filter(|argument| is_exposed(argument, matches))
+        .map(|argument| format!("--{}", argument.get_long().unwrap_or_default()))
+        .collect();
+
     if let Some((name, matches)) = matches.subcommand()
         && let Some(command) = command.find_subcommand(name)
     {
-        found.extend(exposed_flags(command, matches));
+        flags.extend(exposed_flags(command, matches));
     }
-    found
+    flags
 }
 
-/// Treats empty variables as unset, and removes line ends, blanks and quotes around the values of the others, because
+fn is_exposed(argument: &Arg, matches: &ArgMatches) -> bool {
+    let id = argument.get_id().as_str();
+
+    argument.is_hide_env_values_set()
+        && matches.value_source(id) == Some(ValueSource::CommandLine)
+        && matches.get_raw(id).is_some_and(|mut values| values.any(is_secret))
+}
+
+/// Returns true unless the value is a URL without a password.
+fn is_secret(value: &OsStr) -> bool {
+    match value.to_string_lossy().parse::<Url>() {
+        Ok(url) if url.has_host() => url.password().is_some(),
+        _ => true,
+    }
+}
+
+/// Treats empty variables as unset, and removes whitespace and quotes around the values of the others, because
 /// `.env` files and Kubernetes secrets often add them. Values of secret arguments stay unchanged. `variable` reads the
 /// environment.
 fn with_trimmed_variables(command: Command, variable: &dyn Fn(&OsStr) -> Option<OsString>) -> Command {
@@ -162,16 +179,17 @@ fn with_trimmed_variables(command: Command, variable: &dyn Fn(&OsStr) -> Option<
             argument
         } else {
             // clap would read the untrimmed variable, so the variable is detached and the trimmed value becomes the
-            // default. A default must be a static text; leaking it is harmless, because the process parses its command
+            // default. A default must be `'static`; leaking it is harmless, because the process parses its command
             // line only once.
             let trimmed: &'static str = trimmed.leak();
             argument.env(Resettable::Reset).required(false).default_value(trimmed)
         }
     });
+
     command.mut_subcommands(|command| with_trimmed_variables(command, variable))
 }
 
-/// Removes line ends, blanks and quotes around a value, and around each entry of a list.
+/// Removes whitespace and quotes around a value, and around each entry of a list.
 fn trimmed(argument: &Arg, text: &str) -> String {
     match argument.get_value_delimiter() {
         Some(delimiter) => bare(text)
@@ -183,42 +201,60 @@ fn trimmed(argument: &Arg, text: &str) -> String {
     }
 }
 
-/// Returns a pair for each argument whose value comes from a variable: the argument as clap writes it in errors
-/// (`--listen <ADDRESS:PORT>`), and the name of the variable.
-fn arguments_from_variables(command: &Command, arguments: &[OsString]) -> Vec<(String, String)> {
-    let is_on_command_line = |argument: &Arg| {
-        let flag = |text: &OsString| text.to_string_lossy().split('=').next().map(str::to_owned);
-        argument
-            .get_long()
-            .is_some_and(|long| arguments.iter().any(|text| flag(text) == Some(format!("--{long}"))))
+/// An argument whose value comes from an environment variable.
+struct VariableSource {
+    /// The argument as clap writes it in errors, such as `--listen <ADDRESS:PORT>`.
+    argument: String,
+    variable: String,
+}
+
+fn variable_sources(command: &Command, arguments: &[OsString]) -> Vec<VariableSource> {
+    let mut sources = Vec::new();
+
+    for argument in command.get_arguments() {
+        if let Some(name) = env::name_of(argument)
+            && var_os(name).is_some()
+            && !is_on_command_line(argument, arguments)
+        {
+            sources.push(VariableSource {
+                argument: argument.to_string(),
+                variable: name.to_owned(),
+            });
+        }
+    }
+
+    for subcommand in command.get_subcommands() {
+        sources.extend(variable_sources(subcommand, arguments));
+    }
+    sources
+}
+
+fn is_on_command_line(argument: &Arg, arguments: &[OsString]) -> bool {
+    let Some(long) = argument.get_long() else {
+        return false;
     };
-    let from_variable = |argument: &Arg| {
-        let name = argument.get_env().filter(|name| var_os(name).is_some())?;
-        (!is_on_command_line(argument)).then(|| (argument.to_string(), name.to_string_lossy().into_owned()))
-    };
-    let mut found: Vec<(String, String)> = command.get_arguments().filter_map(from_variable).collect();
-    found.extend(
-        command
-            .get_subcommands()
-            .flat_map(|command| arguments_from_variables(command, arguments)),
-    );
-    found
+
+    let flag = format!("--{long}");
+    arguments
+        .iter()
+        .any(|text| text.to_string_lossy().split('=').next() == Some(flag.as_str()))
 }
 
 /// Adds the name of the variable from which an invalid value came, and hides passwords.
-fn with_variable(mut error: Error, from_variables: &[(String, String)]) -> Error {
+fn with_variable(mut error: Error, sources: &[VariableSource]) -> Error {
     // An invalid URL may contain a password.
     if let Some(ContextValue::String(value)) = error.get(ContextKind::InvalidValue)
         && let Some((scheme, rest)) = value.split_once("://")
         && let Some((_, host)) = rest.rsplit_once('@')
     {
-        let shown = format!("{scheme}://…@{host}");
-        error.insert(ContextKind::InvalidValue, ContextValue::String(shown));
+        let redacted = format!("{scheme}://…@{host}");
+        error.insert(ContextKind::InvalidValue, ContextValue::String(redacted));
     }
+
     let Some(ContextValue::String(argument)) = error.get(ContextKind::InvalidArg) else {
         return error;
     };
-    if let Some((_, variable)) = from_variables.iter().find(|(spelling, _)| spelling == argument) {
+    if let Some(VariableSource { variable, .. }) = sources.iter().find(|source| source.argument == *argument) {
         let tip: StyledStr = format!("the value comes from the variable {variable}").into();
         error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip]));
     }
@@ -233,65 +269,79 @@ mod tests {
 
     /// Returns the ID and the variable of each argument that holds no secret.
     fn variables(command: &Command) -> Vec<(String, String)> {
-        let of = |argument: &Arg| {
-            let name = argument.get_env().filter(|_| !argument.is_hide_env_values_set())?;
-            Some((argument.get_id().to_string(), name.to_string_lossy().into_owned()))
-        };
-        let own: Vec<_> = command.get_arguments().filter_map(of).collect();
-        own.into_iter()
+        command
+            .get_arguments()
+            .filter(|argument| !argument.is_hide_env_values_set())
+            .filter_map(|argument| Some((argument.get_id().to_string(), env::name_of(argument)?.to_owned())))
             .chain(command.get_subcommands().flat_map(variables))
             .collect()
     }
 
     fn default_of(command: &Command, id: &str) -> Option<OsString> {
-        let own = command.get_arguments().find(|argument| argument.get_id() == id);
-        let value = |argument: &Arg| Some(argument.get_default_values().first()?.to_os_string());
-        own.and_then(value)
+        command
+            .get_arguments()
+            .find(|argument| argument.get_id() == id)
+            .and_then(|argument| argument.get_default_values().first())
+            .map(|value| value.to_os_string())
             .or_else(|| command.get_subcommands().find_map(|command| default_of(command, id)))
     }
 
+    fn command_with_variable(name: &str, value: &str) -> Command {
+        with_trimmed_variables(Cli::command(), &|variable| (variable == name).then(|| value.into()))
+    }
+
     #[test]
-    fn a_value_that_is_required_may_come_from_a_variable_in_quotes() {
-        let listen = |name: &OsStr| (name == "OVERDUE_LISTEN").then(|| "\"127.0.0.1:8080\"\n".into());
-        let command = with_trimmed_variables(Cli::command(), &listen);
+    fn quoted_variable_satisfies_a_required_argument() {
+        let command = command_with_variable("OVERDUE_LISTEN", "\"127.0.0.1:8080\"\n");
+
         command.try_get_matches_from(["overdue", "healthcheck"]).unwrap();
         assert!(Cli::command().try_get_matches_from(["overdue", "healthcheck"]).is_err());
     }
 
     #[test]
-    fn the_format_of_errors_is_known_from_arguments_that_cannot_be_parsed() {
+    fn log_format_is_detected_in_an_invalid_command_line() {
         let wants = |arguments: &[&str], variable: Option<&str>| {
             wants_json(
                 &arguments.iter().map(OsString::from).collect::<Vec<_>>(),
                 variable.map(OsString::from),
             )
         };
+
         assert!(wants(&["overdue", "run", "--wrong"], Some(" \"json\"\n")));
-        assert!(wants(&["overdue", "--log-format", "json", "ru"], None) && wants(&["--log-format=json"], Some("text")));
-        assert!(!wants(&["overdue", "run"], None) && !wants(&["--log-format", "text"], Some("json")));
+        assert!(wants(&["overdue", "--log-format", "json", "ru"], None));
+        assert!(wants(&["--log-format=json"], Some("text")));
+
+        assert!(!wants(&["overdue", "run"], None));
+        assert!(!wants(&["--log-format", "text"], Some("json")));
         assert!(!wants(&["overdue", "--log-format"], None));
     }
 
     #[test]
-    fn lists_may_have_blanks_and_errors_hide_passwords() {
-        let given =
-            |name: &'static str, value: &'static str| move |variable: &OsStr| (variable == name).then(|| value.into());
-        let only = with_trimmed_variables(Cli::command(), &given("OVERDUE_ONLY", "relay, worker"));
-        let matches = only.try_get_matches_from(["overdue", "run"]).unwrap();
-        assert_eq!(matches.subcommand().unwrap().1.get_raw("only").unwrap().count(), 2);
-        let error =
-            Cli::command().try_get_matches_from(["overdue", "run", "--shop-url", "http://shop:secret@shop:19x"]);
-        let error = with_variable(error.unwrap_err(), &[]).to_string();
-        assert!(
-            error.contains("http://…@shop:19x") && !error.contains("secret"),
-            "{error}"
-        );
+    fn list_entries_may_have_spaces_around_them() {
+        let command = command_with_variable("OVERDUE_ONLY", "relay, worker");
+
+        let matches = command.try_get_matches_from(["overdue", "run"]).unwrap();
+
+        let run = matches.subcommand_matches("run").unwrap();
+        assert_eq!(run.get_raw("only").unwrap().count(), 2);
     }
 
     #[test]
-    fn blanks_quotes_and_line_ends_around_values_are_removed_in_every_variable() {
+    fn errors_hide_passwords_in_urls() {
+        let arguments = ["overdue", "run", "--shop-url", "http://shop:secret@shop:19x"];
+        let error = Cli::command().try_get_matches_from(arguments).unwrap_err();
+
+        let message = with_variable(error, &[]).to_string();
+
+        assert!(message.contains("http://…@shop:19x"), "{message}");
+        assert!(!message.contains("secret"), "{message}");
+    }
+
+    #[test]
+    fn whitespace_and_quotes_are_trimmed_from_every_variable() {
         let all = variables(&Cli::command());
         assert!(all.len() > 40, "{all:?}");
+
         for (text, bare) in [
             ("value\n", "value"),
             (" value ", "value"),
@@ -299,6 +349,7 @@ mod tests {
             ("'value'\r\n", "value"),
         ] {
             let command = with_trimmed_variables(Cli::command(), &|_| Some(text.into()));
+
             for (id, name) in &all {
                 assert_eq!(default_of(&command, id), Some(bare.into()), "{name}={text:?}");
             }

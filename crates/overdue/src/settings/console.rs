@@ -26,6 +26,7 @@ impl ConsoleSettings {
             Some(file) => Users::read(file).map_err(invalid).map_err(Failure::settings)?,
             None => Users::none(),
         };
+
         Ok(Access::new(users, self.console_trust_header.clone()))
     }
 }
@@ -35,21 +36,22 @@ fn trusted_proxy(text: &str) -> Result<TrustedProxy, String> {
     let (header, addresses) = text
         .split_once('=')
         .ok_or("use the form HEADER=ADDRESS,..., such as X-Forwarded-User=10.0.0.5")?;
+
     let header = header
         .trim()
         .parse()
         .map_err(|_| format!("{header:?} is not a valid header name"))?;
-    let address = |text: &str| {
-        let address: IpAddr = text
-            .trim()
-            .parse()
-            .map_err(|_| format!("{text:?} is not an IP address"))?;
-        Ok(address.to_canonical())
-    };
-    Ok(TrustedProxy {
-        header,
-        addresses: addresses.split(',').map(address).collect::<Result<_, String>>()?,
-    })
+    let addresses = addresses.split(',').map(ip_address).collect::<Result<_, _>>()?;
+
+    Ok(TrustedProxy { header, addresses })
+}
+
+fn ip_address(text: &str) -> Result<IpAddr, String> {
+    let address: IpAddr = text
+        .trim()
+        .parse()
+        .map_err(|_| format!("{text:?} is not an IP address"))?;
+    Ok(address.to_canonical())
 }
 
 #[cfg(test)]
@@ -58,12 +60,17 @@ mod tests {
 
     #[test]
     fn a_trusted_proxy_is_a_header_and_addresses() {
-        let both = trusted_proxy("X-Forwarded-User=10.0.0.5, ::ffff:10.0.0.6").unwrap();
-        assert_eq!(both.header, "x-forwarded-user");
+        let proxy = trusted_proxy("X-Forwarded-User=10.0.0.5, ::ffff:10.0.0.6").unwrap();
+
+        assert_eq!(proxy.header, "x-forwarded-user");
         assert_eq!(
-            both.addresses,
+            proxy.addresses,
             ["10.0.0.5".parse::<IpAddr>().unwrap(), "10.0.0.6".parse().unwrap()]
         );
+    }
+
+    #[test]
+    fn malformed_trusted_proxy_is_rejected() {
         for bad in [
             "X-User",
             "=10.0.0.5",

@@ -24,7 +24,7 @@ pub(crate) struct DatabaseSettings {
 }
 
 impl DatabaseSettings {
-    /// Replaces the URL by that of a private server.
+    /// Replaces the URL with that of a private server.
     pub(crate) fn set_url(&mut self, url: String) {
         self.database_url = Some(url.into());
         self.database_url_file = None;
@@ -58,9 +58,11 @@ impl DatabaseSettings {
     }
 
     pub(crate) fn url(&self) -> Result<DatabaseUrl, Failure> {
-        let url = self.url_text()?;
-        let needed =
-            || Failure::settings("this command needs --database-url (OVERDUE_DATABASE_URL)").with_advice(URL_ADVICE);
-        Ok(DatabaseUrl::parse(&url.ok_or_else(needed)?)?.kept_in(self.database_url_file.clone()))
+        let Some(url) = self.url_text()? else {
+            let message = "this command needs --database-url (OVERDUE_DATABASE_URL)";
+            return Err(Failure::settings(message).with_advice(URL_ADVICE));
+        };
+
+        Ok(DatabaseUrl::parse(&url)?.kept_in(self.database_url_file.clone()))
     }
 }

@@ -46,5 +46,6 @@ pub(crate) fn up_to_a_day(text: &str) -> Result<HumanDuration, String> {
 }
 
 pub(crate) fn positive_up_to_a_day(text: &str) -> Result<HumanDuration, String> {
-    positive(text).and_then(|_| up_to_a_day(text))
+    positive(text)?;
+    up_to_a_day(text)
 }

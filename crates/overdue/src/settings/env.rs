@@ -10,7 +10,7 @@ use std::path::PathBuf;
 use clap::Arg;
 use support::text;
 
-/// Environment variable that stands in for a flag.
+/// Environment variable that can be used instead of a flag.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Variable {
     pub(crate) name: &'static str,
@@ -38,10 +38,10 @@ variables! {
     OVERDUE_AMQP_URL,
     /// File with the URL of RabbitMQ.
     OVERDUE_AMQP_URL_FILE,
-    /// File with certificates (PEM) of authorities that may sign the broker's certificate, in addition to those of the
+    /// File with CA certificates (PEM) that may sign the broker's certificate, in addition to those of the
     /// system. `--ca-file` applies to all servers, so `--help` hides this setting.
     OVERDUE_AMQP_CA_FILE,
-    /// Field that contains the order ID, if your services publish JSON objects of their own: a name (`orderId`) or a
+    /// Field that contains the order ID, if your services publish custom JSON objects: a name (`orderId`) or a
     /// JSON pointer (`/data/orderId`); commas separate several.
     OVERDUE_ORDER_ID_FIELD,
     /// URL of RabbitMQ's management API (http or https), which reports bindings, policies, version, alarms and queue
@@ -49,7 +49,7 @@ variables! {
     OVERDUE_MANAGEMENT_URL,
     /// File with the URL of RabbitMQ's management API.
     OVERDUE_MANAGEMENT_URL_FILE,
-    /// File with certificates (PEM) of authorities that may sign the certificates of servers, in addition to those of
+    /// File with CA certificates (PEM) that may sign the certificates of servers, in addition to those of
     /// the system: for all calls over HTTPS, and for RabbitMQ.
     OVERDUE_CA_FILE,
 }
@@ -86,7 +86,7 @@ variables! {
 // Orders and timers
 variables! {
     /// Payment timeouts of the shop. Each gets a lane in addition to the standard ones (1s 5s 30s 2m 10m 15m 30m 2h 12h
-    /// 1d). Must be the same for `topology` and for every role. If the list begins with `few`, Overdue uses no lanes
+    /// 1d). Must be the same for `topology` and for every role. If the list starts with `few`, Overdue uses no lanes
     /// but these, for a RabbitMQ that allows few queues.
     OVERDUE_PAYMENT_TIMEOUTS,
     /// Number of queues over which each lane and each due queue is spread, so that the nodes of a cluster share the
@@ -114,7 +114,7 @@ variables! {
     OVERDUE_KEEP_ORDERS,
     /// Sweep: time after which timers that fired or were cancelled are deleted.
     OVERDUE_KEEP_TIMERS,
-    /// Kinds of timers that are allowed; default: all. Other timers are refused, and parked if they are due. Must be
+    /// Kinds of timers that are allowed; default: all. Other timers are rejected, and parked if they are due. Must be
     /// the same for every process.
     OVERDUE_TIMER_KINDS,
     /// TOML file with the endpoints of webhooks (docs/webhooks.md). Must be the same for every process with the role
@@ -302,11 +302,13 @@ pub(crate) fn ignored() -> impl Iterator<Item = &'static str> {
 
 /// Returns the variables of this process that are set.
 pub(crate) fn current() -> BTreeMap<String, String> {
-    let all = std::env::vars_os().map(|(name, value)| (name.display().to_string(), value.display().to_string()));
-    all.filter(|(_, value)| is_set(value)).collect()
+    std::env::vars_os()
+        .map(|(name, value)| (name.display().to_string(), value.display().to_string()))
+        .filter(|(_, value)| is_set(value))
+        .collect()
 }
 
-/// Returns false for an empty value or a pair of quotes. Blanks count as set, so that an error names the variable.
+/// Returns false for an empty value or a pair of quotes. Whitespace counts as set, so that an error names the variable.
 pub(crate) fn is_set(value: &str) -> bool {
     if value.trim().is_empty() {
         !value.is_empty()
@@ -332,8 +334,10 @@ pub(crate) fn is_path(argument: &Arg) -> bool {
 
 /// Returns the paths in the value of such an argument.
 pub(crate) fn paths_in(argument: &Arg, value: &str) -> Vec<PathBuf> {
-    let parts = value.split(|character| Some(character) == argument.get_value_delimiter());
-    parts.map(|path| text::bare(path).into()).collect()
+    value
+        .split(|character| Some(character) == argument.get_value_delimiter())
+        .map(|path| text::bare(path).into())
+        .collect()
 }
 
 /// Extension of clap that allows `#[arg(variable = …)]`.

@@ -139,6 +139,7 @@ impl WeChatSettings {
     pub(crate) fn is_set(&self) -> bool {
         let ids = [&self.wechat_mchid, &self.wechat_appid, &self.wechat_serial_no];
         let has_key = self.wechat_api_v2_key.is_some() || self.wechat_api_v3_key.is_some();
+
         has_key || ids.into_iter().any(Option::is_some) || self.files().next().is_some()
     }
 
@@ -297,6 +298,7 @@ impl AccountSettings {
             .http_gateway_secret_file
             .iter()
             .chain(&http.http_gateway_old_secret_file);
+
         wechat
             .files()
             .chain(alipay.files())

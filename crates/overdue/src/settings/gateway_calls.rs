@@ -61,31 +61,33 @@ impl CallSettings {
     /// Returns the settings with which the worker calls the gateways.
     pub(crate) fn worker_settings(&self) -> Result<worker::GatewaySettings, Failure> {
         let defaults = defaults();
-        let or = |value: Option<HumanDuration>, default: Duration| value.map_or(default, |value| value.0);
+        let or_default = |value: Option<HumanDuration>, default: Duration| value.map_or(default, |value| value.0);
+
         let back_off = Policy {
-            initial: or(self.gateway_back_off_initial, defaults.back_off.initial),
-            max: or(self.gateway_back_off_max, defaults.back_off.max),
+            initial: or_default(self.gateway_back_off_initial, defaults.back_off.initial),
+            max: or_default(self.gateway_back_off_max, defaults.back_off.max),
         };
         if back_off.initial > back_off.max {
             let advice = "--gateway-back-off-initial must not exceed --gateway-back-off-max";
             return Err(Failure::settings(advice));
         }
+
         Ok(worker::GatewaySettings {
             calls_in_flight_max: self.gateway_calls_in_flight_max.into(),
             calls_per_second_max: NonZeroU32::new(self.gateway_calls_per_second_max),
             call_timeout: self.gateway_call_timeout.0,
             rules: CloseRules {
-                user_paying_wait: or(self.gateway_user_paying_wait, defaults.rules.user_paying_wait),
-                not_found_gap: or(self.gateway_not_found_gap, defaults.rules.not_found_gap),
-                denied_for: or(self.gateway_denied_for, defaults.rules.denied_for),
-                payable_for: or(self.gateway_payable_for, defaults.rules.payable_for),
+                user_paying_wait: or_default(self.gateway_user_paying_wait, defaults.rules.user_paying_wait),
+                not_found_gap: or_default(self.gateway_not_found_gap, defaults.rules.not_found_gap),
+                denied_for: or_default(self.gateway_denied_for, defaults.rules.denied_for),
+                payable_for: or_default(self.gateway_payable_for, defaults.rules.payable_for),
                 ..defaults.rules
             },
             back_off,
             attempts_max: self.gateway_attempts_max.unwrap_or(defaults.attempts_max),
-            later_max: or(self.gateway_later_max, defaults.later_max),
-            unavailable_delay: or(self.gateway_hold, defaults.unavailable_delay),
-            refund_age_max: or(self.gateway_refund_age_max, defaults.refund_age_max),
+            later_max: or_default(self.gateway_later_max, defaults.later_max),
+            unavailable_delay: or_default(self.gateway_hold, defaults.unavailable_delay),
+            refund_age_max: or_default(self.gateway_refund_age_max, defaults.refund_age_max),
             look_again_after: self.gateway_look_again_after.0,
             ..defaults
         })
@@ -104,7 +106,7 @@ fn calls_per_second_max() -> u32 {
     defaults().calls_per_second_max.map_or(0, NonZeroU32::get)
 }
 
-/// Parses the timeout of a call. The limit is a minute, because a call without an answer delays other orders for that
+/// Parses the timeout of a call. The limit is a minute, because a call without a response delays other orders for that
 /// long.
 pub(super) fn call_timeout(text: &str) -> Result<HumanDuration, String> {
     let duration = positive(text)?;

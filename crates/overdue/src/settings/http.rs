@@ -17,7 +17,7 @@ use crate::failure::Failure;
 pub(crate) struct HttpSettings {
     #[arg(long, variable = env::OVERDUE_LISTEN, value_parser = address, value_name = "ADDRESS:PORT")]
     pub(crate) listen: Option<SocketAddr>,
-    /// Permission to use another port if that of `listen` is in use.
+    /// True if another port may be used when that of `listen` is taken.
     #[arg(skip)]
     pub(crate) allows_other_port: bool,
     #[arg(long, variable = env::OVERDUE_API_TOKEN, hide_env_values = true, value_name = "TOKEN")]
@@ -56,25 +56,33 @@ impl HttpSettings {
 
     pub(crate) fn token(&self) -> Result<Option<Token>, Failure> {
         let variables = [env::OVERDUE_API_TOKEN, env::OVERDUE_API_TOKEN_FILE];
-        let token = value_or_file(&self.api_token, &self.api_token_file, variables)?;
-        let bad = |error| Failure::settings(format!("the bearer token (OVERDUE_API_TOKEN) {error}"));
-        let token = token.as_ref().map(Token::new).transpose().map_err(bad)?;
-        Ok(token.map(|token| token.kept_in(self.api_token_file.clone())))
+        let Some(secret) = value_or_file(&self.api_token, &self.api_token_file, variables)? else {
+            return Ok(None);
+        };
+
+        let token = Token::new(&secret)
+            .map_err(|error| Failure::settings(format!("the bearer token (OVERDUE_API_TOKEN) {error}")))?;
+        Ok(Some(token.kept_in(self.api_token_file.clone())))
     }
 
     pub(crate) fn read_database(&self) -> Result<Option<DatabaseUrl>, Failure> {
         let variables = [env::OVERDUE_READ_DATABASE_URL, env::OVERDUE_READ_DATABASE_URL_FILE];
-        let url = value_or_file(&self.read_database_url, &self.read_database_url_file, variables)?.map(bare_url);
-        url.map(|url| Ok(DatabaseUrl::parse(&url)?.kept_in(self.read_database_url_file.clone())))
-            .transpose()
+        let Some(url) = value_or_file(&self.read_database_url, &self.read_database_url_file, variables)? else {
+            return Ok(None);
+        };
+
+        let url = DatabaseUrl::parse(&bare_url(url))?;
+        Ok(Some(url.kept_in(self.read_database_url_file.clone())))
     }
 }
 
 /// Parses the address at which HTTP is served. `localhost` means 127.0.0.1.
 pub(crate) fn address(text: &str) -> Result<SocketAddr, String> {
-    let text = text
-        .strip_prefix("localhost:")
-        .map_or_else(|| text.to_owned(), |port| format!("127.0.0.1:{port}"));
+    let text = match text.strip_prefix("localhost:") {
+        Some(port) => format!("127.0.0.1:{port}"),
+        None => text.to_owned(),
+    };
+
     let advice = "write an IP address and a port, such as 127.0.0.1:8080, or 0.0.0.0:8080 for all addresses";
     text.parse().map_err(|_| advice.to_owned())
 }

@@ -43,8 +43,9 @@ impl LaneSettings {
         };
         let timeouts: Vec<Lane> = self.payment_timeouts.iter().filter_map(lane).collect();
         let lanes = Lanes::standard(&timeouts).sharded(self.shards);
-        let few: Vec<Lane> = lanes.foreign().collect();
+
         if self.payment_timeouts.contains(&PaymentTimeout::FewLanes) {
+            let few: Vec<Lane> = lanes.foreign().collect();
             lanes.with_ours(few)
         } else {
             lanes
@@ -71,19 +72,24 @@ fn shards(text: &str) -> Result<Shards, String> {
 mod tests {
     use super::*;
 
-    #[test]
-    fn few_leaves_out_the_lanes_that_only_overdue_uses() {
-        let lanes = |texts: &[&str]| {
-            let payment_timeouts = texts.iter().map(|text| timeout(text).unwrap()).collect();
-            LaneSettings {
-                payment_timeouts,
-                shards: Shards::ONE,
-            }
-            .lanes()
+    fn lanes(timeouts: &[&str]) -> Lanes {
+        let settings = LaneSettings {
+            payment_timeouts: timeouts.iter().map(|text| timeout(text).unwrap()).collect(),
+            shards: Shards::ONE,
         };
-        let (few, all) = (lanes(&["few", "45m"]), lanes(&["45m"]));
+        settings.lanes()
+    }
+
+    #[test]
+    fn few_omits_the_lanes_that_only_overdue_uses() {
+        let few = lanes(&["few", "45m"]);
+        let all = lanes(&["45m"]);
+
         assert!(few.foreign().eq(all.foreign()), "services publish to the same lanes");
-        assert!(few.ours().eq(few.foreign()) && few.ours().any(|lane| lane.to_string() == "45m"));
-        assert_eq!((all.ours().count(), few.ours().count()), (34, 11));
+        assert!(few.ours().eq(few.foreign()));
+        assert!(few.ours().any(|lane| lane.to_string() == "45m"));
+
+        assert_eq!(all.ours().count(), 34);
+        assert_eq!(few.ours().count(), 11, "ten standard lanes, and 45m");
     }
 }

@@ -36,10 +36,9 @@ impl LatePaymentSettings {
 
 impl std::fmt::Display for LatePaymentSettings {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let (treatment, within) = (
-            self.late_payments,
-            self.late_payments_within.to_string().replace(' ', ""),
-        );
+        let treatment = self.late_payments;
+        let within = self.late_payments_within.to_string().replace(' ', "");
+
         write!(
             f,
             "OVERDUE_LATE_PAYMENTS={treatment} OVERDUE_LATE_PAYMENTS_WITHIN={within}"
@@ -54,8 +53,7 @@ pub(crate) fn grace(text: &str) -> Result<HumanDuration, String> {
     if time > Duration::from_hours(24 * 366) {
         return Err("must not exceed a year, after which gateways do not refund".to_owned());
     }
-    Ok(HumanDuration(Duration::new(
-        time.as_secs(),
-        time.subsec_millis() * 1_000_000,
-    )))
+
+    let truncated = Duration::from_secs(time.as_secs()) + Duration::from_millis(time.subsec_millis().into());
+    Ok(HumanDuration(truncated))
 }

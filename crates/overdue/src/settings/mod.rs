@@ -1,9 +1,9 @@
 //! Command-line flags and environment variables, with a file for each part of the program. `#[arg(variable = …)]` ties
-//! a flag to its variable in `env.rs`, which also has its help text. A default stands at its flag, or comes from the
+//! a flag to its variable in `env.rs`, which also has its help text. A default is set at its flag, or comes from the
 //! crate that uses the setting.
 
-mod authorities;
 mod broker;
+mod ca_certificates;
 mod command_line;
 mod console;
 mod database;
@@ -29,8 +29,8 @@ mod shop_database;
 mod timers;
 mod webhooks;
 
-pub(crate) use self::authorities::AuthoritySettings;
 pub(crate) use self::broker::{BrokerSettings, ManagementSettings};
+pub(crate) use self::ca_certificates::CaSettings;
 pub(crate) use self::command_line::{CommandLine, defaults, from_variables, parse_command_line};
 pub(crate) use self::console::ConsoleSettings;
 pub(crate) use self::database::DatabaseSettings;

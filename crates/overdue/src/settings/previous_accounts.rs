@@ -10,8 +10,8 @@ use super::command_line::parse_flags;
 use super::env::{PREFIX, PREVIOUS_PREFIX};
 use super::gateway_accounts::AccountSettings;
 
-/// Settings of the previous accounts. A trade that began under a previous account is queried with that account until
-/// the trade has ended.
+/// Settings of the previous accounts. A trade that was opened under a previous account is queried with that account
+/// until the trade is final.
 #[derive(Debug, Clone)]
 pub(crate) struct PreviousAccounts(pub(crate) AccountSettings);
 
@@ -28,18 +28,21 @@ fn previous_id(argument: &Arg) -> String {
     format!("previous_{}", argument.get_id())
 }
 
+/// Returns the `--previous-…` counterpart of an argument.
+fn previous_argument(argument: &Arg) -> Arg {
+    let flag = format!("previous-{}", argument.get_long().unwrap_or_default());
+    // Previous accounts are rare, so docs/payments.md describes these settings, and not the help text.
+    let renamed = argument.clone().id(previous_id(argument)).long(flag).hide(true);
+
+    match argument.get_env() {
+        Some(name) => renamed.env(with_previous_names(&name.to_string_lossy())),
+        None => renamed,
+    }
+}
+
 impl Args for PreviousAccounts {
     fn augment_args(command: Command) -> Command {
-        let previous = |argument: &Arg| {
-            let flag = format!("previous-{}", argument.get_long().unwrap_or_default());
-            // Previous accounts are rare, so docs/payments.md describes these settings, and not the help text.
-            let renamed = argument.clone().id(previous_id(argument)).long(flag).hide(true);
-            match argument.get_env() {
-                Some(name) => renamed.env(with_previous_names(&name.to_string_lossy())),
-                None => renamed,
-            }
-        };
-        command.args(account_arguments().get_arguments().map(previous))
+        command.args(account_arguments().get_arguments().map(previous_argument))
     }
 
     fn augment_args_for_update(command: Command) -> Command {
@@ -51,15 +54,16 @@ impl FromArgMatches for PreviousAccounts {
     /// Rebuilds the `--previous-…` values as flags without that prefix, and parses these with the parser of
     /// `AccountSettings`.
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, Error> {
-        let mut values: Vec<OsString> = Vec::new();
+        let mut flags: Vec<OsString> = Vec::new();
         for argument in account_arguments().get_arguments() {
             for value in matches.get_raw(&previous_id(argument)).into_iter().flatten() {
-                let mut text = OsString::from(format!("--{}=", argument.get_long().unwrap_or_default()));
-                text.push(value);
-                values.push(text);
+                let mut flag = OsString::from(format!("--{}=", argument.get_long().unwrap_or_default()));
+                flag.push(value);
+                flags.push(flag);
             }
         }
-        parse_flags(values).map(Self)
+
+        parse_flags(flags).map(Self)
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {
@@ -73,9 +77,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn previous_accounts_have_settings_of_their_own() {
+    fn previous_and_current_accounts_are_parsed_separately() {
         let command = PreviousAccounts::augment_args(AccountSettings::augment_args(Command::new("test")));
-        let given = [
+        let arguments = [
             "test",
             "--wechat-mchid",
             "new",
@@ -83,14 +87,14 @@ mod tests {
             "--previous-alipay-app-id",
             "1,2",
         ];
-        let matches = command.try_get_matches_from(given).unwrap();
+
+        let matches = command.try_get_matches_from(arguments).unwrap();
         let PreviousAccounts(previous) = PreviousAccounts::from_arg_matches(&matches).unwrap();
-        let present = AccountSettings::from_arg_matches(&matches).unwrap();
+        let current = AccountSettings::from_arg_matches(&matches).unwrap();
+
         assert_eq!(previous.wechat.wechat_mchid.as_deref(), Some("old"));
         assert_eq!(previous.alipay.alipay_app_id.as_deref(), Some("1,2"));
-        assert_eq!(
-            (present.wechat.wechat_mchid.as_deref(), present.alipay.alipay_app_id),
-            (Some("new"), None)
-        );
+        assert_eq!(current.wechat.wechat_mchid.as_deref(), Some("new"));
+        assert_eq!(current.alipay.alipay_app_id, None);
     }
 }

@@ -15,8 +15,8 @@ pub(crate) struct ReminderSettings {
 
 impl ReminderSettings {
     pub(crate) fn times(&self) -> Result<ReminderTimes, Failure> {
-        let times = ReminderTimes::new(self.remind_before.iter().map(|time| time.0));
-        times.map_err(|error| Failure::settings(format!("--remind-before (OVERDUE_REMIND_BEFORE): {error}")))
+        ReminderTimes::new(self.remind_before.iter().map(|time| time.0))
+            .map_err(|error| Failure::settings(format!("--remind-before (OVERDUE_REMIND_BEFORE): {error}")))
     }
 }
 
@@ -32,10 +32,11 @@ pub(crate) fn reminder_times(text: &str) -> Result<ReminderTimes, String> {
     if text.trim().eq_ignore_ascii_case("none") {
         return Ok(ReminderTimes::default());
     }
+
     let times = text
         .split(',')
         .map(|part| duration(part).map(|time| time.0))
-        .collect::<Result<Vec<_>, _>>();
-    let times = times.map_err(|error| format!("{error}; write `none`, or times such as `1h,10m`"))?;
+        .collect::<Result<Vec<_>, _>>()
+        .map_err(|error| format!("{error}; write `none`, or times such as `1h,10m`"))?;
     ReminderTimes::new(times).map_err(|error| error.to_string())
 }

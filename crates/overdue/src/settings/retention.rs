@@ -5,6 +5,9 @@ use clap::Args;
 use super::duration::{HumanDuration, duration};
 use super::env::{self, ArgExt as _};
 
+const RETENTION_MIN: Duration = Duration::from_hours(24);
+const RETENTION_MAX: Duration = Duration::from_hours(24 * 366 * 100);
+
 /// Retention of settled orders.
 #[derive(Debug, Clone, Copy, Args)]
 pub(crate) struct RetentionSettings {
@@ -17,8 +20,9 @@ pub(crate) struct RetentionSettings {
 fn retention(text: &str) -> Result<HumanDuration, String> {
     let advice = "write it like `90days`, `6months` or `2years`, or leave it unset to keep orders for ever";
     let time = duration(text).map_err(|error| format!("{error}; {advice}"))?;
-    match (Duration::from_hours(24)..=Duration::from_hours(24 * 366 * 100)).contains(&time.0) {
-        true => Ok(time),
-        false => Err(format!("must be from a day to 100 years; {advice}")),
+
+    if !(RETENTION_MIN..=RETENTION_MAX).contains(&time.0) {
+        return Err(format!("must be from a day to 100 years; {advice}"));
     }
+    Ok(time)
 }

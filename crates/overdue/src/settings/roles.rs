@@ -118,28 +118,30 @@ pub(crate) struct Tuning {
 impl RoleSettings {
     /// Checks the settings that depend on each other.
     pub(crate) fn check(&self) -> Result<(), Failure> {
-        let (lease, confirm) = (
-            HumanDuration(self.relay().lease),
-            HumanDuration(self.broker.confirm_timeout()),
-        );
+        let lease = HumanDuration(self.relay().lease);
+        let confirm = HumanDuration(self.broker.confirm_timeout());
         if lease.0 <= confirm.0 {
             return Err(Failure::settings(format!(
                 "--claim-lease ({lease}) must be longer than --confirm-timeout ({confirm}), otherwise two relays \
                  publish the same orders repeatedly"
             )));
         }
+
         let window = self.tuning.coalesce_window;
         if window.0 > Lanes::MARGIN {
             return Err(Failure::settings(format!(
-                "--coalesce-window ({window}) must not exceed {}, because orders are held in memory for that time",
+                "--coalesce-window ({window}) must not exceed {}, because orders are buffered in memory for that time",
                 HumanDuration(Lanes::MARGIN)
             )));
         }
-        self.reminders.times().map(drop)
+
+        self.reminders.times()?;
+        Ok(())
     }
 
     pub(crate) fn relay(&self) -> RelaySettings {
         let defaults = RelaySettings::default();
+
         RelaySettings {
             window: self.tuning.coalesce_window.0,
             event_source: self.tuning.event_source.clone(),
@@ -151,7 +153,9 @@ impl RoleSettings {
     }
 
     pub(crate) fn pipelines(&self) -> PipelineSettings {
-        let (tuning, defaults) = (&self.tuning, PipelineSettings::default());
+        let tuning = &self.tuning;
+        let defaults = PipelineSettings::default();
+
         PipelineSettings {
             pipelines: tuning.pipelines.into(),
             batch_orders_max: tuning
@@ -165,16 +169,10 @@ impl RoleSettings {
     }
 
     pub(crate) fn sweep(&self) -> SweepSettings {
-        let Tuning {
-            sweep_every,
-            sweep_grace,
-            ..
-        } = self.tuning;
-        let keep_timers = self.timers.keep_timers.0;
         SweepSettings {
-            every: sweep_every.0,
-            grace: sweep_grace.0,
-            keep_timers,
+            every: self.tuning.sweep_every.0,
+            grace: self.tuning.sweep_grace.0,
+            keep_timers: self.timers.keep_timers.0,
             ..SweepSettings::default()
         }
     }

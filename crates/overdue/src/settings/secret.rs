@@ -16,7 +16,7 @@ pub(super) const URL_ADVICE: &str = concat!(
     r#"To connect to a running `overdue dev`, run: eval "$(overdue dev env)""#,
 );
 
-/// Returns the secret, or the content of the file that holds it, without a final line end. The last argument has the
+/// Returns the secret, or the content of the file that holds it, without a trailing newline. The last argument has the
 /// variables of the secret and of its file, for error messages.
 pub(super) fn value_or_file(
     value: &Option<SecretString>,
@@ -33,7 +33,7 @@ pub(super) fn value_or_file(
     }
 }
 
-/// Returns the URL without blanks and quotes around it.
+/// Returns the URL without whitespace and quotes around it.
 pub(super) fn bare_url(url: SecretString) -> SecretString {
     text::bare(url.expose_secret()).into()
 }
@@ -42,7 +42,9 @@ fn read(name: Variable, file: &Path) -> Result<SecretString, Failure> {
     check_is_path(name, file)?;
 
     let unreadable = |reason: &str| Failure::settings(format!("{name}: cannot read {}: {reason}", file.display()));
-    match text::without_line_end(&text::read(file).map_err(|error| unreadable(&error.to_string()))?) {
+    let content = text::read(file).map_err(|error| unreadable(&error.to_string()))?;
+
+    match text::without_line_end(&content) {
         "" => Err(unreadable("the file is empty")),
         value => Ok(value.into()),
     }
@@ -56,17 +58,16 @@ mod tests {
     const TOKEN: [Variable; 2] = [env::OVERDUE_API_TOKEN, env::OVERDUE_API_TOKEN_FILE];
 
     fn value_from_file(content: &[u8]) -> Result<String, String> {
-        let file = std::env::temp_dir().join(format!("overdue-secret-{}-{}", std::process::id(), content.len()));
+        let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, content).unwrap();
-        let value = value_or_file(&None, &Some(file.clone()), TOKEN);
-        std::fs::remove_file(&file).unwrap();
-        value
+
+        value_or_file(&None, &Some(file.path().to_owned()), TOKEN)
             .map(|value| value.unwrap().expose_secret().to_owned())
             .map_err(|failure| failure.to_string())
     }
 
     #[test]
-    fn a_value_comes_from_a_file_without_its_line_end() {
+    fn trailing_newline_of_a_file_is_removed() {
         assert_eq!(value_from_file(b"secret").unwrap(), "secret");
         assert_eq!(value_from_file(b"secret\n").unwrap(), "secret");
         assert_eq!(value_from_file(b"secret\r\n").unwrap(), "secret");
@@ -75,15 +76,25 @@ mod tests {
             "two\nlines ",
             "only one line end is removed"
         );
+    }
+
+    #[test]
+    fn empty_or_binary_file_is_rejected() {
         assert!(value_from_file(b"\n").unwrap_err().contains("OVERDUE_API_TOKEN_FILE"));
         assert!(value_from_file(&[0xff; 30]).unwrap_err().contains("neither UTF-8"));
     }
 
     #[test]
-    fn a_value_and_a_file_exclude_each_other() {
+    fn setting_both_value_and_file_is_rejected() {
         let both = value_or_file(&Some("secret".into()), &Some("file".into()), TOKEN);
+
         assert!(both.unwrap_err().to_string().contains("OVERDUE_API_TOKEN_FILE"));
+    }
+
+    #[test]
+    fn error_for_a_missing_file_names_its_path() {
         let missing = value_or_file(&None, &Some("/nowhere/file".into()), TOKEN);
+
         assert!(missing.unwrap_err().to_string().contains("/nowhere/file"));
     }
 }

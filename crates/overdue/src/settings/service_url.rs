@@ -8,24 +8,28 @@ use crate::failure::Failure;
 /// Checks the URL of a gateway or of the shop's service. Calls must use TLS or stay on this machine. `name` is the
 /// variable of the URL.
 pub(crate) fn service_url(url: &Url, name: impl Display) -> Result<Url, Failure> {
-    let is_local = match url.host() {
-        Some(Host::Domain(host)) => host == "localhost",
-        Some(Host::Ipv4(ip)) => ip.is_loopback(),
-        Some(Host::Ipv6(ip)) => ip.is_loopback(),
-        None => false,
-    };
     if url.query().is_some() || url.fragment().is_some() {
         return Err(Failure::settings(format!(
             "{name} must have neither a query nor a fragment"
         )));
     }
     ca::check_url(url).map_err(|error| Failure::settings(format!("{name}: {error}")))?;
+
     match url.scheme() {
         "https" => Ok(url.clone()),
-        "http" if is_local => Ok(url.clone()),
+        "http" if is_local(url) => Ok(url.clone()),
         _ => Err(Failure::settings(format!(
             "{name} must begin with https:// (http:// is only allowed for this machine)"
         ))),
+    }
+}
+
+fn is_local(url: &Url) -> bool {
+    match url.host() {
+        Some(Host::Domain(host)) => host == "localhost",
+        Some(Host::Ipv4(ip)) => ip.is_loopback(),
+        Some(Host::Ipv6(ip)) => ip.is_loopback(),
+        None => false,
     }
 }
 

@@ -63,10 +63,11 @@ impl ShopSettings {
     pub(crate) fn tables(&self) -> Result<Option<Arc<dyn Connector>>, Failure> {
         let Some(file) = &self.shop_file else { return Ok(None) };
         if self.shop_url.is_some() {
-            let both =
+            let message =
                 "OVERDUE_SHOP_FILE and OVERDUE_SHOP_URL are both set: orders are either in a database or in a service";
-            return Err(Failure::settings(both));
+            return Err(Failure::settings(message));
         }
+
         self.database.connector(file).map(Some)
     }
 
@@ -80,6 +81,7 @@ impl ShopSettings {
                 return Err(Failure::settings(advice));
             }
         };
+
         self.service_at(service_url(url, env::OVERDUE_SHOP_URL)?, secret)
             .map(Some)
     }
@@ -88,11 +90,16 @@ impl ShopSettings {
     /// `url` comes from the section `payment` of the shop file.
     pub(crate) fn payment_service(&self, url: &str) -> Result<ShopServiceSettings, Failure> {
         const NAME: &str = "`url` under `payment` in the shop file";
+
         let parsed = url
             .parse()
             .map_err(|error| Failure::settings(format!("{NAME} is not valid: {error}")))?;
-        let missing = || Failure::settings(format!("{NAME} needs OVERDUE_SHOP_SECRET, which signs the requests"));
-        self.service_at(service_url(&parsed, NAME)?, self.secret()?.ok_or_else(missing)?)
+        let url = service_url(&parsed, NAME)?;
+
+        let secret = self
+            .secret()?
+            .ok_or_else(|| Failure::settings(format!("{NAME} needs OVERDUE_SHOP_SECRET, which signs the requests")))?;
+        self.service_at(url, secret)
     }
 
     fn secret(&self) -> Result<Option<SecretString>, Failure> {
@@ -102,6 +109,7 @@ impl ShopSettings {
 
     fn service_at(&self, base_url: Url, secret: SecretString) -> Result<ShopServiceSettings, Failure> {
         let variables = [env::OVERDUE_SHOP_OLD_SECRET, env::OVERDUE_SHOP_OLD_SECRET_FILE];
+
         Ok(ShopServiceSettings {
             base_url,
             key_id: self.shop_key_id.clone(),

@@ -40,7 +40,7 @@ impl ShopDatabaseSettings {
         let name = &file.name;
         let url = match (url, &file.url) {
             (Some(url), _) => Ok(url),
-            (None, Some(url)) => ShopUrl::parse(url).map_err(|mistake| format!("{name}: {mistake}")),
+            (None, Some(url)) => ShopUrl::parse(url).map_err(|error| format!("{name}: {error}")),
             (None, None) => Err(format!("{name} has no `url`: add it, or set OVERDUE_SHOP_DATABASE_URL")),
         };
 
@@ -50,7 +50,7 @@ impl ShopDatabaseSettings {
         })
     }
 
-    /// Returns a first shop file. It contains the URL only if that is given as `argument`.
+    /// Drafts a shop file from the database. The draft contains the URL only if that is given as `argument`.
     pub(crate) async fn draft_file(&self, argument: Option<&SecretString>) -> Result<String, Failure> {
         let given = argument.map(ShopUrl::parse).transpose().map_err(Failure::settings)?;
         let text = argument.map(|url| url.expose_secret().trim());
@@ -76,11 +76,16 @@ impl ShopDatabaseSettings {
     }
 
     fn parsed<T>(&self, parse: Parse<T>) -> Result<Option<T>, Failure> {
-        let parsed = self.url_text()?.as_ref().map(parse).transpose();
-        parsed.map_err(|mistake| Failure::settings(format!("{}: {mistake}", env::OVERDUE_SHOP_DATABASE_URL)))
+        let Some(url) = self.url_text()? else {
+            return Ok(None);
+        };
+
+        parse(&url)
+            .map(Some)
+            .map_err(|error| Failure::settings(format!("{}: {error}", env::OVERDUE_SHOP_DATABASE_URL)))
     }
 
-    /// Returns a function that reads the URL's file anew, so that a changed password takes effect without a restart.
+    /// Returns a function that rereads the URL's file, so that a changed password takes effect without a restart.
     fn reader<T: 'static>(&self, parse: Parse<T>) -> Arc<dyn Fn() -> Option<T> + Send + Sync> {
         let settings = self.clone();
         Arc::new(move || settings.parsed(parse).ok()?)

@@ -29,7 +29,10 @@ pub(crate) struct TimerKinds {
 impl TimerKinds {
     /// Returns the allowed kinds, or `None` if all are allowed.
     pub(crate) fn allowed(&self) -> Option<BTreeSet<String>> {
-        (!self.timer_kinds.is_empty()).then(|| self.timer_kinds.iter().cloned().collect())
+        if self.timer_kinds.is_empty() {
+            return None;
+        }
+        Some(self.timer_kinds.iter().cloned().collect())
     }
 
     /// Fails if timers of this kind are not allowed.

@@ -21,6 +21,7 @@ impl WebhookSettings {
         let Some(path) = &self.webhooks else {
             return Ok(Vec::new());
         };
+
         read_endpoints(path).map_err(|error| Failure::settings(format!("--webhooks: {error}")))
     }
 
@@ -35,5 +36,6 @@ pub(crate) fn topology(lanes: &Lanes, endpoints: &[Endpoint]) -> Topology {
     let queues = endpoints
         .iter()
         .map(|endpoint| (endpoint.name.as_str(), endpoint.types.as_slice()));
+
     Topology::new(lanes).with_webhooks(queues)
 }

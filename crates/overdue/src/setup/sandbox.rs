@@ -11,14 +11,14 @@ use super::layout::CREDENTIALS;
 use crate::failure::Failure;
 use crate::installed::Variables;
 use crate::run;
-use crate::settings::{AuthoritySettings, env};
+use crate::settings::{CaSettings, env};
 
 /// Folders that the sandbox hides.
 const HIDDEN_FOLDERS: [&str; 5] = ["/home", "/root", "/run/user", "/tmp", "/var/tmp"];
 
 /// Returns the files that these settings name. Fails if the services could not read one.
 pub(super) fn readable_files(variables: &Variables) -> Result<Vec<PathBuf>, Failure> {
-    let command = AuthoritySettings::augment_args(run::Args::augment_args(Command::new("run")));
+    let command = CaSettings::augment_args(run::Args::augment_args(Command::new("run")));
     let mut files = Vec::new();
 
     for argument in command.get_arguments().filter(|argument| env::is_path(argument)) {

@@ -11,16 +11,14 @@ use crate::failure::Failure;
 use crate::gateways::gateways;
 use crate::installed::Variables;
 use crate::order_location::{OrderLocation, check_late_payments};
-use crate::settings::{
-    AuthoritySettings, GatewayName, LogSettings, RoleSettings, ShopDatabaseSettings, env, from_variables,
-};
+use crate::settings::{CaSettings, GatewayName, LogSettings, RoleSettings, ShopDatabaseSettings, env, from_variables};
 use crate::{run, servers};
 
 /// Checks the settings of a role, the shop's database, and the servers that setup does not manage.
 pub(super) async fn check(variables: &Variables, managed: &[Server]) -> Result<(), Failure> {
     let run::Args { roles, http, .. } = from_variables(variables)?;
     from_variables::<LogSettings>(variables)?;
-    from_variables::<AuthoritySettings>(variables)?.install()?;
+    from_variables::<CaSettings>(variables)?.install()?;
     check_urls(variables)?;
 
     roles.check()?;

@@ -75,7 +75,7 @@ fn required(variable: &str, path: &Option<PathBuf>) -> Result<CredentialFile, Co
     CredentialFile::read(variable, path, "")
 }
 
-/// Reads the three files of certificate mode, and checks that each is in its place.
+/// Reads the three files of certificate mode, and checks that they are not mixed up.
 fn certificates(config: &AlipayConfig, key_file: &CredentialFile) -> Result<AlipayCertificates, ConfigError> {
     let application_file = required("OVERDUE_ALIPAY_APP_CERTIFICATE_FILE", &config.app_certificate_file)?;
     let alipay_file = required("OVERDUE_ALIPAY_CERTIFICATE_FILE", &config.certificate_file)?;

@@ -12,6 +12,7 @@ use crate::{Certificate, KeyFile, PrivateKey, PublicKey};
 /// Maximum size of a file. Real ones have a few KiB.
 const BYTES_MAX: u64 = 1024 * 1024;
 
+/// A parsed file of keys or certificates.
 pub(super) struct CredentialFile {
     /// Setting and path.
     label: String,
@@ -25,6 +26,7 @@ impl CredentialFile {
 
         let label = format!("{variable} ({})", path.display());
         let error = |problem: String| ConfigError::new(format!("{label}: {problem}"));
+
         if path.metadata().is_ok_and(|metadata| metadata.len() > BYTES_MAX) {
             return Err(error(
                 "the file has more than 1 MiB, so it is not a key or certificate".to_owned(),
@@ -32,6 +34,7 @@ impl CredentialFile {
         }
 
         let bytes = text::read_bytes(path).map_err(|cause| error(format!("cannot read the file: {cause}")))?;
+        // The error may suggest an `openssl` command, in which the real path replaces the placeholder.
         let content = KeyFile::parse(&bytes, password)
             .map_err(|cause| error(cause.0.replace("-in FILE", &format!("-in '{}'", path.display()))))?;
         Ok(Self { label, content })
@@ -51,7 +54,9 @@ impl CredentialFile {
 
     /// Returns the certificate of the private key in `key_file`.
     pub(super) fn certificate_for(&self, key_file: &Self) -> Result<&Certificate, ConfigError> {
-        let (certificates, key) = (self.certificates()?, key_file.private_key()?);
+        let certificates = self.certificates()?;
+        let key = key_file.private_key()?;
+
         let Some(certificate) = certificates
             .iter()
             .find(|certificate| key.matches(&certificate.public_key))

@@ -31,15 +31,15 @@ pub fn build_stripe(config: &StripeConfig, environment: &Environment) -> Result<
     let Some(key) = &config.key else {
         return Err(ConfigError::new("Stripe needs OVERDUE_STRIPE_KEY as well"));
     };
-    let key = checked(key.expose_secret(), "OVERDUE_STRIPE_KEY", &KEY_PREFIXES)?;
+    let key = validate(key.expose_secret(), "OVERDUE_STRIPE_KEY", &KEY_PREFIXES)?;
 
     let account = required_id("Stripe", &config.account, "OVERDUE_STRIPE_ACCOUNT")?;
-    checked(&account, "OVERDUE_STRIPE_ACCOUNT", &["acct_"])?;
+    validate(&account, "OVERDUE_STRIPE_ACCOUNT", &["acct_"])?;
 
     let webhook_secret = config
         .webhook_secret
         .as_ref()
-        .map(|secret| checked(secret.expose_secret(), "OVERDUE_STRIPE_WEBHOOK_SECRET", &["whsec_"]))
+        .map(|secret| validate(secret.expose_secret(), "OVERDUE_STRIPE_WEBHOOK_SECRET", &["whsec_"]))
         .transpose()?;
 
     let settings = StripeSettings {
@@ -53,18 +53,19 @@ pub fn build_stripe(config: &StripeConfig, environment: &Environment) -> Result<
 }
 
 /// Checks the form of a credential. The error does not quote the value, which may be a misplaced secret.
-fn checked(value: &str, variable: &str, prefixes: &[&str]) -> Result<SecretString, ConfigError> {
+fn validate(value: &str, variable: &str, prefixes: &[&str]) -> Result<SecretString, ConfigError> {
     let value = text::bare(value);
     if !value.bytes().all(|byte| byte.is_ascii_graphic()) {
         return Err(ConfigError::new(format!(
             "{variable} contains spaces or special characters: copy it again"
         )));
     }
+
     if prefixes.iter().any(|prefix| value.starts_with(prefix)) {
         return Ok(value.into());
     }
 
-    let found = match value.split('_').next() {
+    let hint = match value.split('_').next() {
         Some("pk") => ", but is a publishable key",
         Some("sk" | "rk") if prefixes != KEY_PREFIXES => ", but is an API key",
         Some("whsec") => ", but is a webhook secret",
@@ -72,7 +73,7 @@ fn checked(value: &str, variable: &str, prefixes: &[&str]) -> Result<SecretStrin
         _ => "",
     };
     Err(ConfigError::new(format!(
-        "{variable} must begin with {}{found} (docs/stripe.md)",
+        "{variable} must begin with {}{hint} (docs/stripe.md)",
         prefixes.join(" or ")
     )))
 }

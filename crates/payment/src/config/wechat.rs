@@ -120,6 +120,7 @@ fn identity(config: &WeChatConfig, mchid: &str) -> Result<Option<Identity>, Conf
         }
         (Some(file), _) | (None, Some(file)) => file,
     };
+
     let key = key_file.private_key()?.clone();
     let certificate = match &certificate_file {
         Some(file) => Some(file.certificate_for(key_file)?),
@@ -134,6 +135,7 @@ fn identity(config: &WeChatConfig, mchid: &str) -> Result<Option<Identity>, Conf
         let problem = format!("the certificate belongs to merchant {common_name}, but OVERDUE_WECHAT_MCHID is {mchid}");
         return Err(certificate_file.as_ref().unwrap_or(key_file).error(problem));
     }
+
     Ok(Some(Identity {
         key,
         certificate: certificate.cloned(),
@@ -165,6 +167,7 @@ fn v2_credentials(
             None
         }
     };
+
     Ok(Some(V2Credentials {
         key,
         sign_type: config.sign_type,
@@ -180,6 +183,7 @@ fn v3_credentials(
     if !config.has_v3() {
         return Ok(None);
     }
+
     let Some(Identity { key, certificate }) = identity else {
         return Err(ConfigError::new(
             "WeChat Pay v3 needs OVERDUE_WECHAT_PRIVATE_KEY_FILE, or apiclient_cert.p12 in \
@@ -216,6 +220,7 @@ fn v3_credentials(
              shop uses only API v2, set OVERDUE_WECHAT_API_V2_KEY and remove the serial number",
         ));
     }
+
     Ok(Some(V3Credentials {
         serial_no: serial_no(config, certificate)?,
         private_key: key,
@@ -257,8 +262,8 @@ fn public_key(config: &WeChatConfig, own: &PrivateKey, mchid: &str) -> Result<Op
         return Err(file.error("this is the merchant's own public key; use WeChat Pay's (pub_key.pem)"));
     }
 
-    let key = VerificationKey::from_public_key(id, key);
-    key.map(Some)
+    VerificationKey::from_public_key(id, key)
+        .map(Some)
         .map_err(|error| ConfigError::new(format!("OVERDUE_WECHAT_PUBLIC_KEY_ID: {error}")))
 }
 
@@ -274,6 +279,7 @@ fn serial_no(config: &WeChatConfig, certificate: Option<Certificate>) -> Result<
             .trim_start_matches('0')
             .to_ascii_uppercase()
     };
+
     match &config.serial_no {
         Some(given) if digits(given) != digits(&serial_hex) => Err(ConfigError::new(format!(
             "OVERDUE_WECHAT_SERIAL_NO is {given}, but the merchant's certificate has {serial_hex}; remove the setting, \

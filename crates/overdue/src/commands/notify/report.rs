@@ -115,9 +115,9 @@ impl Report {
         let host = whoami::hostname().unwrap_or_else(|_| "this machine".to_owned());
 
         match self.findings.len() {
-            0 => format!("Overdue on {host}: no faults found"),
-            1 => format!("Overdue on {host}: 1 fault found"),
-            count => format!("Overdue on {host}: {count} faults found"),
+            0 => format!("Overdue on {host}: no problems found"),
+            1 => format!("Overdue on {host}: 1 problem found"),
+            count => format!("Overdue on {host}: {count} problems found"),
         }
     }
 

@@ -44,7 +44,7 @@ pub(super) async fn close_old(database: &DatabaseSettings, stock: &OldStock) -> 
 /// Lifts the hold, and returns the number of orders that it applied to. The flags about stock are needed only for
 /// orders in Overdue's database; elsewhere, the shop's service or the shop file decides about the stock.
 async fn release(client: &Client, stock: &OldStock) -> Result<i64, Failure> {
-    servers::refuse_watch(client).await?;
+    servers::reject_watch(client).await?;
     let refuse_flag = |reason| Failure::settings(format!("{reason}: run the command without --without-stock"));
     match store::registered_order_location(client).await? {
         Some(OrderLocation::ShopService) => {

@@ -164,7 +164,7 @@ impl Servers {
         if self.broker.is_set() {
             let broker = servers::unprobed_broker(&self.broker, "parked")?;
             // The queue may belong to another deployment, whose messages must stay there.
-            ownership::not_foreign(&client, &broker).await?;
+            ownership::ensure_not_foreign(&client, &broker).await?;
             let confirm_timeout = self.broker.confirm_timeout();
             let recorder = ParkedRecorder::new(broker, table.clone(), confirm_timeout, CancellationToken::new());
             if let Err(error) = recorder.record_waiting().await {

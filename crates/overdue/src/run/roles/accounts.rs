@@ -8,7 +8,7 @@ use tokio_util::sync::CancellationToken;
 use trace::Throttle;
 use worker::Gateways;
 
-/// Time between two readings of the registered accounts. An order whose trade is missing closes only after two reports
+/// Interval between readings of the registered accounts. An order whose trade is missing closes only after two reports
 /// of "no such trade", by default 30 s apart. This interval is much shorter, so a process notices a replaced account
 /// before it closes an order on the reports of the wrong account.
 const INTERVAL: Duration = Duration::from_secs(5);
@@ -16,7 +16,9 @@ const INTERVAL: Duration = Duration::from_secs(5);
 /// Keeps the gateways of this process in line with the registered accounts, which operators and other processes may
 /// change while it runs.
 pub(super) async fn follow(client: Client, gateways: Gateways, shutdown: CancellationToken) {
-    let (warnings, mut places) = (Throttle::default(), None);
+    let warnings = Throttle::default();
+    let mut places = None;
+
     while shutdown
         .run_until_cancelled(tokio::time::sleep(INTERVAL))
         .await
@@ -38,6 +40,7 @@ async fn assign(client: &Client, gateways: &Gateways, places: &mut Option<Vec<Ta
         Some(places) => places,
         None => places.insert(store::table_places(client).await?),
     };
+
     gateways.assign(&store::registered_gateways(client).await?, places);
     Ok(())
 }

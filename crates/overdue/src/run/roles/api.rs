@@ -20,18 +20,22 @@ const CONNECTIONS: usize = 8;
 pub(super) fn service(context: &mut Context<'_>, stores: &Stores, port: &Port) -> Result<OrderService, Failure> {
     let database = &context.settings.database;
     let pool = servers::pool(database, CONNECTIONS, Purpose::Clients)?;
-    let counted = pool.clone();
-    context.samples.add_pool("orders", move || counted.state());
-    let replica_settings = database.pool(CONNECTIONS, Purpose::Replica);
-    let replica = port
-        .read_database
-        .as_ref()
-        .map(|url| SqlxPool::new(url, &replica_settings));
+    let sampled_pool = pool.clone();
+    context.samples.add_pool("orders", move || sampled_pool.state());
+
+    let replica = match &port.read_database {
+        Some(url) => {
+            let pool = SqlxPool::new(url, &database.pool(CONNECTIONS, Purpose::Replica))?;
+            Some(Arc::new(Replica::of(pool)))
+        }
+        None => None,
+    };
+
     let Stores { client, orders, timers } = stores.clone();
     let gateways = context.gateways.clone();
     Ok(OrderService {
         pool,
-        replica: replica.transpose()?.map(|pool| Arc::new(Replica::of(pool))),
+        replica,
         passive: PassiveClose::new(&orders, &gateways, context.shutdown.clone()),
         timers,
         notifications: Notifications::new(

@@ -32,21 +32,25 @@ pub(super) fn pages(
     actions: TaskTracker,
 ) -> Result<api::Router, Failure> {
     let settings = context.settings;
+
     // If no role of this process uses the broker, the console still gets a client for it, to show the queues. The
     // client is not tested here, so that the console also starts while the broker is down.
     let broker = match context.broker.clone() {
         None if settings.broker.is_set() => Some(servers::unprobed_broker(&settings.broker, "console")?),
         broker => broker,
     };
-    let bounded = settings.database.within(STATEMENT_TIMEOUT);
+
+    let database = settings.database.within(STATEMENT_TIMEOUT);
     let management = context
         .http
         .management
         .management()?
         .zip(broker.as_ref().map(|broker| broker.vhost().to_owned()));
+    let scope = Scope::of(settings, context.lane_settings, &context.http.management);
+
     Ok(console::router(console::Context {
-        client: servers::client(&bounded, CONNECTIONS, Purpose::Shop)?,
-        pool: servers::pool(&bounded, CONNECTIONS, Purpose::Clients)?,
+        client: servers::client(&database, CONNECTIONS, Purpose::Shop)?,
+        pool: servers::pool(&database, CONNECTIONS, Purpose::Clients)?,
         confirm_timeout: settings.broker.confirm_timeout(),
         broker,
         topology,
@@ -55,11 +59,7 @@ pub(super) fn pages(
         shop: context.orders.shop(),
         service: context.orders.service(),
         lanes: context.lanes.clone(),
-        checks: Arc::new(Checks(Scope::of(
-            settings,
-            context.lane_settings,
-            &context.http.management,
-        ))),
+        checks: Arc::new(Checks(scope)),
         access,
         tasks: actions,
         shutdown: context.shutdown.clone(),

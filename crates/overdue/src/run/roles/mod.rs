@@ -1,5 +1,5 @@
-//! Start and end of the roles of a process. `Roles::start` spawns their tasks, and `Roles::finish` waits for them. Each
-//! role has a file of its own; `accounts.rs` and `own_tables.rs` are side tasks of every process that settles orders.
+//! Starts and stops the roles of a process. `Roles::start` spawns their tasks, and `Roles::finish` waits for them. Each
+//! role has one module; `accounts.rs` and `own_tables.rs` are side tasks of every process that settles orders.
 
 mod accounts;
 mod api;
@@ -48,7 +48,7 @@ pub(crate) struct Roles {
     pub(crate) mode: Mode,
     /// The HTTP port, for the roles that follow a change of mode.
     pub(super) listener: Option<Listener>,
-    /// Cancelled when the process is to stop, or its mode changes.
+    /// Cancelled on shutdown, or its mode changes.
     stop: CancellationToken,
     tasks: Tasks,
     metrics: RoleMetrics,
@@ -63,11 +63,11 @@ pub(crate) struct Roles {
 const STEP_LOG_CONNECTIONS: usize = 1;
 
 /// Connections for heartbeats, health checks, queried metrics, and for following the settings that all processes share.
-const VITAL_CONNECTIONS: usize = 2;
+const MONITORING_CONNECTIONS: usize = 2;
 
 impl Roles {
     /// Checks the settings and the servers, then starts the roles. It waits for a database that is unavailable, but
-    /// only briefly for a broker, because some roles work without it. `only` names the roles; an empty list stands for
+    /// only briefly for a broker, because some roles work without it. `only` names the roles; an empty list means
     /// all that the settings allow. `listener` is the port of earlier roles in this process.
     pub(crate) async fn start(
         only: &[Role],
@@ -80,62 +80,58 @@ impl Roles {
         let shutdown = &shutdown.child_token();
         let (mut context, port) = Context::prepare(only, settings, http, lanes, listener, shutdown).await?;
         let listener = port.as_ref().map(|port| port.listener.clone());
+
         let check = async |reason: &_| check_servers(&mut context, reason).await;
         let (relay_pool, unchecked_broker) = respond_during(listener.as_ref(), check).await?;
+
         let stores = Stores::of_worker(&mut context)?;
-        let (mut tasks, mut endpoints, mut tidying) = (Tasks::new(&context), EndpointStates::default(), None);
-        let worker = context.settles().then(|| context.gateways.metrics());
+        let step_log_client = servers::client(&settings.database, STEP_LOG_CONNECTIONS, Purpose::Settle)?;
+        let monitoring = servers::client(&settings.database, MONITORING_CONNECTIONS, Purpose::Shop)?;
+
+        let mut tasks = Tasks::new(&context);
+        spawn_side_tasks(&context, stores.as_ref(), &monitoring, &step_log_client, &mut tasks)?;
+
+        // Cancelling `is_broker_checked` is the signal that starts the tasks which need the broker.
+        let is_broker_checked = context.is_broker_checked.clone();
+        match unchecked_broker {
+            Some(requirements) => tasks.spawn(wait_for_broker(requirements, is_broker_checked, shutdown.clone())),
+            None => is_broker_checked.cancel(),
+        }
+
         let mut metrics = RoleMetrics {
-            worker,
+            worker: context.settles().then(|| context.gateways.metrics()),
             is_watching: context.mode() == Mode::Watching,
             ..RoleMetrics::default()
         };
-        let steps = servers::client(&settings.database, STEP_LOG_CONNECTIONS, Purpose::Settle)?;
-        let vitals = servers::client(&settings.database, VITAL_CONNECTIONS, Purpose::Shop)?;
-        tasks.spawn(context.process_mode.follow(vitals.clone(), shutdown.clone()));
-        if context.settles() {
-            tasks.spawn(warn_of_findings(servers::client(&settings.database, 1, Purpose::Settle)?).map(Ok));
-            tasks.spawn(accounts::follow(vitals.clone(), context.gateways.clone(), shutdown.clone()).map(Ok));
-            tasks.spawn(late_payments::follow(
-                vitals.clone(),
-                settings.late_payments,
-                shutdown.clone(),
-            ));
-        }
-        if let (Mode::Closing, Some(Stores { orders, .. })) = (context.mode(), stores.clone()) {
-            let (times, gateways) = (settings.reminders.times()?, context.gateways.clone());
-            tasks.spawn(
-                send_reminders(Reminders::new(steps.clone()), times, orders, gateways, shutdown.clone()).map(Ok),
-            );
-        }
-        // Cancelling `is_broker_checked` is the signal that lets the tasks which need the broker begin.
-        match unchecked_broker {
-            Some(unchecked) => tasks.spawn(admit_later(
-                unchecked,
-                context.is_broker_checked.clone(),
-                shutdown.clone(),
-            )),
-            None => context.is_broker_checked.cancel(),
-        }
+        let mut endpoints = EndpointStates::default();
         if let Some(broker) = context.broker.clone() {
             if context.runs(Role::Relay) {
                 metrics.relay = Some(relay::start(&context, relay_pool, broker.clone(), &mut tasks));
             }
             if context.runs(Role::Webhooks) {
                 let (counters, states) = webhooks::start(&mut context, broker.clone(), &mut tasks)?;
-                (metrics.webhooks, endpoints) = (Some(counters), states);
+                metrics.webhooks = Some(counters);
+                endpoints = states;
             }
-            if let (true, Some(stores)) = (context.runs(Role::Worker), &stores) {
+            if context.runs(Role::Worker)
+                && let Some(stores) = &stores
+            {
                 worker::start(&context, &broker, stores, &mut tasks);
             }
         }
-        if let (true, Some(stores)) = (context.runs(Role::Sweep), &stores) {
-            tidying = Some(sweep::start(&context, stores, steps.clone(), &mut tasks));
+
+        let mut tidying = None;
+        if context.runs(Role::Sweep)
+            && let Some(stores) = &stores
+        {
+            tidying = Some(sweep::start(&context, stores, step_log_client.clone(), &mut tasks));
         }
+
         let address = port.as_ref().map(|port| port.address);
         if let Some(port) = port {
-            tasks.spawn(serve(&mut context, port, stores, &metrics, vitals.clone())?.map(Ok));
+            tasks.spawn(serve(&mut context, port, stores, &metrics, monitoring.clone())?.map(Ok));
         }
+
         let Context {
             roles,
             gateways,
@@ -145,17 +141,18 @@ impl Roles {
         let names: Vec<&'static str> = roles.into_iter().map(Role::name).collect();
         let step_log = gateways
             .step_log()
-            .writer(steps)
+            .writer(step_log_client)
             .map(|writer| BackgroundTask::spawn(|stop| writer.run(stop)));
-        let roles = names.iter().map(|&name| name.to_owned()).collect();
+
         let source = HeartbeatSource {
-            roles,
+            roles: names.iter().map(|&name| name.to_owned()).collect(),
             follows_mode: process_mode.is_following(),
             metrics: metrics.clone(),
             gateways: gateways.clone(),
             endpoints,
         };
-        let heartbeat = BackgroundTask::spawn(|stop| HeartbeatWriter::new(vitals, source).run(stop));
+        let heartbeat = BackgroundTask::spawn(|stop| HeartbeatWriter::new(monitoring, source).run(stop));
+
         Ok(Self {
             names,
             gateways: gateways.names(),
@@ -171,8 +168,8 @@ impl Roles {
         })
     }
 
-    /// Returns when all roles have ended, and fails if that takes longer than `shutdown_timeout` once they are
-    /// to stop. Until then, logs a summary of the work every `report_every`, if the summary has changed.
+    /// Waits until all roles have stopped, and fails if that takes longer than `shutdown_timeout` from the request to
+    /// stop. Until then, logs a summary of the work every `report_every`, if the summary has changed.
     pub(crate) async fn finish(mut self, shutdown_timeout: Duration, report_every: Duration) -> Result<(), Failure> {
         let mut report = tokio::time::interval(report_every);
         let mut last = self.metrics.summary();
@@ -181,9 +178,10 @@ impl Roles {
             tokio::time::sleep(shutdown_timeout).await;
         };
         tokio::pin!(timed_out);
-        let ended = loop {
+
+        let result = loop {
             tokio::select! {
-                ended = self.tasks.join() => break ended,
+                result = self.tasks.join() => break result,
                 _ = report.tick() => {
                     let summary = self.metrics.summary();
                     if summary != last {
@@ -198,26 +196,66 @@ impl Roles {
                 }
             }
         };
+
         if let Some(step_log) = self.step_log {
             step_log.stop().await;
         }
         self.heartbeat.stop().await;
-        ended?;
+
+        result?;
         tracing::info!("stopped; since the start: {}", self.metrics.summary());
         Ok(())
     }
 }
 
-/// Lets the tasks that need the broker begin as soon as it meets the requirements.
-async fn admit_later(
+/// Spawns the tasks that belong to no single role: following the deployment's shared settings, and sending reminders.
+fn spawn_side_tasks(
+    context: &Context<'_>,
+    stores: Option<&Stores>,
+    monitoring: &Client,
+    reminder_client: &Client,
+    tasks: &mut Tasks,
+) -> Result<(), Failure> {
+    let Context {
+        settings,
+        gateways,
+        shutdown,
+        ..
+    } = context;
+    tasks.spawn(context.process_mode.follow(monitoring.clone(), shutdown.clone()));
+
+    if context.settles() {
+        tasks.spawn(warn_of_findings(servers::client(&settings.database, 1, Purpose::Settle)?).map(Ok));
+        tasks.spawn(accounts::follow(monitoring.clone(), gateways.clone(), shutdown.clone()).map(Ok));
+        tasks.spawn(late_payments::follow(
+            monitoring.clone(),
+            settings.late_payments,
+            shutdown.clone(),
+        ));
+    }
+
+    if context.mode() == Mode::Closing
+        && let Some(stores) = stores
+    {
+        let times = settings.reminders.times()?;
+        let reminders = Reminders::new(reminder_client.clone());
+        let orders = stores.orders.clone();
+        tasks.spawn(send_reminders(reminders, times, orders, gateways.clone(), shutdown.clone()).map(Ok));
+    }
+    Ok(())
+}
+
+/// Waits until the broker meets the requirements, and then starts the tasks that need it.
+async fn wait_for_broker(
     requirements: BrokerRequirements,
     is_checked: CancellationToken,
     shutdown: CancellationToken,
 ) -> Result<(), Failure> {
     match retry_during_outage(&shutdown, || requirements.check(), |_| {}).await {
         Err(failure) if failure.is_stop() => return Ok(()),
-        checked => checked?,
+        result => result?,
     }
+
     tracing::info!("the broker is available: all roles are running");
     is_checked.cancel();
     Ok(())
@@ -229,27 +267,26 @@ fn serve(
     mut port: Port,
     mut stores: Option<Stores>,
     metrics: &RoleMetrics,
-    vitals: Client,
+    monitoring: Client,
 ) -> Result<impl Future<Output = ()> + Send + 'static, Failure> {
     let mut orders = None;
     if context.runs(Role::Api) {
-        let own = Stores::of_api(context, stores.as_ref())?;
-        orders = Some(api::service(context, &own, &port)?);
-        stores.get_or_insert(own);
+        let api_stores = Stores::of_api(context, stores.as_ref())?;
+        orders = Some(api::service(context, &api_stores, &port)?);
+        stores.get_or_insert(api_stores);
     }
-    let (actions, passive) = (TaskTracker::new(), orders.as_ref().map(|orders| orders.passive.clone()));
-    let pages = |shown| console::pages(context, shown, passive, actions.clone());
-    let console = port.console.take().map(pages).transpose()?;
-    http::serve(
-        context,
-        port,
-        Pages {
-            orders,
-            console,
-            actions,
-        },
-        stores,
-        metrics,
-        vitals,
-    )
+
+    let actions = TaskTracker::new();
+    let passive = orders.as_ref().map(|orders| orders.passive.clone());
+    let console = match port.console.take() {
+        Some(setup) => Some(console::pages(context, setup, passive, actions.clone())?),
+        None => None,
+    };
+
+    let pages = Pages {
+        orders,
+        console,
+        actions,
+    };
+    http::serve(context, port, pages, stores, metrics, monitoring)
 }

@@ -16,6 +16,7 @@ pub(super) fn start(context: &Context<'_>, pool: SqlxPool, broker: Broker, tasks
         ..context.settings.relay()
     };
     let relay = Relay::new(pool, broker, context.lanes.clone(), settings).with_management(management);
+
     let metrics = relay.metrics();
     tasks.spawn_with_broker(relay.run(context.shutdown.clone()).map(Ok));
     metrics

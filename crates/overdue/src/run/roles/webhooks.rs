@@ -14,9 +14,11 @@ pub(super) fn start(
     broker: Broker,
     tasks: &mut Tasks,
 ) -> Result<(WebhookMetrics, EndpointStates), Failure> {
-    let (settings, endpoints) = (context.settings, std::mem::take(&mut context.endpoints));
+    let settings = context.settings;
+    let endpoints = std::mem::take(&mut context.endpoints);
     let names: Vec<&str> = endpoints.iter().map(|endpoint| endpoint.name.as_str()).collect();
     tracing::info!(endpoints = names.join(" "), "delivering to endpoints");
+
     let stopped = StoppedEndpoints::new(servers::single_client(&settings.database)?);
     let confirm_timeout = settings.broker.confirm_timeout();
     let mut webhooks = Webhooks::new(broker, endpoints, context.lanes.clone(), stopped, confirm_timeout)
@@ -25,7 +27,9 @@ pub(super) fn start(
     if let Some(probe_every) = settings.tuning.probe_every {
         webhooks = webhooks.with_probe_interval(probe_every.0);
     }
-    let started = (webhooks.metrics(), webhooks.states());
+
+    let metrics = webhooks.metrics();
+    let states = webhooks.states();
     tasks.spawn_with_broker(webhooks.run(context.shutdown.clone()).map(Ok));
-    Ok(started)
+    Ok((metrics, states))
 }

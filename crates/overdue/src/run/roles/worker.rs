@@ -12,15 +12,24 @@ use crate::run::tasks::Tasks;
 /// parked messages, and the refunds of late payments.
 pub(super) fn start(context: &Context<'_>, broker: &Broker, stores: &Stores, tasks: &mut Tasks) {
     let Stores { client, orders, timers } = stores.clone();
-    let (settings, gateways, shutdown) = (context.settings, &context.gateways, &context.shutdown);
+    let Context {
+        settings,
+        gateways,
+        shutdown,
+        ..
+    } = context;
     let confirm_timeout = settings.broker.confirm_timeout();
+
     let commands = CommandHandler::new(broker.clone(), timers.clone(), confirm_timeout, shutdown.clone());
     tasks.spawn_with_broker(commands.run().map(Ok));
-    let (lanes, pipelines) = (context.lanes.clone(), settings.pipelines());
+
+    let lanes = context.lanes.clone();
+    let pipelines = settings.pipelines();
     let refunder = Refunder::new(Refunds::new(client.clone()), orders.clone(), gateways.clone());
     let worker = Worker::new(broker.clone(), orders, timers, lanes, gateways.clone(), pipelines);
     let crashed = |error| Failure::other(format!("the worker crashed: {error}"));
     tasks.spawn_with_broker(worker.run(shutdown.clone()).map_err(crashed));
+
     let parked = ParkedRecorder::new(
         broker.clone(),
         ParkedTable::new(client),
@@ -28,6 +37,7 @@ pub(super) fn start(context: &Context<'_>, broker: &Broker, stores: &Stores, tas
         shutdown.clone(),
     );
     tasks.spawn_with_broker(parked.run().map(Ok));
+
     // Refunds need no broker.
     tasks.spawn(refunder.run(shutdown.clone()).map(Ok));
 }

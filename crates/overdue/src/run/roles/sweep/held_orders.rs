@@ -1,4 +1,4 @@
-//! Logs the old orders of a shop, which are only known once the sweep has listed them.
+//! Logs a shop's long-overdue orders that are on hold. They are only known once the sweep has listed them.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use support::finding::Finding;
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 
-/// Logs the number of held orders whenever it or the advice changes, while this process leads the sweep.
+/// Logs the number of orders on hold whenever it or the advice changes, while this process leads the sweep.
 pub(super) async fn report(client: &Client, is_leader: impl Fn() -> bool) {
     let mut reported: Option<Finding> = None;
     let mut pause = PAUSE_MIN;
@@ -20,11 +20,11 @@ pub(super) async fn report(client: &Client, is_leader: impl Fn() -> bool) {
 
         // Errors are not logged, because the sweep reports a database that fails.
         if is_leader()
-            && let Ok(Some(held)) = store::held_orders_finding(client).await
-            && reported.as_ref() != Some(&held)
+            && let Ok(Some(finding)) = store::held_orders_finding(client).await
+            && reported.as_ref() != Some(&finding)
         {
-            tracing::warn!(advice = held.advice, "{}: {}", held.object, held.problem);
-            reported = Some(held);
+            tracing::warn!(advice = finding.advice, "{}: {}", finding.object, finding.problem);
+            reported = Some(finding);
         }
     }
 }

@@ -6,8 +6,8 @@ use database::Client;
 use store::{Pruning, StoreError};
 use worker::WorkerMetrics;
 
-/// Time between two checks whether this process leads.
-const LEAD_EVERY: Duration = Duration::from_secs(1);
+/// Interval between checks whether this process leads.
+const LEADER_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The pause after a run is `REST_FACTOR` times as long as the run took, within these limits. It grows with the run
 /// because each run reads all orders, which loads the database.
@@ -15,16 +15,23 @@ const PAUSE_MIN: Duration = Duration::from_mins(1);
 const PAUSE_MAX: Duration = Duration::from_hours(12);
 const REST_FACTOR: u32 = 20;
 
-/// Deletes old orders again and again. `metrics` show whether this process leads the sweep.
+/// Outcome of one pass over the orders.
+enum Pass {
+    Completed,
+    LostLeadership,
+}
+
+/// Deletes old orders periodically. `metrics` show whether this process leads the sweep.
 pub(super) async fn run(client: Client, keep: Duration, metrics: WorkerMetrics) {
     loop {
         while metrics.sweep_leader.get() == 0 {
-            tokio::time::sleep(LEAD_EVERY).await;
+            tokio::time::sleep(LEADER_POLL_INTERVAL).await;
         }
-        let begun = Instant::now();
+
+        let started = Instant::now();
         let pause = match prune(&client, keep, &metrics).await {
-            Ok(true) => (begun.elapsed() * REST_FACTOR).clamp(PAUSE_MIN, PAUSE_MAX),
-            Ok(false) => Duration::ZERO,
+            Ok(Pass::Completed) => (started.elapsed() * REST_FACTOR).clamp(PAUSE_MIN, PAUSE_MAX),
+            Ok(Pass::LostLeadership) => Duration::ZERO,
             Err(error) => {
                 tracing::warn!(%error, "cannot delete old orders");
                 PAUSE_MIN
@@ -34,16 +41,18 @@ pub(super) async fn run(client: Client, keep: Duration, metrics: WorkerMetrics) 
     }
 }
 
-/// Deletes, page by page, the orders that ended longer ago than `keep`. Returns false if this process stopped leading
-/// the sweep before the last page.
-async fn prune(client: &Client, keep: Duration, metrics: &WorkerMetrics) -> Result<bool, StoreError> {
-    let mut pruning = Pruning::begin(client, keep, false).await?;
+/// Deletes, page by page, the orders that were settled longer ago than `keep`.
+async fn prune(client: &Client, keep: Duration, metrics: &WorkerMetrics) -> Result<Pass, StoreError> {
+    let is_dry_run = false;
+    let mut pruning = Pruning::begin(client, keep, is_dry_run).await?;
+
     while let Some(rows) = pruning.next_page().await? {
         metrics.pruned.inc_by(rows);
         if metrics.sweep_leader.get() == 0 {
-            return Ok(false);
+            return Ok(Pass::LostLeadership);
         }
     }
+
     let report = pruning.report();
     if report.rows.values().any(|rows| *rows > 0) {
         tracing::info!(rows = ?report.rows, ended_before = %report.ended_before, "deleted the records of old orders");
@@ -52,8 +61,9 @@ async fn prune(client: &Client, keep: Duration, metrics: &WorkerMetrics) -> Resu
         tracing::warn!(
             orders = report.refused,
             error,
-            "old orders stay, because the database refuses their deletion"
+            "old orders stay, because the database rejects their deletion"
         );
     }
-    Ok(true)
+
+    Ok(Pass::Completed)
 }

@@ -1,6 +1,6 @@
 //! Searches that the leader of the sweep runs: for new orders in the shop's tables, and for orders in the shop's
 //! service that need a reminder soon. It also runs the `Follower`, which reads the shop's orders during a watch, and
-//! gives the pending ones timeouts when a watch begins or ends.
+//! gives the pending ones timeouts when a watch starts or ends.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use worker::WorkerMetrics;
 use super::held_orders;
 use crate::order_location::OrderLocation;
 
-/// Time between two attempts to read the mode. Errors are not logged, because the sweep reports them itself.
+/// Interval between attempts to read the mode. Errors are not logged, because the sweep reports them itself.
 const RETRY_EVERY: Duration = Duration::from_secs(1);
 
 /// Runs the searches that this deployment needs. `metrics` show whether this process leads the sweep.
@@ -34,10 +34,12 @@ pub(super) async fn run(
             Err(_) => tokio::time::sleep(RETRY_EVERY).await,
         }
     };
+
     if period.as_ref().map_or(Mode::Closing, |period| period.mode()) != mode {
         // The deployment has changed its mode, so `ProcessMode::follow` is about to stop the roles.
         return;
     }
+
     let is_leader = move || metrics.sweep_leader.get() == 1;
     let search = match &orders {
         OrderLocation::ShopTables(database, _) => {
@@ -45,26 +47,31 @@ pub(super) async fn run(
         }
         OrderLocation::Database | OrderLocation::ShopService(_) => None,
     };
+
     let upcoming = match (&orders, mode, remind_before) {
         (OrderLocation::ShopService(service), Mode::Closing, Some(time)) => Some(Box::pin(
             UpcomingOrders::new(Arc::clone(service), &client, time).run(is_leader.clone()),
         )),
         _ => None,
     };
-    let holds_remote_orders = mode == Mode::Closing && orders.registered().is_remote();
-    let held = holds_remote_orders.then(|| Box::pin(held_orders::report(&client, is_leader.clone())));
+
+    let is_closing_remote_orders = mode == Mode::Closing && orders.registered().is_remote();
+    let on_hold = is_closing_remote_orders.then(|| Box::pin(held_orders::report(&client, is_leader.clone())));
+
     let follower = Follower::new(orders.reader(&client), search.is_some(), is_leader);
-    let search = search.map(|search| match period.as_ref().filter(|_| mode == Mode::Watching) {
-        Some(period) => search
+    let search = search.map(|search| match &period {
+        Some(period) if mode == Mode::Watching => search
             .watching(WatchLog::new(client.clone()), period.first_deadline())
             .run(),
-        None => search.run(),
+        _ => search.run(),
     });
     let following = period.map(|period| Box::pin(follower.run(period)));
+
+    // Each task is `None` if this deployment does not need it.
     tokio::join!(
         OptionFuture::from(search),
         OptionFuture::from(following),
         OptionFuture::from(upcoming),
-        OptionFuture::from(held)
+        OptionFuture::from(on_hold)
     );
 }

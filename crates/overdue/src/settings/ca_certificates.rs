@@ -6,29 +6,31 @@ use network::ca::CaBundle;
 use super::env::{self, ArgExt as _};
 use crate::failure::Failure;
 
-/// Private certificate authorities.
+/// Additional CA certificates.
 #[derive(Debug, Args)]
-pub(crate) struct AuthoritySettings {
+pub(crate) struct CaSettings {
     #[arg(long, variable = env::OVERDUE_CA_FILE, global = true, value_name = "FILE")]
     ca_file: Option<PathBuf>,
 }
 
-impl AuthoritySettings {
-    /// Makes this process trust the certificate authorities in `--ca-file`. Certificates in the file that cannot be
+impl CaSettings {
+    /// Makes this process trust the CA certificates in `--ca-file`. Certificates in the file that cannot be
     /// used are skipped, and the reason for each is returned.
     pub(crate) fn install(&self) -> Result<Vec<String>, Failure> {
         let Some(file) = &self.ca_file else {
             return Ok(Vec::new());
         };
+
         let unusable = |reason| {
             Failure::settings(format!(
                 "--ca-file (OVERDUE_CA_FILE): cannot use {}: {reason}",
                 file.display()
             ))
         };
-        let authorities = CaBundle::read(file).map_err(unusable)?;
-        let ignored = authorities.unusable().to_vec();
-        authorities.install();
+
+        let bundle = CaBundle::read(file).map_err(unusable)?;
+        let ignored = bundle.unusable().to_vec();
+        bundle.install();
         Ok(ignored)
     }
 }
