@@ -136,7 +136,7 @@ fn worker_line(worker: &WorkerMetrics) -> String {
     // An order is handed over when it moves to the due queue of the kind `gateway`, and deferred while its gateway
     // cannot be queried.
     let handed_over = count(OutcomeKind::HandedOver);
-    let deferred = count(OutcomeKind::Held);
+    let deferred = count(OutcomeKind::Deferred);
     let calls = worker.gateway_calls.get();
     let refunded = worker.refunds_arrived.get();
     if handed_over + calls + deferred + refunded > 0 {

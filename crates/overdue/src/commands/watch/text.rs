@@ -289,7 +289,7 @@ fn obstacles(
 ) -> Vec<String> {
     let groups = [
         (&comparison.would_park, "would be parked, or need an operator"),
-        (&comparison.unanswered, "got no usable answer from their gateway"),
+        (&comparison.unanswered, "got no usable response from their gateway"),
         (&comparison.undecided, "have no decision"),
     ];
     let mut answers: Vec<String> = groups

@@ -17,7 +17,7 @@ impl Client {
                 .push("the APIv3 key decrypts WeChat Pay's certificates".to_owned()),
             Ok(None) => evidence.not_verified.push(finding(
                 "the merchant has no platform certificates to test it on",
-                "after the first notification, search the log for `a notification was refused`",
+                "after the first notification, search the log for `a notification was rejected`",
             )),
             Err(GatewayFault::MissingCredential(problem)) => {
                 evidence
