@@ -29,10 +29,9 @@ async fn setup() -> (Simulator, Alipay) {
         public_keys: Vec::new(),
         ..alipay_settings(&simulator)
     };
-    (
-        simulator,
-        Alipay::new(&settings, Environment::system(Duration::from_secs(30)).unwrap()),
-    )
+    let client = Alipay::new(&settings, Environment::system(Duration::from_secs(30)).unwrap());
+
+    (simulator, client)
 }
 
 #[tokio::test]
@@ -41,11 +40,9 @@ async fn concurrent_queries_download_a_renewed_certificate_once() {
     simulator.renew_alipay_certificate();
 
     let (first, second) = tokio::join!(client.query("trade_1"), client.query("trade_1"));
-    assert_eq!(
-        [first.unwrap().state, second.unwrap().state],
-        [TradeState::Paid, TradeState::Paid]
-    );
-    assert_eq!(simulator.statistics().calls, 3);
+    assert_eq!(first.unwrap().state, TradeState::Paid);
+    assert_eq!(second.unwrap().state, TradeState::Paid);
+    assert_eq!(simulator.statistics().calls, 3, "two queries and one download");
 }
 
 #[tokio::test]
@@ -65,9 +62,9 @@ async fn a_certificate_from_another_root_is_not_trusted() {
     let (simulator, client) = setup().await;
     simulator.outage(Some(Mishap::UnknownKey));
 
-    let fault = client.query("trade_1").await.unwrap_err();
+    let error = client.query("trade_1").await.unwrap_err();
     assert!(
-        matches!(&fault, GatewayFault::Protocol(text) if text.contains("do not vouch")),
-        "{fault}"
+        matches!(&error, GatewayFault::Protocol(text) if text.contains("do not vouch")),
+        "{error}"
     );
 }

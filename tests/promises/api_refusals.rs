@@ -1,4 +1,4 @@
-//! Requests that the API or its database rejects: the response names the cause, and the order stays as it was.
+//! Requests that the API or its database rejects: the response reports the cause, and the order is unchanged.
 
 use std::time::Duration;
 
@@ -9,8 +9,9 @@ use tests::{Proxy, World, eventually, simulator};
 use crate::api::{Server, order, problem};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_error_of_the_database_is_reported_by_its_code_and_only_a_wait_for_a_lock_is_retried() {
+async fn database_errors_map_to_problem_types_and_only_lock_timeouts_are_retried() {
     let world = World::new().await;
+    // Arming a timer fails with the timer's subject as the SQLSTATE. The sequence counts the attempts.
     world
         .execute(
             "create sequence attempts;
@@ -22,61 +23,56 @@ async fn an_error_of_the_database_is_reported_by_its_code_and_only_a_wait_for_a_
              create trigger fail before insert on timers for each row execute function fail()",
         )
         .await;
+
     let server = Server::start(&world, &[]).await;
-    let arm = async |code: &str, message: &str| {
+    let fail_with = async |code: &str, message: &str| {
         let body = json!({ "after_s": 60, "data": { "message": message } });
         server
             .send(Method::PUT, &format!("/timers/sms/{code}"), &[], Some(body))
             .await
     };
+
+    // (SQLSTATE, message, problem type)
     let cases = [
-        ("OV004", "the timer is not valid", "invalid-request", true),
-        ("OV006", "the view has two rows", "refused", true),
-        ("OV007", "the deployment watches", "watching", true),
-        ("53100", "the disk is full", "database-away", false),
-        (
-            "57014",
-            "canceling statement due to statement timeout",
-            "database-away",
-            false,
-        ),
-        ("P0001", "the shop forbids this user request", "refused", false),
+        ("OV004", "the timer is not valid", "invalid-request"),
+        ("OV006", "the view has two rows", "refused"),
+        ("OV007", "the deployment watches", "watching"),
+        ("53100", "the disk is full", "database-away"),
+        ("57014", "canceling statement due to statement timeout", "database-away"),
+        ("P0001", "the shop forbids this user request", "refused"),
     ];
-    for (attempts, (code, message, name, shows_message)) in (1..).zip(cases) {
-        let (_, body) = arm(code, message).await;
-        assert_eq!(body["type"], format!("urn:overdue:problem:{name}"), "{code}");
-        assert_eq!(body["detail"] == message, shows_message, "{code}: {body}");
-        assert_eq!(
-            world.query_i64("select last_value from attempts").await,
-            attempts,
-            "{code}"
-        );
+    for (requests, (code, message, problem_type)) in (1..).zip(cases) {
+        let (_, body) = fail_with(code, message).await;
+        assert_eq!(body["type"], format!("urn:overdue:problem:{problem_type}"), "{code}");
+
+        // Clients see only the messages of Overdue's own errors.
+        let shows_message = body["detail"] == message;
+        assert_eq!(shows_message, code.starts_with("OV"), "{code}: {body}");
+
+        let attempts = world.query_i64("select last_value from attempts").await;
+        assert_eq!(attempts, requests, "{code} must not be retried");
     }
+
     // On a slow machine, the first attempt of a request may use up its time.
     eventually("a request has made several attempts", async || {
         let before = world.query_i64("select last_value from attempts").await;
-        problem(
-            &arm("55P03", "canceling statement due to lock timeout").await,
-            503,
-            "order-locked",
-        );
+        let response = fail_with("55P03", "canceling statement due to lock timeout").await;
+        problem(&response, 503, "order-locked");
         world.query_i64("select last_value from attempts").await > before + 1
     })
     .await;
+
     server.process.kill().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_order_needs_a_configured_gateway_or_none_and_its_payment_a_valid_transaction_id() {
-    let (world, simulator) = (World::new().await, simulator().await);
+async fn unknown_gateways_and_invalid_transaction_ids_are_rejected() {
+    let world = World::new().await;
+    let simulator = simulator().await;
     world.add_stock("tea", 5).await;
-    let environment = tests::wechat_environment(&simulator);
-    let environment: Vec<(&str, &str)> = environment
-        .iter()
-        .map(|(name, value)| (*name, value.as_str()))
-        .collect();
-    let server = Server::start(&world, &environment).await;
+    let server = Server::start_with_wechat(&world, &simulator).await;
+
     let create = async |gateway: &str| {
         let mut body = order(&format!("order-{gateway}"), 1, 3600);
         body["gateway"] = json!(gateway);
@@ -86,6 +82,7 @@ async fn an_order_needs_a_configured_gateway_or_none_and_its_payment_a_valid_tra
         assert_eq!(create(gateway).await.0, StatusCode::CREATED, "{gateway}");
     }
     problem(&create("alipay").await, 422, "unknown-gateway");
+
     let pay = async |id: &str| {
         server
             .post("/orders/order-none/pay", json!({ "transaction_id": id }))
@@ -95,6 +92,7 @@ async fn an_order_needs_a_configured_gateway_or_none_and_its_payment_a_valid_tra
         problem(&pay(id).await, 422, "invalid-request");
     }
     assert_eq!(pay(&"x".repeat(255)).await.0, StatusCode::OK);
+
     server.process.kill().await;
     world.close().await;
 }
@@ -109,27 +107,24 @@ async fn rejected_requests_leave_an_overdue_order_for_its_operator_to_close() {
         .await;
     let server = Server::start(&world, &[]).await;
     let id = order.id.as_str();
-    let extended = server
-        .post(
-            &format!("/orders/{id}/extend"),
-            json!({ "payment_deadline": "tomorrow" }),
-        )
-        .await;
+
+    let invalid_deadline = json!({ "payment_deadline": "tomorrow" });
+    let extended = server.post(&format!("/orders/{id}/extend"), invalid_deadline).await;
     problem(&extended, 422, "invalid-request");
-    let refused = server.close(id, "k-1", "forbidden").await;
-    assert_eq!(refused.1["type"], "urn:overdue:problem:refused");
-    // The rejection is stored with its key, and so outlasts its cause.
+
+    let rejection = server.close(id, "k-1", "forbidden").await;
+    assert_eq!(rejection.1["type"], "urn:overdue:problem:refused");
+
+    // The rejection is stored with its idempotency key, so it is replayed even after its cause is fixed.
     world.execute("alter table order_log drop constraint polite").await;
-    assert_eq!(server.close(id, "k-1", "forbidden").await, refused);
+    assert_eq!(server.close(id, "k-1", "forbidden").await, rejection);
+
     assert!(server.close(id, "k-2", "customer called").await.0.is_success());
     world.wait_for_status(&order.id, "closed").await;
-    assert_eq!(
-        world
-            .query_i64("select count(*) from order_log where to_status = 'closed' and operator = 'alice'")
-            .await,
-        1
-    );
+    let logged_closes = "select count(*) from order_log where to_status = 'closed' and operator = 'alice'";
+    assert_eq!(world.query_i64(logged_closes).await, 1);
     assert_eq!(server.close(id, "k-3", "customer called again").await.0, StatusCode::OK);
+
     server.process.kill().await;
     world.close().await;
 }
@@ -138,10 +133,9 @@ async fn rejected_requests_leave_an_overdue_order_for_its_operator_to_close() {
 async fn while_the_primary_is_down_changes_are_rejected_and_the_replica_shows_orders() {
     let world = World::new().await;
     world.add_stock("tea", 5).await;
-    let path = format!(
-        "/orders/{}",
-        world.create_order("tea", Duration::from_hours(1)).await.id
-    );
+    let order = world.create_order("tea", Duration::from_hours(1)).await;
+    let path = format!("/orders/{}", order.id);
+
     let mut url = world.database_url.clone();
     let primary = Proxy::intercept(&mut url).await;
     let environment = [
@@ -149,26 +143,25 @@ async fn while_the_primary_is_down_changes_are_rejected_and_the_replica_shows_or
         ("OVERDUE_READ_DATABASE_URL", &world.database_url),
     ];
     let server = Server::start(&world, &environment).await;
+
     primary.cut();
-    // The pool lends out broken connections for a moment. An error with the address shows that none is left.
+    // The pool briefly hands out broken connections. An error with the server's address shows that none is left.
     let address = format!("127.0.0.1:{}", primary.port());
     eventually("no connection can be made", async || {
-        problem(
-            &server.post(&format!("{path}/pay"), json!({})).await,
-            503,
-            "database-away",
-        );
-        server
-            .process
-            .log_text()
-            .lines()
+        let response = server.post(&format!("{path}/pay"), json!({})).await;
+        problem(&response, 503, "database-away");
+
+        let log = server.process.log_text();
+        log.lines()
             .any(|line| line.contains("a request failed") && line.contains(&address))
     })
     .await;
+
     eventually("the order is shown", async || {
         server.get(&path).await.1["status"] == "pending"
     })
     .await;
+
     server.process.kill().await;
     world.close().await;
 }
@@ -176,6 +169,7 @@ async fn while_the_primary_is_down_changes_are_rejected_and_the_replica_shows_or
 #[tokio::test(flavor = "multi_thread")]
 async fn the_api_is_not_ready_while_the_clock_of_the_database_differs() {
     let world = World::new().await;
+    // Shadow `clock_timestamp()` with a function whose offset the test controls.
     world
         .execute(&format!(
             "create schema clock;
@@ -187,16 +181,14 @@ async fn the_api_is_not_ready_while_the_clock_of_the_database_differs() {
         ))
         .await;
     let server = Server::start(&world, &[]).await;
+
     world.execute("update clock.ahead set span = '2 hours'").await;
-    let names_the_clock = async || {
-        server
-            .get("/readyz")
-            .await
-            .1
-            .to_string()
-            .contains("the database's clock shows")
-    };
-    eventually("it is not ready", names_the_clock).await;
+    eventually("the readiness check reports the clock", async || {
+        let (_, body) = server.get("/readyz").await;
+        body.to_string().contains("the database's clock shows")
+    })
+    .await;
+
     server.process.kill().await;
     world.close().await;
 }

@@ -1,13 +1,14 @@
-//! The contract of a payment service: what the client sends and what the simulator answers is what
-//! `docs/payment-service.openapi.json` says.
+//! The client's requests and the simulator's responses conform to `docs/payment-service.openapi.json`, the contract
+//! of a shop's payment service.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use gateway_sim::SERVICE_KEY;
+use gateway_sim::{Call, Mishap, SERVICE_KEY, Simulator};
 use http::{HeaderMap, Method, Request, Response};
 use order::{CloseOutcome, Money, TradeState};
+use parking_lot::Mutex;
 use payment::{GatewayFault, Notification, PaymentGateway, RefundRequest, RefundState, SignedHttp, SignedHttpSettings};
 use serde_json::{Value, json};
 use signed::{Environment, HttpTransport, NoAnswer, Transport, TransportFault, hmac_signature};
@@ -15,9 +16,14 @@ use tests::{World, read, service_settings, simulator};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpListener;
 
+use crate::api::matches_template;
+
+const KEY_ID: &str = SERVICE_KEY.0;
+const SECRET: &str = SERVICE_KEY.1;
+
 type Exchange = (Request<Vec<u8>>, Response<Vec<u8>>);
 
-/// Passes calls on and keeps them with their answers.
+/// A transport that forwards requests and records them with their responses.
 struct Recorder {
     transport: HttpTransport,
     calls: Mutex<Vec<Exchange>>,
@@ -27,7 +33,7 @@ struct Recorder {
 impl Transport for Recorder {
     async fn send(&self, request: Request<Vec<u8>>) -> Result<Response<Vec<u8>>, TransportFault> {
         let response = self.transport.send(request.clone()).await?;
-        self.calls.lock().unwrap().push((request, response.clone()));
+        self.calls.lock().push((request, response.clone()));
         Ok(response)
     }
 }
@@ -36,41 +42,36 @@ fn document() -> Value {
     serde_json::from_str(&read("docs/payment-service.openapi.json")).unwrap()
 }
 
-/// Fails unless the body is of this schema of the document.
-fn assert_valid(document: &Value, schema: &Value, body: &[u8], what: &str) {
-    let body: Value = serde_json::from_slice(body).unwrap_or_else(|error| panic!("{what}: {error}"));
+/// Asserts that the body matches `schema`, which may refer to the document's components.
+fn assert_valid(document: &Value, schema: &Value, body: &[u8], context: &str) {
+    let body: Value = serde_json::from_slice(body).unwrap_or_else(|error| panic!("{context}: {error}"));
     let mut schema = schema.clone();
     schema["components"] = document["components"].clone();
     let validator = jsonschema::options()
         .should_validate_formats(true)
         .build(&schema)
         .unwrap();
+
     let errors: Vec<String> = validator.iter_errors(&body).map(|error| error.to_string()).collect();
-    assert!(errors.is_empty(), "{what}: {errors:?} in {body}");
+    assert!(errors.is_empty(), "{context}: {errors:?} in {body}");
 }
 
-/// The operation that a request is, by method and path.
-fn operation<'a>(document: &'a Value, method: &Method, path: &str) -> &'a Value {
-    let wanted: Vec<&str> = path.trim_start_matches("/service/").split('/').collect();
+/// Finds the documented operation for a request.
+fn find_operation<'a>(document: &'a Value, method: &Method, path: &str) -> &'a Value {
+    let path = path.trim_start_matches("/service/");
     let paths = document["paths"].as_object().unwrap();
-    let matches = |template: &str| {
-        let parts: Vec<&str> = template.trim_start_matches('/').split('/').collect();
-        parts.len() == wanted.len()
-            && parts
-                .iter()
-                .zip(&wanted)
-                .all(|(part, got)| part.starts_with('{') || part == got)
-    };
     let (_, operations) = paths
         .iter()
-        .find(|(template, _)| matches(template))
+        .find(|(template, _)| matches_template(template, path))
         .unwrap_or_else(|| panic!("no path {path}"));
+
     let operation = &operations[method.as_str().to_lowercase()];
     assert!(operation.is_object(), "{path} has no {method}");
     operation
 }
 
-fn assert_headers(document: &Value, operation: &Value, headers: &HeaderMap, what: &str) {
+/// Asserts that the request has the operation's headers, which are its `$ref` parameters.
+fn assert_headers(document: &Value, operation: &Value, headers: &HeaderMap, context: &str) {
     for parameter in operation["parameters"].as_array().unwrap() {
         let Some(reference) = parameter["$ref"].as_str() else {
             continue;
@@ -78,14 +79,14 @@ fn assert_headers(document: &Value, operation: &Value, headers: &HeaderMap, what
         let parameter = document.pointer(reference.trim_start_matches('#')).unwrap();
         assert!(
             headers.contains_key(parameter["name"].as_str().unwrap()),
-            "{what}: {} is missing",
+            "{context}: {} is missing",
             parameter["name"]
         );
     }
 }
 
 #[tokio::test]
-async fn client_and_simulator_keep_the_contract() {
+async fn the_client_and_the_simulator_conform_to_the_contract() {
     let simulator = simulator().await;
     let recorder = Arc::new(Recorder {
         transport: HttpTransport::new(Duration::from_secs(2)).unwrap(),
@@ -96,15 +97,34 @@ async fn client_and_simulator_keep_the_contract() {
         ..Environment::system(Duration::from_secs(2)).unwrap()
     };
     let client = SignedHttp::new(&service_settings(&simulator), environment).unwrap();
+
+    call_every_operation(&client, &simulator).await;
+
+    let document = document();
+    let calls = std::mem::take(&mut *recorder.calls.lock());
+    assert_eq!(calls.len(), 12);
+    for exchange in &calls {
+        assert_conforms(&document, exchange);
+    }
+
+    let (_, body) = simulator.service_notification("closed");
+    let schema = &document["webhooks"]["notification"]["post"]["requestBody"]["content"]["application/json"]["schema"];
+    assert_valid(&document, schema, &body, "a notification");
+}
+
+/// Closes, queries and refunds trades in each state, and checks the results.
+async fn call_every_operation(client: &SignedHttp, simulator: &Simulator) {
     let ledger = simulator.ledger();
     for trade in ["unpaid", "paid", "closed"] {
         ledger.open(trade, 1999, "CNY");
     }
     ledger.pay("paid");
+
     assert_eq!(client.close("closed").await.unwrap(), CloseOutcome::Accepted);
     assert_eq!(client.close("closed").await.unwrap(), CloseOutcome::AlreadyClosed);
     assert_eq!(client.close("paid").await.unwrap(), CloseOutcome::AlreadyPaid);
     assert_eq!(client.close("unknown").await.unwrap(), CloseOutcome::NotFound);
+
     for (trade, state) in [
         ("unpaid", TradeState::NotPaid),
         ("paid", TradeState::Paid),
@@ -113,6 +133,7 @@ async fn client_and_simulator_keep_the_contract() {
     ] {
         assert_eq!(client.query(trade).await.unwrap().state, state);
     }
+
     let request = RefundRequest {
         trade_no: "paid".to_owned(),
         transaction_id: ledger.trade("paid").unwrap().transaction_id.unwrap(),
@@ -130,98 +151,90 @@ async fn client_and_simulator_keep_the_contract() {
         client.query_refund(&request).await.unwrap().state,
         RefundState::Succeeded
     );
+
+    let unknown = RefundRequest {
+        refund_no: "unknown".to_owned(),
+        ..request
+    };
     assert_eq!(
-        client
-            .query_refund(&RefundRequest {
-                refund_no: "unknown".to_owned(),
-                ..request
-            })
-            .await
-            .unwrap()
-            .state,
+        client.query_refund(&unknown).await.unwrap().state,
         RefundState::NotFound
     );
     assert_eq!(
         ledger.refunds()["overdue-paid"].requests,
         2,
-        "one refund, asked for twice"
+        "one refund, requested twice"
     );
+}
 
-    let document = document();
-    let calls = std::mem::take(&mut *recorder.calls.lock().unwrap());
-    assert_eq!(calls.len(), 12);
-    for (request, response) in &calls {
-        let what = format!("{} {}", request.method(), request.uri().path());
-        let operation = operation(&document, request.method(), request.uri().path());
-        assert_headers(&document, operation, request.headers(), &what);
-        if request.method() == Method::POST {
-            let schema = &operation["requestBody"]["content"]["application/json"]["schema"];
-            assert_valid(&document, schema, request.body(), &what);
-        }
-        let answer = &operation["responses"][response.status().as_str()];
-        assert!(
-            answer.is_object(),
-            "{what}: {} is not in the contract",
-            response.status()
-        );
-        assert_valid(
-            &document,
-            &answer["content"]["application/json"]["schema"],
-            response.body(),
-            &what,
-        );
-        for header in answer["headers"].as_object().unwrap().keys() {
-            assert!(response.headers().contains_key(header), "{what}: {header} is missing");
-        }
+fn assert_conforms(document: &Value, (request, response): &Exchange) {
+    let context = format!("{} {}", request.method(), request.uri().path());
+    let operation = find_operation(document, request.method(), request.uri().path());
+
+    assert_headers(document, operation, request.headers(), &context);
+    if request.method() == Method::POST {
+        let schema = &operation["requestBody"]["content"]["application/json"]["schema"];
+        assert_valid(document, schema, request.body(), &context);
     }
-    let (_, body) = simulator.service_notification("closed");
-    let schema = &document["webhooks"]["notification"]["post"]["requestBody"]["content"]["application/json"]["schema"];
-    assert_valid(&document, schema, &body, "a notification");
+
+    let documented = &operation["responses"][response.status().as_str()];
+    assert!(
+        documented.is_object(),
+        "{context}: {} is not in the contract",
+        response.status()
+    );
+    let schema = &documented["content"]["application/json"]["schema"];
+    assert_valid(document, schema, response.body(), &context);
+    for header in documented["headers"].as_object().unwrap().keys() {
+        assert!(
+            response.headers().contains_key(header),
+            "{context}: {header} is missing"
+        );
+    }
 }
 
 #[test]
-fn the_example_in_the_contract_is_signed_as_it_says() {
+fn the_example_signature_in_the_contract_is_correct() {
     let signature = hmac_signature(
-        SERVICE_KEY.1.as_bytes(),
+        SECRET.as_bytes(),
         "GET /payments/trades/842317",
         "1700000000",
         "593bec0c930bf1afeb40b4a08c8fb242",
         b"",
     );
+
     assert!(
         document()["info"]["description"].as_str().unwrap().contains(&signature),
         "{signature}"
     );
 }
 
-/// The way of signing that the document describes, done by hand, is the one that client and service use.
+/// Follows the contract's signing instructions with `openssl`, independently of the client's code.
 #[tokio::test]
 async fn a_request_signed_by_hand_is_accepted() {
     let simulator = simulator().await;
     simulator.ledger().open("1", 1999, "CNY");
+
     let timestamp = time::OffsetDateTime::now_utc().unix_timestamp().to_string();
     let nonce = "0123456789abcdef";
-    let key = openssl_hmac(&format!("GET /service/trades/1\n{timestamp}\n{nonce}\n\n"));
+    let signature = openssl_hmac(&format!("GET /service/trades/1\n{timestamp}\n{nonce}\n\n"));
     assert_eq!(
-        key,
-        hmac_signature(
-            SERVICE_KEY.1.as_bytes(),
-            "GET /service/trades/1",
-            &timestamp,
-            nonce,
-            b""
-        )
+        signature,
+        hmac_signature(SECRET.as_bytes(), "GET /service/trades/1", &timestamp, nonce, b"")
     );
+
     let transport = HttpTransport::new(Duration::from_secs(2)).unwrap();
     let request = Request::get(format!("{}/trades/1", simulator.service_url()))
-        .header("Overdue-Key-Id", SERVICE_KEY.0)
+        .header("Overdue-Key-Id", KEY_ID)
         .header("Overdue-Timestamp", timestamp)
         .header("Overdue-Nonce", nonce)
-        .header("Overdue-Signature", key);
+        .header("Overdue-Signature", signature);
     let response = transport.send(request.body(Vec::new()).unwrap()).await.unwrap();
+
     assert_eq!(response.status(), 200);
     let body: Value = serde_json::from_slice(response.body()).unwrap();
     assert_eq!(body["state"], json!("not_paid"));
+
     let header = |name: &str| response.headers()[name].to_str().unwrap().to_owned();
     let text = String::from_utf8(response.body().clone()).unwrap();
     let message = format!(
@@ -232,26 +245,28 @@ async fn a_request_signed_by_hand_is_accepted() {
     assert_eq!(
         header("overdue-signature"),
         openssl_hmac(&message),
-        "the answer is bound to the request"
+        "the response signature covers the request's nonce"
     );
 }
 
 /// `openssl dgst -hmac`, in base64.
 fn openssl_hmac(message: &str) -> String {
     use std::io::Write as _;
+
     let mut child = std::process::Command::new("openssl")
-        .args(["dgst", "-sha256", "-hmac", SERVICE_KEY.1, "-binary"])
+        .args(["dgst", "-sha256", "-hmac", SECRET, "-binary"])
         .stdin(std::process::Stdio::piped())
         .stdout(std::process::Stdio::piped())
         .spawn()
         .unwrap();
+
     child.stdin.take().unwrap().write_all(message.as_bytes()).unwrap();
     data_encoding::BASE64.encode(&child.wait_with_output().unwrap().stdout)
 }
 
-/// The service signs with the old secret still, while Overdue signs with the new one.
+/// The service still signs with the old secret, while Overdue signs with the new one.
 #[tokio::test]
-async fn a_secret_is_changed_without_a_gap() {
+async fn the_old_secret_is_accepted_during_a_rotation() {
     let simulator = simulator().await;
     simulator.ledger().open("trade-1", 1999, "CNY");
     let client = |secret: &str, old_secret: Option<&str>| {
@@ -263,154 +278,202 @@ async fn a_secret_is_changed_without_a_gap() {
         };
         SignedHttp::new(&settings, Environment::system(Duration::from_secs(5)).unwrap()).unwrap()
     };
-    let next = "another-secret-that-guards-nothing";
+
+    let new_secret = "another-secret-that-guards-nothing";
     let (headers, body) = simulator.service_notification("trade-1");
-    let (changing, changed) = (client(next, Some(SERVICE_KEY.1)), client(next, None));
-    assert!(changing.parse_notification(&headers, &body).await.is_ok());
+    let during_rotation = client(new_secret, Some(SECRET));
+    let after_rotation = client(new_secret, None);
+
+    assert!(during_rotation.parse_notification(&headers, &body).await.is_ok());
     assert!(matches!(
-        changed.parse_notification(&headers, &body).await,
+        after_rotation.parse_notification(&headers, &body).await,
         Err(GatewayFault::Protocol(_))
     ));
+
     let mut forged = body.clone();
     forged.push(b' ');
-    assert!(changing.parse_notification(&headers, &forged).await.is_err());
-    // The simulator knows only the old one.
+    assert!(during_rotation.parse_notification(&headers, &forged).await.is_err());
+
+    // Requests use the new secret, which the simulator does not have.
     assert!(matches!(
-        changing.query("trade-1").await,
+        during_rotation.query("trade-1").await,
         Err(GatewayFault::Unauthenticated(_))
     ));
 }
 
-/// What a service may say beyond the ordinary, as the document lists it.
 #[tokio::test]
-async fn every_word_of_the_contract_is_understood() {
+async fn every_documented_trade_state_and_optional_field_is_parsed() {
     let simulator = simulator().await;
     let environment = Environment::system(Duration::from_secs(5)).unwrap();
     let client = SignedHttp::new(&service_settings(&simulator), environment).unwrap();
-    let document: Value = serde_json::from_str(include_str!("../../docs/payment-service.openapi.json")).unwrap();
-    for state in document["components"]["schemas"]["Trade"]["properties"]["state"]["enum"]
-        .as_array()
-        .unwrap()
-    {
-        let data = json!({ "trade_no": "t", "state": state, "transaction_id": "1", "amount_minor": 5, "currency": "CNY",
-                           "combined": true, "refunded_minor": 2 });
+    let document = document();
+    let states = &document["components"]["schemas"]["Trade"]["properties"]["state"]["enum"];
+
+    for state in states.as_array().unwrap() {
+        let data = json!({
+            "trade_no": "t",
+            "state": state,
+            "transaction_id": "1",
+            "amount_minor": 5,
+            "currency": "CNY",
+            "combined": true,
+            "refunded_minor": 2,
+        });
         let body = json!({ "event": "trade", "data": data }).to_string().into_bytes();
-        let (timestamp, nonce) = (
-            time::OffsetDateTime::now_utc().unix_timestamp().to_string(),
-            "n".repeat(32),
-        );
-        let signature = hmac_signature(SERVICE_KEY.1.as_bytes(), "NOTIFICATION", &timestamp, &nonce, &body);
+
+        let timestamp = time::OffsetDateTime::now_utc().unix_timestamp().to_string();
+        let nonce = "n".repeat(32);
+        let signature = hmac_signature(SECRET.as_bytes(), "NOTIFICATION", &timestamp, &nonce, &body);
         let mut headers = http::HeaderMap::new();
         headers.insert("overdue-timestamp", timestamp.parse().unwrap());
         headers.insert("overdue-nonce", nonce.parse().unwrap());
         headers.insert("overdue-signature", signature.parse().unwrap());
+
         let Notification::Trade { trade, .. } = client.parse_notification(&headers, &body).await.unwrap() else {
-            panic!("it is about a trade")
+            panic!("expected a trade notification")
         };
         assert!(!matches!(trade.state, TradeState::Unrecognized(_)), "{state}");
-        assert_eq!((trade.combined, trade.refunded_minor), (true, 2));
+        assert!(trade.combined);
+        assert_eq!(trade.refunded_minor, 2);
     }
 }
 
-/// `overdue gateway verify` against a service that keeps the contract, and against ones that break it.
+/// The result of `overdue gateway verify`.
+#[derive(Debug, PartialEq)]
+struct Verification {
+    exit_code: Option<i32>,
+    failed_checks: Vec<String>,
+    check_count: usize,
+}
+
+async fn verify(world: &World, simulator: &Simulator, arguments: &[&str]) -> Verification {
+    let output = world
+        .command(&["gateway", "verify", "--json"])
+        .args(arguments)
+        .env("OVERDUE_HTTP_GATEWAY_URL", simulator.service_url())
+        .env("OVERDUE_HTTP_GATEWAY_KEY_ID", KEY_ID)
+        .env("OVERDUE_HTTP_GATEWAY_SECRET", SECRET)
+        .output()
+        .await
+        .unwrap();
+
+    let checks: Vec<Value> = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
+    let failed_checks = checks
+        .iter()
+        .filter(|check| check["verdict"] == "failed")
+        .map(|check| check["name"].as_str().unwrap().to_owned())
+        .collect();
+
+    Verification {
+        exit_code: output.status.code(),
+        failed_checks,
+        check_count: checks.len(),
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn a_payment_service_is_proved() {
-    let (world, simulator) = (World::without_broker().await, simulator().await);
-    let verify = async |arguments: &[&str]| {
-        let mut command = world.command(&[&["gateway", "verify", "--json"], arguments].concat());
-        command
-            .env("OVERDUE_HTTP_GATEWAY_URL", simulator.service_url())
-            .env("OVERDUE_HTTP_GATEWAY_KEY_ID", SERVICE_KEY.0);
-        let output = command
-            .env("OVERDUE_HTTP_GATEWAY_SECRET", SERVICE_KEY.1)
-            .output()
-            .await
-            .unwrap();
-        let checks: Vec<Value> = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
-        let failed = checks.iter().filter(|check| check["verdict"] == "failed");
-        let failed: Vec<String> = failed.map(|check| check["name"].as_str().unwrap().to_owned()).collect();
-        (output.status.code(), failed, checks.len())
+async fn gateway_verify_passes_a_conforming_service_only_if_every_check_ran() {
+    let world = World::without_broker().await;
+    let simulator = simulator().await;
+    for trade_no in ["open-1", "paid-1", "paid-2"] {
+        simulator.ledger().open(trade_no, 1999, "CNY");
+    }
+    simulator.ledger().pay("paid-1");
+    simulator.ledger().pay("paid-2");
+
+    let trades = ["--unpaid", "open-1", "--paid", "paid-1", "--refund", "paid-2"];
+    let passed = Verification {
+        exit_code: Some(0),
+        failed_checks: vec![],
+        check_count: 23,
     };
-    for trade_no in ["open-1", "open-2", "open-3", "paid-1", "paid-2", "paid-3", "paid-4"] {
-        simulator
-            .ledger()
-            .open(trade_no, 1999, if trade_no == "paid-4" { "cny" } else { "CNY" });
-        if trade_no.starts_with("paid") {
-            simulator.ledger().pay(trade_no);
-        }
-    }
-    assert_eq!(
-        verify(&["--unpaid", "open-1", "--paid", "paid-1", "--refund", "paid-2"]).await,
-        (Some(0), vec![], 23)
-    );
+    assert_eq!(verify(&world, &simulator, &trades).await, passed);
     assert_eq!(simulator.ledger().refunds().len(), 1);
-    assert_eq!(
-        verify(&[]).await,
-        (Some(1), vec![], 23),
-        "what was not made is not proved"
-    );
+
+    // Without trades to test with, some checks are skipped.
+    let incomplete = Verification {
+        exit_code: Some(1),
+        ..passed
+    };
+    assert_eq!(verify(&world, &simulator, &[]).await, incomplete);
+
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn gateway_verify_reports_contract_violations() {
+    let world = World::without_broker().await;
+    let simulator = simulator().await;
+    let ledger = simulator.ledger();
+    for (trade_no, currency) in [("paid-1", "CNY"), ("no-refund", "CNY"), ("lowercase", "cny")] {
+        ledger.open(trade_no, 1999, currency);
+        ledger.pay(trade_no);
+    }
+    ledger.open("stays-open", 1999, "CNY");
+    ledger.open("unsigned", 1999, "CNY");
+
     for number in 1..=6 {
-        simulator.ledger().plan(
-            "paid-3",
-            gateway_sim::Call::Refund(number),
-            gateway_sim::Mishap::ForgetRefund,
-        );
+        ledger.plan("no-refund", Call::Refund(number), Mishap::ForgetRefund);
     }
-    let (_, failed, _) = verify(&["--paid", "paid-4", "--refund", "paid-3"]).await;
-    assert_eq!(
-        failed,
-        ["paid", "close_paid", "refund", "refund_again"],
-        "its currency is no code, its refund another"
-    );
     for number in 1..=40 {
-        simulator.ledger().plan(
-            "open-2",
-            gateway_sim::Call::Close(number),
-            gateway_sim::Mishap::PretendToClose,
-        );
-        simulator.ledger().plan(
-            "open-3",
-            gateway_sim::Call::Query(number),
-            gateway_sim::Mishap::Unsigned,
-        );
+        ledger.plan("stays-open", Call::Close(number), Mishap::PretendToClose);
+        ledger.plan("unsigned", Call::Query(number), Mishap::Unsigned);
     }
-    let (code, failed, _) = verify(&["--unpaid", "open-2", "--paid", "paid-1"]).await;
-    assert_eq!(
-        (code, failed),
-        (Some(1), vec!["close".to_owned(), "close_again".to_owned()])
-    );
-    let (_, failed, _) = verify(&["--unpaid", "open-3", "--paid", "open-3"]).await;
-    assert!(failed.contains(&"unpaid".to_owned()), "{failed:?}");
+
+    let result = verify(&world, &simulator, &["--paid", "lowercase", "--refund", "no-refund"]).await;
+    assert_eq!(result.failed_checks, ["paid", "close_paid", "refund", "refund_again"]);
+
+    let result = verify(&world, &simulator, &["--unpaid", "stays-open", "--paid", "paid-1"]).await;
+    assert_eq!(result.exit_code, Some(1));
+    assert_eq!(result.failed_checks, ["close", "close_again"]);
+
+    let result = verify(&world, &simulator, &["--unpaid", "unsigned", "--paid", "unsigned"]).await;
+    assert!(result.failed_checks.contains(&"unpaid".to_owned()), "{result:?}");
+
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn gateway_verify_fails_if_the_service_is_unreachable() {
+    let world = World::without_broker().await;
     let mut command = world.command(&["gateway", "verify"]);
     command
         .env("OVERDUE_HTTP_GATEWAY_URL", "http://127.0.0.1:9")
-        .env("OVERDUE_HTTP_GATEWAY_SECRET", SERVICE_KEY.1);
+        .env("OVERDUE_HTTP_GATEWAY_SECRET", SECRET);
+
     let output = command.output().await.unwrap();
     assert_eq!(output.status.code(), Some(1));
     assert!(String::from_utf8_lossy(&output.stdout).contains("FAILED"), "{output:?}");
+
     world.close().await;
 }
 
 #[tokio::test]
 async fn a_response_of_more_than_one_mebibyte_is_rejected() {
+    const MIB: usize = 1 << 20;
+
     let _ = rustls::crypto::ring::default_provider().install_default();
     let transport = HttpTransport::new(Duration::from_secs(60)).unwrap();
-    for (bytes, expected) in [(1 << 20, Ok(1 << 20)), ((1 << 20) + 1, Err(NoAnswer::TooLarge))] {
+
+    for (bytes, expected) in [(MIB, Ok(MIB)), (MIB + 1, Err(NoAnswer::TooLarge))] {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let request = Request::get(format!("http://{}/", listener.local_addr().unwrap()))
             .body(Vec::new())
             .unwrap();
+
+        // A minimal server: it skips the request headers and responds with a body of this size.
         tokio::spawn(async move {
             let mut lines = BufReader::new(listener.accept().await.unwrap().0).lines();
             while lines.next_line().await.unwrap().is_some_and(|line| !line.is_empty()) {}
             let response = format!("HTTP/1.1 200 OK\r\nconnection: close\r\n\r\n{}", "x".repeat(bytes));
             let _ = lines.get_mut().write_all(response.as_bytes()).await;
         });
+
         let received = transport.send(request).await;
         assert_eq!(
             received
                 .map(|response| response.body().len())
-                .map_err(|fault| fault.kind),
+                .map_err(|error| error.kind),
             expected
         );
     }

@@ -1,90 +1,89 @@
-//! Databases that are set up in other ways than Overdue needs are named, before anything goes wrong in them.
+//! A misconfigured database is reported before it causes damage.
 
 use std::time::Duration;
 
 use database::Purpose;
 use tests::World;
 
+use crate::commands::{assert_exit, assert_success, err, out, refused};
 use crate::database::{execute, number};
 
-/// Returns the URL of another database, or of other search paths.
-fn url_of(world: &World, name: &str, parameters: &str) -> String {
+/// Returns the URL of another database on the same server.
+fn url_of(world: &World, database: &str) -> url::Url {
     let mut url: url::Url = world.database_url.parse().unwrap();
-    url.set_path(name);
-    url.query_pairs_mut()
-        .extend_pairs((!parameters.is_empty()).then_some(("search_path", parameters)));
-    url.to_string()
+    url.set_path(database);
+    url
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_database_without_utf_8_is_refused_with_the_statement_that_creates_another() {
+async fn a_non_utf8_database_is_rejected_with_a_working_fix() {
     let world = World::without_topology(&[]).await;
-    let (old, new) = (
-        format!("{}_latin1", world.vhost),
-        format!("{}_latin1_utf8", world.vhost),
-    );
-    let mut administrator = world.connection().await;
+    let latin1 = format!("{}_latin1", world.vhost);
+    let utf8 = format!("{}_latin1_utf8", world.vhost);
+    let mut admin = world.connection().await;
     execute(
-        &mut administrator,
-        &format!("create database {old} template template0 encoding 'LATIN1' locale 'C'"),
+        &mut admin,
+        &format!("create database {latin1} template template0 encoding 'LATIN1' locale 'C'"),
     )
     .await;
-    let overdue = async |database: &str, arguments: &[&str]| {
-        let output = world
-            .command(arguments)
-            .env("OVERDUE_DATABASE_URL", url_of(&world, database, ""))
-            .output();
-        let output = output.await.unwrap();
-        let text = [output.stdout, output.stderr].concat();
-        (output.status.code(), String::from_utf8_lossy(&text).into_owned())
+    let run_cli_on = async |database: &str, subcommand: &str| {
+        let mut command = world.command(&[subcommand]);
+        command.env("OVERDUE_DATABASE_URL", url_of(&world, database).as_str());
+        command.output().await.unwrap()
     };
-    let mut advice = String::new();
-    for (arguments, code) in [(&["run"][..], 4), (&["doctor"], 1), (&["migrate"], 4)] {
-        let (status, text) = overdue(&old, arguments).await;
-        assert!(
-            status == Some(code) && text.contains("LATIN1, but Overdue needs UTF-8"),
-            "{arguments:?}: {text}"
-        );
-        text.split('`')
-            .find(|part| part.starts_with("create database"))
-            .unwrap()
-            .clone_into(&mut advice);
+
+    // Each error message quotes, in backticks, the statement that creates a suitable database.
+    let mut fix = String::new();
+    for (subcommand, exit_code) in [("run", 4), ("doctor", 1), ("migrate", 4)] {
+        let output = run_cli_on(&latin1, subcommand).await;
+        assert_exit(&output, exit_code, "LATIN1, but Overdue needs UTF-8");
+
+        let printed = out(&output) + &err(&output);
+        let statement = printed.split('`').find(|part| part.starts_with("create database"));
+        fix = statement.unwrap().to_owned();
     }
     let tables = "select count(*) from pg_tables where schemaname = 'public'";
-    assert_eq!(number(&url_of(&world, &old, ""), tables).await, 0, "nothing is changed");
-    execute(&mut administrator, &advice).await;
-    assert_eq!(overdue(&new, &["migrate"]).await.0, Some(0));
-    for name in [old, new] {
-        execute(&mut administrator, &format!("drop database {name} with (force)")).await;
+    assert_eq!(
+        number(url_of(&world, &latin1).as_str(), tables).await,
+        0,
+        "nothing is changed"
+    );
+
+    execute(&mut admin, &fix).await;
+    assert_success(&run_cli_on(&utf8, "migrate").await);
+
+    for name in [latin1, utf8] {
+        execute(&mut admin, &format!("drop database {name} with (force)")).await;
     }
-    drop(administrator);
+
+    drop(admin);
     world.close().await;
 }
 
-/// The shop has tables with common names, or somebody has copied a table without its rows.
+/// This happens if the shop has a table with the same name, or if a table was copied to another schema.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_table_that_hides_one_of_ours_by_the_search_path_is_named_at_the_start() {
+async fn a_table_shadowed_through_the_search_path_is_reported_at_startup() {
     let world = World::new().await;
     world
         .execute("create schema shop; create table shop.payments (like public.payments including all)")
         .await;
-    let run = async |search_path: &str| {
-        let url = url_of(&world, &world.vhost, search_path);
+    let audit_with = async |search_path: &str| {
+        let mut url = url_of(&world, &world.vhost);
+        url.query_pairs_mut().append_pair("search_path", search_path);
         world
             .command(&["audit"])
-            .env("OVERDUE_DATABASE_URL", url)
+            .env("OVERDUE_DATABASE_URL", url.as_str())
             .output()
             .await
             .unwrap()
     };
-    let refused = run("shop,public").await;
-    let text = String::from_utf8_lossy(&refused.stderr);
-    assert_eq!(refused.status.code(), Some(4), "{text}");
-    assert!(
-        text.contains("resolves to the table shop.payments") && text.contains("`?search_path=public`"),
-        "{text}"
-    );
-    assert_eq!(run("public,shop").await.status.code(), Some(0));
+
+    let output = audit_with("shop,public").await;
+    refused(&output, 4, "resolves to the table shop.payments");
+    refused(&output, 4, "`?search_path=public`");
+
+    assert_success(&audit_with("public,shop").await);
+
     world.close().await;
 }
 
@@ -92,6 +91,7 @@ async fn a_table_that_hides_one_of_ours_by_the_search_path_is_named_at_the_start
 #[tokio::test(flavor = "multi_thread")]
 async fn an_audit_has_no_statement_timeout() {
     let world = World::new().await;
+    // Replace `timers` with a view that fails if it is read with a statement timeout.
     world
         .execute(
             "alter table timers rename to all_timers;
@@ -104,33 +104,34 @@ async fn an_audit_has_no_statement_timeout() {
              insert into all_timers (kind, subject, due_at) values ('receipt', '1', now() + interval '1 day')",
         )
         .await;
+
     let audit = store::audit(&world.client(1, Purpose::Shop), Duration::ZERO)
         .await
         .unwrap();
-    assert_eq!(
-        audit
-            .checks
-            .iter()
-            .find(|check| check.name == "overdue_timers")
-            .unwrap()
-            .violations,
-        0
-    );
+    let timers_check = audit.checks.iter().find(|check| check.name == "overdue_timers");
+    assert_eq!(timers_check.unwrap().violations, 0);
+
     world.close().await;
 }
 
-/// Other users than the one that runs the check have these faults.
+/// The check must also find problems that affect other users than the one that runs it.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_advice_about_lost_and_hidden_rows_and_refused_orders_ends_them() {
+async fn the_advice_fixes_unlogged_tables_row_security_and_missing_privileges() {
     let world = World::without_broker().await;
-    let (role, user) = (format!("overdue_{}", world.vhost), format!("{}_worker_1", world.vhost));
+    let role = format!("overdue_{}", world.vhost);
+    let user = format!("{}_worker_1", world.vhost);
     world
         .execute(&format!(
-            "create role {role}; grant select on payments to {role}; create user {user} in role {role};
-             alter table outbox set unlogged; alter table payments enable row level security;
-             revoke execute on function overdue_is_id from public; grant insert on orders to {user}"
+            "create role {role};
+             grant select on payments to {role};
+             create user {user} in role {role};
+             alter table outbox set unlogged;
+             alter table payments enable row level security;
+             revoke execute on function overdue_is_id from public;
+             grant insert on orders to {user}"
         ))
         .await;
+
     let client = world.client(1, Purpose::Shop);
     let hidden = format!("row security hides rows of public.payments from the user {user}");
     for problem in [
@@ -138,39 +139,40 @@ async fn the_advice_about_lost_and_hidden_rows_and_refused_orders_ends_them() {
         hidden.as_str(),
         "may insert orders, but not",
     ] {
-        let findings = async || store::setup_findings(&client).await.unwrap();
-        let found = findings()
-            .await
-            .into_iter()
-            .find(|finding| finding.problem.contains(problem))
-            .expect(problem);
-        world.execute(found.advice.split('`').nth(1).unwrap()).await;
-        assert!(
-            findings()
-                .await
-                .iter()
-                .all(|finding| !finding.problem.contains(problem)),
-            "{found:?}"
-        );
+        let find_problem = async || {
+            let findings = store::setup_findings(&client).await.unwrap();
+            findings.into_iter().find(|finding| finding.problem.contains(problem))
+        };
+        let finding = find_problem().await.expect(problem);
+
+        // The advice quotes its SQL in backticks.
+        let fix = finding.advice.split('`').nth(1).unwrap();
+        world.execute(fix).await;
+
+        assert!(find_problem().await.is_none(), "{finding:?}");
     }
+
     world
         .execute(&format!(
             "drop owned by {user}, {role}; drop role {user}; drop role {role}"
         ))
         .await;
+
     world.close().await;
 }
 
-/// Roles belong to all databases of a server. What PUBLIC may do here does not make a role one of this database.
+/// Roles are shared by all databases of a server. Privileges inherited from PUBLIC do not mean that one is used here.
 #[tokio::test(flavor = "multi_thread")]
-async fn roles_that_only_another_database_uses_lack_no_rights() {
+async fn roles_used_only_by_another_database_are_not_checked() {
     let world = World::without_broker().await;
     let create = "do $$ begin create role overdue_mirror; exception when duplicate_object then null; end $$";
     world.execute(create).await;
+
     let findings = store::setup_findings(&world.client(1, Purpose::Shop)).await.unwrap();
     assert!(
         !findings.iter().any(|finding| finding.object == "role overdue_mirror"),
         "{findings:?}"
     );
+
     world.close().await;
 }

@@ -1,4 +1,6 @@
-//! Payments that need a person: accepted or given back, on the command line, over HTTP and in the console's tables.
+//! An operator accepts or refunds a payment that needs review, on the command line or over HTTP.
+
+use std::process::Output;
 
 use gateway_sim::{Simulator, State};
 use serde_json::json;
@@ -7,107 +9,106 @@ use tests::{Stock, World, fast_gateway_settings, gateways};
 use worker::PipelineSettings;
 
 use crate::api::Server;
-use crate::commands::{err, out, refused};
+use crate::closing::publish_due;
+use crate::commands::{assert_success, out, refused};
+use crate::gateway_messages::{deliver_notification, start_gateway_worker, transaction_id};
 use crate::money::{refund_becomes, refunds, scene, start, state, trade_becomes};
 
-/// An order past its deadline that was paid with another amount, and waits for a person.
-async fn paid_otherwise(world: &World, simulator: &Simulator) -> Order {
+/// Creates an overdue order of 19.99 that was paid with 18.99, and waits until its payment needs an operator.
+async fn create_underpaid_order(world: &World, simulator: &Simulator) -> Order {
     let order = world.order_without_trade("wechat").await;
     simulator.ledger().open(order.id.as_str(), 1899, "CNY");
     assert!(simulator.ledger().pay(order.id.as_str()));
-    let worker = world.start_worker_with_gateways(
-        gateways(simulator, fast_gateway_settings()),
-        PipelineSettings::default(),
-    );
-    world
-        .amqp_client()
-        .await
-        .publish_due(order.id.as_str().as_bytes())
-        .await;
+
+    let worker = start_gateway_worker(world, simulator);
+    publish_due(world, &order.id).await;
     refund_becomes(world, &order.id, "needs_person").await;
     worker.stop().await;
+
     order
 }
 
+/// Runs `overdue order <action>` as the operator `ann`.
+async fn decide(world: &World, action: &str, order: &Order) -> Output {
+    let id = order.id.as_str();
+    let arguments = ["order", action, id, "--reason", "a coupon", "--operator", "support:ann"];
+
+    world.run_cli(&arguments).await
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn a_payment_of_another_amount_is_accepted_or_given_back_on_the_command_line() {
+async fn an_underpayment_is_accepted_or_refunded_on_the_command_line() {
     let (world, simulator) = scene().await;
-    let (accepted, returned) = (
-        paid_otherwise(&world, &simulator).await,
-        paid_otherwise(&world, &simulator).await,
-    );
-    let decide = async |action: &str, order: &Order| {
-        world
-            .run_cli(&[
-                "order",
-                action,
-                order.id.as_str(),
-                "--reason",
-                "a coupon",
-                "--operator",
-                "support:ann",
-            ])
-            .await
-    };
-    refused(
-        &world.run_cli(&["order", "pay", accepted.id.as_str()]).await,
-        1,
-        "about to be closed",
-    );
-    let done = decide("accept-payment", &accepted).await;
-    assert_eq!(
-        (done.status.code(), out(&done)),
-        (Some(0), format!("order {} is paid\n", accepted.id)),
-        "{}",
-        err(&done)
-    );
-    refused(&decide("accept-payment", &accepted).await, 1, "is paid already");
+    let accepted = create_underpaid_order(&world, &simulator).await;
+    let returned = create_underpaid_order(&world, &simulator).await;
+
+    let output = world.run_cli(&["order", "pay", accepted.id.as_str()]).await;
+    refused(&output, 1, "about to be closed");
+
+    // Accept the first payment. The decision is logged, and cannot be repeated.
+    let output = decide(&world, "accept-payment", &accepted).await;
+    assert_success(&output);
+    assert_eq!(out(&output), format!("order {} is paid\n", accepted.id));
+    let output = decide(&world, "accept-payment", &accepted).await;
+    refused(&output, 1, "is paid already");
     let log = format!(
-        "select count(*) from order_log where order_id = '{}' and to_status = 'paid' and operator = 'ann' and reason like '%18.99 CNY accepted: a coupon'",
+        "select count(*) from order_log
+         where order_id = '{}' and to_status = 'paid' and operator = 'ann'
+           and reason like '%18.99 CNY accepted: a coupon'",
         accepted.id
     );
     assert_eq!(world.query_i64(&log).await, 1);
-    let back = decide("return-payment", &returned).await;
-    assert!(back.status.success(), "{}", err(&back));
-    refused(&decide("return-payment", &returned).await, 1, "no payment of order");
+
+    // Refund the second payment, which lets its order close.
+    assert_success(&decide(&world, "return-payment", &returned).await);
+    let output = decide(&world, "return-payment", &returned).await;
+    refused(&output, 1, "no payment of order");
+
     let process = start(&world, &simulator, "relay,worker", &[]).await;
     world.wait_for_status(&returned.id, "closed").await;
     assert_eq!(
         world.stock_levels("tea").await,
         Stock::available(999),
-        "one is sold, and the other is back"
+        "one unit is sold, the other released"
     );
     process.stop().await;
     assert_eq!(refunds(&world, &accepted.id, "succeeded").await, 1);
     assert_eq!(state(&simulator, accepted.id.as_str()), State::Paid);
+
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn several_payments_are_told_apart_and_too_little_is_said_over_http() {
+async fn an_http_decision_must_identify_one_payment_and_a_valid_amount() {
     let (world, simulator) = scene().await;
-    let order = paid_otherwise(&world, &simulator).await;
+    let order = create_underpaid_order(&world, &simulator).await;
     let server = Server::start(&world, &[]).await;
     let path = |action: &str| format!("/orders/{}/{action}", order.id);
-    let why = json!({ "reason": "a coupon", "operator_type": "support", "operator": "ann" });
-    world
-        .execute(&format!(
-            "insert into refunds (refund_no, order_id, gateway, trade_no, reason, state) values ('unplaced-x', '{}', 'wechat', 'x', 'x', 'needs_person')",
-            order.id
-        ))
-        .await;
-    let (status, problem) = server.post(&path("accept-payment"), why.clone()).await;
+    let decision = json!({ "reason": "a coupon", "operator_type": "support", "operator": "ann" });
+
+    // With a second payment under review, a decision that names neither is ambiguous.
+    let insert = format!(
+        "insert into refunds (refund_no, order_id, gateway, trade_no, reason, state)
+         values ('unplaced-x', '{}', 'wechat', 'x', 'x', 'needs_person')",
+        order.id
+    );
+    world.execute(&insert).await;
+    let (status, problem) = server.post(&path("accept-payment"), decision.clone()).await;
+    assert_eq!(status.as_u16(), 409);
     assert_eq!(
-        (status.as_u16(), problem["type"].as_str().unwrap()),
-        (409, "urn:overdue:problem:payment-not-decidable")
+        problem["type"].as_str().unwrap(),
+        "urn:overdue:problem:payment-not-decidable"
     );
     assert!(problem["detail"].as_str().unwrap().contains("unplaced-x"), "{problem}");
-    let of = |payment: &str| {
-        let mut body = why.clone();
+
+    let decision_for = |payment: &str| {
+        let mut body = decision.clone();
         body["payment"] = json!(payment);
         body
     };
-    let (status, problem) = server.post(&path("return-payment"), of("unplaced-x")).await;
+
+    // The second payment has no transaction ID or amount, so it must be resolved manually.
+    let (status, problem) = server.post(&path("return-payment"), decision_for("unplaced-x")).await;
     assert_eq!(status.as_u16(), 409);
     assert!(
         problem["detail"]
@@ -116,104 +117,87 @@ async fn several_payments_are_told_apart_and_too_little_is_said_over_http() {
             .contains("refunds resolve unplaced-x"),
         "{problem}"
     );
-    let transaction = simulator
-        .ledger()
-        .trade(order.id.as_str())
-        .unwrap()
-        .transaction_id
-        .unwrap();
-    let mut in_part = of(&transaction);
-    in_part["amount_minor"] = json!(1);
-    let (status, problem) = server.post(&path("return-payment"), in_part.clone()).await;
-    assert!(
-        status.as_u16() == 422 && problem["detail"].as_str().unwrap().contains("as a whole"),
-        "{problem}"
-    );
-    in_part["amount_minor"] = json!(0);
+
+    // Partial refunds are rejected, and so is accepting an amount of zero.
+    let transaction = transaction_id(&simulator, order.id.as_str());
+    let mut partial = decision_for(&transaction);
+    partial["amount_minor"] = json!(1);
+    let (status, problem) = server.post(&path("return-payment"), partial.clone()).await;
+    assert_eq!(status.as_u16(), 422, "{problem}");
+    assert!(problem["detail"].as_str().unwrap().contains("as a whole"), "{problem}");
+    partial["amount_minor"] = json!(0);
+    assert_eq!(server.post(&path("accept-payment"), partial).await.0, 422);
+
+    let (status, body) = server.post(&path("accept-payment"), decision_for(&transaction)).await;
+    assert_eq!(status.as_u16(), 200);
+    assert_eq!(body["status"], "paid");
+    assert_eq!(body["transaction_id"], transaction);
+
     assert_eq!(
-        server.post(&path("accept-payment"), in_part).await.0.as_u16(),
-        422,
-        "nothing is left"
+        server.post("/orders/nobody/return-payment", decision).await.0.as_u16(),
+        404
     );
-    let (status, view) = server.post(&path("accept-payment"), of(&transaction)).await;
-    assert_eq!(
-        (status.as_u16(), &view["status"], &view["transaction_id"]),
-        (200, &json!("paid"), &json!(transaction))
-    );
-    assert_eq!(server.post("/orders/nobody/return-payment", why).await.0.as_u16(), 404);
+
     server.process.kill().await;
     world.close().await;
 }
 
 /// Gateways repeat notifications for a day, and report our own refunds as well.
 #[tokio::test(flavor = "multi_thread")]
-async fn money_that_went_back_cannot_be_accepted_or_returned_again() {
+async fn a_refunded_payment_cannot_be_accepted_or_refunded_again() {
     let (world, simulator) = scene().await;
-    let order = paid_otherwise(&world, &simulator).await;
-    let decide = async |action: &str, id: &str| {
-        world
-            .run_cli(&["order", action, id, "--reason", "a coupon", "--operator", "support:ann"])
-            .await
-    };
+    let order = create_underpaid_order(&world, &simulator).await;
     world
         .execute("update orders set payment_deadline = now() + interval '1 hour'")
         .await;
-    assert!(decide("return-payment", order.id.as_str()).await.status.success());
+
+    // Refunded by Overdue.
+    assert_success(&decide(&world, "return-payment", &order).await);
     let gateways = gateways(&simulator, fast_gateway_settings());
     let worker = world.start_worker_with_gateways(gateways.clone(), PipelineSettings::default());
     trade_becomes(&simulator, order.id.as_str(), State::Refunded).await;
-    let (headers, body) = simulator.notification(order.id.as_str());
-    world
-        .notifications(&gateways)
-        .take("wechat", &headers, &body)
-        .await
-        .unwrap();
+
+    let notification = simulator.notification(order.id.as_str());
+    deliver_notification(&world, &gateways, "wechat", notification).await;
     assert_eq!(refunds(&world, &order.id, "needs_person").await, 0);
-    refused(
-        &decide("accept-payment", order.id.as_str()).await,
-        1,
-        "no payment of order",
-    );
-    // Given back by somebody at the gateway.
-    let elsewhere = crate::alipay::order(&world, &simulator, &[]).await;
-    assert!(simulator.ledger().pay(elsewhere.id.as_str()));
-    simulator.ledger().return_whole(elsewhere.id.as_str());
-    world
-        .amqp_client()
-        .await
-        .publish_due(elsewhere.id.as_str().as_bytes())
-        .await;
-    refund_becomes(&world, &elsewhere.id, "needs_person").await;
+    let output = decide(&world, "accept-payment", &order).await;
+    refused(&output, 1, "no payment of order");
+
+    // Refunded in the gateway's console.
+    let refunded_order = crate::alipay::order(&world, &simulator, &[]).await;
+    assert!(simulator.ledger().pay(refunded_order.id.as_str()));
+    simulator.ledger().return_whole(refunded_order.id.as_str());
+    publish_due(&world, &refunded_order.id).await;
+    refund_becomes(&world, &refunded_order.id, "needs_person").await;
+
     for action in ["accept-payment", "return-payment"] {
-        refused(&decide(action, elsewhere.id.as_str()).await, 1, "no payment of order");
+        let output = decide(&world, action, &refunded_order).await;
+        refused(&output, 1, "no payment of order");
     }
+
     worker.stop().await;
     world.close().await;
 }
 
 /// One item was out of stock, so the shop returned its price in the gateway's console.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_left_of_a_payment_is_accepted() {
+async fn the_remainder_of_a_partially_refunded_payment_can_be_accepted() {
     let (world, simulator) = scene().await;
-    let worker = world.start_worker_with_gateways(
-        gateways(&simulator, fast_gateway_settings()),
-        PipelineSettings::default(),
-    );
+    let worker = start_gateway_worker(&world, &simulator);
+
     // WeChat Pay does not report how much was returned.
-    for (gateway, arguments, rest) in [
+    for (gateway, arguments, expected_minor) in [
         ("wechat", &[][..], 1999),
         ("wechat", &["--amount-minor", "1499"], 1499),
         ("http", &[], 1499),
     ] {
         let order = world.order_at(gateway, &simulator, &[]).await;
-        assert!(simulator.ledger().pay(order.id.as_str()) && simulator.ledger().return_part(order.id.as_str(), 500));
-        world
-            .amqp_client()
-            .await
-            .publish_due(order.id.as_str().as_bytes())
-            .await;
+        assert!(simulator.ledger().pay(order.id.as_str()));
+        assert!(simulator.ledger().return_part(order.id.as_str(), 500));
+        publish_due(&world, &order.id).await;
         refund_becomes(&world, &order.id, "needs_person").await;
-        let decide = async |action: &str, more: &[&str]| {
+
+        let run_decision = async |action: &str, flags: &[&str]| {
             let decision = [
                 "order",
                 action,
@@ -221,47 +205,51 @@ async fn what_is_left_of_a_payment_is_accepted() {
                 "--reason",
                 "one item was out of stock",
             ];
-            world.run_cli(&[&decision[..], more].concat()).await
+            world.run_cli(&[&decision[..], flags].concat()).await
         };
-        refused(&decide("return-payment", &[]).await, 1, "refund it at the gateway");
-        let accepted = decide("accept-payment", arguments).await;
-        assert!(accepted.status.success(), "{}", err(&accepted));
-        let announced = format!(
+        let output = run_decision("return-payment", &[]).await;
+        refused(&output, 1, "refund it at the gateway");
+        let accepted = run_decision("accept-payment", arguments).await;
+        assert_success(&accepted);
+
+        let event_amount = format!(
             "select (data->>'amount_minor')::bigint from outbox
              where event = 'order.paid' and order_id = '{}' and data->>'gateway' = '{gateway}'",
             order.id
         );
-        assert_eq!(world.query_i64(&announced).await, rest, "{gateway} {arguments:?}");
+        assert_eq!(
+            world.query_i64(&event_amount).await,
+            expected_minor,
+            "{gateway} {arguments:?}"
+        );
     }
+
     worker.stop().await;
     world.assert_audit_clean().await;
     world.close().await;
 }
 
-/// An operator marks the order as paid instead, with the number of the payment.
+/// Marking the order as paid with the payment's transaction ID is not the same as accepting the payment.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_wrong_amount_needs_an_operator_even_if_the_shop_marks_the_order_as_paid_with_it() {
+async fn an_underpayment_still_needs_review_after_the_order_is_marked_as_paid() {
     let (world, simulator) = scene().await;
-    let order = paid_otherwise(&world, &simulator).await;
-    let transaction = simulator
-        .ledger()
-        .trade(order.id.as_str())
-        .unwrap()
-        .transaction_id
-        .unwrap();
+    let order = create_underpaid_order(&world, &simulator).await;
+    let transaction = transaction_id(&simulator, order.id.as_str());
     world
         .execute("update orders set payment_deadline = now() + interval '1 hour'")
         .await;
+
     let paid = world
         .run_cli(&["order", "pay", order.id.as_str(), "--transaction-id", &transaction])
         .await;
-    assert!(paid.status.success(), "{}", err(&paid));
+    assert_success(&paid);
     assert_eq!(refunds(&world, &order.id, "needs_person").await, 1);
 
     let accepted = world
         .run_cli(&["order", "accept-payment", order.id.as_str(), "--reason", "agreed"])
         .await;
-    assert!(accepted.status.success(), "{}", err(&accepted));
+    assert_success(&accepted);
     assert_eq!(refunds(&world, &order.id, "needs_person").await, 0);
+
     world.close().await;
 }

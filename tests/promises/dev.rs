@@ -9,15 +9,15 @@ use tokio::time::timeout;
 use crate::commands::refused;
 
 async fn assert_rejected(folder: &DevFolder, command: &mut Command, message: &str) {
-    let files = || std::fs::read_dir(folder.path()).unwrap().count();
-    let files_before = files();
+    let count_files = || std::fs::read_dir(folder.path()).unwrap().count();
+    let files_before = count_files();
 
     let output = timeout(Duration::from_mins(1), command.output())
         .await
         .expect("the command exits");
     refused(&output.unwrap(), 2, message);
 
-    assert_eq!(files(), files_before, "nothing is created");
+    assert_eq!(count_files(), files_before, "nothing is created");
 }
 
 #[tokio::test]
@@ -51,7 +51,7 @@ async fn unusable_settings_are_rejected() {
 }
 
 #[tokio::test]
-async fn closing_is_refused_in_the_shell_of_another_deployment() {
+async fn closing_is_rejected_if_the_environment_points_to_another_deployment() {
     let folder = DevFolder::create();
     let mut command = folder.overdue(&["dev", "--close"]);
 
@@ -77,7 +77,7 @@ async fn a_directory_with_other_files_is_left_alone() {
 }
 
 #[tokio::test]
-async fn a_command_without_urls_names_the_step_that_connects_it() {
+async fn a_command_without_urls_suggests_dev_env() {
     let folder = DevFolder::create();
 
     assert_rejected(
@@ -92,9 +92,6 @@ async fn a_command_without_urls_names_the_step_that_connects_it() {
 async fn env_fails_if_nothing_runs() {
     let folder = DevFolder::create();
 
-    refused(
-        &folder.overdue(&["dev", "env"]).output().await.unwrap(),
-        3,
-        "is not running",
-    );
+    let output = folder.overdue(&["dev", "env"]).output().await.unwrap();
+    refused(&output, 3, "is not running");
 }

@@ -1,4 +1,4 @@
-//! `overdue doctor` names each fault that is planted, and nothing where nothing is wrong.
+//! `overdue doctor` reports injected problems, and stops reporting them once they are fixed.
 
 use gateway_sim::Mishap;
 use reqwest::Method;
@@ -6,24 +6,29 @@ use serde_json::{Value, json};
 use tests::{World, env, eventually, management};
 use tokio::process::Command;
 
+use crate::closing::publish_due;
 use crate::money::{scene, start};
 
+// RENAME: doctor_command
 pub(crate) fn doctor(world: &World) -> Command {
     let mut command = world.command(&["doctor", "--json"]);
     command.env("OVERDUE_MANAGEMENT_URL", env("OVERDUE_MANAGEMENT_URL"));
     command
 }
 
-/// What it finds: objects and problems.
+/// Runs the doctor, asserts that every finding has advice, and returns `(object, problem)` pairs.
 pub(crate) async fn findings(command: Command) -> Vec<(String, String)> {
-    let told = |[object, problem, advice]: [String; 3]| {
+    let mut pairs = Vec::new();
+    for [object, problem, advice] in report(command).await {
         assert!(advice.len() > 10, "{object}: {problem} -> {advice}");
-        (object, problem)
-    };
-    report(command).await.into_iter().map(told).collect()
+        pairs.push((object, problem));
+    }
+
+    pairs
 }
 
-/// What it finds: objects, problems and what to do.
+/// Runs the doctor, checks its exit code, and returns `[object, problem, advice]` for each finding.
+// RENAME: run_doctor
 pub(crate) async fn report(mut command: Command) -> Vec<[String; 3]> {
     let output = command.output().await.unwrap();
     let report: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{error}: {output:?}"));
@@ -33,52 +38,55 @@ pub(crate) async fn report(mut command: Command) -> Vec<[String; 3]> {
         .iter()
         .map(|finding| ["object", "problem", "advice"].map(|field| finding[field].as_str().unwrap().to_owned()))
         .collect();
-    assert_eq!(
-        output.status.code(),
-        Some(i32::from(!findings.is_empty())),
-        "{output:?}"
-    );
+
+    let expected_code = if findings.is_empty() { 0 } else { 1 };
+    assert_eq!(output.status.code(), Some(expected_code), "{output:?}");
+
     findings
 }
 
-/// Waits until it finds this (RabbitMQ tells of its queues only now and then).
+/// Waits until the doctor reports this problem. RabbitMQ updates its queue statistics only periodically.
+// RENAME: wait_for_finding
 pub(crate) async fn finds(world: &World, object: &str, problem: &str) {
-    eventually(&format!("the doctor says {object}: {problem}"), async || {
+    eventually(&format!("the doctor reports {object}: {problem}"), async || {
         findings(doctor(world))
             .await
             .iter()
-            .any(|(o, p)| o == object && p.contains(problem))
+            .any(|(found_object, found_problem)| found_object == object && found_problem.contains(problem))
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn missing_rights_are_named() {
+async fn missing_broker_permissions_are_reported() {
     let world = World::new().await;
-    let user = format!("{}-looker", world.vhost);
+    let user = format!("{}-monitor", world.vhost);
     management(
         Method::PUT,
         &["users", &user],
         Some(json!({ "password": "secret", "tags": "monitoring" })),
     )
     .await;
-    // It may look at everything, publish events, and read the parked queue.
-    let rights =
+
+    // The user may inspect everything, but only publish events and read the parked queue.
+    let permissions =
         json!({ "configure": "^overdue[.].*", "write": "^overdue[.]events$", "read": "^overdue[.]v1[.]parked$" });
-    management(Method::PUT, &["permissions", &world.vhost, &user], Some(rights)).await;
+    management(Method::PUT, &["permissions", &world.vhost, &user], Some(permissions)).await;
+
     let mut url: url::Url = world.amqp_url.parse().unwrap();
     url.set_username(&user).unwrap();
     url.set_password(Some("secret")).unwrap();
     let mut command = doctor(&world);
     command.env("OVERDUE_AMQP_URL", url.as_str());
     let found = findings(command).await;
-    let refused: Vec<&str> = found
+
+    let denied: Vec<&str> = found
         .iter()
         .filter(|(_, problem)| problem.contains("may not be used by this user"))
         .map(|(object, _)| object.as_str())
         .collect();
     assert_eq!(
-        refused,
+        denied,
         [
             "queue overdue.v1.due.payment",
             "queue overdue.v1.due.payment.0",
@@ -91,32 +99,33 @@ async fn missing_rights_are_named() {
             "exchange overdue.parked"
         ]
     );
+
     management(Method::DELETE, &["users", &user], None).await;
+
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_gateway_that_does_not_answer_is_named_while_one_order_waits_for_it() {
+async fn a_gateway_outage_is_reported_while_an_order_waits_for_it() {
     let (world, simulator) = scene().await;
     let order = world.order_at_gateway(&simulator, &[]).await;
+
     simulator.outage(Some(Mishap::Html(502)));
     let process = start(&world, &simulator, "relay,worker", &[]).await;
-    world
-        .amqp_client()
-        .await
-        .publish_due(order.id.as_str().as_bytes())
-        .await;
+    publish_due(&world, &order.id).await;
     let gateway = "payment gateway wechat";
     finds(&world, gateway, "HTTP 502").await;
+
     simulator.outage(None);
     world.wait_for_status(&order.id, "closed").await;
-    eventually("it is not named any more", async || {
+    eventually("the doctor stops reporting the gateway", async || {
         findings(doctor(&world))
             .await
             .iter()
             .all(|(object, _)| object != gateway)
     })
     .await;
+
     process.stop().await;
     world.close().await;
 }

@@ -1,54 +1,66 @@
-//! What `overdue doctor` says of the servers as they are, not as they were set up; and that its advice, followed to the letter,
-//! ends the trouble.
+//! `overdue doctor` reports the current state of the servers, and following its advice fixes the problem.
 
 use sqlx::{AssertSqlSafe, Connection as _, PgConnection};
 use tests::{World, eventually};
 
 use crate::doctor::{doctor, finds, report};
 
-/// The advice about this, as soon as the doctor gives it.
+/// Waits until the doctor reports this problem, and returns its advice.
+// RENAME: wait_for_advice
 pub(crate) async fn advice(world: &World, object: &str, problem: &str) -> String {
     let mut found = None;
-    eventually(&format!("the doctor says {object}: {problem}"), async || {
+    eventually(&format!("the doctor reports {object}: {problem}"), async || {
         found = look(world, object, problem).await;
         found.is_some()
     })
     .await;
+
     found.unwrap()
 }
 
+/// Runs the doctor once, and returns its advice if it reports this problem.
+// RENAME: find_advice
 pub(crate) async fn look(world: &World, object: &str, problem: &str) -> Option<String> {
-    let mut findings = report(doctor(world)).await.into_iter();
-    let [_, _, advice] = findings.find(|[is, what, _]| is.contains(object) && what.contains(problem))?;
-    Some(advice)
+    for [found_object, found_problem, advice] in report(doctor(world)).await {
+        if found_object.contains(object) && found_problem.contains(problem) {
+            return Some(advice);
+        }
+    }
+
+    None
 }
 
+// RENAME: wait_until_resolved
 pub(crate) async fn is_gone(world: &World, object: &str, problem: &str) {
-    eventually(&format!("the doctor says no more of {object}"), async || {
+    eventually(&format!("the doctor stops reporting {object}"), async || {
         look(world, object, problem).await.is_none()
     })
     .await;
 }
 
+// RENAME: query_string
 pub(crate) async fn text(world: &World, query: &'static str) -> String {
     sqlx::query_scalar(query).fetch_one(&world.pool).await.unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_database_that_takes_no_writes_is_named() {
+async fn a_read_only_database_is_reported() {
     let world = World::new().await;
     let database = text(&world, "select current_database()::text").await;
     let mut admin = PgConnection::connect(&world.database_url).await.unwrap();
+
     let set = format!("alter database {database} set default_transaction_read_only = on");
     sqlx::query(AssertSqlSafe(set)).execute(&mut admin).await.unwrap();
     finds(&world, "database", "does not accept writes").await;
     let process = world.start(&["run"]);
     process.wait_for_log("does not accept writes").await;
+
     let reset =
         format!("set transaction_read_only = off; alter database {database} reset default_transaction_read_only");
     sqlx::raw_sql(AssertSqlSafe(reset)).execute(&mut admin).await.unwrap();
     process.wait_for_log("running").await;
     process.stop().await;
     is_gone(&world, "database", "does not accept writes").await;
+
     world.close().await;
 }

@@ -1,4 +1,4 @@
-//! Lists that a document repeats are compared with the code that owns them.
+//! The documentation agrees with the code: settings, events, exit codes, links and test names.
 
 use std::cell::RefCell;
 use std::collections::{BTreeSet, HashMap};
@@ -10,8 +10,14 @@ use serde_json::Value;
 use tests::manual::{anchors, code_blocks, section};
 use tests::{World, read, repository, run_script};
 
-/// The first group of every match.
-fn all(pattern: &str, text: &str) -> BTreeSet<String> {
+use crate::commands::assert_success;
+
+/// Returns the first capture group of every match, as a set.
+fn captures(pattern: &str, text: &str) -> BTreeSet<String> {
+    captures_in_order(pattern, text).into_iter().collect()
+}
+
+fn captures_in_order(pattern: &str, text: &str) -> Vec<String> {
     thread_local! {
         /// Compiling a pattern takes longer than searching a file, and some tests search hundreds of files.
         static COMPILED: RefCell<HashMap<String, Regex>> = RefCell::default();
@@ -35,45 +41,54 @@ fn the_runbook_has_every_reason_for_parking_with_its_advice() {
     let rows: Vec<Vec<&str>> = text
         .lines()
         .skip_while(|line| !line.starts_with("| Reason |"))
-        .skip(2)
+        .skip(2) // The header and the separator.
         .take_while(|line| line.starts_with('|'))
         .map(|line| line.trim_matches('|').split(" | ").map(str::trim).collect())
         .collect();
+
     // Reasons with the same advice share a row.
-    let reasons_of = |row: &Vec<&str>| all("`([a-z0-9_]+)`", row[0]);
-    let mut written: Vec<(String, &str)> = rows
-        .iter()
-        .flat_map(|row| reasons_of(row).into_iter().map(|reason| (reason, row[2])))
-        .collect();
+    let mut documented = Vec::new();
+    for row in rows {
+        let [reasons, _, advice, ..] = row[..] else {
+            panic!("too few columns: {row:?}")
+        };
+        for reason in captures("`([a-z0-9_]+)`", reasons) {
+            documented.push((reason, advice));
+        }
+    }
+
     let mut expected = ParkReason::ALL.map(|reason| (reason.code().to_owned(), reason.advice()));
-    written.sort();
+    documented.sort();
     expected.sort();
-    assert_eq!(written, expected);
+    assert_eq!(documented, expected);
 }
 
 #[tokio::test]
-async fn events_are_the_same_in_code_table_function_and_description() {
+async fn event_types_match_in_code_schema_and_docs() {
     let world = World::without_broker().await;
     let expected = names(&EventKind::ALL, EventKind::as_str);
+
     let check = "select string_agg(pg_get_constraintdef(oid), ' ') from pg_constraint
                  where conrelid = 'outbox'::regclass and pg_get_constraintdef(oid) like '%order.closed%'";
     let check: String = sqlx::query_scalar(check).fetch_one(&world.pool).await.unwrap();
     assert_eq!(
-        all(r"'([a-z]+\.[a-z]+)'", &check),
+        captures(r"'([a-z]+\.[a-z]+)'", &check),
         expected,
         "the CHECK on outbox.event"
     );
+
     let description: Value = serde_json::from_str(&read("docs/asyncapi.json")).unwrap();
-    let described = all(
+    let described = captures(
         r#""const":"([a-z]+\.[a-z]+)""#,
         &description["components"]["schemas"].to_string(),
     );
     assert_eq!(described, expected, "docs/asyncapi.json");
     assert_eq!(
-        all(r"(?m)^\| `([a-z]+\.[a-z]+)` \|", &read("docs/contract.md")),
+        captures(r"(?m)^\| `([a-z]+\.[a-z]+)` \|", &read("docs/contract.md")),
         expected,
         "docs/contract.md"
     );
+
     for kind in EventKind::ALL {
         let data = "select data is not null from overdue_event($1, 'A-1', 'id', now(), null, 1, 'CNY')";
         let has_data: bool = sqlx::query_scalar(data)
@@ -81,29 +96,47 @@ async fn events_are_the_same_in_code_table_function_and_description() {
             .fetch_one(&world.pool)
             .await
             .unwrap();
-        assert!(has_data, "overdue_event knows no {}", kind.as_str());
+        assert!(has_data, "overdue_event does not support {}", kind.as_str());
     }
+
     let unknown = "insert into outbox (order_id, due_at, traceparent, event, event_id, data)
                    select e.* from overdue_event('order.lost', 'A-1', 'id', now(), null, 1, 'CNY') e";
     assert!(sqlx::query(unknown).execute(&world.pool).await.is_err());
+
     world.close().await;
 }
 
 #[tokio::test]
-async fn kinds_are_the_same_in_code_and_table() {
+async fn timeout_kinds_match_in_code_and_schema() {
     let world = World::without_broker().await;
     let comment = "select col_description('outbox'::regclass, attnum) from pg_attribute
                    where attrelid = 'outbox'::regclass and attname = 'kind'";
     let comment: String = sqlx::query_scalar(comment).fetch_one(&world.pool).await.unwrap();
+
     assert_eq!(
-        all(r"([a-z]+) \(", &comment),
+        captures(r"([a-z]+) \(", &comment),
         names(&TimeoutKind::ALL, TimeoutKind::as_str)
     );
+
     world.close().await;
 }
 
-/// At most 35, so that an operator can read them all; settings of one gateway, of the shop's service or of
-/// `overdue dev`, and forms that read from a file are not counted.
+/// The limit on general settings, so that an operator can read them all.
+const GENERAL_SETTINGS_MAX: usize = 35;
+
+/// Excludes `_FILE` variants, and the settings of a gateway, of the shop's service and of `overdue dev`.
+fn is_general_setting(name: &str, all_settings: &BTreeSet<String>) -> bool {
+    let is_file_variant = name
+        .strip_suffix("_FILE")
+        .is_some_and(|base| all_settings.contains(base));
+    let is_for_integration = ["WECHAT_", "ALIPAY_", "STRIPE_", "HTTP_GATEWAY_", "_SHOP_"]
+        .iter()
+        .any(|part| name.contains(part));
+    let is_for_dev = ["OVERDUE_PG_BIN", "OVERDUE_RABBITMQ_BIN"].contains(&name);
+
+    !is_file_variant && !is_for_integration && !is_for_dev
+}
+
 #[tokio::test]
 async fn every_setting_is_in_the_manual_with_its_default() {
     let world = World::without_broker().await;
@@ -111,29 +144,23 @@ async fn every_setting_is_in_the_manual_with_its_default() {
     for command in ["run", "doctor", "demo", "dev", "audit"] {
         help += &String::from_utf8(world.run_cli(&[command, "--help"]).await.stdout).unwrap();
     }
-    let known = all(r"\[env: (OVERDUE_[A-Z0-9_]+)", &help);
+    let known = captures(r"\[env: (OVERDUE_[A-Z0-9_]+)", &help);
+
     let page = ["operations", "payments", "wechat-pay", "alipay", "stripe", "dev"]
         .map(|name| read(&format!("docs/{name}.md")))
         .concat();
-    let mut written = all(r"`(OVERDUE_[A-Z0-9_]+)`", &page);
-    written.retain(|name| !name.starts_with("OVERDUE_PREVIOUS_"));
-    assert_eq!(written, known);
-    let read_from_file = |name: &str| name.strip_suffix("_FILE").is_some_and(|value| known.contains(value));
-    let of_a_gateway = |name: &str| {
-        ["WECHAT_", "ALIPAY_", "STRIPE_", "HTTP_GATEWAY_", "_SHOP_"]
-            .iter()
-            .any(|gateway| name.contains(gateway))
-    };
-    let of_private_servers = |name: &str| ["OVERDUE_PG_BIN", "OVERDUE_RABBITMQ_BIN"].contains(&name);
-    let counted = known
-        .iter()
-        .filter(|name| !read_from_file(name) && !of_a_gateway(name) && !of_private_servers(name))
-        .count();
-    assert!(counted <= 35, "{counted} settings");
-    // Defaults stand in the page as `--help` prints them.
+    let mut documented = captures(r"`(OVERDUE_[A-Z0-9_]+)`", &page);
+    documented.retain(|name| !name.starts_with("OVERDUE_PREVIOUS_"));
+    assert_eq!(documented, known);
+
+    let general_count = known.iter().filter(|name| is_general_setting(name, &known)).count();
+    assert!(general_count <= GENERAL_SETTINGS_MAX, "{general_count} settings");
+
+    // The manual shows each default as `--help` prints it.
     let defaults = Regex::new(r"\[env: (OVERDUE_[A-Z0-9_]+)(?:=[^\]]*)?\]\s+\[default: ([^\]]+)\]").unwrap();
     for found in defaults.captures_iter(&help) {
-        let (name, default) = (&found[1], &found[2]);
+        let name = &found[1];
+        let default = &found[2];
         let row = page
             .lines()
             .find(|line| line.starts_with(&format!("| `{name}` |")))
@@ -143,23 +170,25 @@ async fn every_setting_is_in_the_manual_with_its_default() {
             "{name} has {default}: {row}"
         );
     }
+
     world.close().await;
 }
 
-/// The file in which each variable of the program is a constant.
-const VARIABLES: &str = "crates/overdue/src/settings/env.rs";
+/// The file that defines a constant for each environment variable.
+const ENV_FILE: &str = "crates/overdue/src/settings/env.rs";
 
 #[test]
-fn every_variable_that_a_file_names_is_a_constant_of_the_program() {
-    let constants = all(r"(?m)^    (OVERDUE_\w+),$", &read(VARIABLES));
-    let ignored = all(r#"(?m)^    "(OVERDUE_\w+)",$"#, &read(VARIABLES));
+fn every_mentioned_environment_variable_is_defined_and_documented() {
+    let constants = captures(r"(?m)^    (OVERDUE_\w+),$", &read(ENV_FILE));
+    let ignored = captures(r#"(?m)^    "(OVERDUE_\w+)",$"#, &read(ENV_FILE));
     let is_known = |word: &str| {
         let name = word.replace("OVERDUE_PREVIOUS_", "OVERDUE_");
-        // `OVERDUE_WECHAT_…` stands for all variables that begin like this.
-        let is_beginning = name.ends_with('_') && constants.iter().any(|constant| constant.starts_with(&name));
+        // A prefix such as `OVERDUE_WECHAT_…` refers to a group of variables.
+        let is_prefix = name.ends_with('_') && constants.iter().any(|constant| constant.starts_with(&name));
         let is_for_tests = word.starts_with("OVERDUE_TEST_") || word == "OVERDUE_WRITE_DEFINITIONS";
-        constants.contains(&name) || is_beginning || is_for_tests
+        constants.contains(&name) || is_prefix || is_for_tests
     };
+
     let places = [
         "crates",
         "migrations",
@@ -170,48 +199,46 @@ fn every_variable_that_a_file_names_is_a_constant_of_the_program() {
         "examples",
         "rabbitmq",
     ];
-    let mut of_flags = BTreeSet::new();
+
+    let mut with_flag = BTreeSet::new();
     for (path, text) in places.into_iter().flat_map(|place| text_files(&repository(place))) {
-        for word in all(r"\b(OVERDUE_[A-Z0-9_]*)", &text) {
-            let is_listed = path == repository(VARIABLES) && ignored.contains(&word);
-            let is_no_variable = text.contains(&format!("const {word}: ["));
+        for word in captures(r"\b(OVERDUE_[A-Z0-9_]*)", &text) {
+            let is_listed = path == repository(ENV_FILE) && ignored.contains(&word);
+            let is_rust_constant = text.contains(&format!("const {word}: ["));
             assert!(
-                is_known(&word) || is_listed || is_no_variable,
-                "{} names {word}: see {VARIABLES}",
+                is_known(&word) || is_listed || is_rust_constant,
+                "{} names {word}: see {ENV_FILE}",
                 path.display()
             );
         }
-        if path.starts_with(repository("crates/overdue")) && path != repository(VARIABLES) {
+
+        if path.starts_with(repository("crates/overdue")) && path != repository(ENV_FILE) {
             let code = text.split("#[cfg(test)]").next().unwrap();
             assert_eq!(
-                all(r#""(OVERDUE_\w*)""#, code),
+                captures(r#""(OVERDUE_\w*)""#, code),
                 BTreeSet::new(),
                 "{}: use the constants",
                 path.display()
             );
-            of_flags.extend(all(r"variable = env::(\w+)", code));
+            with_flag.extend(captures(r"variable = env::(\w+)", code));
         }
     }
-    assert_eq!(of_flags, constants, "each variable has a flag");
-    let written = all(
+
+    assert_eq!(with_flag, constants, "each variable has a flag");
+    let documented = captures(
         r"\b(OVERDUE_\w+)",
         &pages().iter().map(|page| read(page)).collect::<String>(),
     );
-    assert_eq!(&constants - &written, BTreeSet::new(), "each variable is on a page");
+    assert_eq!(&constants - &documented, BTreeSet::new(), "each variable is on a page");
 }
 
-/// `make definitions` writes them anew.
+/// `make definitions` regenerates the vectors.
 #[tokio::test]
-async fn the_vectors_are_what_the_program_says() {
+async fn the_test_vectors_are_up_to_date() {
     let world = World::without_broker().await;
     let folder = std::env::temp_dir().join(format!("overdue-vectors-{}", world.vhost));
-    assert!(
-        world
-            .run_cli(&["vectors", folder.to_str().unwrap()])
-            .await
-            .status
-            .success()
-    );
+    assert_success(&world.run_cli(&["vectors", folder.to_str().unwrap()]).await);
+
     let schema: Value = serde_json::from_str(&read("docs/vectors/vectors.schema.json")).unwrap();
     let schema = jsonschema::validator_for(&schema).unwrap();
     let mut names = BTreeSet::new();
@@ -220,65 +247,53 @@ async fn the_vectors_are_what_the_program_says() {
         let name = path.file_name().unwrap().to_str().unwrap().to_owned();
         let text = std::fs::read_to_string(&path).unwrap();
         assert_eq!(read(&format!("docs/vectors/{name}")), text, "docs/vectors/{name}");
+
         let file: Value = serde_json::from_str(&text).unwrap();
         assert!(schema.is_valid(&file), "{name}");
-        let tests = file["testGroups"]
-            .as_array()
-            .unwrap()
-            .iter()
-            .flat_map(|group| group["tests"].as_array().unwrap());
+        let groups = file["testGroups"].as_array().unwrap();
+        let tests = groups.iter().flat_map(|group| group["tests"].as_array().unwrap());
         assert_eq!(tests.count() as u64, file["numberOfTests"].as_u64().unwrap(), "{name}");
         names.insert(name);
     }
     assert_eq!(names.len(), 7, "{names:?}");
+
     std::fs::remove_dir_all(&folder).unwrap();
     world.close().await;
 }
 
 #[test]
-fn the_page_of_the_http_api_has_every_problem_with_its_status() {
-    let mut written = BTreeSet::new();
-    for row in read("docs/http-api.md")
-        .lines()
-        .filter(|line| Regex::new(r"^\| \d{3} \|").unwrap().is_match(line))
-    {
+fn the_http_api_page_lists_every_problem_with_its_status() {
+    let page = read("docs/http-api.md");
+    let status_row = Regex::new(r"^\| \d{3} \|").unwrap();
+
+    let mut documented = BTreeSet::new();
+    for row in page.lines().filter(|line| status_row.is_match(line)) {
         let (status, names) = row.trim_matches('|').split_once('|').unwrap();
-        written.extend(
-            all("`([a-z-]+)`", names)
-                .into_iter()
-                .map(|name| (status.trim().to_owned(), name)),
-        );
+        for name in captures("`([a-z-]+)`", names) {
+            documented.insert((status.trim().to_owned(), name));
+        }
     }
+
     let expected = api::ProblemKind::ALL.map(|kind| {
         let (status, name) = kind.status_and_name();
         (status.as_u16().to_string(), name.to_owned())
     });
-    assert_eq!(written, BTreeSet::from(expected));
+    assert_eq!(documented, BTreeSet::from(expected));
 }
 
 #[tokio::test]
 async fn exit_codes_and_commands_are_the_same_in_help_and_page() {
     let world = World::without_broker().await;
     let help = String::from_utf8(world.run_cli(&["--help"]).await.stdout).unwrap();
-    let helped: Vec<String> = Regex::new(r"(?m)^ {1,2}(\d+) {2}")
-        .unwrap()
-        .captures_iter(&help)
-        .map(|it| it[1].to_owned())
-        .collect();
-    let codes = section("docs/operations.md", "Exit codes");
-    let written: Vec<String> = Regex::new(r"(?m)^\| (\d+) \|")
-        .unwrap()
-        .captures_iter(&codes)
-        .map(|it| it[1].to_owned())
-        .collect();
-    assert_eq!(written, helped);
+
+    let codes_in_help = captures_in_order(r"(?m)^ {1,2}(\d+) {2}", &help);
+    let table = section("docs/operations.md", "Exit codes");
+    assert_eq!(captures_in_order(r"(?m)^\| (\d+) \|", &table), codes_in_help);
+
     let page = read("docs/operations.md");
-    let commands = help
-        .split("Commands:\n")
-        .nth(1)
-        .and_then(|rest| rest.split("\n\n").next())
-        .unwrap();
-    let commands = all(r"(?m)^  ([a-z][a-z-]*) ", commands);
+    let (_, after_heading) = help.split_once("Commands:\n").unwrap();
+    let command_list = after_heading.split("\n\n").next().unwrap();
+    let commands = captures(r"(?m)^  ([a-z][a-z-]*) ", command_list);
     assert!(commands.len() > 15, "{commands:?}");
     for command in commands.iter().filter(|command| *command != "help") {
         assert!(
@@ -286,28 +301,26 @@ async fn exit_codes_and_commands_are_the_same_in_help_and_page() {
             "`overdue {command}` is not in the page"
         );
     }
+
     world.close().await;
 }
 
 #[test]
 fn every_invariant_names_tests_that_exist() {
     let text = read("tests/README.md");
-    let invariants = text
-        .split("\n## Invariants")
-        .nth(1)
-        .unwrap()
-        .split("\n## ")
-        .next()
-        .unwrap();
-    let test = Regex::new(r"`((?:[a-z]+/)*)([a-z_]+)::([a-z0-9_*]+)`").unwrap();
+    let (_, after_heading) = text.split_once("\n## Invariants").unwrap();
+    let invariants = after_heading.split("\n## ").next().unwrap();
+    let test_reference = Regex::new(r"`((?:[a-z]+/)*)([a-z_]+)::([a-z0-9_*]+)`").unwrap();
+
     for invariant in Regex::new(r"(?m)^\d+\. ").unwrap().split(invariants).skip(1) {
         assert!(
-            test.is_match(invariant) || invariant.contains("By construction"),
+            test_reference.is_match(invariant) || invariant.contains("By construction"),
             "no test proves: {invariant}"
         );
     }
-    for found in test.captures_iter(invariants) {
-        let (folder, file, test) = (&found[1], &found[2], &found[3]);
+
+    for found in test_reference.captures_iter(invariants) {
+        let (_, [folder, file, test]) = found.extract();
         let source = read(&format!("tests/promises/{folder}{file}.rs"));
         assert!(
             test == "*" || source.contains(&format!("fn {test}(")),
@@ -335,7 +348,7 @@ fn each_line_of_the_slow_list_selects_exactly_one_test() {
 
 #[test]
 fn the_source_files_that_the_architecture_names_exist() {
-    let sources = all(r"`([a-z_-]+/src/[a-z_/]+(?:\.(?:rs|sql))?)`", &read("ARCHITECTURE.md"));
+    let sources = captures(r"`([a-z_-]+/src/[a-z_/]+(?:\.(?:rs|sql))?)`", &read("ARCHITECTURE.md"));
     assert!(sources.len() > 10, "{sources:?}");
     for path in sources {
         assert!(
@@ -345,11 +358,13 @@ fn the_source_files_that_the_architecture_names_exist() {
     }
 }
 
-/// The manual of package and image is a part of the repository, so links that work there also work here.
+/// The manual in the package and the image is a subset of the repository, so this checks the links in both.
 #[tokio::test]
-async fn the_shipped_manual_has_every_file_that_a_page_or_the_program_names() {
+async fn every_link_into_the_shipped_manual_resolves() {
     let manual = std::env::temp_dir().join(format!("overdue-manual-{}", std::process::id()));
     run_script("manual", &[manual.to_str().unwrap()]).await;
+
+    // Relative Markdown links: `](path#anchor)`.
     let link = Regex::new(r"\]\(([^)#:]*)(?:#([^)]*))?\)").unwrap();
     for page in pages() {
         let text = std::fs::read_to_string(manual.join(&page)).unwrap();
@@ -366,16 +381,17 @@ async fn the_shipped_manual_has_every_file_that_a_page_or_the_program_names() {
             );
         }
     }
+
+    // References in code, scripts and examples.
     for folder in ["crates", "deploy", "examples", "scripts"] {
-        for name in names_of_files(&repository(folder)) {
+        for name in referenced_docs(&repository(folder)) {
             let (file, anchor) = name.split_once('#').unwrap_or((&name, ""));
             let path = manual.join(file);
-            assert!(
-                path.exists() && (anchor.is_empty() || has_heading(&path, anchor)),
-                "{folder} names {name}"
-            );
+            assert!(path.exists(), "{folder} names {name}");
+            assert!(anchor.is_empty() || has_heading(&path, anchor), "{folder} names {name}");
         }
     }
+
     std::fs::remove_dir_all(manual).unwrap();
 }
 
@@ -392,7 +408,7 @@ fn no_page_or_target_assumes_where_cargo_builds() {
         .chain(["Makefile".to_owned(), "scripts/bench".to_owned()])
     {
         assert_eq!(
-            all("(target/(?:debug|release))", &read(&file)),
+            captures("(target/(?:debug|release))", &read(&file)),
             BTreeSet::new(),
             "{file}: use `make -s program`"
         );
@@ -401,26 +417,30 @@ fn no_page_or_target_assumes_where_cargo_builds() {
 
 #[test]
 fn both_readmes_have_the_same_commands_links_and_figures() {
-    let [english, chinese] = ["README.md", "README.zh-CN.md"].map(|page| {
-        let text = read(page);
-        let commands = Regex::new(" +#.*")
-            .unwrap()
-            .replace_all(&code_blocks(&text, "").concat(), "")
-            .into_owned();
-        (
-            commands,
-            all(r"\]\(([^R)][^)]*)\)", &text),
-            all(r"(\d+(?:[.,]\d+)+)", &text),
-        )
-    });
-    assert_eq!(english, chinese);
+    let english = read("README.md");
+    let chinese = read("README.zh-CN.md");
+
+    let shell_comment = Regex::new(" +#.*").unwrap();
+    let commands = |page: &str| {
+        shell_comment
+            .replace_all(&code_blocks(page, "").concat(), "")
+            .into_owned()
+    };
+    assert_eq!(commands(&english), commands(&chinese));
+
+    // Targets that start with `R` are skipped, because each README links to the other.
+    let link = r"\]\(([^R)][^)]*)\)";
+    assert_eq!(captures(link, &english), captures(link, &chinese));
+
+    let figure = r"(\d+(?:[.,]\d+)+)";
+    assert_eq!(captures(figure, &english), captures(figure, &chinese));
 }
 
+/// Returns the paths of the manual's pages.
 fn pages() -> Vec<String> {
     let docs = std::fs::read_dir(repository("docs"))
         .unwrap()
-        .map(|entry| entry.unwrap().file_name());
-    let docs = docs
+        .map(|entry| entry.unwrap().file_name())
         .map(|name| format!("docs/{}", name.to_str().unwrap()))
         .filter(|name| name.ends_with(".md"));
     let others = [
@@ -435,29 +455,31 @@ fn pages() -> Vec<String> {
         "rabbitmq/README.md",
         "tests/README.md",
     ];
+
     others.into_iter().map(str::to_owned).chain(docs).collect()
 }
 
-/// Returns the files of `docs` and `rabbitmq` that text files in this folder name, with their headings.
-fn names_of_files(folder: &Path) -> BTreeSet<String> {
+/// Returns the paths in `docs` and `rabbitmq` that the text files in this folder mention, with their anchors.
+fn referenced_docs(folder: &Path) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
     for (_, text) in text_files(folder) {
         // Paths such as /etc/rabbitmq/rabbitmq.conf are not files of the repository.
         for start in [r"\b(docs", r"[ `\x22(](rabbitmq"] {
             let file = r"/[A-Za-z.-]+\.(?:md|sql|json|conf|config)\b(?:#[a-z-]+)?)";
-            names.extend(all(&format!("{start}{file}"), &text));
+            names.extend(captures(&format!("{start}{file}"), &text));
         }
     }
     names
 }
 
-/// Returns this file, or the files under this folder, with their texts. Binary files are left out.
+/// Returns the path and content of this file, or of each file under this folder. Binary files are skipped.
 fn text_files(path: &Path) -> Vec<(PathBuf, String)> {
-    match std::fs::read_dir(path) {
-        Ok(entries) => entries.flat_map(|entry| text_files(&entry.unwrap().path())).collect(),
-        Err(_) => std::fs::read_to_string(path)
-            .map(|text| (path.to_owned(), text))
-            .into_iter()
-            .collect(),
+    if let Ok(entries) = std::fs::read_dir(path) {
+        return entries.flat_map(|entry| text_files(&entry.unwrap().path())).collect();
+    }
+
+    match std::fs::read_to_string(path) {
+        Ok(text) => vec![(path.to_owned(), text)],
+        Err(_) => Vec::new(),
     }
 }

@@ -1,41 +1,54 @@
-//! Facts are announced: each once written down, sent at least once, under the same ID each time. And all that crosses
-//! RabbitMQ is what `docs/asyncapi.json` says.
+//! Each event is stored once and published at least once, always with the same ID. All messages in RabbitMQ conform
+//! to `docs/asyncapi.json`.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use lapin::options::ExchangeDeleteOptions;
 use lapin::types::{AMQPValue, FieldTable};
 use order::OrderId;
 use serde_json::{Value, json};
-use store::{Actor, CloseRequest};
+use store::Actor;
 use tests::{AmqpClient, World, eventually, fast_gateway_settings, gateways, read, simulator};
 use worker::{PipelineSettings, UnknownOrders};
+
+use crate::closing::close_request;
 
 /// A queue that gets every event.
 const LISTENER: &str = "listener";
 
-pub(crate) async fn listen(foreign: &AmqpClient) {
-    foreign.subscribe(LISTENER, "#").await;
+// RENAME: subscribe_to_events
+pub(crate) async fn listen(amqp: &AmqpClient) {
+    amqp.subscribe(LISTENER, "#").await;
 }
 
-/// Waits until there are so many events, and takes them.
-pub(crate) async fn heard(foreign: &AmqpClient, count: u32) -> Vec<(String, Value)> {
-    foreign.wait_for_message_count(LISTENER, count).await;
-    let messages = foreign.take(LISTENER, count as usize).await;
-    let event = |message: tests::QueueMessage| (message.routing_key, serde_json::from_slice(&message.body).unwrap());
-    messages.into_iter().map(event).collect()
+pub(crate) async fn wait_for_empty_outbox(world: &World) {
+    let rows = "select count(*) from outbox";
+    eventually("the outbox is empty", async || world.query_i64(rows).await == 0).await;
 }
 
+/// Waits for `count` events, and returns the routing key and body of each.
+// RENAME: take_events
+pub(crate) async fn heard(amqp: &AmqpClient, count: u32) -> Vec<(String, Value)> {
+    amqp.wait_for_message_count(LISTENER, count).await;
+    let messages = amqp.take(LISTENER, count as usize).await;
+
+    messages
+        .into_iter()
+        .map(|message| (message.routing_key, serde_json::from_slice(&message.body).unwrap()))
+        .collect()
+}
+
+// RENAME: asyncapi_document
 pub(crate) fn document() -> Value {
     serde_json::from_str(&read("docs/asyncapi.json")).unwrap()
 }
 
-/// Fails unless the value is of the schema that the document has for the payload (or the headers) of this message.
+/// Asserts that the value matches the documented schema of a message's `part`: `payload` or `headers`.
 pub(crate) fn assert_message(document: &Value, message: &str, part: &str, value: &Value) {
     let mut schema = document["components"]["messages"][message][part].clone();
-    assert!(schema.is_object(), "the document knows no {part} of {message}");
+    assert!(schema.is_object(), "the document has no {part} for {message}");
     schema["components"] = document["components"].clone();
+
     let validator = jsonschema::options()
         .should_validate_formats(true)
         .build(&schema)
@@ -44,102 +57,88 @@ pub(crate) fn assert_message(document: &Value, message: &str, part: &str, value:
     assert!(errors.is_empty(), "{message} {part}: {errors:?} in {value}");
 }
 
-fn headers_json(headers: &FieldTable) -> Value {
-    let value = |value: &AMQPValue| match value {
+fn amqp_value_json(value: &AMQPValue) -> Value {
+    match value {
         AMQPValue::LongString(text) => json!(text.to_string()),
         AMQPValue::LongUInt(number) => json!(number),
-        AMQPValue::FieldArray(values) => {
-            json!(
-                values
-                    .as_slice()
-                    .iter()
-                    .map(|value| match value {
-                        AMQPValue::LongString(text) => json!(text.to_string()),
-                        other => json!(format!("{other:?}")),
-                    })
-                    .collect::<Vec<_>>()
-            )
-        }
+        AMQPValue::FieldArray(values) => values.as_slice().iter().map(amqp_value_json).collect(),
         other => json!(format!("{other:?}")),
-    };
+    }
+}
+
+fn headers_json(headers: &FieldTable) -> Value {
     headers
         .inner()
         .iter()
-        .map(|(name, header)| (name.to_string(), value(header)))
+        .map(|(name, header)| (name.to_string(), amqp_value_json(header)))
         .collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_batch_leaves_a_row_for_256_events_and_a_message_for_each() {
+async fn events_are_stored_256_per_row_and_published_individually() {
     const ORDERS: u32 = 600;
     let world = World::new().await;
     world.add_stock("tea", 1_000).await;
-    let foreign = world.amqp_client().await;
-    listen(&foreign).await;
-    let mut closings = Vec::new();
+    let amqp = world.amqp_client().await;
+    listen(&amqp).await;
+
+    let mut requests = Vec::new();
     for _ in 0..ORDERS {
         let order = world.overdue_order("tea").await;
-        let (id, deadline) = (order.id, order.deadline);
-        closings.push(CloseRequest {
-            id,
-            deadline,
-            revision: None,
-            payments: Vec::new(),
-            recheck: None,
-        });
+        requests.push(close_request(&order));
     }
     world
         .store()
-        .settle(&closings, &Actor::on_timeout("test"), None)
+        .settle(&requests, &Actor::on_timeout("test"), None)
         .await
         .unwrap();
+
     let rows: Vec<i32> = sqlx::query_scalar("select events from outbox order by events")
         .fetch_all(&world.pool)
         .await
         .unwrap();
     assert_eq!(rows, [88, 256, 256]);
+
     let relay = world.start_relay();
-    let mut subjects: Vec<String> = heard(&foreign, ORDERS)
-        .await
-        .into_iter()
-        .map(|(_, event)| {
-            assert_eq!(event["data"]["order_id"], event["subject"]);
-            event["id"].as_str().unwrap().to_owned()
-        })
-        .collect();
-    subjects.sort_unstable();
-    let mut expected: Vec<String> = closings
+    let mut event_ids = Vec::new();
+    for (_, event) in heard(&amqp, ORDERS).await {
+        assert_eq!(event["data"]["order_id"], event["subject"]);
+        event_ids.push(event["id"].as_str().unwrap().to_owned());
+    }
+    event_ids.sort_unstable();
+
+    let mut expected: Vec<String> = requests
         .iter()
-        .map(|closing| format!("payment-timeout:{}:{}", closing.id, closing.deadline))
+        .map(|request| format!("payment-timeout:{}:{}", request.id, request.deadline))
         .collect();
     expected.sort_unstable();
-    assert_eq!(subjects, expected);
-    eventually("the outbox is empty", async || {
-        world.query_i64("select count(*) from outbox").await == 0
-    })
-    .await;
+    assert_eq!(event_ids, expected);
+    wait_for_empty_outbox(&world).await;
+
     relay.stop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_fact_is_announced_as_the_document_says() {
-    let (world, simulator, document) = (World::new().await, simulator().await, document());
+async fn order_and_payment_events_match_their_documented_schemas() {
+    let world = World::new().await;
+    let simulator = simulator().await;
+    let document = document();
     world.add_stock("tea", 10).await;
-    let foreign = world.amqp_client().await;
-    listen(&foreign).await;
+    let amqp = world.amqp_client().await;
+    listen(&amqp).await;
     let gateways = gateways(&simulator, fast_gateway_settings());
 
-    let (closed, paid) = (
-        world.overdue_order("tea").await,
-        world.create_order("tea", Duration::from_secs(3600)).await,
-    );
-    let paid_there = world.order_at_gateway(&simulator, &[]).await;
-    assert!(simulator.ledger().pay(paid_there.id.as_str()));
+    let closed = world.overdue_order("tea").await;
+    let paid = world.create_order("tea", Duration::from_hours(1)).await;
+    let paid_at_gateway = world.order_at_gateway(&simulator, &[]).await;
+    assert!(simulator.ledger().pay(paid_at_gateway.id.as_str()));
+
+    // The shop cancels this order with plain SQL, and the customer pays afterwards.
     let late = world.order_at_gateway(&simulator, &[]).await;
     world.execute("delete from outbox").await;
-    let cancelled = "update orders set status = 'cancelled' where id = ";
-    world.execute(&format!("{cancelled} '{}'", late.id)).await;
+    let cancel = format!("update orders set status = 'cancelled' where id = '{}'", late.id);
+    world.execute(&cancel).await;
     world
         .execute("update inventory set reserved = reserved - 1, available = available + 1")
         .await;
@@ -147,54 +146,56 @@ async fn every_fact_is_announced_as_the_document_says() {
 
     world.pay(&paid.id, Some("by-hand")).await.unwrap();
     let worker = world.start_worker_with_gateways(gateways, PipelineSettings::default());
-    for order in [&closed, &paid_there, &late] {
-        foreign.publish_due(order.id.as_str().as_bytes()).await;
+    for order in [&closed, &paid_at_gateway, &late] {
+        amqp.publish_due(order.id.as_str().as_bytes()).await;
     }
     let relay = world.start_relay();
-    let events = heard(&foreign, 5).await;
-    let found: BTreeMap<(String, String), Value> = events
-        .into_iter()
-        .map(|(key, event)| {
-            assert_eq!(event["type"], key);
-            ((key, event["subject"].as_str().unwrap().to_owned()), event)
-        })
-        .collect();
-    let of = |kind: &str, id: &OrderId| {
-        found
-            .get(&(kind.to_owned(), id.to_string()))
-            .unwrap_or_else(|| panic!("{kind} of {id} in {found:?}"))
+
+    let events = heard(&amqp, 5).await;
+    for (routing_key, event) in &events {
+        assert_eq!(event["type"], *routing_key);
+    }
+
+    let find_event = |kind: &str, id: &OrderId| {
+        events
+            .iter()
+            .map(|(_, event)| event)
+            .find(|event| event["type"] == kind && event["subject"] == id.as_str())
+            .unwrap_or_else(|| panic!("no {kind} for {id} in {events:?}"))
     };
     for (message, kind, order) in [
         ("OrderClosed", "order.closed", &closed),
         ("OrderPaid", "order.paid", &paid),
-        ("OrderPaid", "order.paid", &paid_there),
+        ("OrderPaid", "order.paid", &paid_at_gateway),
         ("PaymentLate", "payment.late", &late),
         ("PaymentRefunded", "payment.refunded", &late),
     ] {
-        let event = of(kind, &order.id);
+        let event = find_event(kind, &order.id);
         assert_message(&document, message, "payload", event);
         assert_eq!(event["data"]["order_id"], order.id.as_str());
         assert_eq!(event["data"]["amount_minor"], 1999);
     }
+
     assert_eq!(
-        of("order.closed", &closed.id)["id"],
+        find_event("order.closed", &closed.id)["id"],
         format!("payment-timeout:{}:{}", closed.id, closed.deadline)
     );
-    assert_eq!(of("order.paid", &paid.id)["data"]["gateway"], Value::Null);
-    assert_eq!(of("order.paid", &paid_there.id)["data"]["gateway"], "wechat");
-    eventually("the outbox is empty", async || {
-        world.query_i64("select count(*) from outbox").await == 0
-    })
-    .await;
+    assert_eq!(find_event("order.paid", &paid.id)["data"]["gateway"], Value::Null);
+    assert_eq!(
+        find_event("order.paid", &paid_at_gateway.id)["data"]["gateway"],
+        "wechat"
+    );
+    wait_for_empty_outbox(&world).await;
+
     worker.stop().await;
     relay.stop().await;
     world.assert_audit_clean().await;
     world.close().await;
 }
 
-/// Between two passes events give way to orders that are being settled, so no pass may be long.
+/// The relay yields to the settling of orders only between passes, so each pass must be short.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_pass_takes_some_hundred_events_however_many_a_row_has() {
+async fn a_relay_pass_is_limited_by_events_rather_than_rows() {
     let world = World::new().await;
     world
         .execute(
@@ -203,20 +204,19 @@ async fn a_pass_takes_some_hundred_events_however_many_a_row_has() {
              from generate_series(1, 20) n",
         )
         .await;
+
     let gate = world.block_at("delete on outbox").await;
     let relay = world.start_relay();
-    eventually("the first are sent", async || world.lock_waiter_count().await == 1).await;
-    assert_eq!(
-        world
-            .query_i64("select sum(events)::bigint from outbox where claimed_until is not null")
-            .await,
-        513
-    );
-    gate.open().await;
-    eventually("all are sent", async || {
-        world.query_i64("select count(*) from outbox").await == 0
+    eventually("the first pass has published", async || {
+        world.lock_waiter_count().await == 1
     })
     .await;
+    let claimed = "select sum(events)::bigint from outbox where claimed_until is not null";
+    assert_eq!(world.query_i64(claimed).await, 1 + 256 + 256, "the first three rows");
+
+    gate.open().await;
+    wait_for_empty_outbox(&world).await;
+
     relay.stop().await;
     world.close().await;
 }
@@ -225,22 +225,17 @@ async fn a_pass_takes_some_hundred_events_however_many_a_row_has() {
 async fn an_event_that_is_sent_again_has_the_same_id() {
     let world = World::new().await;
     world.add_stock("tea", 1).await;
-    let foreign = world.amqp_client().await;
-    listen(&foreign).await;
+    let amqp = world.amqp_client().await;
+    listen(&amqp).await;
     let order = world.overdue_order("tea").await;
-    let (id, deadline) = (order.id.clone(), order.deadline);
-    let closing = CloseRequest {
-        id,
-        deadline,
-        revision: None,
-        payments: Vec::new(),
-        recheck: None,
-    };
+    let request = close_request(&order);
     world
         .store()
-        .settle(&[closing], &Actor::on_timeout("test"), None)
+        .settle(&[request], &Actor::on_timeout("test"), None)
         .await
         .unwrap();
+
+    // Kill the relay after it has published the event, but before it deletes the row.
     let gate = world.block_at("delete on outbox").await;
     let relay = world.start(&["run", "--only", "relay"]);
     eventually("the relay is about to delete", async || {
@@ -251,26 +246,28 @@ async fn an_event_that_is_sent_again_has_the_same_id() {
     world.terminate_database_sessions().await;
     gate.open().await;
     world.expire_leases().await;
+
     let relay = world.start(&["run", "--only", "relay"]);
-    let events = heard(&foreign, 2).await;
-    assert_eq!(events[0].1, events[1].1, "the same, to the byte");
-    eventually("the outbox is empty", async || {
-        world.query_i64("select count(*) from outbox").await == 0
-    })
-    .await;
+    let events = heard(&amqp, 2).await;
+    assert_eq!(events[0].1, events[1].1, "both copies are identical");
+    wait_for_empty_outbox(&world).await;
+
     relay.kill().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn messages_of_ours_are_as_the_document_says() {
-    let (world, simulator, document) = (World::new().await, simulator().await, document());
+async fn timeout_gateway_and_parked_messages_match_their_documented_schemas() {
+    let world = World::new().await;
+    let simulator = simulator().await;
+    let document = document();
     world.add_stock("tea", 10).await;
-    let foreign = world.amqp_client().await;
+    let amqp = world.amqp_client().await;
+
     let relay = world.start_relay();
-    world.create_order("tea", Duration::from_secs(1800)).await;
-    foreign.wait_for_message_count("overdue.v1.delay.30m", 1).await;
-    let timeout = foreign.take("overdue.v1.delay.30m", 1).await.remove(0);
+    world.create_order("tea", Duration::from_mins(30)).await;
+    amqp.wait_for_message_count("overdue.v1.delay.30m", 1).await;
+    let timeout = amqp.take("overdue.v1.delay.30m", 1).await.remove(0);
     assert_message(
         &document,
         "Timeout",
@@ -279,7 +276,7 @@ async fn messages_of_ours_are_as_the_document_says() {
     );
     relay.stop().await;
 
-    // An order that is handed over, one that nobody knows and goes round once more, and one that is parked for it.
+    // Without gateway pipelines, the message for the gateway check stays in its queue.
     let at_gateway = world.order_at_gateway(&simulator, &[]).await;
     let unknown = UnknownOrders {
         attempts_max: 2,
@@ -291,17 +288,20 @@ async fn messages_of_ours_are_as_the_document_says() {
         ..PipelineSettings::default()
     };
     let worker = world.start_worker_with_gateways(gateways(&simulator, fast_gateway_settings()), settings);
-    foreign.publish_due(at_gateway.id.as_str().as_bytes()).await;
-    foreign.wait_for_message_count("overdue.v1.due.gateway", 1).await;
-    let check = foreign.take("overdue.v1.due.gateway", 1).await.remove(0);
+
+    amqp.publish_due(at_gateway.id.as_str().as_bytes()).await;
+    amqp.wait_for_message_count("overdue.v1.due.gateway", 1).await;
+    let check = amqp.take("overdue.v1.due.gateway", 1).await.remove(0);
     assert_message(
         &document,
         "GatewayCheck",
         "payload",
         &serde_json::from_slice(&check.body).unwrap(),
     );
-    foreign.publish_due(b"nobody-knows-me").await;
-    let parked = foreign.take_parked(1).await.remove(0);
+
+    // An unknown order is retried once and then parked.
+    amqp.publish_due(b"unknown-order").await;
+    let parked = amqp.take_parked(1).await.remove(0);
     let headers = headers_json(&parked.headers);
     assert_message(&document, "Parked", "headers", &headers);
     assert_eq!(
@@ -309,43 +309,45 @@ async fn messages_of_ours_are_as_the_document_says() {
         "one attempt came before the last"
     );
     assert_eq!(headers["x-overdue-history"].as_array().unwrap().len(), 1);
+
     worker.stop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_event_that_the_broker_does_not_take_holds_up_no_timeout() {
+async fn an_event_rejected_by_the_broker_does_not_block_timeouts() {
     let world = World::new().await;
     world.add_stock("tea", 500).await;
-    let foreign = world.amqp_client().await;
-    foreign
-        .channel
+    let amqp = world.amqp_client().await;
+    amqp.channel
         .exchange_delete("overdue.events".into(), ExchangeDeleteOptions::default())
         .await
         .unwrap();
-    world
-        .execute("insert into outbox (order_id, due_at, event, event_id, data) values ('x', now(), 'order.closed', 'e', '{}')")
-        .await;
+
+    let insert = "insert into outbox (order_id, due_at, event, event_id, data)
+                  values ('x', now(), 'order.closed', 'e', '{}')";
+    world.execute(insert).await;
     let relay = world.start_relay();
-    eventually("the event was refused", async || relay.failures() >= 1).await;
+    eventually("the event is rejected", async || relay.failures() >= 1).await;
+
     for _ in 0..50 {
-        world.create_order("tea", Duration::from_secs(1800)).await;
+        world.create_order("tea", Duration::from_mins(30)).await;
     }
     let timeouts = "select count(*) from outbox where event is null";
     eventually("all timeouts are sent", async || world.query_i64(timeouts).await == 0).await;
-    eventually("each is counted, once", async || relay.published_orders() == 50).await;
+    eventually("each order is counted once", async || relay.published_orders() == 50).await;
     assert_eq!(
         world.query_i64("select count(*) from outbox").await,
         1,
         "the event stays"
     );
+
+    // The event is published once the exchange exists again.
     broker::declare(&broker::Topology::new(&world.lanes), &world.broker())
         .await
         .unwrap();
-    eventually("it is sent, too", async || {
-        world.query_i64("select count(*) from outbox").await == 0
-    })
-    .await;
+    wait_for_empty_outbox(&world).await;
+
     relay.stop().await;
     world.close().await;
 }

@@ -1,4 +1,4 @@
-//! Recipes and answers that the manual gives to newcomers, run as they are printed.
+//! Runs the manual's recipes for newcomers, extracted from its pages.
 
 use std::path::PathBuf;
 
@@ -7,14 +7,18 @@ use tests::manual::{code_blocks, section};
 use tests::{World, binary, eventually, read, repository};
 use tokio::process::Command;
 
+use crate::commands::assert_success;
+
 #[tokio::test(flavor = "multi_thread")]
 async fn the_recipe_for_ci_closes_an_order() {
     let world = World::without_topology(&[]).await;
     world.execute("drop schema public cascade; create schema public").await;
-    // Other tests use 127.0.0.1, and other checkouts another process ID.
+
+    // The recipe uses a fixed port. A loopback address derived from the process ID avoids conflicts with other tests.
     let [.., high, low] = std::process::id().to_be_bytes();
     let recipe = code_blocks(&read("docs/testing.md"), "sh").remove(0);
     let recipe = recipe.replace("127.0.0.1", &format!("127.{high}.{low}.54"));
+
     let path = format!("{}:{}", binary().parent().unwrap().display(), tests::env("PATH"));
     let output = world
         .other_command("bash", &["-c", &recipe])
@@ -22,8 +26,10 @@ async fn the_recipe_for_ci_closes_an_order() {
         .output()
         .await
         .unwrap();
-    assert!(output.status.success(), "{output:?}");
+
+    assert_success(&output);
     assert_eq!(world.status(&OrderId::new("T-1").unwrap()).await, "closed");
+
     world.close().await;
 }
 
@@ -31,41 +37,50 @@ async fn the_recipe_for_ci_closes_an_order() {
 async fn orders_without_items_close_in_the_table_and_behind_a_view() {
     let view = "create table tickets (like orders including all);
                 drop table orders cascade; create view orders as select * from tickets";
-    let create = code_blocks(
-        &section("docs/contract.md", "Create a timeout in your transaction"),
-        "sql",
-    )
-    .remove(0);
-    let lines = create
+    let manual = section("docs/contract.md", "Create a timeout in your transaction");
+    let create = code_blocks(&manual, "sql")[0]
         .lines()
-        .filter(|line| !line.contains("order_items") && !line.contains("inventory"));
-    let create = lines.collect::<String>().replace("30 minutes", "1 second");
+        .filter(|line| !line.contains("order_items") && !line.contains("inventory"))
+        .collect::<String>()
+        .replace("30 minutes", "1 second");
+
     for setup in ["", view] {
         let world = World::new().await;
         world.execute(setup).await;
         let process = world.start(&["run"]);
         process.wait_for_log("running").await;
+
         world.execute(&create).await;
         world.wait_for_status(&OrderId::new("842317").unwrap(), "closed").await;
+
         process.stop().await;
         world.assert_audit_clean().await;
         world.close().await;
     }
 }
 
-/// The shop of the manual's example with other names of statuses, a few rows, and an order that it closed last year.
+/// Uses the manual's example shop, with custom status names and an order that it closed before adopting Overdue.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_shop_with_its_own_statuses_and_a_past_passes_doctor_and_audit() {
+async fn a_shop_with_custom_statuses_and_old_orders_passes_doctor_and_audit() {
     let mut world = World::new().await;
     world.execute("drop schema public cascade; create schema public").await;
+
     let example = code_blocks(&section("docs/own-tables.md", "Example"), "sql");
+    let [shop_tables, views, create_order, ..] = example.as_slice() else {
+        panic!("the example has fewer than three SQL blocks")
+    };
     let translation = code_blocks(&section("docs/own-tables.md", "Other names of statuses"), "sql").remove(0);
     let (function, trigger) = translation.split_once("-- The view").unwrap();
-    world.execute(&example[0].replace("'pending'", "'unpaid'")).await;
-    world.execute("insert into orders overriding system value values (9, 'expired', 1, 'CNY', '2020-01-02', '2020-01-01', null, '2020-01-01')").await;
+
+    world.execute(&shop_tables.replace("'pending'", "'unpaid'")).await;
+    let old_order = "insert into orders overriding system value
+                     values (9, 'expired', 1, 'CNY', '2020-01-02', '2020-01-01', null, '2020-01-01')";
+    world.execute(old_order).await;
     world.database_url = world.database_url_in("timeouts");
-    assert!(world.run_cli(&["migrate"]).await.status.success());
-    let views = example[1]
+    assert_success(&world.run_cli(&["migrate"]).await);
+
+    // A view that translates statuses is read-only until it has a trigger, and the doctor reports that.
+    let views = views
         .replace("state as", "timeouts.status(state) as")
         .replace("(state,", "(timeouts.status(state),");
     world
@@ -74,38 +89,42 @@ async fn a_shop_with_its_own_statuses_and_a_past_passes_doctor_and_audit() {
             views.replace(" concurrently", "")
         ))
         .await;
-    let faults = async || String::from_utf8(world.run_cli(&["doctor"]).await.stdout).unwrap();
-    let before = faults().await;
-    assert!(
-        before.contains("orders.status") && before.contains("cannot be updated"),
-        "{before}"
-    );
+    let doctor_report = async || String::from_utf8(world.run_cli(&["doctor"]).await.stdout).unwrap();
+    let before = doctor_report().await;
+    assert!(before.contains("orders.status"), "{before}");
+    assert!(before.contains("cannot be updated"), "{before}");
 
+    // `trigger` starts in the middle of the SQL comment at which the block was split.
     world.execute(&format!("-- {trigger}")).await;
     let process = world.start(&["run"]);
     process.wait_for_log("running").await;
     world
-        .execute(&format!("{} analyze", example[2].replace("5 seconds", "1 second")))
+        .execute(&format!("{} analyze", create_order.replace("5 seconds", "1 second")))
         .await;
     let closed =
         "select count(*) from public.orders, public.stock where id = 1 and state = 'expired' and available = 10";
     eventually("the order is closed", async || world.query_i64(closed).await == 1).await;
-    let after = faults().await;
-    assert!(!after.contains("orders.") && !after.contains("inventory."), "{after}");
+
+    let after = doctor_report().await;
+    assert!(!after.contains("orders."), "{after}");
+    assert!(!after.contains("inventory."), "{after}");
     let audit = async || world.run_cli(&["audit", "--grace", "1h"]).await;
-    assert!(audit().await.status.success(), "{:?}", audit().await);
-    // A close without a row in the log is a fault once Overdue runs.
+    assert_success(&audit().await);
+
+    // A close without a log entry is a violation only if it happened after Overdue first ran.
     world
         .execute("update public.orders set closed_at = now() where id = 9")
         .await;
     assert_eq!(audit().await.status.code(), Some(1));
+
     process.stop().await;
     world.close().await;
 }
 
 #[tokio::test]
-async fn the_outbox_refuses_only_what_the_contract_names() {
+async fn the_outbox_rejects_only_the_rows_that_the_contract_forbids() {
     let world = World::without_broker().await;
+
     for (values, is_accepted) in [
         ("null, now(), null, null, null", false),
         ("'1', null, null, null, null", false),
@@ -117,12 +136,13 @@ async fn the_outbox_refuses_only_what_the_contract_names() {
         let inserted = sqlx::raw_sql(sqlx::AssertSqlSafe(insert)).execute(&world.pool).await;
         assert_eq!(inserted.is_ok(), is_accepted, "{values}: {inserted:?}");
     }
+
     world.close().await;
 }
 
-/// A small package stands in for the program, which would take minutes for each setting.
+/// A stub package replaces Overdue, which would take minutes to build for each configuration.
 #[tokio::test]
-async fn the_program_is_found_wherever_cargo_puts_it() {
+async fn the_build_script_finds_the_binary_in_any_target_directory() {
     let package = std::env::temp_dir().join(format!("overdue-build-{}", std::process::id()));
     let write = |name: &str, text: &str| {
         std::fs::create_dir_all(package.join(name).parent().unwrap()).unwrap();
@@ -133,27 +153,27 @@ async fn the_program_is_found_wherever_cargo_puts_it() {
         "[package]\nname = 'overdue'\nedition = '2024'\n[workspace]",
     );
     write("src/main.rs", "fn main() {}");
-    for (variable, settings, expected) in [
+
+    for (target_dir_variable, cargo_config, expected) in [
         (Some("from variable"), "", "from variable"),
         (None, "target-dir = '构建'", "构建"),
         (None, "target-dir = 'cross'\ntarget = 'host-tuple'", "cross"),
     ] {
-        write(".cargo/config.toml", &format!("[build]\n{settings}"));
+        write(".cargo/config.toml", &format!("[build]\n{cargo_config}"));
         let mut build = Command::new(repository("scripts/build"));
         build
             .current_dir(&package)
             .env_remove("CARGO_TARGET_DIR")
             .env_remove("CARGO_BUILD_TARGET_DIR");
-        let output = build
-            .envs(variable.map(|folder| ("CARGO_TARGET_DIR", folder)))
-            .output()
-            .await
-            .unwrap();
+        if let Some(folder) = target_dir_variable {
+            build.env("CARGO_TARGET_DIR", folder);
+        }
+
+        let output = build.output().await.unwrap();
         let folder = PathBuf::from(String::from_utf8_lossy(&output.stdout).trim_end());
-        assert!(
-            folder.iter().any(|part| part == expected) && folder.join("overdue").is_file(),
-            "{output:?}"
-        );
+        assert!(folder.iter().any(|part| part == expected), "{output:?}");
+        assert!(folder.join("overdue").is_file(), "{output:?}");
     }
+
     std::fs::remove_dir_all(&package).unwrap();
 }

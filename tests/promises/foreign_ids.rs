@@ -1,4 +1,4 @@
-//! Orders are called as shops call them, in messages as frameworks write them.
+//! Order IDs as real shops format them, in messages as common frameworks serialize them.
 
 use std::io::Write as _;
 use std::time::Duration;
@@ -11,6 +11,7 @@ use shop::NewOrder;
 use sqlx::query;
 use tests::World;
 
+// RENAME: UNUSUAL_IDS
 pub(crate) const IDS: [&str; 12] = [
     "#1001",
     "SO/2024/001",
@@ -26,23 +27,33 @@ pub(crate) const IDS: [&str; 12] = [
     "🛒",
 ];
 
-fn called(world: &World, id: &str, payment_timeout: Duration) -> NewOrder {
-    NewOrder {
+/// `java.lang.Long` 842317 in Java's object serialization.
+const JAVA_LONG: &[u8] =
+    b"\xac\xed\x00\x05sr\x00\x0ejava.lang.Long;\x8b\xe4\x90\xcc\x8f#\xdf\x02\x00\x01J\x00\x05value\
+    xr\x00\x10java.lang.Number\x86\xac\x95\x1d\x0b\x94\xe0\x8b\x02\x00\x00xp\x00\x00\x00\x00\x00\x0c\xdaM";
+
+/// The string `f-6` in Java's object serialization.
+const JAVA_STRING: &[u8] = b"\xac\xed\x00\x05t\x00\x03f-6";
+
+async fn create_overdue_order(world: &World, id: &str) {
+    let new_order = NewOrder {
         id: OrderId::new(id).unwrap(),
-        ..world.new_order(&[("tea", 1)], payment_timeout)
-    }
+        ..world.new_order(&[("tea", 1)], Duration::from_secs(60))
+    };
+    world.create_overdue(&new_order).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_sweep_and_a_timer_know_them_too() {
+async fn the_sweep_closes_orders_and_fires_timers_with_unusual_ids() {
     let world = World::new().await;
     world.add_stock("tea", 100).await;
     for id in IDS {
-        world.create_overdue(&called(&world, id, Duration::from_secs(60))).await;
+        create_overdue_order(&world, id).await;
         let arm = "select overdue_arm('receipt', $1, now())";
-        query(arm).bind(id).execute(&world.pool).await.expect("a subject");
+        query(arm).bind(id).execute(&world.pool).await.expect("a valid subject");
     }
     world.execute("delete from outbox where kind = 'timer'").await;
+
     let sweep = world.start(&[
         "run",
         "--only",
@@ -54,6 +65,7 @@ async fn the_sweep_and_a_timer_know_them_too() {
         "--timer-kinds",
         "receipt",
     ]);
+
     for id in IDS {
         world.wait_for_status(&OrderId::new(id).unwrap(), "closed").await;
     }
@@ -62,28 +74,39 @@ async fn the_sweep_and_a_timer_know_them_too() {
         world.query_i64(fired).await == IDS.len() as i64
     })
     .await;
+
     drop(sweep);
-    for bad in ["", " a", "a ", "a\nb", "\u{feff}a", "a\u{2028}b", &"9".repeat(129)] {
-        let arm = query("select overdue_arm('receipt', $1, now())")
-            .bind(bad)
-            .execute(&world.pool)
-            .await;
-        assert!(arm.unwrap_err().to_string().contains("not a subject"), "{bad:?}");
-        let insert = "insert into orders (id, amount_minor, currency, payment_deadline) values ($1, 1, 'CNY', now())";
-        assert!(query(insert).bind(bad).execute(&world.pool).await.is_err(), "{bad:?}");
-    }
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_id_is_understood_as_frameworks_send_it() {
+async fn the_database_rejects_invalid_order_ids_and_timer_subjects() {
+    let world = World::without_broker().await;
+
+    for id in ["", " a", "a ", "a\nb", "\u{feff}a", "a\u{2028}b", &"9".repeat(129)] {
+        let result = query("select overdue_arm('receipt', $1, now())")
+            .bind(id)
+            .execute(&world.pool)
+            .await;
+        assert!(result.unwrap_err().to_string().contains("not a subject"), "{id:?}");
+
+        let insert = "insert into orders (id, amount_minor, currency, payment_deadline) values ($1, 1, 'CNY', now())";
+        assert!(query(insert).bind(id).execute(&world.pool).await.is_err(), "{id:?}");
+    }
+
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn ids_are_parsed_from_common_message_formats() {
     let world = World::new().await;
     world.add_stock("tea", 100).await;
+
     let mut gzip = GzEncoder::new(Vec::new(), Compression::default());
     gzip.write_all(b"f-5").unwrap();
-    let long = b"\xac\xed\x00\x05sr\x00\x0ejava.lang.Long;\x8b\xe4\x90\xcc\x8f#\xdf\x02\x00\x01J\x00\x05valuexr\x00\x10java.lang.Number\x86\xac\x95\x1d\x0b\x94\xe0\x8b\x02\x00\x00xp\x00\x00\x00\x00\x00\x0c\xdaM";
     let plain = BasicProperties::default;
-    let forms: Vec<(&str, Vec<u8>, BasicProperties)> = vec![
+    // (order ID, message body, properties)
+    let messages: Vec<(&str, Vec<u8>, BasicProperties)> = vec![
         ("f-1", b"\"f-1\"".to_vec(), plain()),
         ("842316", b"842316".to_vec(), plain()),
         ("f-2", b"\xef\xbb\xbff-2\r\n".to_vec(), plain()),
@@ -95,10 +118,10 @@ async fn an_id_is_understood_as_frameworks_send_it() {
             gzip.finish().unwrap(),
             plain().with_content_encoding("gzip".into()),
         ),
-        ("f-6", b"\xac\xed\x00\x05t\x00\x03f-6".to_vec(), plain()),
+        ("f-6", JAVA_STRING.to_vec(), plain()),
         (
             "842317",
-            long.to_vec(),
+            JAVA_LONG.to_vec(),
             plain().with_content_type("application/x-java-serialized-object".into()),
         ),
         ("f-7", b"f-7".to_vec(), plain().with_content_encoding("UTF-8".into())),
@@ -108,48 +131,57 @@ async fn an_id_is_understood_as_frameworks_send_it() {
             plain(),
         ),
     ];
-    for (id, ..) in &forms {
-        world.create_overdue(&called(&world, id, Duration::from_secs(60))).await;
+
+    for (id, ..) in &messages {
+        create_overdue_order(&world, id).await;
     }
+
     let worker = world.start(&["run", "--only", "worker", "--order-id-field", "orderId,/meta/order_no"]);
-    let foreign = world.amqp_client().await;
-    for (id, body, properties) in forms {
-        foreign.publish("overdue.delay", "1s.payment", &body, properties).await;
+    let amqp = world.amqp_client().await;
+    for (id, body, properties) in messages {
+        amqp.publish("overdue.delay", "1s.payment", &body, properties).await;
         world.wait_for_status(&OrderId::new(id).unwrap(), "closed").await;
     }
+
     drop(worker);
     world.assert_audit_clean().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_order_whose_gateway_takes_no_such_number_is_refused_when_it_is_created() {
+async fn an_order_needs_a_valid_trade_number_for_the_default_gateway() {
     let world = World::new().await;
-    world
-        .execute("insert into gateways (name, trade_nos, rule, is_default, default_since) values ('wechat', '^[A-Za-z0-9_|*-]{6,32}$', 'six or more', true, now())")
-        .await;
-    let insert = "insert into orders (id, amount_minor, currency, payment_deadline) values ($1, 1, 'CNY', now() + interval '1 hour')";
-    let refused = query(insert)
+    let register = "insert into gateways (name, trade_nos, rule, is_default, default_since)
+                    values ('wechat', '^[A-Za-z0-9_|*-]{6,32}$', 'six or more', true, now())";
+    world.execute(register).await;
+    let insert = "insert into orders (id, amount_minor, currency, payment_deadline)
+                  values ($1, 1, 'CNY', now() + interval '1 hour')";
+
+    let error = query(insert)
         .bind("#1001")
         .execute(&world.pool)
         .await
         .unwrap_err()
         .to_string();
-    assert!(
-        refused.contains("wechat") && refused.contains("six or more"),
-        "{refused}"
-    );
+    assert!(error.contains("wechat"), "{error}");
+    assert!(error.contains("six or more"), "{error}");
+
     query(insert)
         .bind("order-1001")
         .execute(&world.pool)
         .await
-        .expect("a number that it takes");
+        .expect("the ID is a valid trade number");
+
     let mut transaction = world.pool.begin().await.unwrap();
     query(insert).bind("#1002").execute(&mut *transaction).await.unwrap();
     query("insert into payments (order_id, gateway, trade_no) values ('#1002', 'wechat', 'trade-1002')")
         .execute(&mut *transaction)
         .await
         .unwrap();
-    transaction.commit().await.expect("it has a number of its own");
+    transaction
+        .commit()
+        .await
+        .expect("the order has a separate trade number");
+
     world.close().await;
 }

@@ -1,15 +1,21 @@
-//! What a shop's own sessions do to the tables: they name them from another search path, restore a dump, save old rows, mark closed orders as
-//! paid, and delete orders.
+//! A shop's own database sessions work on Overdue's tables: they use another search path, restore dumps, save stale
+//! rows, mark closed orders as paid, and delete orders.
+
+mod deleted_orders;
 
 use std::time::Duration;
 
-use order::OrderId;
 use tests::{Stock, World, eventually};
 
-const HOUR: Duration = Duration::from_secs(3600);
+use crate::closing::publish_due;
+
+const HOUR: Duration = Duration::from_hours(1);
+
+/// Corrects the stock of orders whose status the shop has changed back. The sweep's leader normally runs this.
+const SETTLE_REVIVED: &str = "select overdue_settle_revived(200)";
 
 /// Functions that have no search path, because they name no table or must stay inlinable.
-const PURE: [&str; 14] = [
+const FUNCTIONS_WITHOUT_SEARCH_PATH: [&str; 14] = [
     "overdue_caller",
     "overdue_decide_payment",
     "overdue_find_tables",
@@ -30,22 +36,23 @@ const PURE: [&str; 14] = [
 async fn every_function_finds_its_tables_from_a_foreign_search_path() {
     let world = World::new().await;
     let without_path = "select proname::text from pg_proc
-         where proname like 'overdue\\_%' and not coalesce(array_to_string(proconfig, ','), '') like '%search_path=public, pg_temp%'
+         where proname like 'overdue\\_%'
+           and not coalesce(array_to_string(proconfig, ','), '') like '%search_path=public, pg_temp%'
          order by 1";
     let found: Vec<String> = sqlx::query_scalar(without_path).fetch_all(&world.pool).await.unwrap();
-    assert_eq!(found, PURE);
-    // A trap for what would be looked up by the caller's path.
-    world.execute("create schema shop; create table shop.orders (id bigint, state text); create table shop.payments (id bigint); create table shop.outbox (id bigint)").await;
+    assert_eq!(found, FUNCTIONS_WITHOUT_SEARCH_PATH);
+
+    // A function that used the caller's search path would find these tables instead.
+    let decoys = "create schema shop;
+                  create table shop.orders (id bigint, state text);
+                  create table shop.payments (id bigint);
+                  create table shop.outbox (id bigint)";
+    world.execute(decoys).await;
     world.add_stock("tea", 10).await;
-    let orders: Vec<String> = [
-        world.create_order("tea", HOUR).await,
-        world.create_order("tea", HOUR).await,
-        world.create_order("tea", HOUR).await,
-    ]
-    .into_iter()
-    .map(|order| order.id.to_string())
-    .collect();
-    let [first, second, third] = [&orders[0], &orders[1], &orders[2]];
+    let first = world.create_order("tea", HOUR).await.id;
+    let second = world.create_order("tea", HOUR).await.id;
+    let third = world.create_order("tea", HOUR).await.id;
+
     let mut connection = world.pool.acquire().await.unwrap();
     for call in [
         "set search_path = shop".to_owned(),
@@ -55,7 +62,9 @@ async fn every_function_finds_its_tables_from_a_foreign_search_path() {
         format!("select public.overdue_arm('sms', '{first}', now() + interval '1 hour')"),
         format!("select public.overdue_cancel('sms', '{first}')"),
         format!("select public.overdue_order_id('{first}')"),
-        format!("update public.orders set payment_deadline = payment_deadline - interval '1 minute' where id = '{first}'"),
+        format!(
+            "update public.orders set payment_deadline = payment_deadline - interval '1 minute' where id = '{first}'"
+        ),
         format!("update public.orders set status = 'paid', paid_at = now() where id = '{second}'"),
         format!("update public.orders set status = 'cancelled' where id = '{third}'"),
         format!("update public.orders set status = 'paid', paid_at = now() where id = '{third}'"),
@@ -65,25 +74,29 @@ async fn every_function_finds_its_tables_from_a_foreign_search_path() {
         "select public.overdue_settle_revived(10)".to_owned(),
         "select public.overdue_first_start()".to_owned(),
         "select public.overdue_close_held(true)".to_owned(),
-        "insert into public.parked (reason, routing_key, body, fingerprint, first_at, last_at) values ('x', 'x', '', '', now(), now())".to_owned(),
+        "insert into public.parked (reason, routing_key, body, fingerprint, first_at, last_at)
+         values ('x', 'x', '', '', now(), now())"
+            .to_owned(),
         "reset search_path".to_owned(),
     ] {
-        sqlx::raw_sql(sqlx::AssertSqlSafe(call.as_str())).execute(&mut *connection).await.expect(&call);
+        sqlx::raw_sql(sqlx::AssertSqlSafe(call.as_str()))
+            .execute(&mut *connection)
+            .await
+            .expect(&call);
     }
     drop(connection);
+
     assert_eq!(world.query_i64("select count(*) from shop.outbox").await, 0);
+
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn data_alone_is_restored_into_a_schema_that_is_there() {
+async fn a_data_only_dump_can_be_restored_into_an_existing_schema() {
     let world = World::new().await;
     world.add_stock("tea", 10).await;
-    let register = "insert into gateways (name, trade_nos, is_default, default_since) values ('wechat', '^[A-Za-z0-9_]{6,32}$', true, now())";
-    let [paid, open] = [
-        world.create_order("tea", HOUR).await,
-        world.create_order("tea", HOUR).await,
-    ];
+    let paid = world.create_order("tea", HOUR).await;
+    let open = world.create_order("tea", HOUR).await;
     for id in [&paid.id, &open.id] {
         world
             .execute(&format!("select overdue_begin_payment('{id}', 'http')"))
@@ -93,7 +106,10 @@ async fn data_alone_is_restored_into_a_schema_that_is_there() {
     world
         .execute("select overdue_arm('receipt', 'a', now() + interval '1 day')")
         .await;
+    let register = "insert into gateways (name, trade_nos, is_default, default_since)
+                    values ('wechat', '^[A-Za-z0-9_]{6,32}$', true, now())";
     world.execute(register).await;
+
     let tables = [
         "inventory",
         "gateways",
@@ -104,14 +120,16 @@ async fn data_alone_is_restored_into_a_schema_that_is_there() {
         "outbox",
         "overdue_migrations",
     ];
-    let count = async || {
+    let row_counts = async || {
         let mut counts = Vec::new();
         for table in tables {
             counts.push(world.query_i64(&format!("select count(*) from {table}")).await);
         }
         counts
     };
-    let before = count().await;
+    let before = row_counts().await;
+
+    // Dump and empty the tables. `overdue_migrations` keeps its rows, as in a freshly migrated schema.
     world.execute("create schema dump").await;
     for table in tables {
         world
@@ -121,11 +139,12 @@ async fn data_alone_is_restored_into_a_schema_that_is_there() {
     world
         .execute("truncate inventory, gateways, orders, order_items, payments, timers, outbox")
         .await;
-    // As pg_dump begins every dump. The migrations are those of the schema that is there.
+
+    // Restore the rows with the session settings that pg_dump writes at the top of every dump.
     let mut connection = world.pool.acquire().await.unwrap();
-    let restores =
+    let dump_preamble =
         "set row_security = off; set check_function_bodies = false; select set_config('search_path', '', false)";
-    sqlx::raw_sql(restores).execute(&mut *connection).await.unwrap();
+    sqlx::raw_sql(dump_preamble).execute(&mut *connection).await.unwrap();
     for table in tables {
         let copy = format!("insert into public.{table} overriding system value select * from dump.{table}");
         sqlx::raw_sql(sqlx::AssertSqlSafe(copy))
@@ -134,147 +153,225 @@ async fn data_alone_is_restored_into_a_schema_that_is_there() {
             .expect(table);
     }
     connection.detach();
-    assert_eq!(count().await, before);
-    // Afterwards the rules hold again.
+    assert_eq!(row_counts().await, before);
+
+    // Normal sessions are still subject to the rules.
     let late = format!("select overdue_begin_payment('{}', 'http', 'again')", paid.id);
-    let refused = sqlx::query(sqlx::AssertSqlSafe(late))
+    let error = sqlx::query(sqlx::AssertSqlSafe(late))
         .execute(&world.pool)
         .await
         .unwrap_err();
-    assert!(refused.to_string().contains("no payment may begin"), "{refused}");
+    assert!(error.to_string().contains("no payment may begin"), "{error}");
+
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_old_row_that_is_saved_whole_returns_no_stock_twice() {
+async fn saving_a_stale_row_does_not_release_stock_twice() {
     let world = World::new().await;
     world.add_stock("tea", 10).await;
-    let others = world.create_order("tea", HOUR).await;
+    let unrelated = world.create_order("tea", HOUR).await;
     let worker = world.start_worker();
     let closed = world.overdue_order("tea").await;
     let cancelled = world.create_order("tea", Duration::from_secs(3)).await;
     world.cancel(&cancelled.id).await.unwrap();
-    world
-        .amqp_client()
-        .await
-        .publish_due(closed.id.as_str().as_bytes())
-        .await;
+
+    publish_due(&world, &closed.id).await;
     world.wait_for_status(&closed.id, "closed").await;
     assert_eq!(world.stock_levels("tea").await, Stock::available(9).reserved(1));
     let events = "select count(*) from outbox where event is not null";
-    let announced = world.query_i64(events).await;
+    let events_before = world.query_i64(events).await;
+
+    // An ORM writes back every column of rows that it loaded while the orders were pending.
     for id in [&closed.id, &cancelled.id] {
         let save = format!(
-            "update orders set status = 'pending', closed_at = null, paid_at = null, transaction_id = null, payment_deadline = payment_deadline where id = '{id}'"
+            "update orders
+             set status = 'pending', closed_at = null, paid_at = null, transaction_id = null,
+                 payment_deadline = payment_deadline
+             where id = '{id}'"
         );
         world.execute(&save).await;
     }
-    eventually("the deadline of the other has passed", async || {
-        world
-            .query_i64("select count(*) from orders where status = 'pending' and payment_deadline < now()")
-            .await
-            == 2
+    eventually("both orders are overdue", async || {
+        let overdue = "select count(*) from orders where status = 'pending' and payment_deadline < now()";
+        world.query_i64(overdue).await == 2
     })
     .await;
+
     for id in [&closed.id, &cancelled.id] {
-        world.amqp_client().await.publish_due(id.as_str().as_bytes()).await;
+        publish_due(&world, id).await;
         world.wait_for_status(id, "closed").await;
     }
+
     assert_eq!(
         world.stock_levels("tea").await,
         Stock::available(9).reserved(1),
-        "that of {} alone is reserved",
-        others.id
+        "only the stock of {} is reserved",
+        unrelated.id
     );
-    assert_eq!(world.query_i64(events).await, announced, "nobody is told twice");
+    assert_eq!(world.query_i64(events).await, events_before, "no event is repeated");
+
     worker.stop().await;
     world.assert_audit_clean().await;
     world.close().await;
 }
 
-/// Whatever becomes of an order that is pending again, its stock moves once.
-#[tokio::test(flavor = "multi_thread")]
-async fn an_order_that_is_pending_again_moves_its_stock_once() {
-    const SAVED: &str = "update orders set status = 'pending', paid_at = null where id = 'ID'";
-    const OLDER: &str =
-        "update orders set status = 'pending', payment_deadline = payment_deadline - interval '10 min' where id = 'ID'";
-    const NEWER: &str =
-        "update orders set status = 'pending', payment_deadline = payment_deadline + interval '10 min' where id = 'ID'";
-    const WITH_STOCK: &str = "begin; savepoint part; update inventory set available = available - 1, reserved = reserved + 1 where sku_id = 'SKU';
-         release part; update orders set status = 'pending' where id = 'ID'; commit";
-    const LATER: &str = "update orders set payment_deadline = payment_deadline + interval '1 hour' where id = 'ID'";
-    const NOW: &str = "update orders set payment_deadline = now() where id = 'ID'";
-    const SETTLE: &str = "select overdue_settle_revived(200)";
-    // The shop ends the order itself.
-    const OWN_PAY: &str = "begin; update orders set status = 'paid', paid_at = now() where id = 'ID'; update inventory set reserved = reserved - 1 where sku_id = 'SKU'; commit";
-    let world = World::new().await;
-    let worker = world.start_worker();
-    let relay = world.start_relay();
-    // How it ended first, what the shop writes, how it ends then, and what is available in the end; another order has one piece reserved.
-    let cases = [
-        ("cancelled", SAVED, "cancelled", 9),
-        ("cancelled", SAVED, "paid", 8),
-        ("cancelled", SAVED, "closed", 9),
-        ("cancelled", OLDER, "cancelled", 9),
-        ("cancelled", OLDER, "closed", 9),
-        ("cancelled", NEWER, "closed", 9),
-        ("cancelled", NEWER, "paid", 8),
-        ("cancelled", WITH_STOCK, "closed", 9),
-        ("cancelled", WITH_STOCK, "paid", 8),
-        ("cancelled", SAVED, OWN_PAY, 8),
-        ("paid", SAVED, "paid", 8),
-        ("paid", SAVED, "closed", 9),
-        ("paid", SAVED, "cancelled", 9),
-    ];
-    // The sweep's leader settles what is noted before the order ends again, or after.
-    for (at, ((first, written, then, available), is_settled)) in cases
-        .into_iter()
-        .flat_map(|case| [(case, true), (case, false)])
-        .enumerate()
-    {
-        if then == OWN_PAY && !is_settled {
-            continue;
-        }
-        let sku = format!("tea-{at}");
+/// How an order stops being pending.
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Outcome {
+    Cancelled,
+    Closed,
+    Paid,
+    /// The shop updates the status and the stock with its own SQL.
+    PaidByShop,
+}
+
+/// How the shop makes an order pending again.
+#[derive(Debug, Clone, Copy)]
+enum Reopen {
+    SameDeadline,
+    EarlierDeadline,
+    LaterDeadline,
+    ReservingStock,
+}
+
+/// An order for one of ten units of a dedicated SKU. Another order keeps a second unit reserved.
+struct TestOrder<'a> {
+    world: &'a World,
+    id: order::OrderId,
+    sku: String,
+}
+
+impl<'a> TestOrder<'a> {
+    async fn create(world: &'a World, sku: String) -> Self {
         world.add_stock(&sku, 10).await;
         world.create_order(&sku, HOUR).await;
         let id = world.create_order(&sku, HOUR).await.id;
-        let run = async |statement: &str| {
-            world
-                .execute(&statement.replace("ID", id.as_str()).replace("SKU", &sku))
-                .await
-        };
-        let end = async |how: &str| match how {
-            "cancelled" => world.cancel(&id).await.unwrap(),
-            "paid" => world.pay(&id, None).await.unwrap(),
-            "closed" => run(NOW).await,
-            own => run(own).await,
-        };
-        end(first).await;
-        run(written).await;
-        if is_settled {
-            run(SETTLE).await;
-        }
-        run(LATER).await;
-        end(then).await;
-        world
-            .wait_for_status(&id, if then == OWN_PAY { "paid" } else { then })
-            .await;
-        run(SETTLE).await;
-        assert_eq!(
-            world.stock_levels(&sku).await,
-            Stock::available(available).reserved(1),
-            "{first}, {written}, {then}, settled: {is_settled}"
-        );
+
+        Self { world, id, sku }
     }
+
+    async fn update(&self, assignments: &str) {
+        let update = format!("update orders set {assignments} where id = '{}'", self.id);
+        self.world.execute(&update).await;
+    }
+
+    async fn finish(&self, outcome: Outcome) {
+        let Self { world, id, sku } = self;
+        match outcome {
+            Outcome::Cancelled => world.cancel(id).await.unwrap(),
+            Outcome::Closed => self.update("payment_deadline = now()").await,
+            Outcome::Paid => world.pay(id, None).await.unwrap(),
+            Outcome::PaidByShop => {
+                let transaction = format!(
+                    "begin;
+                     update orders set status = 'paid', paid_at = now() where id = '{id}';
+                     update inventory set reserved = reserved - 1 where sku_id = '{sku}';
+                     commit"
+                );
+                world.execute(&transaction).await;
+            }
+        }
+
+        let status = match outcome {
+            Outcome::Cancelled => "cancelled",
+            Outcome::Closed => "closed",
+            Outcome::Paid | Outcome::PaidByShop => "paid",
+        };
+        world.wait_for_status(id, status).await;
+    }
+
+    async fn reopen(&self, reopen: Reopen) {
+        let Self { world, id, sku } = self;
+        match reopen {
+            Reopen::SameDeadline => self.update("status = 'pending', paid_at = null").await,
+            Reopen::EarlierDeadline => {
+                self.update("status = 'pending', payment_deadline = payment_deadline - interval '10 min'")
+                    .await;
+            }
+            Reopen::LaterDeadline => {
+                self.update("status = 'pending', payment_deadline = payment_deadline + interval '10 min'")
+                    .await;
+            }
+            Reopen::ReservingStock => {
+                let transaction = format!(
+                    "begin;
+                     savepoint part;
+                     update inventory set available = available - 1, reserved = reserved + 1 where sku_id = '{sku}';
+                     release part;
+                     update orders set status = 'pending' where id = '{id}';
+                     commit"
+                );
+                world.execute(&transaction).await;
+            }
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_order_that_is_pending_again_moves_its_stock_once() {
+    use Outcome::{Cancelled, Closed, Paid, PaidByShop};
+
+    let world = World::new().await;
+    let worker = world.start_worker();
+    let relay = world.start_relay();
+    let cases = [
+        (Cancelled, Reopen::SameDeadline, Cancelled),
+        (Cancelled, Reopen::SameDeadline, Paid),
+        (Cancelled, Reopen::SameDeadline, Closed),
+        (Cancelled, Reopen::EarlierDeadline, Cancelled),
+        (Cancelled, Reopen::EarlierDeadline, Closed),
+        (Cancelled, Reopen::LaterDeadline, Closed),
+        (Cancelled, Reopen::LaterDeadline, Paid),
+        (Cancelled, Reopen::ReservingStock, Closed),
+        (Cancelled, Reopen::ReservingStock, Paid),
+        (Cancelled, Reopen::SameDeadline, PaidByShop),
+        (Paid, Reopen::SameDeadline, Paid),
+        (Paid, Reopen::SameDeadline, Closed),
+        (Paid, Reopen::SameDeadline, Cancelled),
+    ];
+
+    for (index, (first, reopen, last)) in cases.into_iter().enumerate() {
+        // The sweep may correct the stock while the order is pending again, or only afterwards.
+        for settle_early in [true, false] {
+            if last == PaidByShop && !settle_early {
+                continue;
+            }
+
+            let order = TestOrder::create(&world, format!("tea-{index}-{settle_early}")).await;
+            order.finish(first).await;
+            order.reopen(reopen).await;
+            if settle_early {
+                world.execute(SETTLE_REVIVED).await;
+            }
+
+            order
+                .update("payment_deadline = payment_deadline + interval '1 hour'")
+                .await;
+            order.finish(last).await;
+            world.execute(SETTLE_REVIVED).await;
+
+            let expected = match last {
+                Paid | PaidByShop => Stock::available(8).reserved(1),
+                Cancelled | Closed => Stock::available(9).reserved(1),
+            };
+            assert_eq!(
+                world.stock_levels(&order.sku).await,
+                expected,
+                "{first:?}, {reopen:?}, {last:?}, settled early: {settle_early}"
+            );
+        }
+    }
+
     assert_eq!(world.query_i64("select count(*) from unreserved_orders").await, 0);
+
     relay.stop().await;
     worker.stop().await;
     world.assert_audit_clean().await;
     world.close().await;
 }
 
-/// A back office changes many at once, while customers order.
+/// A back office updates many orders in one statement, while customers keep ordering.
 #[tokio::test(flavor = "multi_thread")]
 async fn orders_that_are_paid_together_after_their_close_take_all_their_stock() {
     let world = World::new().await;
@@ -283,36 +380,38 @@ async fn orders_that_are_paid_together_after_their_close_take_all_their_stock() 
         let id = world.create_order("tea", HOUR).await.id;
         world.cancel(&id).await.unwrap();
     }
-    // No stock is locked until the transaction ends.
+
+    // The open transaction does not lock the stock, so a new order can be created.
     let mut shop = world.pool.begin().await.unwrap();
     let paid = "update orders set status = 'paid', paid_at = now()";
     sqlx::query(paid).execute(&mut *shop).await.unwrap();
     world.create_order("tea", HOUR).await;
     shop.commit().await.unwrap();
-    world.execute("select overdue_settle_revived(200)").await;
+    world.execute(SETTLE_REVIVED).await;
     assert_eq!(world.stock_levels("tea").await, Stock::available(6).reserved(1));
-    // Old copies of all of them.
-    world.execute("update orders set status = 'pending', paid_at = null where status = 'paid'; select overdue_settle_revived(200)").await;
+
+    // Stale copies make all three orders pending again.
+    let reopen = "update orders set status = 'pending', paid_at = null where status = 'paid'";
+    world.execute(&format!("{reopen}; {SETTLE_REVIVED}")).await;
     assert_eq!(world.stock_levels("tea").await, Stock::available(6).reserved(4));
+
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_order_that_is_paid_after_its_close_takes_its_stock_again_or_is_named() {
+async fn a_revived_order_takes_its_stock_again_or_is_reported() {
     let world = World::new().await;
     world.add_stock("tea", 1).await;
     let worker = world.start_worker();
     let mut closed = Vec::new();
     for _ in 0..2 {
         let order = world.overdue_order("tea").await;
-        world
-            .amqp_client()
-            .await
-            .publish_due(order.id.as_str().as_bytes())
-            .await;
+        publish_due(&world, &order.id).await;
         world.wait_for_status(&order.id, "closed").await;
         closed.push(order.id);
     }
+
+    // The shop marks both orders as paid, but there is stock for only the first.
     for id in &closed {
         world
             .execute(&format!(
@@ -320,133 +419,20 @@ async fn an_order_that_is_paid_after_its_close_takes_its_stock_again_or_is_named
             ))
             .await;
     }
-    world.execute("select overdue_settle_revived(200)").await;
+    world.execute(SETTLE_REVIVED).await;
+
     assert_eq!(world.stock_levels("tea").await, Stock::available(0));
     let log = "select count(*) from order_log where from_status = 'closed' and to_status = 'paid'";
     assert_eq!(world.query_i64(log).await, 2);
+
     let doctor = world.run_cli(&["doctor"]).await;
     let text = String::from_utf8_lossy(&doctor.stdout).into_owned();
     assert!(!text.contains(&format!("order {}:", closed[0])), "{text}");
-    assert!(
-        text.contains(&format!(
-            "order {}: was paid after its stock had been released",
-            closed[1]
-        )) && text.contains("1 x tea"),
-        "{text}"
-    );
+    let finding = format!("order {}: was paid after its stock had been released", closed[1]);
+    assert!(text.contains(&finding), "{text}");
+    assert!(text.contains("1 x tea"), "{text}");
+
     worker.stop().await;
     world.assert_audit_clean().await;
-    world.close().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_stock_of_deleted_orders_comes_back_once_and_nobody_is_called() {
-    let world = World::new().await;
-    world.add_stock("tea", 10).await;
-    let mut orders: Vec<OrderId> = Vec::new();
-    for _ in 0..5 {
-        orders.push(world.create_order("tea", HOUR).await.id);
-    }
-    world
-        .execute(&format!("delete from orders where id = '{}'", orders[0]))
-        .await;
-    world
-        .execute(&format!(
-            "delete from order_items where order_id = '{0}'; delete from orders where id = '{0}'",
-            orders[1]
-        ))
-        .await;
-    // This shop gives the stock back itself.
-    world
-        .execute(&format!(
-            "delete from orders where id = '{}'; update inventory set available = available + 1, reserved = reserved - 1",
-            orders[2]
-        ))
-        .await;
-    world
-        .execute("select overdue_return_freed_stock(); select overdue_return_freed_stock()")
-        .await;
-    assert_eq!(world.stock_levels("tea").await, Stock::available(8).reserved(2));
-    let worker = world.start_worker();
-    let foreign = world.amqp_client().await;
-    for id in &orders[..3] {
-        foreign.publish_due(id.as_str().as_bytes()).await;
-    }
-    // One that never was, behind them.
-    foreign.publish_due(b"unheard-of").await;
-    assert_eq!(foreign.take_parked(1).await[0].body, b"unheard-of");
-    foreign.wait_for_message_count("overdue.v1.due.payment", 0).await;
-    foreign.wait_for_message_count("overdue.v1.parked", 0).await;
-    worker.stop().await;
-    world.assert_audit_clean().await;
-    world.close().await;
-}
-
-/// The shop also reserves stock for carts, of which Overdue does not know.
-#[tokio::test(flavor = "multi_thread")]
-async fn stock_comes_back_once_whoever_returns_it_and_carts_keep_theirs() {
-    let world = World::new().await;
-    world.add_stock("tea", 100).await;
-    world.add_stock("cup", 100).await;
-    let mut orders: Vec<OrderId> = Vec::new();
-    for _ in 0..8 {
-        orders.push(world.create_order_with_items(&[("tea", 3), ("cup", 1)], HOUR).await.id);
-    }
-    world
-        .execute("update inventory set available = available - 10, reserved = reserved + 10")
-        .await;
-    let returned = "update inventory set available = available + 3, reserved = reserved - 3 where sku_id = 'tea'";
-    // Each transaction, and how many pieces of tea and cups are reserved less after it, whoever returned them.
-    let cases = [
-        (format!("{returned}; delete from orders where id = 'ORDER'"), (3, 1)),
-        (format!("delete from order_items where order_id = 'ORDER'; delete from orders where id = 'ORDER'; {returned}"), (3, 1)),
-        (format!("delete from order_items where order_id = 'ORDER' and sku_id = 'tea'; {returned}"), (3, 0)),
-        ("delete from order_items where order_id = 'ORDER' and sku_id = 'tea'".to_owned(), (3, 0)),
-        ("delete from orders where id = 'ORDER'".to_owned(), (3, 1)),
-        // The same stock is reserved for another order in the same transaction.
-        (
-            "delete from orders where id = 'ORDER';
-             insert into orders (id, amount_minor, currency, payment_deadline) values ('new', 1, 'CNY', now() + interval '1 hour');
-             insert into order_items values ('new', 'tea', 2);
-             update inventory set available = available - 2, reserved = reserved + 2 where sku_id = 'tea'"
-                .to_owned(),
-            (1, 1),
-        ),
-        // A program saves the order with all its items again, first unchanged and then with less.
-        (
-            "delete from order_items where order_id = 'ORDER'; insert into order_items values ('ORDER', 'tea', 3), ('ORDER', 'cup', 1)"
-                .to_owned(),
-            (0, 0),
-        ),
-        (
-            "delete from order_items where order_id = 'ORDER'; insert into order_items values ('ORDER', 'tea', 1), ('ORDER', 'cup', 1)"
-                .to_owned(),
-            (2, 0),
-        ),
-    ];
-    let (mut tea, mut cups) = (34, 18);
-    for ((transaction, (less_tea, fewer_cups)), order) in cases.iter().zip(&orders) {
-        assert_eq!(
-            (world.stock_levels("tea").await, world.stock_levels("cup").await),
-            (
-                Stock::available(100 - tea).reserved(tea),
-                Stock::available(100 - cups).reserved(cups)
-            )
-        );
-        world.execute(&transaction.replace("ORDER", order.as_str())).await;
-        world
-            .execute("select overdue_return_freed_stock(); select overdue_return_freed_stock()")
-            .await;
-        (tea, cups) = (tea - less_tea, cups - fewer_cups);
-        let shelves = (world.stock_levels("tea").await, world.stock_levels("cup").await);
-        assert_eq!(
-            shelves,
-            (
-                Stock::available(100 - tea).reserved(tea),
-                Stock::available(100 - cups).reserved(cups)
-            ),
-            "{transaction}"
-        );
-    }
     world.close().await;
 }
