@@ -1,12 +1,18 @@
-//! What comes early is held in memory until it is due. Nothing is lost, late or done twice for that.
+//! A worker buffers messages that arrive early until their orders are due. Buffering must not lose, delay or repeat
+//! a close.
 
 use std::time::Duration;
 
-use tests::{Stock, World, eventually};
+use tests::{Roles, Stock, World, eventually};
 
+use crate::helpers::count_rows;
+
+/// How long before its deadline an order is buffered in these tests.
+// RENAME: BUFFER_WINDOW
 pub(crate) const MINUTES: Duration = Duration::from_mins(12);
 
-/// Orders without a row in `orders`: only those that are looked at need one.
+/// Creates timeouts for orders that do not exist. A worker does not notice that until they are due.
+// RENAME: arm_unknown_orders
 pub(crate) async fn arm_unknown(world: &World, count: u32, due_in: &str) {
     let arm = format!(
         "insert into outbox (order_id, due_at)
@@ -15,7 +21,8 @@ pub(crate) async fn arm_unknown(world: &World, count: u32, due_in: &str) {
     world.execute(&arm).await;
 }
 
-/// A world in which all is held that is due within some minutes.
+/// Creates a world whose workers buffer orders that are due in several minutes.
+// RENAME: world_with_long_buffer
 pub(crate) async fn patient_world() -> World {
     let mut world = World::new().await;
     world.lanes = world.lanes.clone().with_margin(MINUTES);
@@ -23,32 +30,36 @@ pub(crate) async fn patient_world() -> World {
     world
 }
 
+async fn wait_for_buffered_orders(worker: &Roles, count: i64) {
+    eventually("all orders are buffered", async || {
+        worker.counters().buffered_orders == count
+    })
+    .await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn orders_of_odd_deadlines_are_looked_at_once_and_close_when_they_are_due() {
+async fn orders_with_irregular_deadlines_are_loaded_once_and_close_when_due() {
     const ORDERS: u64 = 60;
     let world = World::new().await;
     world.add_stock("tea", 1_000).await;
-    let (relay, worker) = (world.start_relay(), world.start_worker());
+    let relay = world.start_relay();
+    let worker = world.start_worker();
+
     for number in 0..ORDERS {
         world
             .create_order("tea", Duration::from_millis(1_000 + number * 211))
             .await;
     }
-    eventually("all are closed", async || worker.counters().closed == ORDERS).await;
-    let counted = worker.counters();
+    eventually("all orders are closed", async || worker.counters().closed == ORDERS).await;
+
+    let counters = worker.counters();
+
     // On a busy machine, a slow close holds the stock for so long that the next one is retried.
-    assert_eq!(
-        (counted.orders - counted.reloaded_later, counted.waiting),
-        (ORDERS, 0),
-        "{counted:?}"
-    );
-    assert!(counted.messages <= 2 * ORDERS, "{counted:?}");
-    assert_eq!(
-        world
-            .query_i64("select count(*) from orders where closed_at < payment_deadline")
-            .await,
-        0
-    );
+    assert_eq!(counters.orders - counters.reloaded_later, ORDERS, "{counters:?}");
+    assert_eq!(counters.waiting, 0, "{counters:?}");
+    assert!(counters.messages <= 2 * ORDERS, "{counters:?}");
+    assert_eq!(count_rows(&world, "orders where closed_at < payment_deadline").await, 0);
+
     relay.stop().await;
     worker.stop().await;
     world.assert_audit_clean().await;
@@ -56,54 +67,55 @@ async fn orders_of_odd_deadlines_are_looked_at_once_and_close_when_they_are_due(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_held_goes_back_when_the_worker_stops() {
+async fn buffered_messages_are_requeued_when_the_worker_stops() {
     let world = patient_world().await;
     arm_unknown(&world, 1_000, "10 minutes").await;
-    let (relay, worker) = (world.start_relay(), world.start_worker());
-    eventually("all are held", async || worker.counters().buffered_orders == 1_000).await;
-    let counted = worker.counters();
-    assert_eq!(
-        (counted.orders, counted.messages),
-        (0, 0),
-        "neither looked at nor acked: {counted:?}"
-    );
+
+    let relay = world.start_relay();
+    let worker = world.start_worker();
+    wait_for_buffered_orders(&worker, 1_000).await;
+    let counters = worker.counters();
+    assert_eq!(counters.orders, 0, "no order is loaded: {counters:?}");
+    assert_eq!(counters.messages, 0, "no message is acknowledged: {counters:?}");
+
     worker.stop().await;
-    let next = world.start_worker();
-    eventually("the next holds them", async || next.counters().buffered_orders == 1_000).await;
+    let next_worker = world.start_worker();
+    wait_for_buffered_orders(&next_worker, 1_000).await;
+
     relay.stop().await;
-    next.stop().await;
+    next_worker.stop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_happens_to_an_order_while_it_is_held_counts() {
+async fn changes_to_a_buffered_order_take_effect() {
     let world = patient_world().await;
-    let (relay, worker) = (world.start_relay(), world.start_worker());
+    let relay = world.start_relay();
+    let worker = world.start_worker();
+
     let soon = Duration::from_secs(8);
-    let (paid, extended) = (
-        world.create_order("tea", soon).await,
-        world.create_order("tea", soon).await,
-    );
-    let (forward, untouched) = (
-        world.create_order("tea", MINUTES).await,
-        world.create_order("tea", soon).await,
-    );
-    eventually("all are held", async || worker.counters().buffered_orders == 4).await;
+    let paid = world.create_order("tea", soon).await;
+    let extended = world.create_order("tea", soon).await;
+    let shortened = world.create_order("tea", MINUTES).await;
+    let untouched = world.create_order("tea", soon).await;
+    wait_for_buffered_orders(&worker, 4).await;
+
     world.pay(&paid.id, Some("4200")).await.unwrap();
     let later = world.set_deadline(&extended.id, 600.0).await;
-    let past = world.set_deadline(&forward.id, -1.0).await;
-    world.wait_for_status(&forward.id, "closed").await;
+    let past = world.set_deadline(&shortened.id, -1.0).await;
+
+    world.wait_for_status(&shortened.id, "closed").await;
     world.wait_for_status(&untouched.id, "closed").await;
-    eventually("the extended one is held again", async || {
-        let counted = worker.counters();
-        (counted.unchanged, counted.waiting) == (1, 1)
+    eventually("the paid order is skipped and the extended one waits", async || {
+        let counters = worker.counters();
+        counters.unchanged == 1 && counters.waiting == 1
     })
     .await;
-    assert_eq!(
-        (world.status(&paid.id).await, world.status(&extended.id).await),
-        ("paid".into(), "pending".into())
-    );
-    assert!(past < forward.deadline && later > extended.deadline);
+    assert_eq!(world.status(&paid.id).await, "paid");
+    assert_eq!(world.status(&extended.id).await, "pending");
+    assert!(past < shortened.deadline && later > extended.deadline);
+
+    // The extended order does not close before its latest deadline.
     let sooner = world.set_deadline(&extended.id, 1.0).await;
     world.wait_for_status(&extended.id, "closed").await;
     let early = format!(
@@ -111,6 +123,7 @@ async fn what_happens_to_an_order_while_it_is_held_counts() {
         extended.id
     );
     assert_eq!(world.query_i64(&early).await, 0);
+
     relay.stop().await;
     worker.stop().await;
     world.assert_audit_clean().await;
@@ -118,22 +131,27 @@ async fn what_happens_to_an_order_while_it_is_held_counts() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn orders_close_although_the_broker_hangs_up_while_they_are_held() {
+async fn buffered_orders_close_after_the_broker_drops_the_connection() {
     let world = World::new().await;
     world.add_stock("tea", 100).await;
-    let (relay, worker) = (world.start_relay(), world.start_worker());
+    let relay = world.start_relay();
+    let worker = world.start_worker();
+
     for number in 0..20 {
         world
             .create_order("tea", Duration::from_millis(8_000 + number * 50))
             .await;
     }
-    eventually("all are held", async || worker.counters().buffered_orders == 20).await;
-    eventually("the broker hangs up", async || {
+    wait_for_buffered_orders(&worker, 20).await;
+
+    eventually("the broker closes the connections", async || {
         world.close_broker_connections().await > 0
     })
     .await;
-    eventually("all are closed", async || worker.counters().closed == 20).await;
+
+    eventually("all orders are closed", async || worker.counters().closed == 20).await;
     assert_eq!(world.stock_levels("tea").await, Stock::available(100));
+
     relay.stop().await;
     worker.stop().await;
     world.assert_audit_clean().await;

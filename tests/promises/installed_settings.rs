@@ -8,7 +8,7 @@ use tempfile::TempDir;
 use tests::{World, binary, repository};
 use tokio::process::Command;
 
-/// Folder in the place of /etc/overdue.
+/// Temporary directory that replaces `/etc/overdue`.
 struct Installation(TempDir);
 
 impl Installation {
@@ -20,17 +20,16 @@ impl Installation {
         Self(folder)
     }
 
+    /// Creates an installation whose database is unreachable.
     fn without_server(settings: &str) -> Self {
         Self::new(settings, "postgres://overdue@127.0.0.1:1/overdue")
     }
 
     async fn run(&self, arguments: &[&str], variables: &[(&str, &str)]) -> Output {
-        let mut command = Command::new(binary());
-        command
+        Command::new(binary())
             .env_clear()
             .env("OVERDUE_SETTINGS_DIR", self.0.path())
-            .envs(variables.iter().copied());
-        command
+            .envs(variables.iter().copied())
             .args(arguments)
             .current_dir(repository(""))
             .output()
@@ -38,16 +37,20 @@ impl Installation {
             .unwrap()
     }
 
-    async fn text(&self, arguments: &[&str], variables: &[(&str, &str)]) -> String {
+    /// Runs a command and returns its standard output, followed by its standard error.
+    async fn output_of(&self, arguments: &[&str], variables: &[(&str, &str)]) -> String {
         let output = self.run(arguments, variables).await;
         String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
     }
 
-    /// Returns `VALUE from SOURCE` per setting.
+    /// Returns `VALUE from SOURCE` per setting. The source `installed` is this directory.
     async fn settings(&self, flags: &[&str], variables: &[(&str, &str)]) -> BTreeMap<String, String> {
-        let json = self.text(&[&["settings", "--json"], flags].concat(), variables).await;
-        let rows: Vec<BTreeMap<String, String>> =
-            serde_json::from_str(&json.replace(self.0.path().to_str().unwrap(), "installed")).unwrap();
+        let json = self
+            .output_of(&[&["settings", "--json"], flags].concat(), variables)
+            .await;
+        let json = json.replace(self.0.path().to_str().unwrap(), "installed");
+        let rows: Vec<BTreeMap<String, String>> = serde_json::from_str(&json).unwrap();
+
         rows.iter()
             .map(|row| (row["name"].clone(), format!("{} from {}", row["value"], row["source"])))
             .collect()
@@ -70,7 +73,7 @@ async fn a_command_without_settings_uses_the_installed_ones() {
 }
 
 #[tokio::test]
-async fn flags_win_over_variables_and_those_over_installed_settings() {
+async fn flags_override_variables_which_override_installed_settings() {
     let installation = Installation::without_server(
         "OVERDUE_SHARDS=2\nOVERDUE_PIPELINES=2\nOVERDUE_SWEEP_EVERY=2s\nOVERDUE_API_TOKEN_FILE=/etc/hostname",
     );
@@ -95,42 +98,41 @@ async fn flags_win_over_variables_and_those_over_installed_settings() {
 async fn a_command_that_names_a_server_or_a_shop_gets_no_installed_setting() {
     let installation = Installation::without_server("OVERDUE_STRIPE_KEY=sk_live_production");
 
-    for settings in [
-        installation.settings(&["--shop-file=staging.toml"], &[]).await,
-        installation
-            .settings(&[], &[("OVERDUE_SHOP_DATABASE_URL", "mysql://127.0.0.1/staging")])
-            .await,
-        installation.settings(&["--database-url-file=staging"], &[]).await,
-        installation
-            .settings(&[], &[("OVERDUE_DATABASE_URL", "postgres://127.0.0.1/staging")])
-            .await,
-        installation
-            .settings(&[], &[("OVERDUE_AMQP_URL_FILE", "staging")])
-            .await,
+    let mut results = Vec::new();
+    for flag in ["--shop-file=staging.toml", "--database-url-file=staging"] {
+        results.push(installation.settings(&[flag], &[]).await);
+    }
+    for variable in [
+        ("OVERDUE_SHOP_DATABASE_URL", "mysql://127.0.0.1/staging"),
+        ("OVERDUE_DATABASE_URL", "postgres://127.0.0.1/staging"),
+        ("OVERDUE_AMQP_URL_FILE", "staging"),
     ] {
-        assert!(
-            !settings.values().any(|setting| setting.ends_with("from installed")),
-            "{settings:?}"
-        );
+        results.push(installation.settings(&[], &[variable]).await);
+    }
+
+    for settings in results {
+        let uses_installed = settings.values().any(|setting| setting.ends_with("from installed"));
+        assert!(!uses_installed, "{settings:?}");
     }
 }
 
 #[tokio::test]
-async fn a_command_without_servers_is_complete_with_any_setting() {
+async fn an_offline_command_ignores_installed_settings_if_given_any_setting() {
     let installation = Installation::without_server("OVERDUE_PAYMENT_TIMEOUTS=47m");
 
-    assert!(
-        installation
-            .text(&["topology", "export"], &[("OVERDUE_LOG", "warn")])
-            .await
-            .contains("delay.47m")
-    );
-    let own = installation.text(&["topology", "export", "--shards=2"], &[]).await;
-    assert!(own.contains("delay.30m.1") && !own.contains("delay.47m"));
+    // The log level does not count as a setting.
+    let topology = installation
+        .output_of(&["topology", "export"], &[("OVERDUE_LOG", "warn")])
+        .await;
+    assert!(topology.contains("delay.47m"));
+
+    let topology = installation.output_of(&["topology", "export", "--shards=2"], &[]).await;
+    assert!(topology.contains("delay.30m.1") && !topology.contains("delay.47m"));
 }
 
 #[tokio::test]
 async fn only_a_copy_of_the_installed_shop_file_gets_its_settings() {
+    // Any file serves as the shop file. The installed URL is invalid, so the error shows whether it was used.
     let installation =
         Installation::without_server("OVERDUE_SHOP_FILE=Cargo.toml\nOVERDUE_SHOP_DATABASE_URL=installed://shop");
     let copy = installation.0.path().join("copy.toml");
@@ -138,7 +140,7 @@ async fn only_a_copy_of_the_installed_shop_file_gets_its_settings() {
 
     for (file, uses_url) in [(copy.to_str().unwrap(), true), ("deny.toml", false)] {
         for arguments in [["shop", "check", file], ["doctor", "--shop-file", file]] {
-            let error = installation.text(&arguments, &[]).await;
+            let error = installation.output_of(&arguments, &[]).await;
             assert_eq!(
                 error.contains("OVERDUE_SHOP_DATABASE_URL: the URL must"),
                 uses_url,
@@ -154,7 +156,9 @@ async fn demo_and_dev_ignore_the_installed_deployment() {
     let data = installation.0.path().join("data");
 
     for arguments in [&["demo"][..], &["dev", "--data-dir", data.to_str().unwrap()]] {
-        let error = installation.text(arguments, &[("OVERDUE_PG_BIN", "/nowhere")]).await;
+        let error = installation
+            .output_of(arguments, &[("OVERDUE_PG_BIN", "/nowhere")])
+            .await;
         assert!(
             error.contains("/nowhere") && !error.contains("OVERDUE_STATEMENT_TIMEOUT"),
             "{error}"
@@ -163,7 +167,7 @@ async fn demo_and_dev_ignore_the_installed_deployment() {
 }
 
 #[tokio::test]
-async fn secrets_are_hidden_and_mistakes_are_named() {
+async fn secrets_are_hidden_and_mistakes_are_reported() {
     let installation = Installation::without_server(
         "OVERDUE_AMQP_URL=amqp://user:hunter2@broker
          OVERDUE_PREVIOUS_STRIPE_KEY=hunter2
@@ -174,8 +178,8 @@ async fn secrets_are_hidden_and_mistakes_are_named() {
          export OVERDUE_SHOP_SECRET=hunter2",
     );
 
-    let printed = installation.text(&["settings"], &[]).await;
-    assert_eq!(printed.matches("(hidden").count(), 5, "{printed}");
-    assert!(printed.contains("OVERDUE_STRIP_KEY is installed, but has no effect") && printed.contains("line 7"));
-    assert!(!printed.contains("hunter2"), "{printed}");
+    let output = installation.output_of(&["settings"], &[]).await;
+    assert_eq!(output.matches("(hidden").count(), 5, "{output}");
+    assert!(output.contains("OVERDUE_STRIP_KEY is installed, but has no effect") && output.contains("line 7"));
+    assert!(!output.contains("hunter2"), "{output}");
 }

@@ -1,4 +1,5 @@
-//! A late payment revives its order if the order accepts that and its stock is there. Otherwise it is refunded.
+//! A late payment revives its order if the order accepts late payments and its stock is available. Otherwise the
+//! payment is refunded, which is the outcome `Late`.
 
 use std::time::Duration;
 
@@ -13,14 +14,15 @@ use time::OffsetDateTime;
 
 use crate::api::Server;
 use crate::event_items::written;
+use crate::helpers::{EXIT_USAGE, count_rows, run_ok, wait_for_rows};
 use crate::own_tables::{order, world_over};
 use crate::remote_orders::{id, load};
 use crate::rights::DatabaseRoles;
 
 use PaymentOutcome::{AlreadyRecorded, Duplicate, Late, Revived};
 
-async fn accept(world: &World) {
-    assert!(world.run_cli(&["late-payments", "accept"]).await.status.success());
+async fn accept_late_payments(world: &World) {
+    run_ok(world, &["late-payments", "accept"]).await;
 }
 
 async fn close(world: &World, id: &OrderId) {
@@ -32,7 +34,7 @@ async fn close(world: &World, id: &OrderId) {
     assert_eq!(world.status(id).await, "closed");
 }
 
-async fn closed_order(world: &World, items: &[(&str, i64)]) -> OrderId {
+async fn create_closed_order(world: &World, items: &[(&str, i64)]) -> OrderId {
     let order = world
         .create_overdue(&world.new_order(items, Duration::from_hours(1)))
         .await;
@@ -40,7 +42,7 @@ async fn closed_order(world: &World, items: &[(&str, i64)]) -> OrderId {
     order.id
 }
 
-/// Returns a payment of the order that is made so many minutes from now, with a trade of its own.
+/// Returns a payment made `in_minutes` from now. Different times give different trades.
 pub(crate) fn payment(id: &OrderId, in_minutes: i64) -> Payment {
     let name = format!("trade-{id}-{in_minutes}");
     let paid_at = Some(OffsetDateTime::now_utc() + time::Duration::minutes(in_minutes));
@@ -54,6 +56,7 @@ pub(crate) fn payment(id: &OrderId, in_minutes: i64) -> Payment {
         amount,
         combined: false,
     };
+
     Payment {
         id: id.clone(),
         gateway: "wechat".to_owned(),
@@ -63,16 +66,23 @@ pub(crate) fn payment(id: &OrderId, in_minutes: i64) -> Payment {
     }
 }
 
-/// Records payments in one batch, and repeats those whose rows others hold.
+/// Records payments in one batch, and retries those whose rows are locked.
+// RENAME: record_payments
 pub(crate) async fn pay(store: &dyn OrderStore, payments: &[Payment]) -> Vec<PaymentOutcome> {
     let mut outcomes = vec![None; payments.len()];
     eventually("the payments are recorded", async || {
-        let open = payments.iter().zip(&outcomes).filter(|(_, outcome)| outcome.is_none());
-        let open: Vec<Payment> = open.map(|(payment, _)| payment.clone()).collect();
-        let reply = match store.pay(&open, &Actor::on_timeout("worker"), None).await {
+        let remaining: Vec<Payment> = payments
+            .iter()
+            .zip(&outcomes)
+            .filter(|(_, outcome)| outcome.is_none())
+            .map(|(payment, _)| payment.clone())
+            .collect();
+
+        let reply = match store.pay(&remaining, &Actor::on_timeout("worker"), None).await {
             Err(store::StoreError::Slow(_)) => return false,
             reply => reply.unwrap(),
         };
+
         for (payment, outcome) in payments.iter().zip(&mut outcomes) {
             if let Some(ItemReply::Done(done)) = reply.items.get(&payment.id) {
                 *outcome = Some(*done);
@@ -81,46 +91,45 @@ pub(crate) async fn pay(store: &dyn OrderStore, payments: &[Payment]) -> Vec<Pay
         outcomes.iter().all(Option::is_some)
     })
     .await;
+
     outcomes.into_iter().flatten().collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_payment_revives_the_order_and_another_goes_back() {
+async fn the_first_late_payment_revives_the_order_and_the_second_is_refunded() {
     let world = World::new().await;
     world.add_stock("tea", 5).await;
-    let (refunded, id) = (
-        closed_order(&world, &[("tea", 1)]).await,
-        closed_order(&world, &[("tea", 2)]).await,
-    );
+    let refunded = create_closed_order(&world, &[("tea", 1)]).await;
+    let revived = create_closed_order(&world, &[("tea", 2)]).await;
     let roles = DatabaseRoles::create(&world).await;
     let store = store::PostgresStore::with_time_limit(roles.client("worker", Purpose::Settle), world.statement_timeout);
-    assert_eq!(pay(&store, &[payment(&refunded, 0)]).await, [Late], "by default");
-    accept(&world).await;
-    assert_eq!(
-        pay(&store, &[payment(&refunded, 0)]).await,
-        [AlreadyRecorded],
-        "its refund has begun"
-    );
-    for (minutes, outcome) in [(0, Revived), (0, AlreadyRecorded), (1, Duplicate)] {
-        assert_eq!(pay(&store, &[payment(&id, minutes)]).await, [outcome]);
-    }
-    assert_eq!(
-        (world.status(&refunded).await.as_str(), world.status(&id).await.as_str()),
-        ("closed", "paid")
-    );
+
+    // Late payments are refunded by default, and changing the rule does not undo a refund that has started.
+    assert_eq!(pay(&store, &[payment(&refunded, 0)]).await, [Late]);
+    accept_late_payments(&world).await;
+    assert_eq!(pay(&store, &[payment(&refunded, 0)]).await, [AlreadyRecorded]);
+
+    // The other order gets a payment, the same payment again, and a second one.
+    assert_eq!(pay(&store, &[payment(&revived, 0)]).await, [Revived]);
+    assert_eq!(pay(&store, &[payment(&revived, 0)]).await, [AlreadyRecorded]);
+    assert_eq!(pay(&store, &[payment(&revived, 1)]).await, [Duplicate]);
+    assert_eq!(world.status(&refunded).await, "closed");
+    assert_eq!(world.status(&revived).await, "paid");
+
     store::settle_reopened_stock(&world.client(1, Purpose::Settle))
         .await
         .unwrap();
     assert_eq!(world.stock_levels("tea").await, Stock::available(3));
+
     let [paid] = &written(&world, "order.paid").await[..] else {
-        panic!("not one event")
+        panic!("expected exactly one order.paid event")
     };
-    assert_eq!(
-        (&paid["revived"], &paid["items"]),
-        (&json!(true), &json!([{ "sku": "tea", "quantity": 2 }]))
-    );
+    assert_eq!(paid["revived"], json!(true));
+    assert_eq!(paid["items"], json!([{ "sku": "tea", "quantity": 2 }]));
     assert_eq!(written(&world, "payment.late").await.len(), 2);
     world.assert_audit_clean().await;
+
+    // The audit detects a revived order that has no payment.
     world
         .execute("delete from payments where transaction_id = (select max(transaction_id) from orders)")
         .await;
@@ -132,46 +141,57 @@ async fn one_payment_revives_the_order_and_another_goes_back() {
             .any(|check| check.name == "revived_by_payment" && check.violations == 1),
         "{audit:#?}"
     );
+
     roles.drop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn orders_of_a_batch_get_the_stock_in_turn_and_none_gets_a_part() {
+async fn revived_orders_get_all_their_stock_or_none_in_order_of_payment() {
     let world = World::new().await;
     world.add_stock("tea", 4).await;
     world.add_stock("cup", 1).await;
-    accept(&world).await;
-    let with_cup = closed_order(&world, &[("tea", 1), ("cup", 1)]).await;
-    let [second, first, small] = [
-        closed_order(&world, &[("tea", 2)]).await,
-        closed_order(&world, &[("tea", 2)]).await,
-        closed_order(&world, &[("tea", 1)]).await,
-    ];
+    accept_late_payments(&world).await;
+
+    let with_cup = create_closed_order(&world, &[("tea", 1), ("cup", 1)]).await;
+    let second = create_closed_order(&world, &[("tea", 2)]).await;
+    let first = create_closed_order(&world, &[("tea", 2)]).await;
+    let small = create_closed_order(&world, &[("tea", 1)]).await;
+
+    // This order leaves three units of tea and no cup.
     let pending = world
         .create_order_with_items(&[("tea", 1), ("cup", 1)], Duration::from_hours(1))
         .await
         .id;
-    let payments = [(&with_cup, 0), (&second, 2), (&first, 1), (&small, 3), (&pending, 0)];
-    let outcomes = pay(&*world.store(), &payments.map(|(id, minutes)| payment(id, minutes))).await;
+
+    let payments = [
+        payment(&with_cup, 0),
+        payment(&second, 2),
+        payment(&first, 1),
+        payment(&small, 3),
+        payment(&pending, 0),
+    ];
+    let outcomes = pay(&*world.store(), &payments).await;
+
     assert_eq!(outcomes, [Late, Late, Revived, Revived, PaymentOutcome::Paid]);
-    assert_eq!(
-        (world.stock_levels("tea").await, world.stock_levels("cup").await),
-        (Stock::available(0), Stock::available(0))
-    );
+    assert_eq!(world.stock_levels("tea").await, Stock::available(0));
+    assert_eq!(world.stock_levels("cup").await, Stock::available(0));
+
     world.assert_audit_clean().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_customer_who_takes_the_last_piece_meanwhile_keeps_it() {
+async fn a_concurrent_checkout_keeps_the_last_item() {
     let world = World::new().await;
     world.add_stock("tea", 1).await;
-    accept(&world).await;
-    let id = closed_order(&world, &[("tea", 1)]).await;
+    accept_late_payments(&world).await;
+    let id = create_closed_order(&world, &[("tea", 1)]).await;
+
     let mut checkout = world.pool.begin().await.unwrap();
     let new = world.new_order(&[("tea", 1)], Duration::from_hours(1));
     shop::create_in(&mut checkout, &new).await.unwrap();
+
     let commit = async {
         eventually("the payment waits for the stock", async || {
             world.lock_waiter_count().await > 0
@@ -180,7 +200,7 @@ async fn a_customer_who_takes_the_last_piece_meanwhile_keeps_it() {
         checkout.commit().await.unwrap();
     };
     let paying = async {
-        // A store that has found the stock locked for long does not wait for it again.
+        // Each attempt uses a new store, because a store stops waiting for stock that has been locked for long.
         loop {
             let reply = world
                 .store()
@@ -193,25 +213,27 @@ async fn a_customer_who_takes_the_last_piece_meanwhile_keeps_it() {
             }
         }
     };
-    assert_eq!(tokio::join!(paying, commit).0, Late);
+    let (outcome, ()) = tokio::join!(paying, commit);
+
+    assert_eq!(outcome, Late);
     assert_eq!(world.stock_levels("tea").await, Stock::available(0).reserved(1));
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_a_timeout_is_undone_and_only_within_the_grace() {
+async fn only_timed_out_orders_are_revived_and_only_within_the_grace_period() {
     let world = World::new().await;
     world.add_stock("tea", 10).await;
-    accept(&world).await;
+    accept_late_payments(&world).await;
+
     let hour = Duration::from_hours(1);
-    let [cancelled, by_operator, by_sql, saved_again] = [
-        world.create_order("tea", hour).await.id,
-        world.create_order("tea", hour).await.id,
-        world.create_order("tea", hour).await.id,
-        world.overdue_order("tea").await.id,
-    ];
+    let cancelled = world.create_order("tea", hour).await.id;
+    let by_operator = world.create_order("tea", hour).await.id;
+    let by_sql = world.create_order("tea", hour).await.id;
+    let saved_again = world.overdue_order("tea").await.id;
     world.cancel(&cancelled).await.unwrap();
-    // A worker makes the close that the operator has requested.
+
+    // An operator requests the close, and a worker performs it.
     let operator = Operator {
         kind: "support".to_owned(),
         name: "alice".to_owned(),
@@ -220,6 +242,8 @@ async fn only_a_timeout_is_undone_and_only_within_the_grace() {
         .await
         .unwrap();
     close(&world, &by_operator).await;
+
+    // The shop closes one order itself. It cancels another and then overwrites it with a stale, pending row.
     world
         .execute(&format!(
             "update orders set status = 'closed', closed_at = now() where id = '{by_sql}';
@@ -234,11 +258,11 @@ async fn only_a_timeout_is_undone_and_only_within_the_grace() {
         .await;
     close(&world, &saved_again).await;
     world.execute("delete from unreserved_orders").await;
-    let [too_late, in_time, opted_out] = [
-        closed_order(&world, &[("tea", 1)]).await,
-        closed_order(&world, &[("tea", 1)]).await,
-        closed_order(&world, &[("tea", 1)]).await,
-    ];
+
+    // These three time out normally. The grace period is an hour.
+    let too_late = create_closed_order(&world, &[("tea", 1)]).await;
+    let in_time = create_closed_order(&world, &[("tea", 1)]).await;
+    let opted_out = create_closed_order(&world, &[("tea", 1)]).await;
     let options = OrderOptions {
         late_payments: Some(LatePayments::Refund),
         ..OrderOptions::default()
@@ -246,50 +270,60 @@ async fn only_a_timeout_is_undone_and_only_within_the_grace() {
     shop::set_options(&mut *world.connection().await, &opted_out, &options)
         .await
         .unwrap();
+
     let payments = [
-        (&cancelled, 0),
-        (&by_operator, 0),
-        (&by_sql, 0),
-        (&saved_again, 0),
-        (&opted_out, 0),
-        (&too_late, 61),
-        (&in_time, 50),
+        payment(&cancelled, 0),
+        payment(&by_operator, 0),
+        payment(&by_sql, 0),
+        payment(&saved_again, 0),
+        payment(&opted_out, 0),
+        payment(&too_late, 61),
+        payment(&in_time, 50),
     ];
-    let outcomes = pay(&*world.store(), &payments.map(|(id, minutes)| payment(id, minutes))).await;
+    let outcomes = pay(&*world.store(), &payments).await;
+
     assert_eq!(outcomes, [Late, Late, Late, Late, Late, Late, Revived]);
     assert_eq!(world.stock_levels("tea").await, Stock::available(9));
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_order_that_accepts_is_revived_by_a_payment_that_a_lookup_finds() {
-    let (world, simulator) = (World::new().await, simulator().await);
+async fn a_payment_found_by_a_query_revives_an_order_that_opted_in() {
+    let world = World::new().await;
+    let simulator = simulator().await;
     world.add_stock("tea", 10).await;
+
     let api = Server::start(&world, &[]).await;
-    let new = |id: &str, late: &str| json!({ "id": id, "items": [{ "sku": "tea", "quantity": 1 }], "amount_minor": 1999, "currency": "CNY", "late_payments": late });
-    assert_eq!(
-        api.post("/orders", new("wrong-1", "keep")).await.0,
-        StatusCode::UNPROCESSABLE_ENTITY
-    );
-    assert_eq!(
-        api.post("/orders", new("accepts-1", "accept")).await.0,
-        StatusCode::CREATED
-    );
+    let new_order = |id: &str, late_payments: &str| {
+        json!({
+            "id": id,
+            "items": [{ "sku": "tea", "quantity": 1 }],
+            "amount_minor": 1999,
+            "currency": "CNY",
+            "late_payments": late_payments,
+        })
+    };
+    let (status, _) = api.post("/orders", new_order("wrong-1", "keep")).await;
+    assert_eq!(status, StatusCode::UNPROCESSABLE_ENTITY);
+    let (status, _) = api.post("/orders", new_order("accepts-1", "accept")).await;
+    assert_eq!(status, StatusCode::CREATED);
     api.process.stop().await;
+
     world
         .execute("select overdue_begin_payment('accepts-1', 'wechat')")
         .await;
     world.set_deadline(&id("accepts-1"), -1.0).await;
     let process = world.start_command(fast_gateway_command(&world, &simulator, "worker,sweep"));
     world.wait_for_status(&id("accepts-1"), "closed").await;
+
     simulator.ledger().open("accepts-1", 1999, "CNY");
     assert!(simulator.ledger().pay("accepts-1"));
     world.wait_for_status(&id("accepts-1"), "paid").await;
     process.stop().await;
-    assert_eq!(
-        (world.stock_levels("tea").await, simulator.ledger().refunds().len()),
-        (Stock::available(9), 0)
-    );
+
+    assert_eq!(world.stock_levels("tea").await, Stock::available(9));
+    assert_eq!(simulator.ledger().refunds().len(), 0);
+
     world.assert_audit_clean().await;
     world.close().await;
 }
@@ -301,41 +335,40 @@ async fn orders_behind_views_are_revived() {
     world
         .execute(&format!("create or replace view inventory as {more_columns}"))
         .await;
-    accept(&world).await;
-    let (id, closed_again) = (order(&world, "1", -1).await, order(&world, "2", -1).await);
+    accept_late_payments(&world).await;
+
+    let id = order(&world, "1", -1).await;
+    let closed_again = order(&world, "2", -1).await;
     close(&world, &id).await;
     close(&world, &closed_again).await;
+
     // The shop has reopened this one and closed it itself, which leaves no row in the log.
     world
         .execute("update shop.orders set closed_at = closed_at + interval '1 minute' where no = 2")
         .await;
+
     assert_eq!(
         pay(&*world.store(), &[payment(&id, 0), payment(&closed_again, 0)]).await,
         [Revived, Late]
     );
-    assert_eq!(
-        world
-            .query_i64("select count(*) from shop.orders where no = 1 and state = 'paid' and closed_at is null")
-            .await,
-        1
-    );
-    assert_eq!(
-        world
-            .query_i64("select available * 100::bigint + reserved from shop.stock")
-            .await,
-        8900
-    );
+    let revived = "shop.orders where no = 1 and state = 'paid' and closed_at is null";
+    assert_eq!(count_rows(&world, revived).await, 1);
+    assert_eq!(world.query_i64("select available::bigint from shop.stock").await, 89);
+    assert_eq!(world.query_i64("select reserved::bigint from shop.stock").await, 0);
+
     world.assert_audit_clean().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_shops_service_revives_its_order_if_the_rule_allows_it() {
-    let (world, shop) = (World::new().await, ShopService::default());
+    let world = World::new().await;
+    let shop = ShopService::default();
     let store = crate::remote_orders::store(&world, &shop);
     store::register_order_location(&world.client(1, Purpose::Shop), store::OrderLocation::ShopService)
         .await
         .unwrap();
+
     for name in ["default", "revived", "too-late"] {
         shop.add_order(name, -1);
         store
@@ -343,39 +376,48 @@ async fn a_shops_service_revives_its_order_if_the_rule_allows_it() {
             .await
             .unwrap();
     }
+
     assert_eq!(pay(&*store, &[payment(&id("default"), 0)]).await, [Late]);
-    accept(&world).await;
+
+    accept_late_payments(&world).await;
     let outcomes = pay(&*store, &[payment(&id("revived"), 0), payment(&id("too-late"), 61)]).await;
     assert_eq!(outcomes, [Revived, Late]);
     assert_eq!(pay(&*store, &[payment(&id("revived"), 1)]).await, [Duplicate]);
-    assert_eq!(
-        ["default", "revived", "too-late"].map(|name| shop.status(name)),
-        ["closed", "paid", "closed"]
-    );
+
+    assert_eq!(shop.status("default"), "closed");
+    assert_eq!(shop.status("revived"), "paid");
+    assert_eq!(shop.status("too-late"), "closed");
     assert_eq!(shop.stock(), Stock::available(2));
+
     let [paid] = &written(&world, "order.paid").await[..] else {
-        panic!("not one event")
+        panic!("expected exactly one order.paid event")
     };
-    assert_eq!((&paid["revived"], &paid["items"]), (&json!(true), &json!(null)));
+    assert_eq!(paid["revived"], json!(true));
+    assert_eq!(paid["items"], json!(null));
+
     world.assert_audit_clean().await;
     world.close().await;
 }
 
-/// The close was made at the shop before the revival, and is recorded at the worst moment.
+/// The shop closed the order before the revival, but Overdue records that close while it records the payment.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_close_that_is_recorded_late_does_not_refund_the_payment_that_the_shop_keeps() {
-    let (world, shop) = (World::new().await, ShopService::default());
-    let (store, payments) = (crate::remote_orders::store(&world, &shop), [payment(&id("raced"), 0)]);
+    let world = World::new().await;
+    let shop = ShopService::default();
+    let store = crate::remote_orders::store(&world, &shop);
+    let payments = [payment(&id("raced"), 0)];
     store::register_order_location(&world.client(1, Purpose::Shop), store::OrderLocation::ShopService)
         .await
         .unwrap();
-    accept(&world).await;
+    accept_late_payments(&world).await;
+
     shop.add_order("raced", -1);
     store
         .settle(&load(&*store, &["raced"]).await, &Actor::on_timeout("worker"), None)
         .await
         .unwrap();
-    // At the commit of any transaction that leaves the row pending, the close comes in between.
+
+    // The trigger records the close whenever a transaction commits with the order still pending.
     world
         .execute(
             "create function record_close() returns trigger language plpgsql as $$ begin
@@ -386,14 +428,10 @@ async fn a_close_that_is_recorded_late_does_not_refund_the_payment_that_the_shop
                  for each row execute function record_close()",
         )
         .await;
+
     assert_eq!(pay(&*store, &payments).await, [Revived]);
-    assert_eq!(
-        (
-            shop.status("raced").as_str(),
-            world.query_i64("select count(*) from refunds").await
-        ),
-        ("paid", 0)
-    );
+    assert_eq!(shop.status("raced"), "paid");
+    assert_eq!(count_rows(&world, "refunds").await, 0);
     world.close().await;
 }
 
@@ -401,46 +439,44 @@ async fn a_close_that_is_recorded_late_does_not_refund_the_payment_that_the_shop
 async fn all_processes_agree_on_the_rule() {
     let world = World::new().await;
     let start = |settings: &[&str]| world.start(&[&["run", "--only", "sweep"], settings].concat());
-    let rule = async || String::from_utf8(world.run_cli(&["late-payments"]).await.stdout).unwrap();
+    let stored_rule = async || String::from_utf8(world.run_cli(&["late-payments"]).await.stdout).unwrap();
+
     let first = start(&["--late-payments", "Accept"]);
-    eventually("the process has a heartbeat", async || {
-        world.query_i64("select count(*) from processes").await == 1
-    })
-    .await;
-    for mut other in [
+    wait_for_rows(&world, "processes", 1).await;
+
+    // A process with a different rule exits.
+    for mut conflicting in [
         start(&[]),
         start(&["--late-payments", "accept", "--late-payments-within", "2h"]),
     ] {
-        assert_eq!(other.wait_for_exit().await.code(), Some(2));
-        other
+        assert_eq!(conflicting.wait_for_exit().await.code(), Some(EXIT_USAGE));
+        conflicting
             .wait_for_log("runs with OVERDUE_LATE_PAYMENTS=accept OVERDUE_LATE_PAYMENTS_WITHIN=1h")
             .await;
     }
+
     // An operator changes the rule while the process runs.
-    assert!(
-        world
-            .run_cli(&["late-payments", "--within", "2h"])
-            .await
-            .status
-            .success()
-    );
+    run_ok(&world, &["late-payments", "--within", "2h"]).await;
     first.wait_for_log("an operator has changed the rule").await;
     let second = start(&["--late-payments", "accept", "--late-payments-within", "120m"]);
     second.wait_for_log("running").await;
     first.stop().await;
     second.stop().await;
     assert_eq!(
-        rule().await,
+        stored_rule().await,
         "OVERDUE_LATE_PAYMENTS=accept OVERDUE_LATE_PAYMENTS_WITHIN=2h\n"
     );
+
+    // A process that starts alone sets the rule.
     let mut alone = start(&[]);
     alone.wait_for_log("running").await;
     assert_eq!(
-        rule().await,
+        stored_rule().await,
         "OVERDUE_LATE_PAYMENTS=refund OVERDUE_LATE_PAYMENTS_WITHIN=1h\n"
     );
-    // A process that started at the same moment has registered its own.
+
+    // It exits if a process that started at the same moment has stored a different rule.
     world.execute("update order_policy set late_payments = 'accept'").await;
-    assert_eq!(alone.wait_for_exit().await.code(), Some(2));
+    assert_eq!(alone.wait_for_exit().await.code(), Some(EXIT_USAGE));
     world.close().await;
 }

@@ -1,5 +1,5 @@
-//! The promises of Overdue, on a real RabbitMQ and a real PostgreSQL. Each test has a virtual host and a
-//! database of its own, so they run side by side.
+//! Tests of Overdue's guarantees (listed in `tests/README.md`) against real RabbitMQ and PostgreSQL servers. Each test
+//! has a separate virtual host and database, so the tests run in parallel.
 
 mod accounts;
 mod alipay;
@@ -35,6 +35,7 @@ mod foreign_sessions;
 mod gateway_credentials;
 mod gateway_messages;
 mod going_round;
+mod helpers;
 mod holding;
 mod installed_settings;
 mod late_payments;

@@ -4,6 +4,9 @@ use tempfile::TempDir;
 use tests::World;
 use tokio::process::Command;
 
+use crate::helpers::EXIT_OTHER_ERROR;
+
+/// Runs `overdue notify` in a temporary directory, which keeps its state file between runs.
 struct Notifier {
     world: World,
     folder: TempDir,
@@ -23,13 +26,13 @@ impl Notifier {
         command
     }
 
-    /// Returns the message that a run has sent.
+    /// Runs `overdue notify` and returns the message that it sent, if any.
     async fn message(&self, flags: &[&str], variables: &[(&str, &str)]) -> Option<String> {
         let file = self.folder.path().join("message");
         let _ = std::fs::remove_file(&file);
 
-        let mut command = self.command(flags);
-        let output = command
+        let output = self
+            .command(flags)
             .args(["sh", "-c", "cat >message"])
             .envs(variables.iter().copied())
             .output()
@@ -39,6 +42,7 @@ impl Notifier {
         std::fs::read_to_string(file).ok()
     }
 
+    /// Inserts a refund that needs an operator.
     async fn add_refund(&self, number: &str) {
         let insert = format!(
             "insert into refunds (refund_no, order_id, gateway, trade_no, amount_minor, currency, reason, state)
@@ -60,7 +64,7 @@ async fn each_refund_that_needs_an_operator_is_reported_once() {
     );
     assert_eq!(notifier.message(&[], &[]).await, None);
 
-    // The number of refunds stays the same.
+    // A different refund is reported although the count is unchanged.
     notifier.world.execute("delete from refunds").await;
     notifier.add_refund("second").await;
     assert!(notifier.message(&[], &[]).await.unwrap().contains("refund second"));
@@ -77,16 +81,13 @@ async fn a_check_that_cannot_run_is_reported_until_the_command_succeeds() {
 
     for program in ["false", "/nowhere/notify"] {
         let failed = notifier.command(&[program]).envs(invalid).output().await.unwrap();
-        assert_eq!(failed.status.code(), Some(10), "{failed:?}");
+        assert_eq!(failed.status.code(), Some(EXIT_OTHER_ERROR), "{failed:?}");
     }
 
-    assert!(
-        notifier
-            .message(&[], &invalid)
-            .await
-            .unwrap()
-            .contains("OVERDUE_STATEMENT_TIMEOUT")
-    );
+    let message = notifier.message(&[], &invalid).await.unwrap();
+    assert!(message.contains("OVERDUE_STATEMENT_TIMEOUT"));
+
+    // After a successful delivery, only `--always` repeats the message.
     assert_eq!(notifier.message(&[], &invalid).await, None);
     assert!(notifier.message(&["--always"], &invalid).await.is_some());
     notifier.world.close().await;

@@ -1,31 +1,49 @@
-//! A server is away for a while: nothing is lost, nothing is parked, and work goes on by itself.
+//! While a server is unavailable, no message is lost or parked, and work resumes automatically afterwards.
 
 use std::time::Duration;
 
 use reqwest::Method;
-use tests::{Proxy, Stock, World, eventually, management};
+use tests::{AmqpClient, Proxy, Stock, World, eventually, management};
 use worker::PipelineSettings;
 
+use crate::helpers::wait_for_lock_waiters;
+
+/// Proves that the worker is connected and consuming, by having it close a new order.
+async fn assert_worker_closes_an_order(world: &World, amqp: &AmqpClient) {
+    let order = world.overdue_order("tea").await;
+    amqp.publish_due(order.id.as_str().as_bytes()).await;
+    world.wait_for_status(&order.id, "closed").await;
+}
+
+async fn delete_due_queue(world: &World) {
+    let path = ["queues", &world.vhost, "overdue.v1.due.payment"];
+    management(Method::DELETE, &path, None).await;
+}
+
+async fn declare_topology(world: &World) {
+    let topology = broker::Topology::new(&world.lanes);
+    broker::declare(&topology, &world.broker()).await.unwrap();
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn while_the_database_is_away_messages_are_held_and_not_parked() {
+async fn messages_are_deferred_and_not_parked_while_the_database_is_down() {
     let mut world = World::new().await;
     world.add_stock("tea", 5).await;
     let order = world.overdue_order("tea").await;
     let proxy = Proxy::intercept(&mut world.database_url).await;
     let worker = world.start_worker();
-    // One that goes through, so that there are connections to break.
-    let warm = world.overdue_order("tea").await;
-    let foreign = world.amqp_client().await;
-    foreign.publish_due(warm.id.as_str().as_bytes()).await;
-    world.wait_for_status(&warm.id, "closed").await;
+    let amqp = world.amqp_client().await;
+    assert_worker_closes_an_order(&world, &amqp).await;
+
     proxy.cut();
-    foreign.publish_due(order.id.as_str().as_bytes()).await;
+    amqp.publish_due(order.id.as_str().as_bytes()).await;
     eventually("the worker waits", async || worker.counters().server_waits >= 1).await;
     assert_eq!(world.status(&order.id).await, "pending");
-    foreign.wait_for_message_count("overdue.v1.parked", 0).await;
+    amqp.wait_for_message_count("overdue.v1.parked", 0).await;
 
     proxy.restore();
     world.wait_for_status(&order.id, "closed").await;
+
     world.assert_audit_clean().await;
     worker.stop().await;
     world.close().await;
@@ -36,55 +54,51 @@ async fn a_due_queue_that_is_deleted_and_declared_again_is_consumed_again() {
     let world = World::new().await;
     world.add_stock("tea", 5).await;
     let worker = world.start_worker();
-    let foreign = world.amqp_client().await;
-    let first = world.overdue_order("tea").await;
-    foreign.publish_due(first.id.as_str().as_bytes()).await;
-    world.wait_for_status(&first.id, "closed").await;
+    let amqp = world.amqp_client().await;
+    assert_worker_closes_an_order(&world, &amqp).await;
+
     // The server cancels the consumer; that ends its stream without an error.
-    management(
-        Method::DELETE,
-        &["queues", &world.vhost, "overdue.v1.due.payment"],
-        None,
-    )
-    .await;
+    delete_due_queue(&world).await;
     eventually("the worker has noticed", async || worker.counters().server_waits >= 1).await;
-    broker::declare(&broker::Topology::new(&world.lanes), &world.broker())
-        .await
-        .unwrap();
-    let second = world.overdue_order("tea").await;
-    foreign.publish_due(second.id.as_str().as_bytes()).await;
-    world.wait_for_status(&second.id, "closed").await;
+
+    declare_topology(&world).await;
+    assert_worker_closes_an_order(&world, &amqp).await;
+
     worker.stop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_close_whose_answer_is_lost_is_not_parked() {
+async fn a_close_whose_response_is_lost_is_not_parked() {
     let mut world = World::new().await;
     world.add_stock("tea", 5).await;
     let order = world.overdue_order("tea").await;
     let gate = world.block_at("insert on order_log").await;
     let proxy = Proxy::intercept(&mut world.database_url).await;
     let worker = world.start_worker();
-    let foreign = world.amqp_client().await;
-    foreign.publish_due(order.id.as_str().as_bytes()).await;
-    eventually("the close is on its way", async || world.lock_waiter_count().await == 1).await;
-    // Whether it will be committed, the worker cannot know.
+    let amqp = world.amqp_client().await;
+
+    amqp.publish_due(order.id.as_str().as_bytes()).await;
+    wait_for_lock_waiters(&world, 1).await;
+
+    // The connection breaks during the close, so the worker cannot know whether it was committed.
     proxy.cut();
     eventually("the worker waits", async || worker.counters().server_waits >= 1).await;
     gate.open().await;
     proxy.restore();
+
     world.wait_for_status(&order.id, "closed").await;
     eventually("the message is handled", async || worker.counters().messages == 1).await;
     assert_eq!(worker.counters().parked, 0);
     assert_eq!(world.stock_levels("tea").await, Stock::available(5));
+
     world.assert_audit_clean().await;
     worker.stop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_subscription_that_ends_while_a_batch_is_in_hand_is_renewed() {
+async fn a_subscription_that_ends_during_a_batch_is_renewed() {
     let world = World::new().await;
     world.add_stock("tea", 50).await;
     let renew_idle_after = Duration::from_millis(500);
@@ -93,59 +107,62 @@ async fn a_subscription_that_ends_while_a_batch_is_in_hand_is_renewed() {
         renew_idle_after,
         ..PipelineSettings::default()
     });
-    let foreign = world.amqp_client().await;
+    let amqp = world.amqp_client().await;
     for _ in 0..10 {
-        let warm = world.overdue_order("tea").await;
-        foreign.publish_due(warm.id.as_str().as_bytes()).await;
-        world.wait_for_status(&warm.id, "closed").await;
+        assert_worker_closes_an_order(&world, &amqp).await;
     }
-    let (in_hand, buffered) = (world.overdue_order("tea").await, world.overdue_order("tea").await);
+
+    let in_progress = world.overdue_order("tea").await;
+    let buffered = world.overdue_order("tea").await;
     let gate = world.block_at("insert on order_log").await;
-    foreign.publish_due(in_hand.id.as_str().as_bytes()).await;
-    eventually("a batch is in hand", async || world.lock_waiter_count().await == 1).await;
-    foreign.publish_due(buffered.id.as_str().as_bytes()).await;
-    foreign.wait_for_message_count("overdue.v1.due.payment", 0).await;
-    // RabbitMQ 3.10 does not even tell the consumer, when the queue is there again so soon.
-    management(
-        Method::DELETE,
-        &["queues", &world.vhost, "overdue.v1.due.payment"],
-        None,
-    )
-    .await;
-    broker::declare(&broker::Topology::new(&world.lanes), &world.broker())
-        .await
-        .unwrap();
+    amqp.publish_due(in_progress.id.as_str().as_bytes()).await;
+    wait_for_lock_waiters(&world, 1).await;
+    amqp.publish_due(buffered.id.as_str().as_bytes()).await;
+    amqp.wait_for_message_count("overdue.v1.due.payment", 0).await;
+
+    // RabbitMQ 3.10 does not notify the consumer if the queue is recreated this quickly.
+    delete_due_queue(&world).await;
+    declare_topology(&world).await;
     gate.open().await;
-    // An order that is locked for long goes round by a lane. If it came back while there was no queue, it was parked.
-    foreign.publish_due(in_hand.id.as_str().as_bytes()).await;
-    world.wait_for_status(&in_hand.id, "closed").await;
-    let later = world.overdue_order("tea").await;
-    foreign.publish_due(later.id.as_str().as_bytes()).await;
-    world.wait_for_status(&later.id, "closed").await;
+
+    // A blocked order is retried through a lane, and is parked if it returns while the queue is missing.
+    // Publishing it again covers that case.
+    amqp.publish_due(in_progress.id.as_str().as_bytes()).await;
+    world.wait_for_status(&in_progress.id, "closed").await;
+    assert_worker_closes_an_order(&world, &amqp).await;
+
     worker.stop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_batch_that_takes_too_long_is_halved_until_it_does_not() {
+async fn a_batch_that_times_out_is_halved_until_it_succeeds() {
     let mut world = World::new().await;
     world.statement_timeout = Duration::from_millis(1000);
     world.add_stock("tea", 50).await;
+
+    // At 50 ms per order, a batch of 40 takes twice the statement timeout.
     world
         .execute(
-            "create function slow() returns trigger language plpgsql as $$ begin perform pg_sleep(0.05); return new; end $$;
-             create trigger slow before insert on order_log for each row when (new.to_status = 'closed') execute function slow()",
+            "create function slow() returns trigger language plpgsql as $$
+             begin perform pg_sleep(0.05); return new; end $$;
+             create trigger slow before insert on order_log for each row
+                 when (new.to_status = 'closed') execute function slow()",
         )
         .await;
-    let mut ids = Vec::new();
+
+    let mut entries = Vec::new();
     for _ in 0..40 {
-        ids.push(format!("{{\"id\":\"{}\"}}", world.overdue_order("tea").await.id));
+        let order = world.overdue_order("tea").await;
+        entries.push(format!(r#"{{"id":"{}"}}"#, order.id));
     }
-    let body = format!("{{\"v\":1,\"orders\":[{}]}}", ids.join(","));
+    let body = format!(r#"{{"v":1,"orders":[{}]}}"#, entries.join(","));
     world.amqp_client().await.publish_due(body.as_bytes()).await;
+
     let worker = world.start_worker();
-    eventually("all are closed", async || worker.counters().closed == 40).await;
+    eventually("all orders are closed", async || worker.counters().closed == 40).await;
     assert_eq!(worker.counters().parked, 0);
+
     world.assert_audit_clean().await;
     worker.stop().await;
     world.close().await;

@@ -2,25 +2,19 @@
 
 use std::time::Duration;
 
-use tests::{Stock, World, eventually};
+use tests::Stock;
 use worker::PipelineSettings;
 
+use crate::helpers::wait_for_rows;
 use crate::refunds::{late_payment, notify, refund_becomes, refund_no, refund_state, scene};
-
-async fn wait_for(world: &World, count: i64, rows: &str) {
-    eventually(rows, async || {
-        world.query_i64(&format!("select count(*) from {rows}")).await == count
-    })
-    .await;
-}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_whose_order_cannot_be_changed_is_stored_and_goes_to_an_operator() {
     let (world, simulator, gateways) = scene().await;
-    let (notified, queried) = (
-        world.order_at_gateway(&simulator, &[]).await,
-        world.order_at_gateway(&simulator, &[]).await,
-    );
+    let notified = world.order_at_gateway(&simulator, &[]).await;
+    let queried = world.order_at_gateway(&simulator, &[]).await;
+
+    // The constraint makes every attempt to mark an order as paid fail.
     world
         .execute("alter table orders add constraint broken check (status <> 'paid')")
         .await;
@@ -29,43 +23,35 @@ async fn a_payment_whose_order_cannot_be_changed_is_stored_and_goes_to_an_operat
         assert!(simulator.ledger().pay(trade_no));
     }
 
+    // The notifications fail, but their payments are stored. The audit reports them once they are overdue.
     for trade_no in [notified.id.as_str(), "no-order"] {
         let (headers, body) = simulator.notification(trade_no);
-        assert!(
-            world
-                .notifications(&gateways)
-                .take("wechat", &headers, &body)
-                .await
-                .is_err()
-        );
+        let result = world.notifications(&gateways).take("wechat", &headers, &body).await;
+        assert!(result.is_err());
     }
     world
         .execute("update received_payments set decide_by = now() - interval '1 day'")
         .await;
     assert_eq!(world.audit_report().await.balances[0].remainder_minor, 2 * 1999);
 
+    // A worker finds the third payment with a query, and passes the first two to an operator.
     let worker = world.start_worker_with_gateways(gateways.clone(), PipelineSettings::default());
-    world
-        .amqp_client()
-        .await
-        .publish_due(queried.id.as_str().as_bytes())
-        .await;
-    wait_for(&world, 3, "received_payments").await;
-    wait_for(
-        &world,
-        1,
-        "refunds where cause = 'unknown_order' and state = 'needs_person'",
-    )
-    .await;
-    let entry = format!("refunds where cause = 'undecided' and order_id = '{}'", notified.id);
-    wait_for(&world, 1, &entry).await;
+    let amqp = world.amqp_client().await;
+    amqp.publish_due(queried.id.as_str().as_bytes()).await;
+    wait_for_rows(&world, "received_payments", 3).await;
+    let unknown = "refunds where cause = 'unknown_order' and state = 'needs_person'";
+    wait_for_rows(&world, unknown, 1).await;
+    let undecided = format!("refunds where cause = 'undecided' and order_id = '{}'", notified.id);
+    wait_for_rows(&world, &undecided, 1).await;
     worker.stop().await;
 
+    // After the repair, a repeated notification pays the order.
     world.execute("alter table orders drop constraint broken").await;
     notify(&world, &gateways, simulator.notification(notified.id.as_str())).await;
-    wait_for(&world, 1, &format!("{entry} and resolution = 'matched'")).await;
+    wait_for_rows(&world, &format!("{undecided} and resolution = 'matched'"), 1).await;
     let balance = world.audit_report().await.balances.remove(0);
-    assert_eq!((balance.applied_minor, balance.remainder_minor), (1999, 0));
+    assert_eq!(balance.applied_minor, 1999);
+    assert_eq!(balance.remainder_minor, 0);
     world.close().await;
 }
 
@@ -85,12 +71,13 @@ async fn one_notification_pays_all_orders_of_its_trade() {
 
     assert_eq!(world.stock_levels("tea").await, Stock::available(997));
     assert_eq!(world.audit_report().await.balances[0].applied_minor, 3 * 1999);
+
     world.assert_audit_clean().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_refund_that_fails_after_its_success_needs_an_operator_whatever_is_repeated() {
+async fn a_refund_follows_the_gateways_current_status_and_not_a_stale_notification() {
     let (world, simulator, gateways) = scene().await;
     let order = late_payment(&world, &simulator, &[]).await;
     notify(&world, &gateways, simulator.notification(order.id.as_str())).await;

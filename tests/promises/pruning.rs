@@ -1,4 +1,4 @@
-//! Orders that were settled long ago are deleted, and nothing else is.
+//! Pruning deletes orders that were settled long ago, and nothing else.
 
 use std::time::Duration;
 
@@ -7,61 +7,76 @@ use serde_json::{Value, json};
 use tests::{ShopService, Stock, World};
 
 use crate::event_items::written;
+use crate::helpers::{EXIT_USAGE, count_rows};
 use crate::late_payments::{pay, payment};
 use crate::own_tables::world_over;
 use crate::remote_orders::{id, store};
 use crate::rights::DatabaseRoles;
 
-/// Gives the orders that meet a condition the records of a close and of a refunded payment, as of their deadline.
+/// Tables whose rows are deleted together with their order.
+const RECORD_TABLES: [&str; 5] = ["order_log", "payments", "refunds", "idempotency_keys", "order_options"];
+
+/// Records a close and a refunded payment, dated at the deadline, for each order that meets `condition`.
 async fn add_records(world: &World, condition: &str) {
     let orders = format!("from (select id, payment_deadline as at from orders where {condition}) o");
     world
         .execute(&format!(
-            "insert into order_log (order_id, from_status, to_status, reason, actor, at) select id, 'pending', 'closed', 'timeout', 'worker', at {orders};
+            "insert into order_log (order_id, from_status, to_status, reason, actor, at)
+                 select id, 'pending', 'closed', 'timeout', 'worker', at {orders};
              insert into idempotency_keys select 'key:' || id, id, 'closed', at {orders};
              insert into order_options (order_id, created_at) select id, at {orders};
-             insert into payments (order_id, gateway, prepay, state, transaction_id, created_at) select id, 'wechat', 'created', 'paid', id, at {orders};
-             insert into refunds (refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason, state, created_at, succeeded_at)
+             insert into payments (order_id, gateway, prepay, state, transaction_id, created_at)
+                 select id, 'wechat', 'created', 'paid', id, at {orders};
+             insert into refunds (refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency,
+                                  reason, state, created_at, succeeded_at)
                  select 'overdue-' || id, id, 'wechat', id, id, 1999, 'CNY', 'late', 'succeeded', at, at {orders}"
         ))
         .await;
 }
 
-/// Inserts orders with these IDs, which were closed 100 days ago.
+/// Inserts orders that were closed 100 days ago. `ids` is a query that returns their IDs.
 async fn add_old_orders(world: &World, ids: &str) {
     world
         .execute(&format!(
             "insert into inventory values ('tea', 10);
              insert into orders (id, status, amount_minor, currency, created_at, payment_deadline, closed_at)
-                 select id, 'closed', 1999, 'CNY', at, at, at from ({ids}) as ids (id), lateral (select now() - interval '100 days' as at) t;
+                 select id, 'closed', 1999, 'CNY', at, at, at
+                 from ({ids}) as ids (id), lateral (select now() - interval '100 days' as at) t;
              insert into order_items select id, 'tea', 1 from orders"
         ))
         .await;
     add_records(world, "true").await;
 }
 
-async fn prune(world: &World, url: &str, more: &[&str]) -> Value {
-    let mut command = world.command(&[&["prune", "--keep-orders", "90days", "--json"], more].concat());
+/// Runs `overdue prune` with a retention of 90 days and returns its report.
+async fn prune(world: &World, url: &str, flags: &[&str]) -> Value {
+    let mut command = world.command(&[&["prune", "--keep-orders", "90days", "--json"], flags].concat());
     let output = command.env("OVERDUE_DATABASE_URL", url).output().await.unwrap();
     assert!(output.status.success(), "{output:?}");
+
     serde_json::from_slice(&output.stdout).unwrap()
 }
 
-async fn ids_in(world: &World, table: &str) -> Vec<String> {
+async fn start_pruning(client: &database::Client) -> ::store::Pruning {
+    let dry_run = false;
+    ::store::Pruning::begin(client, Duration::from_hours(24), dry_run)
+        .await
+        .unwrap()
+}
+
+async fn order_ids_in(world: &World, table: &str) -> Vec<String> {
     let column = if table == "orders" { "id" } else { "order_id" };
-    let find = format!("select distinct {column} from {table} order by 1");
-    sqlx::query_scalar(sqlx::AssertSqlSafe(find))
+    let query = format!("select distinct {column} from {table} order by 1");
+    sqlx::query_scalar(sqlx::AssertSqlSafe(query))
         .fetch_all(&world.pool)
         .await
         .unwrap()
 }
 
-const RECORDS: [&str; 5] = ["order_log", "payments", "refunds", "idempotency_keys", "order_options"];
-
 #[tokio::test(flavor = "multi_thread")]
-async fn an_order_stays_while_anything_is_left_to_do() {
+async fn recent_orders_and_orders_with_unfinished_work_are_kept() {
     let world = World::new().await;
-    let stay = [
+    let kept = [
         "cancelled-lately",
         "far-deadline",
         "missing-stock",
@@ -72,18 +87,18 @@ async fn an_order_stays_while_anything_is_left_to_do() {
         "refunded-lately",
         "young",
     ];
-    let go = ["cancelled", "closed", "deleted", "dropped", "paid", "paid-in-cash"];
-    add_old_orders(
-        &world,
-        &format!("select unnest('{{{},{}}}'::text[])", stay.join(","), go.join(",")),
-    )
-    .await;
+    let pruned = ["cancelled", "closed", "deleted", "dropped", "paid", "paid-in-cash"];
+    let ids = format!("select unnest('{{{},{}}}'::text[])", kept.join(","), pruned.join(","));
+    add_old_orders(&world, &ids).await;
+
+    // Put each order in the state that its ID describes, with triggers disabled.
     world
         .execute(
             "set session_replication_role = replica;
              update orders set status = 'cancelled', closed_at = null where id like 'cancelled%';
              update order_log set at = now() where order_id = 'cancelled-lately';
-             update orders set status = 'paid', paid_at = closed_at, closed_at = null where id in ('paid', 'paid-in-cash', 'far-deadline');
+             update orders set status = 'paid', paid_at = closed_at, closed_at = null
+                 where id in ('paid', 'paid-in-cash', 'far-deadline');
              update orders set payment_deadline = now() + '1 day' where id = 'far-deadline';
              update orders set status = 'pending', closed_at = null where id = 'pending';
              update orders set closed_at = now() - interval '89 days' where id = 'young';
@@ -92,74 +107,94 @@ async fn an_order_stays_while_anything_is_left_to_do() {
              update refunds set state = 'needs_person', succeeded_at = null where order_id = 'open-refund';
              update refunds set succeeded_at = now() where order_id = 'refunded-lately';
              insert into missing_stock values ('missing-stock', 'tea', 1);
-             insert into parked (reason, orders, routing_key, body, fingerprint, first_at, last_at, state, changed_at) values
+             insert into parked (reason, orders, routing_key, body, fingerprint, first_at, last_at, state, changed_at)
+             values
                  ('refused', '{other,parked}', '', '', 'a', now(), now(), 'held', null),
                  ('refused', '{dropped}', '', '', 'b', now(), now(), 'dropped', now());
              reset session_replication_role;
              delete from orders where id = 'deleted'",
         )
         .await;
-    let (before, roles) = (world.table_digests().await, DatabaseRoles::create(&world).await);
-    let counted = prune(&world, &roles.url("operator"), &["--dry-run"]).await;
-    let rows = json!({ "orders": 5, "order_log": 6, "payments": 6, "refunds": 6, "idempotency_keys": 6, "order_options": 5,
-            "received_payments": 0 });
-    assert_eq!((&counted["rows"], world.table_digests().await), (&rows, before));
+    let before = world.table_digests().await;
+    let roles = DatabaseRoles::create(&world).await;
+
+    // A dry run counts the rows and changes nothing.
+    let dry_run = prune(&world, &roles.url("operator"), &["--dry-run"]).await;
+    let rows = json!({
+        "orders": 5,
+        "order_log": 6,
+        "payments": 6,
+        "refunds": 6,
+        "idempotency_keys": 6,
+        "order_options": 5,
+        "received_payments": 0,
+    });
+    assert_eq!(dry_run["rows"], rows);
+    assert_eq!(world.table_digests().await, before);
+
     assert_eq!(prune(&world, &roles.url("operator"), &[]).await["rows"], rows);
-    for table in RECORDS.into_iter().chain(["orders", "order_items"]) {
-        assert_eq!(ids_in(&world, table).await, stay, "{table}");
+    for table in RECORD_TABLES.into_iter().chain(["orders", "order_items"]) {
+        assert_eq!(order_ids_in(&world, table).await, kept, "{table}");
     }
     assert_eq!(world.stock_levels("tea").await, Stock::available(10));
+
     roles.drop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_sweep_empties_every_partition_around_orders_that_others_hold_or_refer_to() {
+async fn the_sweep_prunes_all_partitions_and_skips_orders_that_cannot_be_deleted() {
     let world = World::new().await;
     world.execute(include_str!("../../docs/partitioned-tables.sql")).await;
     add_old_orders(&world, "select 'order_' || generate_series(1, 700)").await;
-    world.execute("create table invoices (order_id text collate \"C\" references orders); insert into invoices values ('order_7')").await;
+
+    // Order 7 has a foreign key pointing to it, a trigger protects order 9, and order 3 is locked.
+    let invoice = r#"create table invoices (order_id text collate "C" references orders);
+                     insert into invoices values ('order_7')"#;
+    world.execute(invoice).await;
     world
         .execute(
-            "create function keep() returns trigger language plpgsql as $$ begin raise exception using errcode = 'XX999'; end $$;
-             create trigger keep before delete on orders for each row when (old.id = 'order_9') execute function keep()",
+            "create function keep() returns trigger language plpgsql as $$
+             begin raise exception using errcode = 'XX999'; end $$;
+             create trigger keep before delete on orders for each row
+                 when (old.id = 'order_9') execute function keep()",
         )
         .await;
     let roles = DatabaseRoles::create(&world).await;
-    let held = world.lock_order(&"order_3".parse().unwrap()).await;
+    let lock = world.lock_order(&"order_3".parse().unwrap()).await;
+
     let process = roles.start("worker", &["run", "--only", "sweep", "--keep-orders", "90days"]);
-    // The run rests nine times as long as each page took, which multiplies every delay of a busy machine.
+
+    // Pruning pauses nine times as long as each page took, which multiplies every delay on a busy machine.
     let has_ended = async || {
         process
             .log_text()
             .contains("old orders stay, because the database refuses")
     };
     tests::eventually_within(Duration::from_mins(5), "the run has ended", has_ended).await;
-    assert_eq!(world.query_i64("select count(*) from orders").await, 3);
+    assert_eq!(count_rows(&world, "orders").await, 3);
     process.stop().await;
-    held.rollback().await.unwrap();
+    lock.rollback().await.unwrap();
+
     for table in ["orders", "order_items", "order_log", "payments", "refunds"] {
         assert_eq!(
-            ids_in(&world, table).await,
+            order_ids_in(&world, table).await,
             ["order_3", "order_7", "order_9"],
             "{table}"
         );
     }
-    let young = "select overdue_prune('orders', '', now() - interval '1 hour', false, 9)";
-    assert!(
-        sqlx::query(young)
-            .execute(&world.pool)
-            .await
-            .unwrap_err()
-            .to_string()
-            .contains("older than a day")
-    );
+
+    // The SQL function itself rejects a recent cutoff.
+    let recent_cutoff = "select overdue_prune('orders', '', now() - interval '1 hour', false, 9)";
+    let error = sqlx::query(recent_cutoff).execute(&world.pool).await.unwrap_err();
+    assert!(error.to_string().contains("older than a day"));
+
     roles.drop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn behind_views_only_overdues_records_go_and_no_old_payment_is_refunded_for_that() {
+async fn pruning_behind_views_keeps_the_shops_rows_and_causes_no_refund() {
     let world = world_over("bigint").await;
     world
         .execute(
@@ -173,42 +208,44 @@ async fn behind_views_only_overdues_records_go_and_no_old_payment_is_refunded_fo
         .await;
     add_records(&world, "status = 'closed'").await;
     world.assert_audit_clean().await;
-    let shop = "select (select count(*) from shop.orders) + (select count(*) from shop.items)";
-    let before = world.query_i64(shop).await;
-    assert_eq!(
-        prune(&world, &world.database_url, &[]).await["rows"]["orders"],
-        json!(null)
-    );
-    for table in RECORDS {
-        assert_eq!(ids_in(&world, table).await, ["2"], "{table}");
+    let shop_rows = "select (select count(*) from shop.orders) + (select count(*) from shop.items)";
+    let before = world.query_i64(shop_rows).await;
+
+    let report = prune(&world, &world.database_url, &[]).await;
+    assert_eq!(report["rows"]["orders"], json!(null));
+    for table in RECORD_TABLES {
+        assert_eq!(order_ids_in(&world, table).await, ["2"], "{table}");
     }
-    assert_eq!(world.query_i64(shop).await, before);
+    assert_eq!(world.query_i64(shop_rows).await, before);
     world.assert_audit_clean().await;
-    // A new message makes a worker find a payment of that time.
+
+    // If a worker finds the pruned payment again, it goes to an operator instead of being refunded.
     let old = payment(&"1".parse().unwrap(), -100 * 24 * 60);
     assert_eq!(pay(&*world.store(), &[old]).await, [PaymentOutcome::Disputed]);
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn closes_go_first_but_orders_that_wait_for_a_gateway_do_not() {
+async fn pruning_yields_to_due_orders_unless_they_wait_for_a_gateway() {
     let world = World::without_broker().await;
     add_old_orders(&world, "select 'order_1'").await;
-    let sale = "insert into orders (id, amount_minor, currency, payment_deadline) select 'sale_' || n, 1, 'CNY', now() from generate_series(1, 500) n";
+    let sale = "insert into orders (id, amount_minor, currency, payment_deadline)
+                select 'sale_' || n, 1, 'CNY', now() from generate_series(1, 500) n";
     world.execute(sale).await;
     let client = world.client(1, database::Purpose::Settle);
-    let mut pruning = ::store::Pruning::begin(&client, Duration::from_hours(24), false)
-        .await
-        .unwrap();
-    assert!(
-        tokio::time::timeout(Duration::from_secs(2), pruning.next_page())
-            .await
-            .is_err(),
-        "it has not waited"
-    );
-    world.execute("insert into payments (order_id, gateway) values ('sale_1', 'wechat'); update orders set payment_deadline = now() where status = 'pending'").await;
+    let mut pruning = start_pruning(&client).await;
+
+    let page = tokio::time::timeout(Duration::from_secs(2), pruning.next_page()).await;
+    assert!(page.is_err(), "pruning must wait while 500 orders are due");
+
+    // An order with a trade does not count, which takes the backlog below the threshold.
+    let add_trade = "insert into payments (order_id, gateway) values ('sale_1', 'wechat');
+                     update orders set payment_deadline = now() where status = 'pending'";
+    world.execute(add_trade).await;
+
     let page = tokio::time::timeout(Duration::from_secs(50), pruning.next_page()).await;
-    assert_eq!(page.expect("it waits still").unwrap(), Some(5));
+    let deleted_rows = page.expect("pruning resumes").unwrap();
+    assert_eq!(deleted_rows, Some(5));
     world.close().await;
 }
 
@@ -224,9 +261,8 @@ async fn deleting_does_not_read_the_pending_orders_for_each_old_one() {
         )
         .await;
     let client = world.client(1, database::Purpose::Settle);
-    let mut pruning = ::store::Pruning::begin(&client, Duration::from_hours(24), false)
-        .await
-        .unwrap();
+    let mut pruning = start_pruning(&client).await;
+
     let (rows, entries) = tests::read_by(&client, "orders", pruning.next_page()).await;
     assert!(
         pruning.report().rows["orders"] > 0 && rows + entries < 1000,
@@ -237,15 +273,18 @@ async fn deleting_does_not_read_the_pending_orders_for_each_old_one() {
 
 /// Alipay notifies again months after a payment, when the time for refunds ends.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_order_of_a_shop_whose_records_are_deleted_is_not_announced_as_paid_again() {
-    let (world, shop) = (World::new().await, ShopService::default());
-    let (store, old) = (store(&world, &shop), payment(&id("old"), -100 * 24 * 60));
+async fn a_pruned_remote_order_is_not_announced_as_paid_again() {
+    let world = World::new().await;
+    let shop = ShopService::default();
+    let store = store(&world, &shop);
+    let old = payment(&id("old"), -100 * 24 * 60);
     shop.add_order("old", -100 * 86_400);
     shop.change("old", |order| order.status = "paid".to_owned());
     shop.record_transaction("old", &old.receipt.transaction_id);
     world
         .execute("insert into order_policy (pruned_before) values (now() - interval '90 days')")
         .await;
+
     store.load(&[id("old")], None).await.unwrap();
     assert_eq!(pay(&*store, &[old]).await, [PaymentOutcome::AlreadyRecorded]);
     assert_eq!(written(&world, "order.paid").await.len(), 0);
@@ -256,21 +295,25 @@ async fn an_order_of_a_shop_whose_records_are_deleted_is_not_announced_as_paid_a
 async fn a_retention_that_is_missing_or_mistyped_deletes_nothing() {
     let world = World::without_topology(&[]).await;
     add_old_orders(&world, "select 'order_1'").await;
+
     for arguments in [
         &["prune"][..],
         &["prune", "--keep-orders", "3m"],
         &["run", "--keep-orders", "90"],
     ] {
         let output = world.run_cli(arguments).await;
-        assert_eq!(output.status.code(), Some(2));
+        assert_eq!(output.status.code(), Some(EXIT_USAGE));
         assert!(String::from_utf8_lossy(&output.stderr).contains("90days"), "{output:?}");
     }
+
     let client = world.client(1, database::Purpose::Shop);
-    let keeps = async |count| ::store::keeps_settled_orders(&client, count).await.unwrap();
-    assert_eq!((keeps(1).await, keeps(2).await), (true, false));
+    let has_unpruned = async |at_least| ::store::keeps_settled_orders(&client, at_least).await.unwrap();
+    assert!(has_unpruned(1).await);
+    assert!(!has_unpruned(2).await);
+
     world
         .execute("insert into order_policy (pruned_at) values (now())")
         .await;
-    assert!(!keeps(1).await, "a sweep deletes them");
+    assert!(!has_unpruned(1).await, "nothing is reported after a recent pruning run");
     world.close().await;
 }

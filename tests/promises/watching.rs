@@ -1,1 +1,1 @@
-//! What is shipped for watching Overdue goes together with what it tells: alert rules, dashboard, metrics.
+//! The tests of the alert rules, the dashboard and their metrics are in `extra/watching.rs`.

@@ -1,5 +1,5 @@
-//! The consequences of an endpoint's answers, for the event and for further deliveries. The tests answer each request
-//! themselves, so that the order of the answers is fixed.
+//! How an endpoint's responses affect the event and later deliveries. Most tests respond to each request by hand, so
+//! that the order of the responses is deterministic.
 
 use std::time::{Duration, Instant};
 
@@ -12,6 +12,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
 
+use crate::helpers::run_ok;
 use crate::webhooks::{announce, one, start};
 
 const QUEUE: &str = "overdue.v1.webhook.shop";
@@ -22,64 +23,45 @@ struct Shop {
     world: World,
     process: Process,
     listener: TcpListener,
-    foreign: AmqpClient,
+    amqp: AmqpClient,
     /// Copies of the messages that retry or park events.
     follow_ups: Consumer,
 }
 
 impl Shop {
     async fn start(concurrency: u16) -> Self {
-        let (world, listener) = (World::new().await, TcpListener::bind("127.0.0.1:0").await.unwrap());
+        let world = World::new().await;
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}/", listener.local_addr().unwrap());
         let settings = format!("timeout_s = 30\nconcurrency = {concurrency}");
         let file = EndpointFile::create(&world, &[endpoint("shop", &url, &settings)]);
-        assert!(
-            world
-                .run_cli(&["topology", "declare", "--webhooks", file.path()])
-                .await
-                .status
-                .success()
-        );
+        run_ok(&world, &["topology", "declare", "--webhooks", file.path()]).await;
+
         let role = ["run", "--only", "webhooks", "--webhooks", file.path()];
         let process = world.start(&[&role[..], &["--probe-every", "1h", "--listen", "127.0.0.1:0"]].concat());
         process.wait_for_log("running").await;
-        let foreign = world.amqp_client().await;
-        foreign.subscribe("copies", "no.event").await;
-        let (channel, none) = (&foreign.channel, FieldTable::default);
-        for exchange in ["overdue.lanes", "overdue.parked"] {
-            let options = QueueBindOptions::default();
-            channel
-                .queue_bind("copies".into(), exchange.into(), "#".into(), options, none())
-                .await
-                .unwrap();
-        }
-        let options = BasicConsumeOptions {
-            no_ack: true,
-            ..Default::default()
-        };
-        let follow_ups = channel
-            .basic_consume("copies".into(), "".into(), options, none())
-            .await
-            .unwrap();
+
+        let amqp = world.amqp_client().await;
+        let follow_ups = consume_follow_ups(&amqp).await;
         Self {
             world,
             process,
             listener,
-            foreign,
+            amqp,
             follow_ups,
         }
     }
 
-    /// Queues an event that has failed so many times long ago.
+    /// Queues an event that already has this many failed attempts, all long ago.
     async fn publish(&self, attempts: u32) {
         let mut headers = FieldTable::default();
         headers.insert("x-overdue-attempt".into(), AMQPValue::LongUInt(attempts));
-        self.foreign
+        self.amqp
             .publish("", QUEUE, b"{}", BasicProperties::default().with_headers(headers))
             .await;
     }
 
-    /// Queues such an event, and returns the connection on which its request awaits an answer.
+    /// Queues such an event, and returns the connection on which its request awaits a response.
     async fn request(&self, attempts: u32) -> TcpStream {
         self.publish(attempts).await;
         self.next_request().await
@@ -90,24 +72,22 @@ impl Shop {
             .await
             .expect("a request")
             .unwrap();
+
         let mut request = Vec::new();
         while !request.ends_with(b"\r\n\r\n{}") {
-            assert_ne!(
-                stream.read_buf(&mut request).await.unwrap(),
-                0,
-                "the request is incomplete"
-            );
+            let bytes_read = stream.read_buf(&mut request).await.unwrap();
+            assert_ne!(bytes_read, 0, "the request is incomplete");
         }
         stream
     }
 
     /// Accepts the first event of a test, and waits until the process has counted it.
     async fn accept(&self, request: TcpStream) {
-        answer(request, "204 X").await;
-        self.has_counted_one("delivered").await;
+        respond(request, "204 X").await;
+        self.wait_for_one_outcome("delivered").await;
     }
 
-    async fn has_counted_one(&self, outcome: &str) {
+    async fn wait_for_one_outcome(&self, outcome: &str) {
         let url = format!("{}/metrics", self.process.http_base().await);
         let metrics = async || reqwest::get(&url).await.unwrap().text().await.unwrap();
         let line = format!("outcome=\"{outcome}\"}} 1");
@@ -117,33 +97,31 @@ impl Shop {
         .await;
     }
 
-    /// Answers with a failure, and describes the consequence for the event.
+    /// Responds with a failure, and returns what happens to the event next: `parked as REASON`, or for example
+    /// `attempt 3 in minutes`.
     async fn fail(&mut self, request: TcpStream, head: &str) -> String {
-        answer(request, head).await;
+        respond(request, head).await;
         let message = timeout(WAIT_MAX, self.follow_ups.next())
             .await
             .expect("a follow-up")
             .unwrap()
             .unwrap();
+
         let headers = message.properties.headers().as_ref().unwrap().inner();
         if let Some(AMQPValue::LongString(reason)) = headers.get("x-overdue-reason") {
             return format!("parked as {reason}");
         }
-        let wait = match message
-            .properties
-            .expiration()
-            .as_ref()
-            .map(|ms| ms.as_str().parse::<u64>().unwrap())
-        {
-            None => "at once",
+
+        let expiration = message.properties.expiration().as_ref();
+        let delay_ms = expiration.map(|ms| ms.as_str().parse::<u64>().unwrap());
+        let when = match delay_ms {
+            None => "immediately",
             Some(..60_000) => "in seconds",
             Some(60_000..3_600_000) => "in minutes",
             Some(_) => "in hours",
         };
-        format!(
-            "attempt {} {wait}",
-            headers["x-overdue-attempt"].as_long_uint().unwrap() + 1
-        )
+        let next_attempt = headers["x-overdue-attempt"].as_long_uint().unwrap() + 1;
+        format!("attempt {next_attempt} {when}")
     }
 
     async fn close(self) {
@@ -152,25 +130,47 @@ impl Shop {
     }
 }
 
+/// Consumes a copy of every message that is published to a lane or parked.
+async fn consume_follow_ups(amqp: &AmqpClient) -> Consumer {
+    // This only declares the queue: no event has this type.
+    amqp.subscribe("copies", "no.event").await;
+    for exchange in ["overdue.lanes", "overdue.parked"] {
+        let options = QueueBindOptions::default();
+        let arguments = FieldTable::default();
+        amqp.channel
+            .queue_bind("copies".into(), exchange.into(), "#".into(), options, arguments)
+            .await
+            .unwrap();
+    }
+
+    let options = BasicConsumeOptions {
+        no_ack: true,
+        ..Default::default()
+    };
+    amqp.channel
+        .basic_consume("copies".into(), "".into(), options, FieldTable::default())
+        .await
+        .unwrap()
+}
+
 /// Sends a response. `head` is the status and its text, and any further headers.
-async fn answer(mut request: TcpStream, head: &str) {
+async fn respond(mut request: TcpStream, head: &str) {
     let response = format!("HTTP/1.1 {head}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n");
     request.write_all(response.as_bytes()).await.unwrap();
 }
 
-async fn is_not_consumed(foreign: &AmqpClient, queue: &str) {
+async fn wait_for_no_consumer(amqp: &AmqpClient, queue: &str) {
     let options = QueueDeclareOptions {
         passive: true,
         ..Default::default()
     };
+
     eventually(&format!("{queue} has no consumer"), async || {
-        foreign
+        let declared = amqp
             .channel
             .queue_declare(queue.into(), options, FieldTable::default())
-            .await
-            .unwrap()
-            .consumer_count()
-            == 0
+            .await;
+        declared.unwrap().consumer_count() == 0
     })
     .await;
 }
@@ -178,6 +178,8 @@ async fn is_not_consumed(foreign: &AmqpClient, queue: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_event_is_parked_only_if_its_endpoint_has_accepted_another_since_an_earlier_attempt() {
     let mut shop = Shop::start(1).await;
+
+    // Without any success, the endpoint itself may be broken, so every event is retried.
     for (attempts, head, expected) in [
         (1, "500 X", "attempt 3 in minutes"),
         (1, "422 X", "attempt 3 in minutes"),
@@ -191,6 +193,8 @@ async fn an_event_is_parked_only_if_its_endpoint_has_accepted_another_since_an_e
             "{head} after {attempts} attempts and no success"
         );
     }
+
+    // After a success, a repeated failure is attributed to the event.
     shop.accept(shop.request(0).await).await;
     for (attempts, head, expected) in [
         (1, "500 X", "attempt 3 in minutes"),
@@ -212,43 +216,52 @@ async fn an_event_is_parked_only_if_its_endpoint_has_accepted_another_since_an_e
 async fn after_ten_failures_in_a_row_events_wait_and_use_no_attempts() {
     let mut shop = Shop::start(16).await;
     shop.accept(shop.request(0).await).await;
-    let (refused, failed) = (shop.request(1).await, shop.request(1).await);
+    let rejected = shop.request(1).await;
+    let failed = shop.request(1).await;
     let mut failing = Vec::new();
     for _ in 0..10 {
         failing.push(shop.request(1).await);
     }
+
     for request in failing {
         assert_eq!(shop.fail(request, "500 X").await, "attempt 3 in minutes");
     }
+
+    // These two requests were in flight when deliveries paused. Both events keep their second attempt.
     assert_eq!(
-        shop.fail(refused, "422 X").await,
+        shop.fail(rejected, "422 X").await,
         "attempt 2 in hours",
         "other events serve as probes"
     );
-    assert_eq!(shop.fail(failed, "500 X").await, "attempt 2 at once");
-    is_not_consumed(&shop.foreign, QUEUE).await;
-    shop.foreign.wait_for_message_count(QUEUE, 1).await;
+    assert_eq!(shop.fail(failed, "500 X").await, "attempt 2 immediately");
+
+    wait_for_no_consumer(&shop.amqp, QUEUE).await;
+    shop.amqp.wait_for_message_count(QUEUE, 1).await;
     shop.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_endpoint_that_requests_a_pause_completes_its_deliveries_and_receives_no_further_event() {
     let mut shop = Shop::start(2).await;
-    let (slow, busy) = (shop.request(1).await, shop.request(1).await);
-    // The process receives the third event in advance, and could deliver it as soon as one of the others is done.
+    let slow = shop.request(1).await;
+    let busy = shop.request(1).await;
+
+    // The process prefetches the third event, and could deliver it as soon as one of the others is done.
     shop.publish(1).await;
-    shop.foreign.wait_for_message_count(QUEUE, 0).await;
+    shop.amqp.wait_for_message_count(QUEUE, 0).await;
+
     assert_eq!(
         shop.fail(busy, "429 X\r\nretry-after: 7200").await,
         "attempt 3 in hours"
     );
-    shop.has_counted_one("retried").await;
+    shop.wait_for_one_outcome("retried").await;
     shop.accept(slow).await;
+
     tokio::select! {
-        () = is_not_consumed(&shop.foreign, QUEUE) => {}
+        () = wait_for_no_consumer(&shop.amqp, QUEUE) => {}
         _ = shop.listener.accept() => panic!("an event was sent during the pause"),
     }
-    shop.foreign.wait_for_message_count(QUEUE, 1).await;
+    shop.amqp.wait_for_message_count(QUEUE, 1).await;
     shop.close().await;
 }
 
@@ -256,56 +269,62 @@ async fn an_endpoint_that_requests_a_pause_completes_its_deliveries_and_receives
 async fn after_a_410_deliveries_wait_for_resume_and_not_for_the_next_probe() {
     let shop = Shop::start(1).await;
 
-    answer(shop.request(0).await, "410 X").await;
+    respond(shop.request(0).await, "410 X").await;
     tokio::select! {
         biased;
         _ = shop.listener.accept() => panic!("an event was sent after the 410"),
         () = shop.process.wait_for_log("an endpoint is stopped") => {}
     }
 
-    assert!(
-        shop.world
-            .run_cli(&["webhook", "resume", "shop"])
-            .await
-            .status
-            .success()
-    );
+    run_ok(&shop.world, &["webhook", "resume", "shop"]).await;
     shop.accept(shop.next_request().await).await;
     shop.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_rate_limit_of_an_endpoint_is_kept() {
-    let (world, receiver) = (World::new().await, Receiver::start().await);
+async fn deliveries_respect_the_endpoints_rate_limit() {
+    let world = World::new().await;
+    let receiver = Receiver::start().await;
     let file = EndpointFile::create(&world, &[endpoint("shop", &receiver.url(), "per_second = 1")]);
     let process = start(&world, &file, &[]).await;
-    let begun = Instant::now();
+
+    let started_at = Instant::now();
     announce(&world, (0..5).map(|number| format!("e-{number}"))).await;
-    eventually("all have arrived", async || receiver.received().len() == 5).await;
+    eventually("all events have arrived", async || receiver.received().len() == 5).await;
+
     // A slow machine can only take longer.
-    assert!(begun.elapsed() >= Duration::from_secs(4), "{:?}", begun.elapsed());
+    assert!(
+        started_at.elapsed() >= Duration::from_secs(4),
+        "{:?}",
+        started_at.elapsed()
+    );
+
     process.kill().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_the_beginning_of_a_long_answer_is_read() {
+async fn only_the_start_of_a_long_response_is_read() {
     const MEBIBYTES: usize = 256;
     let shop = Shop::start(1).await;
     let mut request = shop.request(0).await;
     let head = format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n", MEBIBYTES << 20);
     request.write_all(head.as_bytes()).await.unwrap();
-    let (mebibyte, mut written) = (vec![b'x'; 1 << 20], 0);
+
+    // Writing fails once the process has closed the connection.
+    let mebibyte = vec![b'x'; 1 << 20];
+    let mut written = 0;
     while request.write_all(&mebibyte).await.is_ok() {
         written += 1;
-        assert!(written < MEBIBYTES, "the whole answer was read");
+        assert!(written < MEBIBYTES, "the whole response was read");
     }
     shop.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_events_of_a_stopped_endpoint_stay_in_their_queue_and_the_stop_is_logged_once() {
-    let (world, receiver) = (World::new().await, Receiver::start().await);
+    let world = World::new().await;
+    let receiver = Receiver::start().await;
     let file = EndpointFile::create(&world, &["shop", "crm"].map(|name| endpoint(name, &receiver.url(), "")));
     let stop = async |name: &str| {
         let insert = "insert into webhook_endpoints (name, reason, stopped_by)";
@@ -313,27 +332,27 @@ async fn the_events_of_a_stopped_endpoint_stay_in_their_queue_and_the_stop_is_lo
             .execute(&format!("{insert} values ('{name}', 'maintenance', 'alice')"))
             .await;
     };
+
     stop("shop").await;
     let mut process = start(&world, &file, &[]).await;
     announce(&world, one("e-1")).await;
-    eventually("it arrives at the other endpoint", async || {
+    eventually("the event arrives at the other endpoint", async || {
         receiver.received().len() == 1
     })
     .await;
+
     // The second stop shows that the process has read the first one again.
     stop("crm").await;
-    let foreign = world.amqp_client().await;
-    is_not_consumed(&foreign, "overdue.v1.webhook.crm").await;
+    let amqp = world.amqp_client().await;
+    wait_for_no_consumer(&amqp, "overdue.v1.webhook.crm").await;
+
     process.terminate().await;
     process.wait_for_exit().await;
-    assert_eq!(
-        process.log_text().matches("an endpoint is stopped").count(),
-        2,
-        "{}",
-        process.log_text()
-    );
-    foreign.wait_for_message_count(QUEUE, 1).await;
-    let event = foreign
+    let log = process.log_text();
+    assert_eq!(log.matches("an endpoint is stopped").count(), 2, "{log}");
+
+    amqp.wait_for_message_count(QUEUE, 1).await;
+    let event = amqp
         .channel
         .basic_get(QUEUE.into(), BasicGetOptions { no_ack: true })
         .await

@@ -1,4 +1,4 @@
-//! Signatures of WeChat Pay's client, checked with code that is not the client's: `openssl`.
+//! The WeChat Pay client's signatures, checked against `openssl` as an independent implementation.
 
 use std::path::Path;
 use std::process::Command;
@@ -7,7 +7,7 @@ use std::sync::{Arc, LazyLock, Mutex};
 use async_trait::async_trait;
 use data_encoding::BASE64;
 use gateway_sim::{Mishap, PUBLIC_KEY_ID, Signer};
-use http::{Request, Response};
+use http::{Request, Response, StatusCode};
 use order::{CloseOutcome, TradeState};
 use payment::{GatewayFault, PaymentGateway, VerificationKey, WeChatPay};
 use signed::{Clock, Environment, NoAnswer, Nonce, Transport, TransportFault};
@@ -16,11 +16,20 @@ use time::OffsetDateTime;
 
 use crate::alipay::refund_request;
 
-/// A gateway that answers whatever it is told to, and remembers what it was asked.
+/// A transport that records requests and returns a prepared response once.
+// RENAME: ScriptedTransport
 #[derive(Default)]
 pub(crate) struct Scripted {
+    // RENAME: requests
     pub(crate) asked: Mutex<Vec<Request<Vec<u8>>>>,
+    // RENAME: response
     pub(crate) answer: Mutex<Option<Response<Vec<u8>>>>,
+}
+
+impl Scripted {
+    fn set_response(&self, response: Response<Vec<u8>>) {
+        *self.answer.lock().unwrap() = Some(response);
+    }
 }
 
 #[async_trait]
@@ -34,7 +43,7 @@ impl Transport for Scripted {
     }
 }
 
-/// The moment at which all of this happens: the simulator's certificates are valid then.
+/// The time of [`FixedClock`]. It is the real time, so that the simulator's certificates are valid.
 pub(crate) static NOW: LazyLock<OffsetDateTime> = LazyLock::new(OffsetDateTime::now_utc);
 
 const NONCE: &str = "593bec0c930bf1afeb40b4a08c8fb242";
@@ -55,83 +64,96 @@ impl Nonce for FixedNonce {
     }
 }
 
-async fn scripted() -> (Arc<Scripted>, WeChatPay) {
+async fn scripted_client() -> (Arc<Scripted>, WeChatPay) {
     let transport = Arc::<Scripted>::default();
     let environment = Environment {
         transport: transport.clone(),
         clock: Arc::new(FixedClock),
         nonce: Arc::new(FixedNonce),
     };
+
     let settings = wechat_settings(&simulator().await);
     (transport, WeChatPay::new(settings, environment).unwrap())
 }
 
-/// `openssl dgst -sha256 -verify`.
+/// Returns whether `openssl` accepts a base64 SHA-256 signature of `message`.
 pub(crate) fn openssl_verifies(public_key: &Path, message: &[u8], signature: &str) -> bool {
-    let directory = std::env::temp_dir().join(format!("overdue-verify-{}", uuid::Uuid::now_v7().simple()));
-    std::fs::create_dir_all(&directory).unwrap();
-    let (message_file, signature_file) = (directory.join("message"), directory.join("signature"));
+    let directory = tempfile::tempdir().unwrap();
+    let message_file = directory.path().join("message");
+    let signature_file = directory.path().join("signature");
     std::fs::write(&message_file, message).unwrap();
     std::fs::write(&signature_file, BASE64.decode(signature.as_bytes()).unwrap()).unwrap();
-    let verified = Command::new("openssl")
+
+    let output = Command::new("openssl")
         .args(["dgst", "-sha256", "-verify"])
         .arg(public_key)
         .arg("-signature")
         .args([&signature_file, &message_file])
         .output()
         .unwrap();
-    std::fs::remove_dir_all(&directory).unwrap();
-    verified.status.success()
+    output.status.success()
 }
 
-/// `openssl dgst -sha256 -sign`, in base64.
+/// Signs `message` with `openssl` and SHA-256, and returns the signature in base64.
+// RENAME: openssl_sign
 pub(crate) fn openssl_signs(private_key: &Path, message: &[u8]) -> String {
-    let file = std::env::temp_dir().join(format!("overdue-sign-{}", uuid::Uuid::now_v7().simple()));
+    let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, message).unwrap();
-    let signed = Command::new("openssl")
+
+    let output = Command::new("openssl")
         .args(["dgst", "-sha256", "-sign"])
         .arg(private_key)
-        .arg(&file)
+        .arg(file.path())
         .output()
         .unwrap();
-    std::fs::remove_file(&file).unwrap();
-    assert!(signed.status.success(), "{}", String::from_utf8_lossy(&signed.stderr));
-    BASE64.encode(&signed.stdout)
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+
+    BASE64.encode(&output.stdout)
 }
 
-fn field<'a>(authorization: &'a str, name: &str) -> &'a str {
+fn authorization_field<'a>(authorization: &'a str, name: &str) -> &'a str {
     let (_, rest) = authorization.split_once(&format!("{name}=\"")).unwrap();
     rest.split_once('"').unwrap().0
 }
 
 #[tokio::test]
-async fn a_known_request_is_signed_so_that_openssl_verifies_it() {
-    let (transport, client) = scripted().await;
+async fn openssl_verifies_the_clients_request_signatures() {
+    let (transport, client) = scripted_client().await;
     let public_key = keys().await.merchant_public_key_file();
+
+    // Both calls fail for lack of a response. Only the requests matter.
     let _ = client.query("trade-842317").await;
     let _ = client.close("trade|842317").await;
-    let asked = std::mem::take(&mut *transport.asked.lock().unwrap());
+    let requests = std::mem::take(&mut *transport.asked.lock().unwrap());
+
     let timestamp = NOW.unix_timestamp();
     let expected = [
         format!("GET\n/v3/pay/transactions/out-trade-no/trade-842317?mchid=1900009191\n{timestamp}\n{NONCE}\n\n"),
         format!(
-            "POST\n/v3/pay/transactions/out-trade-no/trade%7C842317/close\n{timestamp}\n{NONCE}\n{{\"mchid\":\"1900009191\"}}\n"
+            "POST\n/v3/pay/transactions/out-trade-no/trade%7C842317/close\n{timestamp}\n{NONCE}\n\
+             {{\"mchid\":\"1900009191\"}}\n"
         ),
     ];
-    assert_eq!(asked.len(), 2);
-    for (request, message) in asked.iter().zip(&expected) {
+    assert_eq!(requests.len(), 2);
+
+    for (request, message) in requests.iter().zip(&expected) {
         let authorization = request.headers()["authorization"].to_str().unwrap();
         assert!(
             authorization.starts_with("WECHATPAY2-SHA256-RSA2048 "),
             "{authorization}"
         );
-        assert_eq!(field(authorization, "mchid"), "1900009191");
-        assert_eq!(field(authorization, "serial_no"), gateway_sim::MERCHANT_SERIAL);
+        assert_eq!(authorization_field(authorization, "mchid"), "1900009191");
         assert_eq!(
-            (field(authorization, "nonce_str"), field(authorization, "timestamp")),
-            (NONCE, timestamp.to_string().as_str())
+            authorization_field(authorization, "serial_no"),
+            gateway_sim::MERCHANT_SERIAL
         );
-        let signature = field(authorization, "signature");
+        assert_eq!(authorization_field(authorization, "nonce_str"), NONCE);
+        assert_eq!(
+            authorization_field(authorization, "timestamp"),
+            timestamp.to_string().as_str()
+        );
+
+        let signature = authorization_field(authorization, "signature");
         assert!(
             openssl_verifies(&public_key, message.as_bytes(), signature),
             "{message}"
@@ -141,108 +163,144 @@ async fn a_known_request_is_signed_so_that_openssl_verifies_it() {
     }
 }
 
-#[tokio::test]
-async fn an_answer_that_openssl_has_signed_is_believed_and_no_other() {
-    let (transport, client) = scripted().await;
+const CLOSED_TRADE: &str =
+    r#"{"mchid":"1900009191","out_trade_no":"trade-1","trade_state":"CLOSED","trade_state_desc":"x"}"#;
+
+/// Returns a 200 response that `openssl` has signed, with a timestamp `age_s` seconds in the past.
+async fn signed_response(body: &str, age_s: i64) -> Response<Vec<u8>> {
     let keys = keys().await;
-    let serial = keys.serial(Signer::Certificate1).unwrap();
-    let body = r#"{"mchid":"1900009191","out_trade_no":"trade-1","trade_state":"CLOSED","trade_state_desc":"x"}"#;
     let private_key = keys.certificate_file(Signer::Certificate1).with_extension("key");
-    let mut number = 0;
-    let mut answer = |age_s: i64, sign: &str, body: &str, status: u16| {
-        number += 1;
-        let (timestamp, nonce) = (NOW.unix_timestamp() - age_s, format!("nonce-{number}"));
-        let signature = openssl_signs(&private_key, format!("{timestamp}\n{nonce}\n{sign}\n").as_bytes());
-        let response = Response::builder()
-            .status(status)
-            .header("Wechatpay-Timestamp", timestamp.to_string())
-            .header("Wechatpay-Nonce", nonce)
-            .header("Wechatpay-Serial", &serial)
-            .header("Wechatpay-Signature", signature)
-            .body(body.as_bytes().to_vec());
-        *transport.answer.lock().unwrap() = Some(response.unwrap());
-    };
+    let timestamp = NOW.unix_timestamp() - age_s;
+    let nonce = uuid::Uuid::now_v7().simple().to_string();
+    let signature = openssl_signs(&private_key, format!("{timestamp}\n{nonce}\n{body}\n").as_bytes());
+
+    Response::builder()
+        .header("Wechatpay-Timestamp", timestamp.to_string())
+        .header("Wechatpay-Nonce", nonce)
+        .header("Wechatpay-Serial", keys.serial(Signer::Certificate1).unwrap())
+        .header("Wechatpay-Signature", signature)
+        .body(body.as_bytes().to_vec())
+        .unwrap()
+}
+
+#[tokio::test]
+async fn a_signed_response_is_accepted_only_within_five_minutes_of_its_timestamp() {
+    let (transport, client) = scripted_client().await;
+
     for age_s in [0, 299, -299] {
-        answer(age_s, body, body, 200);
+        transport.set_response(signed_response(CLOSED_TRADE, age_s).await);
         assert_eq!(client.query("trade-1").await.unwrap().state, TradeState::Closed);
     }
-    // Stale, or from the future.
+
     for age_s in [300, 301, -300] {
-        answer(age_s, body, body, 200);
-        assert!(
-            matches!(client.query("trade-1").await, Err(GatewayFault::Protocol(_))),
-            "{age_s}"
-        );
+        transport.set_response(signed_response(CLOSED_TRADE, age_s).await);
+        let result = client.query("trade-1").await;
+        assert!(matches!(result, Err(GatewayFault::Protocol(_))), "{age_s}");
     }
-    answer(0, &body.replace("CLOSED", "NOTPAY"), body, 200);
-    assert!(
-        matches!(client.query("trade-1").await, Err(GatewayFault::Protocol(_))),
-        "another body was signed"
-    );
-    answer(0, body, body, 200);
-    assert!(
-        matches!(client.query("trade-2").await, Err(GatewayFault::Protocol(_))),
-        "about another trade"
-    );
+}
+
+#[tokio::test]
+async fn a_response_with_a_modified_body_is_rejected() {
+    let (transport, client) = scripted_client().await;
+    let mut response = signed_response(&CLOSED_TRADE.replace("CLOSED", "NOTPAY"), 0).await;
+    *response.body_mut() = CLOSED_TRADE.into();
+    transport.set_response(response);
+
+    assert!(matches!(client.query("trade-1").await, Err(GatewayFault::Protocol(_))));
+}
+
+#[tokio::test]
+async fn a_response_about_another_trade_or_refund_is_rejected() {
+    let (transport, client) = scripted_client().await;
+
+    transport.set_response(signed_response(CLOSED_TRADE, 0).await);
+    assert!(matches!(client.query("trade-2").await, Err(GatewayFault::Protocol(_))));
+
     for (refund_no, is_valid) in [("overdue-842317", true), ("overdue-842318", false)] {
         let refund = format!(r#"{{"out_refund_no":"{refund_no}","status":"SUCCESS"}}"#);
-        answer(0, &refund, &refund, 200);
-        let answered = client.query_refund(&refund_request()).await;
-        assert_eq!(answered.is_ok(), is_valid, "about {refund_no}: {answered:?}");
+        transport.set_response(signed_response(&refund, 0).await);
+
+        let result = client.query_refund(&refund_request()).await;
+        assert_eq!(result.is_ok(), is_valid, "about {refund_no}: {result:?}");
     }
-    // A 204 has no body, and its line is empty.
-    answer(0, "", "", 204);
+}
+
+#[tokio::test]
+async fn a_204_response_needs_the_signature_of_an_empty_body() {
+    let (transport, client) = scripted_client().await;
+    let no_content = async |signed_body: &str| {
+        let mut response = signed_response(signed_body, 0).await;
+        *response.status_mut() = StatusCode::NO_CONTENT;
+        response.body_mut().clear();
+        response
+    };
+
+    transport.set_response(no_content("").await);
     assert_eq!(client.close("trade-1").await.unwrap(), CloseOutcome::Accepted);
-    answer(0, "x", "", 204);
+
+    transport.set_response(no_content("x").await);
     assert!(matches!(client.close("trade-1").await, Err(GatewayFault::Protocol(_))));
-    // Success of the call is not success of the trade.
+}
+
+#[tokio::test]
+async fn a_success_code_does_not_mean_that_the_trade_is_paid() {
+    let (transport, client) = scripted_client().await;
     let unpaid = r#"{"mchid":"1900009191","out_trade_no":"trade-1","trade_state":"NOTPAY","code":"SUCCESS"}"#;
-    answer(0, unpaid, unpaid, 200);
+    transport.set_response(signed_response(unpaid, 0).await);
+
     assert_eq!(client.query("trade-1").await.unwrap().state, TradeState::NotPaid);
 }
 
-/// What the simulator signs is checked by openssl as well: client and simulator could agree on the same mistake.
+/// Without this check, the client and the simulator could share a mistake.
 #[tokio::test]
-async fn what_the_simulator_signs_openssl_verifies() {
+async fn openssl_verifies_the_simulators_signatures() {
     let simulator = simulator().await;
     simulator.ledger().open("trade-1", 1999, "CNY");
+
     for signer in [Signer::Certificate1, Signer::Certificate2, Signer::PublicKey] {
         simulator.sign_with(signer);
         let (headers, body) = simulator.notification("trade-1");
-        let text = |name: &str| headers[name].to_str().unwrap().to_owned();
-        assert_eq!(text("wechatpay-serial"), simulator.keys().serial(signer).unwrap());
+        let header = |name: &str| headers[name].to_str().unwrap().to_owned();
+        assert_eq!(header("wechatpay-serial"), simulator.keys().serial(signer).unwrap());
+
         let message = [
-            format!("{}\n{}\n", text("wechatpay-timestamp"), text("wechatpay-nonce")).as_bytes(),
+            format!("{}\n{}\n", header("wechatpay-timestamp"), header("wechatpay-nonce")).as_bytes(),
             &body,
             b"\n",
         ]
         .concat();
         let public_key = simulator.keys().public_key_file(signer);
         assert!(
-            openssl_verifies(&public_key, &message, &text("wechatpay-signature")),
+            openssl_verifies(&public_key, &message, &header("wechatpay-signature")),
             "{signer:?}"
         );
     }
 }
 
 #[tokio::test]
-async fn a_public_key_serves_in_the_place_of_certificates() {
+async fn a_public_key_can_replace_platform_certificates() {
     let simulator = simulator().await;
     simulator.ledger().open("trade-1", 1999, "CNY");
     simulator.sign_with(Signer::PublicKey);
     let file = key_file(&simulator.keys().public_key_file(Signer::PublicKey));
     let mut settings = wechat_settings(&simulator);
-    // Without it, there is no certificate of that name to fetch.
+
+    // Without the key, verification fails, because no certificate has the key's ID.
     let environment = Environment::system(std::time::Duration::from_secs(2)).unwrap();
-    let without = WeChatPay::new(settings.clone(), environment.clone()).unwrap();
-    assert!(matches!(without.query("trade-1").await, Err(GatewayFault::Protocol(_))));
+    let without_key = WeChatPay::new(settings.clone(), environment.clone()).unwrap();
+    assert!(matches!(
+        without_key.query("trade-1").await,
+        Err(GatewayFault::Protocol(_))
+    ));
+
     let key = VerificationKey::from_public_key(PUBLIC_KEY_ID, &file.public_keys().unwrap()[0]).unwrap();
     settings.v3.as_mut().unwrap().keys.push(key);
-    let with = WeChatPay::new(settings, environment).unwrap();
-    assert_eq!(with.query("trade-1").await.unwrap().state, TradeState::NotPaid);
-    // Both are accepted while a merchant changes over.
+    let with_key = WeChatPay::new(settings, environment).unwrap();
+    assert_eq!(with_key.query("trade-1").await.unwrap().state, TradeState::NotPaid);
+
+    // Certificates are still accepted while a merchant migrates.
     simulator.sign_with(Signer::Certificate1);
-    assert_eq!(with.query("trade-1").await.unwrap().state, TradeState::NotPaid);
+    assert_eq!(with_key.query("trade-1").await.unwrap().state, TradeState::NotPaid);
 }
 
 #[tokio::test]
@@ -250,8 +308,10 @@ async fn new_certificates_are_fetched_and_forged_ones_are_not() {
     let simulator = simulator().await;
     simulator.ledger().open("trade-1", 1999, "CNY");
     let client = wechat(&simulator);
+
     simulator.sign_with(Signer::Certificate2);
     assert_eq!(client.query("trade-1").await.unwrap().state, TradeState::NotPaid);
+
     let calls = simulator.statistics().calls;
     for _ in 0..5 {
         simulator
@@ -262,9 +322,10 @@ async fn new_certificates_are_fetched_and_forged_ones_are_not() {
     assert_eq!(
         simulator.statistics().calls - calls,
         5,
-        "an unknown serial number does not make us fetch each time"
+        "an unknown serial number must not cause a download each time"
     );
-    // With another APIv3 key nothing can be decrypted, and nothing is believed.
+
+    // With a wrong APIv3 key, the client cannot decrypt the certificates, so it rejects the response.
     let mut settings = wechat_settings(&simulator);
     settings.v3.as_mut().unwrap().api_v3_key = Some("f".repeat(32).into());
     let environment = Environment::system(std::time::Duration::from_secs(2)).unwrap();
