@@ -1,57 +1,56 @@
-//! Two who reach for the same order: each interleaving is forced by holding locks in the database.
+//! Concurrent changes to one order. Each test forces its interleaving by holding row locks in the database.
 
 use sqlx::{AssertSqlSafe, Connection};
 use store::{Actor, CloseRequest, ItemReply};
-use tests::{Stock, WorkerCounters, World, eventually};
+use tests::{Stock, World, eventually};
 use worker::PipelineSettings;
+
+const LOGGED_CLOSES: &str = "select count(*) from order_log where to_status = 'closed'";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_between_load_and_close_wins() {
     let world = World::new().await;
     world.add_stock("tea", 5).await;
     let order = world.overdue_order("tea").await;
+
+    // The uncommitted payment locks the row: the worker loads the order as pending, and its close must wait.
     let mut shop = sqlx::PgConnection::connect(&world.database_url).await.unwrap();
     let mut payment = shop.begin().await.unwrap();
-    // The payment has begun, and holds the row; loading sees the order as pending, closing waits for the row.
     let pay = "update orders set status = 'paid', paid_at = clock_timestamp() where id = $1 and status = 'pending'";
     sqlx::query(pay)
         .bind(order.id.as_str())
         .execute(&mut *payment)
         .await
         .unwrap();
+
     let worker = world.start_worker();
-    world
-        .amqp_client()
-        .await
-        .publish_due(order.id.as_str().as_bytes())
-        .await;
+    let amqp = world.amqp_client().await;
+    amqp.publish_due(order.id.as_str().as_bytes()).await;
     eventually("closing waits for the payment", async || {
         world.lock_waiter_count().await == 1
     })
     .await;
+
     sqlx::query("update inventory set reserved = reserved - 1 where sku_id = 'tea'")
         .execute(&mut *payment)
         .await
         .unwrap();
     payment.commit().await.unwrap();
 
-    eventually("the worker has seen the payment", async || {
+    eventually("the worker has processed the message", async || {
         worker.counters().messages == 1
     })
     .await;
     assert_eq!(world.status(&order.id).await, "paid");
-    assert_eq!((worker.counters().unchanged, worker.counters().closed), (1, 0));
+    assert_eq!(worker.counters().unchanged, 1);
+    assert_eq!(worker.counters().closed, 0);
     assert_eq!(
         world.stock_levels("tea").await,
         Stock::available(4),
         "sold, not released"
     );
-    assert_eq!(
-        world
-            .query_i64("select count(*) from order_log where to_status = 'closed'")
-            .await,
-        0
-    );
+    assert_eq!(world.query_i64(LOGGED_CLOSES).await, 0);
+
     worker.stop().await;
     world.close().await;
 }
@@ -61,6 +60,7 @@ async fn an_extension_between_load_and_close_wins() {
     let world = World::new().await;
     world.add_stock("tea", 5).await;
     let order = world.overdue_order("tea").await;
+
     let mut shop = sqlx::PgConnection::connect(&world.database_url).await.unwrap();
     let mut extension = shop.begin().await.unwrap();
     let extend = "update orders set payment_deadline = clock_timestamp() + interval '61 minutes' where id = $1";
@@ -69,31 +69,33 @@ async fn an_extension_between_load_and_close_wins() {
         .execute(&mut *extension)
         .await
         .unwrap();
+
     let worker = world.start_worker();
-    let foreign = world.amqp_client().await;
-    foreign.publish_due(order.id.as_str().as_bytes()).await;
+    let amqp = world.amqp_client().await;
+    amqp.publish_due(order.id.as_str().as_bytes()).await;
     eventually("closing waits for the extension", async || {
         world.lock_waiter_count().await == 1
     })
     .await;
     extension.commit().await.unwrap();
 
-    eventually("the worker has sent it on", async || worker.counters().waiting == 1).await;
+    eventually("the timeout is rescheduled", async || worker.counters().waiting == 1).await;
     assert_eq!(world.status(&order.id).await, "pending");
     assert_eq!(world.stock_levels("tea").await, Stock::available(4).reserved(1));
-    foreign.wait_for_message_count("overdue.v1.delay.1h", 1).await;
+    amqp.wait_for_message_count("overdue.v1.delay.1h", 1).await;
+
     worker.stop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn two_workers_at_one_order_close_it_once() {
+async fn two_workers_close_the_same_order_once() {
     let world = World::new().await;
     world.add_stock("tea", 5).await;
     let order = world.overdue_order("tea").await;
-    let holder = world.lock_order(&order.id).await;
+    let lock_holder = world.lock_order(&order.id).await;
 
-    // One message for each: neither takes more than one at a time.
+    // With a prefetch of one, each worker receives one of the two messages.
     let settings = PipelineSettings {
         pipelines: 1,
         prefetch_messages: 1,
@@ -103,32 +105,29 @@ async fn two_workers_at_one_order_close_it_once() {
         world.start_worker_with(settings.clone()),
         world.start_worker_with(settings),
     ];
-    let foreign = world.amqp_client().await;
-    foreign.publish_due(order.id.as_str().as_bytes()).await;
-    foreign.publish_due(order.id.as_str().as_bytes()).await;
-    eventually("both have loaded it and want to close it", async || {
+
+    let amqp = world.amqp_client().await;
+    amqp.publish_due(order.id.as_str().as_bytes()).await;
+    amqp.publish_due(order.id.as_str().as_bytes()).await;
+    eventually("both workers wait to close the order", async || {
         world.lock_waiter_count().await == 2
     })
     .await;
-    holder.commit().await.unwrap();
+    lock_holder.commit().await.unwrap();
 
-    // On a busy machine the lock lasts longer than one of them waits, and its message goes round once more.
-    let all =
-        |counted: fn(&WorkerCounters) -> u64| workers.iter().map(|worker| counted(&worker.counters())).sum::<u64>();
-    eventually("both are through", async || {
-        all(|counted| counted.closed + counted.unchanged) == 2
+    // Count outcomes, not messages: on a busy machine a lock wait may time out, and the message is retried.
+    eventually("both workers have finished", async || {
+        let [first, second] = workers.each_ref().map(|worker| worker.counters());
+        first.closed + first.unchanged + second.closed + second.unchanged == 2
     })
     .await;
-    let closed = all(|counted| counted.closed);
+
+    let closed: u64 = workers.iter().map(|worker| worker.counters().closed).sum();
     assert_eq!(closed, 1, "one wins, the other finds it closed");
     assert_eq!(world.stock_levels("tea").await, Stock::available(5));
-    assert_eq!(
-        world
-            .query_i64("select count(*) from order_log where to_status = 'closed'")
-            .await,
-        1
-    );
+    assert_eq!(world.query_i64(LOGGED_CLOSES).await, 1);
     world.assert_audit_clean().await;
+
     for worker in workers {
         worker.stop().await;
     }
@@ -136,21 +135,20 @@ async fn two_workers_at_one_order_close_it_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn items_that_change_between_load_and_close_are_released_as_they_are() {
+async fn a_close_releases_the_current_items_if_they_changed_after_the_load() {
     let world = World::new().await;
     world.add_stock("tea", 10).await;
     let order = world.overdue_order("tea").await;
+
     let mut change = world.lock_order(&order.id).await;
     let worker = world.start_worker();
-    world
-        .amqp_client()
-        .await
-        .publish_due(order.id.as_str().as_bytes())
-        .await;
+    let amqp = world.amqp_client().await;
+    amqp.publish_due(order.id.as_str().as_bytes()).await;
     eventually("closing waits for the change", async || {
         world.lock_waiter_count().await == 1
     })
     .await;
+
     for statement in [
         "update order_items set quantity = 3",
         "update inventory set available = available - 2, reserved = reserved + 2",
@@ -158,41 +156,46 @@ async fn items_that_change_between_load_and_close_are_released_as_they_are() {
         sqlx::query(statement).execute(&mut *change).await.unwrap();
     }
     change.commit().await.unwrap();
+
     world.wait_for_status(&order.id, "closed").await;
     assert_eq!(
         world.stock_levels("tea").await,
         Stock::available(10),
-        "all three are back"
+        "all three units are released"
     );
+
     world.assert_audit_clean().await;
     worker.stop().await;
     world.close().await;
 }
 
-/// Whoever waits for a row must hold none that comes later, or two could wait for each other. So a row is held
-/// up, and the later one must still be free.
+/// To avoid deadlocks, a transaction that waits for a row must not have locked a row with a greater key.
+/// The test locks the first row, and checks that the last one stays free while the store waits.
 #[tokio::test(flavor = "multi_thread")]
 async fn rows_are_locked_in_the_order_of_their_keys() {
     let world = World::new().await;
     for sku in ["a", "z"] {
         world.add_stock(sku, 5).await;
     }
-    for held_up in ["orders where id = $1", "inventory where sku_id = $1"] {
+
+    for (table, key) in [("orders", "id"), ("inventory", "sku_id")] {
         let orders = [world.overdue_order("z").await, world.overdue_order("a").await];
-        let (first, last) = match held_up.starts_with("orders") {
-            true => (orders[0].id.to_string(), orders[1].id.to_string()),
-            false => ("a".to_owned(), "z".to_owned()),
+        let [first, last] = match table {
+            "orders" => [orders[0].id.to_string(), orders[1].id.to_string()],
+            _ => ["a".to_owned(), "z".to_owned()],
         };
-        let lock = format!("select 1 from {held_up} for update nowait");
-        let mut holder = sqlx::PgConnection::connect(&world.database_url).await.unwrap();
-        let mut transaction = holder.begin().await.unwrap();
+
+        let lock = format!("select 1 from {table} where {key} = $1 for update nowait");
+        let mut lock_holder = sqlx::PgConnection::connect(&world.database_url).await.unwrap();
+        let mut transaction = lock_holder.begin().await.unwrap();
         sqlx::query(AssertSqlSafe(lock.as_str()))
             .bind(&first)
             .execute(&mut *transaction)
             .await
             .unwrap();
-        // The later first.
-        let closings: Vec<_> = orders
+
+        // Request the closes in descending order of ID.
+        let requests: Vec<_> = orders
             .iter()
             .rev()
             .map(|order| CloseRequest {
@@ -203,18 +206,21 @@ async fn rows_are_locked_in_the_order_of_their_keys() {
                 recheck: None,
             })
             .collect();
+
         let store = world.store();
-        let by = Actor::on_timeout("test");
-        let settling = tokio::spawn(async move { store.settle(&closings, &by, None).await.unwrap().items });
-        eventually("settling waits for the first", async || {
+        let actor = Actor::on_timeout("test");
+        let settling = tokio::spawn(async move { store.settle(&requests, &actor, None).await.unwrap().items });
+        eventually("the store waits for the first row", async || {
             world.lock_waiter_count().await == 1
         })
         .await;
+
         sqlx::query(AssertSqlSafe(lock.as_str()))
             .bind(&last)
             .execute(&world.pool)
             .await
-            .expect("the last is free");
+            .expect("the last row is not locked");
+
         transaction.commit().await.unwrap();
         let settled = settling.await.unwrap();
         assert!(
@@ -222,6 +228,7 @@ async fn rows_are_locked_in_the_order_of_their_keys() {
             "{settled:?}"
         );
     }
+
     world.assert_audit_clean().await;
     world.close().await;
 }

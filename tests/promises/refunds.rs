@@ -1,5 +1,4 @@
-//! Money for an order that is closed already goes back once: whatever is sent twice, in any order, or not at all, and
-//! whoever dies in between.
+//! A payment for a closed order is refunded exactly once, despite crashes and duplicate, reordered or lost messages.
 
 use std::time::Duration;
 
@@ -13,23 +12,29 @@ use store::{Actor, CloseRequest, ItemReply, PaymentOutcome, RefundProgress, Refu
 use tests::{World, eventually, fast_gateway_settings, gateways, simulator};
 use worker::{Gateways, NotificationError, NotificationOutcome, Notifications, PipelineSettings};
 
-/// An order that the shop closed although its trade was open, and whose customer has paid since.
+/// Creates an order, closes it while its trade is still open, and then pays the trade.
+// RENAME: create_order_paid_late
 pub(crate) async fn late_payment(world: &World, simulator: &Simulator, plan: &[(gateway_sim::Call, Mishap)]) -> Order {
     let order = world.order_at_gateway(simulator, plan).await;
-    let (store, closing, by) = (world.store(), [closing(&order)], Actor::on_timeout("test"));
+    let store = world.store();
+    let requests = [closing(&order)];
+    let actor = Actor::on_timeout("test");
+
     loop {
-        match store.settle(&closing, &by, None).await {
-            Err(error) if is_passing(&error) => {}
-            // Others who close at this moment hold the same stock.
+        match store.settle(&requests, &actor, None).await {
+            // A concurrent close has locked the same stock.
             Ok(settled) if settled.items.values().any(|item| matches!(item, ItemReply::Locked(_))) => {}
-            settled => break drop(settled.unwrap()),
+            Ok(_) => break,
+            Err(error) => assert!(is_passing(&error), "{error:?}"),
         }
     }
+
     assert!(simulator.ledger().pay(order.id.as_str()));
     order
 }
 
-/// No fault of the orders: on a busy machine a statement may take too long. The same call again will do.
+/// Returns whether a retry can succeed. On a busy machine, any statement may time out.
+// RENAME: is_transient
 pub(crate) fn is_passing(error: &StoreError) -> bool {
     matches!(
         error,
@@ -37,8 +42,8 @@ pub(crate) fn is_passing(error: &StoreError) -> bool {
     )
 }
 
-/// The payment as the gateway was asked for it.
-fn asked(order: &Order) -> PaymentFacts {
+/// Returns the order's open trade at WeChat Pay.
+fn open_payment(order: &Order) -> PaymentFacts {
     PaymentFacts {
         gateway: "wechat".to_owned(),
         trade_no: order.id.to_string(),
@@ -54,27 +59,33 @@ fn asked(order: &Order) -> PaymentFacts {
     }
 }
 
+// RENAME: close_request
 pub(crate) fn closing(order: &Order) -> CloseRequest {
-    let (id, deadline) = (order.id.clone(), order.deadline);
     CloseRequest {
-        id,
-        deadline,
+        id: order.id.clone(),
+        deadline: order.deadline,
         revision: None,
-        payments: vec![asked(order)],
+        payments: vec![open_payment(order)],
         recheck: None,
     }
 }
 
+// RENAME: set_up
 pub(crate) async fn scene() -> (World, Simulator, Gateways) {
-    let (world, simulator) = (World::new().await, simulator().await);
+    let world = World::new().await;
+    let simulator = simulator().await;
     world.add_stock("tea", 1_000).await;
     let gateways = gateways(&simulator, fast_gateway_settings());
     (world, simulator, gateways)
 }
 
-/// Sends a notification, and again while the database cannot be used, as a gateway does.
-pub(crate) async fn notify(world: &World, gateways: &Gateways, sent: (HeaderMap, Vec<u8>)) -> NotificationOutcome {
-    deliver(&world.notifications(gateways), sent).await
+/// Delivers a WeChat Pay notification. Like a gateway, it retries while the database is unavailable.
+pub(crate) async fn notify(
+    world: &World,
+    gateways: &Gateways,
+    notification: (HeaderMap, Vec<u8>),
+) -> NotificationOutcome {
+    deliver(&world.notifications(gateways), notification).await
 }
 
 pub(crate) async fn deliver(
@@ -84,7 +95,7 @@ pub(crate) async fn deliver(
     loop {
         match notifications.take("wechat", &headers, &body).await {
             Err(NotificationError::Store(error)) if is_passing(&error) => {}
-            taken => return taken.unwrap(),
+            result => return result.unwrap(),
         }
     }
 }
@@ -100,6 +111,7 @@ pub(crate) async fn refund_no(world: &World, id: &OrderId) -> String {
     number.fetch_one(&world.pool).await.unwrap()
 }
 
+// RENAME: wait_for_refund_state
 pub(crate) async fn refund_becomes(world: &World, id: &OrderId, state: &str) {
     eventually(&format!("the refund of {id} is {state}"), async || {
         refund_state(world, id).await == state
@@ -108,106 +120,107 @@ pub(crate) async fn refund_becomes(world: &World, id: &OrderId, state: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn forged_stale_and_foreign_notifications_change_nothing() {
+async fn forged_and_stale_notifications_change_nothing() {
     let (world, simulator, gateways) = scene().await;
     let order = world.order_at_gateway(&simulator, &[]).await;
     assert!(simulator.ledger().pay(order.id.as_str()));
     let (headers, body) = simulator.notification(order.id.as_str());
-    let with = |name: &'static str, value: &str| {
+
+    let headers_with = |name: &'static str, value: &str| {
         let mut headers = headers.clone();
         headers.insert(name, value.parse().unwrap());
         headers
     };
+
     let mut tampered = body.clone();
-    let place = tampered.len() - 3;
-    tampered[place] ^= 1;
+    let index = tampered.len() - 3;
+    tampered[index] ^= 1;
     let signature = headers["wechatpay-signature"].to_str().unwrap();
     let stale = (time::OffsetDateTime::now_utc().unix_timestamp() - 301).to_string();
-    for (what, headers, body) in [
+
+    for (case, headers, body) in [
         ("unsigned", HeaderMap::new(), body.clone()),
         (
             "a probe",
-            with("wechatpay-signature", &format!("WECHATPAY/SIGNTEST/{signature}")),
+            headers_with("wechatpay-signature", &format!("WECHATPAY/SIGNTEST/{signature}")),
             body.clone(),
         ),
-        ("another nonce", with("wechatpay-nonce", "0"), body.clone()),
-        ("stale", with("wechatpay-timestamp", &stale), body.clone()),
-        ("an unknown key", with("wechatpay-serial", "FFFF"), body.clone()),
+        ("another nonce", headers_with("wechatpay-nonce", "0"), body.clone()),
+        ("stale", headers_with("wechatpay-timestamp", &stale), body.clone()),
+        ("an unknown key", headers_with("wechatpay-serial", "FFFF"), body.clone()),
         ("tampered with", headers.clone(), tampered),
     ] {
-        let refused = world.notifications(&gateways).take("wechat", &headers, &body).await;
+        let result = world.notifications(&gateways).take("wechat", &headers, &body).await;
         assert!(
-            matches!(refused, Err(NotificationError::Refused(_))),
-            "{what}: {refused:?}"
+            matches!(result, Err(NotificationError::Refused(_))),
+            "{case}: {result:?}"
         );
-        assert_eq!(world.status(&order.id).await, "pending", "{what}");
+        assert_eq!(world.status(&order.id).await, "pending", "{case}");
     }
-    assert!(
-        world
-            .notifications(&gateways)
-            .take("alipay", &headers, &body)
-            .await
-            .is_err()
-    );
-    // The genuine one, and one about an order that nobody has.
+
+    let notifications = world.notifications(&gateways);
+    let at_wrong_gateway = notifications.take("alipay", &headers, &body).await;
+    assert!(at_wrong_gateway.is_err());
+
+    let genuine = notifications.take("wechat", &headers, &body).await.unwrap();
     assert_eq!(
-        world
-            .notifications(&gateways)
-            .take("wechat", &headers, &body)
-            .await
-            .unwrap(),
+        genuine,
         NotificationOutcome::Credited(order.id.clone(), PaymentOutcome::Paid)
     );
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn payments_with_an_unknown_order_or_a_wrong_amount_are_recorded_once_for_an_operator() {
+    let (world, simulator, gateways) = scene().await;
     simulator.ledger().open("of-another-shop", 5, "CNY");
     simulator.ledger().pay("of-another-shop");
-    // Long enough ago that no commit is to come.
+
+    // The payment is so old that its order cannot be about to commit.
     let long_ago = time::OffsetDateTime::now_utc() - std::time::Duration::from_mins(11);
     simulator.ledger().set_paid_at("of-another-shop", Some(long_ago));
     assert_eq!(
         notify(&world, &gateways, simulator.notification("of-another-shop")).await,
         NotificationOutcome::UnknownOrder
     );
-    // A wrong amount is a matter for a person, and marks nothing as paid.
+
+    // A wrong amount does not mark the order as paid, even if it is reported twice.
     let order = world.order_without_trade("wechat").await;
     simulator.ledger().open(order.id.as_str(), 1, "CNY");
     simulator.ledger().pay(order.id.as_str());
-    let wrong = notify(&world, &gateways, simulator.notification(order.id.as_str())).await;
-    assert!(matches!(wrong, NotificationOutcome::Mismatch(..)), "{wrong:?}");
+    let outcome = notify(&world, &gateways, simulator.notification(order.id.as_str())).await;
+    assert!(matches!(outcome, NotificationOutcome::Mismatch(..)), "{outcome:?}");
     notify(&world, &gateways, simulator.notification(order.id.as_str())).await;
-    let unplaced = "select count(*) from refunds where state = 'needs_person' and amount_minor in (1, 5)";
-    assert_eq!(world.query_i64(unplaced).await, 2, "a person finds both, once");
+
+    let needing_operator = "select count(*) from refunds where state = 'needs_person' and amount_minor in (1, 5)";
+    assert_eq!(world.query_i64(needing_operator).await, 2, "one entry per payment");
     assert_eq!(world.status(&order.id).await, "pending");
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_service_that_speaks_the_signed_contract_notifies_too() {
+async fn a_signed_notification_from_a_payment_service_pays_the_order() {
     let (world, simulator, gateways) = scene().await;
     let order = world.order_at("http", &simulator, &[]).await;
     simulator.ledger().pay(order.id.as_str());
     let (headers, body) = simulator.service_notification(order.id.as_str());
+
     let forged = String::from_utf8(body.clone())
         .unwrap()
         .replace("1999", "1998")
         .into_bytes();
-    assert!(
-        world
-            .notifications(&gateways)
-            .take("http", &headers, &forged)
-            .await
-            .is_err()
-    );
-    let told = world
+    let result = world.notifications(&gateways).take("http", &headers, &forged).await;
+    assert!(result.is_err());
+
+    let outcome = world
         .notifications(&gateways)
         .take("http", &headers, &body)
         .await
         .unwrap();
-    assert_eq!(told, NotificationOutcome::Credited(order.id, PaymentOutcome::Paid));
+    assert_eq!(outcome, NotificationOutcome::Credited(order.id, PaymentOutcome::Paid));
     world.close().await;
 }
 
-/// Whoever dies: the refund was recorded and not requested; requested and the answer lost; answered and not
-/// written down.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_crash_at_any_step_refunds_once() {
     let (world, simulator, gateways) = scene().await;
@@ -216,30 +229,30 @@ async fn a_crash_at_any_step_refunds_once() {
     assert_eq!(
         refund_state(&world, &order.id).await,
         "requested",
-        "on record before anybody is asked"
+        "the refund is recorded before the gateway is called"
     );
 
-    // The gateway has done it, and its answer is lost; then the worker dies as it writes the trouble down.
+    // The gateway accepts the refund, but its response is lost. The worker crashes while recording the failure.
     let gate = world.block_at("update of attempts on refunds").await;
     let first = world.start_worker_with_gateways(gateways.clone(), PipelineSettings::default());
-    eventually("the gateway was asked", async || {
+    eventually("the gateway has received the refund", async || {
         simulator.ledger().refunds().len() == 1
     })
     .await;
-    eventually("the worker writes that down", async || {
+    eventually("the first worker waits to record the failure", async || {
         world.lock_waiter_count().await == 1
     })
     .await;
     first.crash().await;
     gate.open().await;
 
-    // The next one asks for it under the same number; it dies as it writes down that the refund is on its way.
+    // The second worker queries the same refund number, and crashes while recording that it is in progress.
     world
         .execute("drop trigger gate on refunds; drop function pass_gate; update refunds set next_attempt_at = now()")
         .await;
     let gate = world.block_at("update of attempts on refunds").await;
     let second = world.start_worker_with_gateways(gateways.clone(), PipelineSettings::default());
-    eventually("the worker writes that down", async || {
+    eventually("the second worker waits to record the progress", async || {
         world.lock_waiter_count().await == 1
     })
     .await;
@@ -249,47 +262,57 @@ async fn a_crash_at_any_step_refunds_once() {
 
     let third = world.start_worker_with_gateways(gateways, PipelineSettings::default());
     refund_becomes(&world, &order.id, "succeeded").await;
+
     let refunds = simulator.ledger().refunds();
     assert_eq!(refunds.len(), 1, "{refunds:?}");
     assert!(
         refunds.values().all(|refund| refund.requests == 1),
-        "the others found it: {refunds:?}"
+        "the later workers found the existing refund: {refunds:?}"
     );
+
     third.stop().await;
     world.assert_audit_clean().await;
     world.close().await;
 }
 
-/// Its claim holds for two minutes: nobody else would go on before.
+/// The worker's claim lasts two minutes, during which no other worker would continue the refund.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_refund_whose_row_is_locked_for_a_moment_goes_on_at_once() {
+async fn a_briefly_locked_refund_is_retried_immediately() {
     let (world, simulator, gateways) = scene().await;
     let order = late_payment(&world, &simulator, &[]).await;
     notify(&world, &gateways, simulator.notification(order.id.as_str())).await;
+
     let gate = world.block_at("update of attempts on refunds").await;
     let worker = world.start_worker_with_gateways(gateways, PipelineSettings::default());
-    for waiting in [1, 0, 1] {
-        let what = format!("{waiting} wait to write down what the gateway has said");
-        eventually(&what, async || world.lock_waiter_count().await == waiting).await;
+
+    // The worker waits for the lock, times out, and tries again.
+    for waiters in [1, 0, 1] {
+        let description = format!("{waiters} sessions wait to record the gateway's response");
+        eventually(&description, async || world.lock_waiter_count().await == waiters).await;
     }
+
     gate.open().await;
     refund_becomes(&world, &order.id, "succeeded").await;
+
     worker.stop().await;
     world.assert_audit_clean().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_refund_that_has_arrived_is_counted_once_whoever_reports_it() {
+async fn a_completed_refund_is_counted_once_whether_queried_or_notified() {
     let (world, simulator, gateways) = scene().await;
     let order = late_payment(&world, &simulator, &[]).await;
     notify(&world, &gateways, simulator.notification(order.id.as_str())).await;
+
     let worker = world.start_worker_with_gateways(gateways.clone(), PipelineSettings::default());
     let arrived = || gateways.metrics().refunds_arrived.get();
+
     // The refund is recorded a moment before it is counted.
     eventually("the worker counts it", async || arrived() == 1).await;
     worker.stop().await;
-    // As if nobody had asked yet.
+
+    // Reset the refund, so that a notification completes it. A duplicate does not count again.
     world
         .execute("update refunds set state = 'processing', succeeded_at = null")
         .await;
@@ -297,16 +320,14 @@ async fn a_refund_that_has_arrived_is_counted_once_whoever_reports_it() {
         let refund_no = refund_no(&world, &order.id).await;
         let outcome = notify(&world, &gateways, simulator.refund_notification(&refund_no)).await;
         assert_eq!(outcome, NotificationOutcome::Refund);
-        assert_eq!(
-            (refund_state(&world, &order.id).await.as_str(), arrived()),
-            ("succeeded", 2)
-        );
+        assert_eq!(refund_state(&world, &order.id).await, "succeeded");
+        assert_eq!(arrived(), 2);
     }
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_payment_of_an_order_that_was_paid_in_cash_is_for_a_person() {
+async fn a_payment_for_an_order_paid_in_cash_needs_an_operator() {
     let (world, simulator, gateways) = scene().await;
     let order = world
         .order_at_gateway(
@@ -314,16 +335,18 @@ async fn a_payment_of_an_order_that_was_paid_in_cash_is_for_a_person() {
             &[(Query(1), Mishap::PayBefore), (Query(1), Mishap::Slow(1_000))],
         )
         .await;
-    let foreign = world.amqp_client().await;
+
+    let amqp = world.amqp_client().await;
     let worker = world.start_worker_with_gateways(gateways, PipelineSettings::default());
-    foreign.publish_due(order.id.as_str().as_bytes()).await;
-    eventually("the gateway is being asked", async || {
+    amqp.publish_due(order.id.as_str().as_bytes()).await;
+    eventually("the slow query has started", async || {
         simulator
             .ledger()
             .trade(order.id.as_str())
             .is_some_and(|trade| trade.calls[0] == 1)
     })
     .await;
+
     // Meanwhile the customer pays in cash.
     world
         .execute(
@@ -331,53 +354,55 @@ async fn a_payment_of_an_order_that_was_paid_in_cash_is_for_a_person() {
              update inventory set reserved = 0",
         )
         .await;
-    let for_a_person = "select count(*) from refunds where state = 'needs_person' and problem like '%cash%'";
-    eventually("it is among the refunds", async || {
-        world.query_i64(for_a_person).await == 1
+
+    let needing_operator = "select count(*) from refunds where state = 'needs_person' and problem like '%cash%'";
+    eventually("the payment needs an operator", async || {
+        world.query_i64(needing_operator).await == 1
     })
     .await;
     assert_eq!(
         simulator.ledger().refunds().len(),
         0,
-        "which one goes back is for a person to say"
+        "an operator decides which payment to refund"
     );
-    foreign.wait_for_message_count("overdue.v1.parked", 0).await;
+    amqp.wait_for_message_count("overdue.v1.parked", 0).await;
     tokio::time::timeout(Duration::from_secs(60), worker.stop())
         .await
         .unwrap();
     world.close().await;
 }
 
-/// A process that was slow may record its step after another has given the refund to a person.
+/// A slow process may record its retry after another process has handed the refund to an operator.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_refund_that_needs_a_person_is_not_taken_back_by_a_late_step() {
+async fn a_stale_retry_does_not_take_a_refund_back_from_an_operator() {
     let world = World::new().await;
     world
         .execute(
-            "insert into refunds (refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason)
+            "insert into refunds
+                 (refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason)
              values ('overdue-1', 'o-1', 'wechat', 'o-1', 't-1', 1999, 'CNY', 'late')",
         )
         .await;
+
     let refunds = Refunds::new(world.client(1, Purpose::Shop));
-    let record = async |progress: &RefundProgress| {
-        let is_recorded = refunds.record("overdue-1", progress).await.unwrap();
-        (is_recorded, refunds.get("overdue-1").await.unwrap().unwrap().state)
-    };
-    let late = RefundProgress::Again {
+    let state = async || refunds.get("overdue-1").await.unwrap().unwrap().state;
+
+    let handover = RefundProgress::NeedsPerson("gone".to_owned());
+    assert!(refunds.record("overdue-1", &handover).await.unwrap());
+    assert_eq!(state().await, "needs_person");
+
+    let stale_retry = RefundProgress::Again {
         step: RefundStep::Request,
         attempts: 1,
         problem: None,
         wait: Duration::ZERO,
     };
-    assert_eq!(
-        record(&RefundProgress::NeedsPerson("gone".to_owned())).await,
-        (true, "needs_person".to_owned())
-    );
-    assert_eq!(record(&late).await, (false, "needs_person".to_owned()));
-    assert_eq!(
-        record(&RefundProgress::Succeeded(None)).await,
-        (true, "succeeded".to_owned()),
-        "it has arrived"
-    );
+    assert!(!refunds.record("overdue-1", &stale_retry).await.unwrap());
+    assert_eq!(state().await, "needs_person");
+
+    // A success is still recorded.
+    let success = RefundProgress::Succeeded(None);
+    assert!(refunds.record("overdue-1", &success).await.unwrap());
+    assert_eq!(state().await, "succeeded");
     world.close().await;
 }

@@ -12,7 +12,7 @@ use crate::remote_orders::{store, sweeping};
 use crate::returned_money::notify;
 
 /// Creates or replaces an order of the service, with one trade.
-fn place(shop: &ShopService, simulator: &Simulator, id: &str, trade_no: &str, age_s: i64) {
+fn place_order(shop: &ShopService, simulator: &Simulator, id: &str, trade_no: &str, age_s: i64) {
     simulator.ledger().open(trade_no, 1999, "CNY");
     shop.add_order(id, 3600 - age_s);
     shop.change(id, |order| {
@@ -23,7 +23,8 @@ fn place(shop: &ShopService, simulator: &Simulator, id: &str, trade_no: &str, ag
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_from_before_a_pending_order_waits_for_an_operator() {
-    let (world, simulator) = (World::new().await, simulator().await);
+    let world = World::new().await;
+    let simulator = simulator().await;
     world.add_stock("tea", 1).await;
     let order = world.order_at_gateway(&simulator, &[]).await;
     assert!(simulator.ledger().pay(order.id.as_str()));
@@ -34,48 +35,49 @@ async fn a_payment_from_before_a_pending_order_waits_for_an_operator() {
     let outcome = notify(&world, &simulator, &order).await;
     assert!(matches!(outcome, NotificationOutcome::Mismatch(..)), "{outcome:?}");
     let process = world.start_command(fast_gateway_command(&world, &simulator, "relay,worker"));
-    world
-        .amqp_client()
-        .await
-        .publish_due(order.id.as_str().as_bytes())
-        .await;
+    let amqp = world.amqp_client().await;
+    amqp.publish_due(order.id.as_str().as_bytes()).await;
     let parked = "select count(*) from parked where reason = 'payment_mismatch'";
     eventually("the order is parked", async || world.query_i64(parked).await > 0).await;
     assert_eq!(world.status(&order.id).await, "pending");
-    assert_eq!(
-        world
-            .query_i64("select count(*) from refunds where state = 'needs_person'")
-            .await,
-        1
-    );
+    let needing_operator = "select count(*) from refunds where state = 'needs_person'";
+    assert_eq!(world.query_i64(needing_operator).await, 1);
 
     let accepted = world
         .run_cli(&["order", "accept-payment", order.id.as_str(), "--reason", "imported"])
         .await;
     assert_eq!(world.status(&order.id).await, "paid", "{accepted:?}");
     assert!(simulator.ledger().refunds().is_empty());
+
     process.stop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn trades_of_a_replaced_order_are_closed_or_left_to_an_operator() {
-    let (world, simulator, shop) = (World::new().await, simulator().await, ShopService::default());
-    let (gateways, orders) = (gateways(&simulator, fast_gateway_settings()), store(&world, &shop));
+    let world = World::new().await;
+    let simulator = simulator().await;
+    let shop = ShopService::default();
+    let gateways = gateways(&simulator, fast_gateway_settings());
+    let orders = store(&world, &shop);
     world
         .execute("insert into order_book (is_elsewhere) values (true)")
         .await;
+
     let ids = ["1", "2"].map(|id| OrderId::new(id).unwrap());
-    place(&shop, &simulator, "1", "old-unpaid", 100);
-    place(&shop, &simulator, "2", "old-paid", 100);
+    place_order(&shop, &simulator, "1", "old-unpaid", 100);
+    place_order(&shop, &simulator, "2", "old-paid", 100);
     orders.load(&ids, None).await.unwrap();
 
-    place(&shop, &simulator, "1", "new-first", 0);
-    place(&shop, &simulator, "2", "new-second", 0);
+    // The shop reuses both IDs for new orders.
+    place_order(&shop, &simulator, "1", "new-first", 0);
+    place_order(&shop, &simulator, "2", "new-second", 0);
     assert!(simulator.ledger().pay("old-paid"));
-    // The notification is the first to meet the second new order.
+
+    // The notification arrives before Overdue has loaded the order that replaced order 2.
     let client = world.client(2, database::Purpose::Settle);
-    let (trades, refunds) = (Trades::new(client.clone()), Refunds::new(client));
+    let trades = Trades::new(client.clone());
+    let refunds = Refunds::new(client);
     let notifications = Notifications::new(gateways.clone(), SharedStore::new(orders.clone()), trades, refunds);
     let (headers, body) = simulator.notification("old-paid");
     assert!(notifications.take("wechat", &headers, &body).await.is_err());
@@ -104,8 +106,11 @@ async fn trades_of_a_replaced_order_are_closed_or_left_to_an_operator() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_paid_order_without_a_known_transaction_is_not_reopened() {
-    let (world, shop) = (World::new().await, ShopService::default());
-    let (orders, ids) = (store(&world, &shop), [OrderId::new("1").unwrap()]);
+    let world = World::new().await;
+    let shop = ShopService::default();
+    let orders = store(&world, &shop);
+    let ids = [OrderId::new("1").unwrap()];
+
     shop.add_order("1", -1);
     shop.change("1", |order| order.status = "paid".to_owned());
     orders.load(&ids, None).await.unwrap();

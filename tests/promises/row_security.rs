@@ -1,4 +1,4 @@
-//! Row security hides rows without an error. Nothing may be decided from a table that looks emptier than it is.
+//! Row-level security hides rows without an error. Overdue must detect that, and not act on incomplete data.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::rights::DatabaseRoles;
 const COUNT: &str = "select count(*) from payments join orders on id = order_id";
 
 /// Returns the number of rows, or the reason why they cannot be read.
-async fn counted(client: &Client) -> Result<i64, String> {
+async fn count_rows(client: &Client) -> Result<i64, String> {
     let row = client.within(async |client| client.query_one(COUNT, &[]).await).await;
     match row {
         Ok(row) => Ok(row.get(0)),
@@ -21,8 +21,8 @@ async fn counted(client: &Client) -> Result<i64, String> {
     }
 }
 
-/// The same with sqlx, whose first error after a change may be that of PostgreSQL.
-async fn counted_by_sqlx(pool: &SqlxPool) -> Result<i64, String> {
+/// Like `count_rows`. With sqlx, the first error after a policy change may be PostgreSQL's own.
+async fn count_rows_with_sqlx(pool: &SqlxPool) -> Result<i64, String> {
     let mut connection = pool.get().await.map_err(|error| error.to_string())?;
     sqlx::query_scalar(COUNT)
         .fetch_one(&mut *connection)
@@ -30,7 +30,7 @@ async fn counted_by_sqlx(pool: &SqlxPool) -> Result<i64, String> {
         .map_err(|error| error.to_string())
 }
 
-/// Each step takes effect in sessions that are open already.
+/// Each change also applies to sessions that are already open.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_session_sees_all_rows_or_names_the_table_that_hides_them() {
     let world = World::new().await;
@@ -42,6 +42,7 @@ async fn a_session_sees_all_rows_or_names_the_table_that_hides_them() {
             order.id
         ))
         .await;
+
     let roles = DatabaseRoles::create(&world).await;
     let client = roles.client("worker", Purpose::Settle);
     let url = database::DatabaseUrl::parse(&roles.url("worker").as_str().into()).unwrap();
@@ -51,8 +52,10 @@ async fn a_session_sees_all_rows_or_names_the_table_that_hides_them() {
         purpose: Purpose::Relay,
     };
     let pool = SqlxPool::new(&url, &settings).unwrap();
-    assert_eq!((counted(&client).await, counted_by_sqlx(&pool).await), (Ok(1), Ok(1)));
+    assert_eq!(count_rows(&client).await, Ok(1));
+    assert_eq!(count_rows_with_sqlx(&pool).await, Ok(1));
 
+    // Each step is a statement, and the table whose rows are hidden after it.
     let steps = [
         (
             "alter table payments enable row level security",
@@ -85,17 +88,23 @@ async fn a_session_sees_all_rows_or_names_the_table_that_hides_them() {
         ),
         ("alter role USER bypassrls", None),
     ];
+
     let user = DatabaseRoles::login(&world, "worker");
-    for (step, hidden) in steps {
+    for (step, hidden_table) in steps {
         let role = format!("{}_worker", world.vhost);
         world.execute(&step.replace("USER", &user).replace("ROLE", &role)).await;
-        let found = counted(&client).await;
-        let Some(table) = hidden else {
-            assert_eq!(found, Ok(1), "{step}");
-            eventually("sqlx sees the row, too", async || counted_by_sqlx(&pool).await == Ok(1)).await;
+
+        let result = count_rows(&client).await;
+        let Some(table) = hidden_table else {
+            assert_eq!(result, Ok(1), "{step}");
+            eventually("sqlx sees the row, too", async || {
+                count_rows_with_sqlx(&pool).await == Ok(1)
+            })
+            .await;
             continue;
         };
-        let reason = found.expect_err(step);
+
+        let reason = result.expect_err(step);
         assert!(
             reason.contains(&format!("row security hides rows of {table} from the user {user}")),
             "{step}: {reason}"
@@ -104,12 +113,13 @@ async fn a_session_sees_all_rows_or_names_the_table_that_hides_them() {
             reason.contains(&format!("`alter table {table} disable row level security`")),
             "{step}: {reason}"
         );
-        assert!(counted_by_sqlx(&pool).await.is_err(), "{step}");
+        assert!(count_rows_with_sqlx(&pool).await.is_err(), "{step}");
         eventually("sqlx names the table, too", async || {
-            counted_by_sqlx(&pool).await == Err(reason.clone())
+            count_rows_with_sqlx(&pool).await == Err(reason.clone())
         })
         .await;
     }
+
     roles.drop().await;
     world.close().await;
 }
@@ -124,19 +134,20 @@ async fn a_trigger_of_the_shop_may_write_to_a_table_with_policies() {
         .execute(&format!(
             "create table notes (order_id text); alter table notes enable row level security;
              create policy anybody on notes for insert with check (true); grant insert on notes to {};
-             create function note() returns trigger language plpgsql as $$ begin insert into notes values (new.id); return null; end $$;
+             create function note() returns trigger language plpgsql
+                 as $$ begin insert into notes values (new.id); return null; end $$;
              create trigger note after update on orders for each row execute function note()",
             DatabaseRoles::login(&world, "worker")
         ))
         .await;
+
     let process = roles.start("worker", &["run", "--only", "worker"]);
-    world
-        .amqp_client()
-        .await
-        .publish_due(order.id.as_str().as_bytes())
-        .await;
+    let amqp = world.amqp_client().await;
+    amqp.publish_due(order.id.as_str().as_bytes()).await;
+
     world.wait_for_status(&order.id, "closed").await;
     assert_eq!(world.query_i64("select count(*) from notes").await, 1);
+
     process.kill().await;
     roles.drop().await;
     world.close().await;
@@ -146,35 +157,37 @@ async fn a_trigger_of_the_shop_may_write_to_a_table_with_policies() {
 async fn orders_wait_while_a_table_hides_rows_and_close_afterwards() {
     let world = World::new().await;
     world.add_stock("tea", 10).await;
-    let (first, second) = (world.overdue_order("tea").await, world.overdue_order("tea").await);
+    let first = world.overdue_order("tea").await;
+    let second = world.overdue_order("tea").await;
     let roles = DatabaseRoles::create(&world).await;
-    let (foreign, only) = (
-        world.amqp_client().await,
-        ["run", "--only", "worker", "--listen", "127.0.0.1:0"],
-    );
-    let process = roles.start("worker", &only);
-    foreign.publish_due(first.id.as_str().as_bytes()).await;
+    let amqp = world.amqp_client().await;
+
+    let process = roles.start("worker", &["run", "--only", "worker", "--listen", "127.0.0.1:0"]);
+    amqp.publish_due(first.id.as_str().as_bytes()).await;
     world.wait_for_status(&first.id, "closed").await;
 
     world.execute("alter table payments enable row level security").await;
-    foreign.publish_due(second.id.as_str().as_bytes()).await;
-    let hidden = "row security hides rows of public.payments from the user";
-    process.wait_for_log(hidden).await;
+    amqp.publish_due(second.id.as_str().as_bytes()).await;
+    let message = "row security hides rows of public.payments from the user";
+    process.wait_for_log(message).await;
+
     let ready = reqwest::get(format!("{}/readyz", process.http_base().await))
         .await
         .unwrap();
     assert_eq!(ready.status().as_u16(), 503);
-    assert!(ready.text().await.unwrap().contains(hidden));
-    let mut another = roles.start("worker", &["run", "--only", "sweep"]);
-    assert_eq!(another.wait_for_exit().await.code(), Some(3));
-    assert!(another.log_text().contains(hidden), "{}", another.log_text());
+    assert!(ready.text().await.unwrap().contains(message));
+
+    let mut new_process = roles.start("worker", &["run", "--only", "sweep"]);
+    assert_eq!(new_process.wait_for_exit().await.code(), Some(3));
+    assert!(new_process.log_text().contains(message), "{}", new_process.log_text());
+
     let mut command = doctor(&world);
     command.env("OVERDUE_DATABASE_URL", roles.url("worker"));
     let found = findings(command).await;
     assert!(
         found
             .iter()
-            .any(|(object, problem)| object == "row security" && problem.contains(hidden)),
+            .any(|(object, problem)| object == "row security" && problem.contains(message)),
         "{found:?}"
     );
     assert_eq!(world.status(&second.id).await, "pending");
@@ -182,6 +195,7 @@ async fn orders_wait_while_a_table_hides_rows_and_close_afterwards() {
     world.execute("alter table payments disable row level security").await;
     world.wait_for_status(&second.id, "closed").await;
     assert_eq!(world.query_i64("select count(*) from parked").await, 0);
+
     process.kill().await;
     roles.drop().await;
     world.assert_audit_clean().await;

@@ -1,26 +1,32 @@
-//! Timers for services in any language: over HTTP, over RabbitMQ, from a shell; swept, shown, and deleted in the end.
+//! Overdue as a timer service: the HTTP API, commands over RabbitMQ, and the sweep of timers.
 
 use std::time::Duration;
 
-use database::Purpose;
 use lapin::BasicProperties;
 use order::TimerState;
 use outbox::{Timer, TimerDue, arm_timer, timer};
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
-use store::Timers;
-use tests::{World, eventually};
-use tokio_util::sync::CancellationToken;
-use worker::{Gateways, OutcomeKind, SharedTimers, Sweep, SweepSettings};
+use tests::{AmqpClient, World, eventually};
+use worker::{Gateways, OutcomeKind};
 
 use crate::api::{Server, problem};
+use crate::sweep::{AT_ONCE, Sweeping};
 
+// RENAME: FAR_FUTURE
+pub(crate) const AT: &str = "2100-01-01T00:00:00Z";
+
+const RECEIPT: &str = "/timers/receipt/842317";
+const SMS: &str = "/timers/sms/842317";
+
+// RENAME: find_timer
 pub(crate) async fn look(world: &World, name: &str) -> Option<Timer> {
     timer(&mut *world.connection().await, &name.parse().unwrap())
         .await
         .unwrap()
 }
 
+// RENAME: wait_for_timer_state
 pub(crate) async fn becomes(world: &World, name: &str, state: TimerState) {
     eventually(&format!("{name} is {state}"), async || {
         look(world, name).await.is_some_and(|timer| timer.state == state)
@@ -28,96 +34,104 @@ pub(crate) async fn becomes(world: &World, name: &str, state: TimerState) {
     .await;
 }
 
-pub(crate) const AT: &str = "2100-01-01T00:00:00Z";
+async fn put(server: &Server, path: &str, headers: &[(&str, &str)], body: Value) -> (StatusCode, Value) {
+    server.send(Method::PUT, path, headers, Some(body)).await
+}
+
+async fn fire(server: &Server, path: &str) -> (StatusCode, Value) {
+    server.send(Method::POST, &format!("{path}/fire"), &[], None).await
+}
+
+async fn cancel(server: &Server, path: &str, headers: &[(&str, &str)]) -> (StatusCode, Value) {
+    server.send(Method::DELETE, path, headers, None).await
+}
+
+async fn publish_command(amqp: &AmqpClient, command: &Value) {
+    let body = command.to_string();
+    amqp.publish("overdue.commands", "", body.as_bytes(), BasicProperties::default())
+        .await;
+}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn timers_are_armed_moved_fired_and_cancelled_over_http() {
     let world = World::new().await;
     let server = Server::start(&world, &[]).await;
-    let put = async |path: &str, headers: &[(&str, &str)], body: Value| {
-        server.send(Method::PUT, path, headers, Some(body)).await
-    };
-    let path = "/timers/receipt/842317";
-    let (status, view) = put(path, &[], json!({ "due_at": AT, "data": { "to": ["a", 1.0] } })).await;
-    assert_eq!(
-        (status, &view["state"], &view["revision"]),
-        (StatusCode::CREATED, &json!("armed"), &json!(1))
-    );
-    assert_eq!(
-        (&view["due_at"], &view["data"]),
-        (&json!(AT), &json!({ "to": ["a", 1.0] }))
-    );
-    let (status, again) = put(path, &[], json!({ "due_at": AT, "data": { "to": ["a", 1.0] } })).await;
-    assert_eq!((status, again), (StatusCode::OK, view));
-    // Only what the client has seen.
-    let there = put(path, &[("If-None-Match", "*")], json!({ "after_s": 1 })).await;
-    problem(&there, 412, "precondition-failed");
-    let other = put(path, &[("If-Match", "\"7\"")], json!({ "after_s": 1 })).await;
-    problem(&other, 412, "precondition-failed");
-    let (status, moved) = put(path, &[("If-Match", "\"1\"")], json!({ "after_s": 3600 })).await;
-    assert_eq!(
-        (status, &moved["revision"], &moved["data"]),
-        (StatusCode::OK, &json!(2), &Value::Null)
-    );
-    problem(
-        &put("/timers/receipt/none", &[("If-Match", "*")], json!({ "after_s": 1 })).await,
-        412,
-        "precondition-failed",
-    );
-    assert_eq!(server.get(path).await.1, moved);
-    assert_eq!(
-        server
-            .send(Method::GET, path, &[("If-None-Match", "\"2\"")], None)
-            .await
-            .0,
-        StatusCode::NOT_MODIFIED
-    );
 
-    let (status, fired) = server.send(Method::POST, &format!("{path}/fire"), &[], None).await;
-    assert_eq!((status, &fired["state"]), (StatusCode::OK, &json!("fired")));
-    assert_eq!(
-        server
-            .send(Method::GET, path, &[("If-None-Match", "\"2\"")], None)
-            .await
-            .0,
-        StatusCode::OK
-    );
-    let again = server.send(Method::POST, &format!("{path}/fire"), &[], None).await;
-    assert_eq!(again, (StatusCode::OK, fired), "it has fired");
-    assert_eq!(
-        world
-            .query_i64("select sum(events) from outbox where event is not null")
-            .await,
-        1
-    );
-    problem(
-        &server.send(Method::DELETE, path, &[], None).await,
-        409,
-        "timer-not-armed",
-    );
+    assert_arming_is_idempotent(&server).await;
+    assert_moving_checks_preconditions(&server).await;
+    assert_firing_publishes_one_event(&world, &server).await;
+    assert_cancelling_is_idempotent(&server).await;
+    assert_list_is_filtered(&server).await;
 
-    assert_eq!(
-        put("/timers/sms/842317", &[], json!({ "due_at": AT })).await.0,
-        StatusCode::CREATED
-    );
-    problem(
-        &server
-            .send(Method::DELETE, "/timers/sms/842317", &[("If-Match", "\"9\"")], None)
-            .await,
-        412,
-        "precondition-failed",
-    );
-    for _ in 0..2 {
-        let (status, cancelled) = server
-            .send(Method::DELETE, "/timers/sms/842317", &[("If-Match", "\"1\"")], None)
-            .await;
-        assert_eq!((status, &cancelled["state"]), (StatusCode::OK, &json!("cancelled")));
+    server.process.kill().await;
+    world.close().await;
+}
+
+async fn assert_arming_is_idempotent(server: &Server) {
+    let request = json!({ "due_at": AT, "data": { "to": ["a", 1.0] } });
+
+    let (status, created) = put(server, RECEIPT, &[], request.clone()).await;
+    assert_eq!(status, StatusCode::CREATED);
+    assert_eq!(created["state"], "armed");
+    assert_eq!(created["revision"], 1);
+    assert_eq!(created["due_at"], AT);
+    assert_eq!(created["data"], request["data"]);
+
+    assert_eq!(put(server, RECEIPT, &[], request).await, (StatusCode::OK, created));
+}
+
+async fn assert_moving_checks_preconditions(server: &Server) {
+    for (path, precondition) in [
+        (RECEIPT, ("If-None-Match", "*")),
+        (RECEIPT, ("If-Match", "\"7\"")),
+        ("/timers/receipt/none", ("If-Match", "*")),
+    ] {
+        let response = put(server, path, &[precondition], json!({ "after_s": 1 })).await;
+        problem(&response, 412, "precondition-failed");
     }
-    problem(
-        &server.send(Method::POST, "/timers/sms/842317/fire", &[], None).await,
-        409,
-        "timer-not-armed",
-    );
+
+    let (status, moved) = put(server, RECEIPT, &[("If-Match", "\"1\"")], json!({ "after_s": 3600 })).await;
+    assert_eq!(status, StatusCode::OK);
+    assert_eq!(moved["revision"], 2);
+    assert_eq!(moved["data"], Value::Null);
+    assert_eq!(server.get(RECEIPT).await.1, moved);
+}
+
+async fn assert_firing_publishes_one_event(world: &World, server: &Server) {
+    let if_changed = [("If-None-Match", "\"2\"")];
+    let (status, _) = server.send(Method::GET, RECEIPT, &if_changed, None).await;
+    assert_eq!(status, StatusCode::NOT_MODIFIED);
+
+    let (status, fired) = fire(server, RECEIPT).await;
+    assert_eq!(status, StatusCode::OK);
+    assert_eq!(fired["state"], "fired");
+
+    let (status, _) = server.send(Method::GET, RECEIPT, &if_changed, None).await;
+    assert_eq!(status, StatusCode::OK);
+
+    // Firing again changes nothing, and it is too late to cancel.
+    assert_eq!(fire(server, RECEIPT).await, (StatusCode::OK, fired));
+    let events = "select sum(events) from outbox where event is not null";
+    assert_eq!(world.query_i64(events).await, 1);
+    problem(&cancel(server, RECEIPT, &[]).await, 409, "timer-not-armed");
+}
+
+async fn assert_cancelling_is_idempotent(server: &Server) {
+    let (status, _) = put(server, SMS, &[], json!({ "due_at": AT })).await;
+    assert_eq!(status, StatusCode::CREATED);
+
+    let wrong_revision = cancel(server, SMS, &[("If-Match", "\"9\"")]).await;
+    problem(&wrong_revision, 412, "precondition-failed");
+
+    for _ in 0..2 {
+        let (status, cancelled) = cancel(server, SMS, &[("If-Match", "\"1\"")]).await;
+        assert_eq!(status, StatusCode::OK);
+        assert_eq!(cancelled["state"], "cancelled");
+    }
+    problem(&fire(server, SMS).await, 409, "timer-not-armed");
+}
+
+async fn assert_list_is_filtered(server: &Server) {
     let list = server.get("/timers?subject=842317").await.1;
     let kinds: Vec<&Value> = list["timers"]
         .as_array()
@@ -126,8 +140,10 @@ async fn timers_are_armed_moved_fired_and_cancelled_over_http() {
         .map(|timer| &timer["kind"])
         .collect();
     assert_eq!(kinds, ["receipt", "sms"]);
+
     let fired = server.get("/timers?subject=842317&state=fired").await.1;
     assert_eq!(fired["timers"].as_array().unwrap().len(), 1);
+
     for query in [
         "subject=nobody&kind=sms",
         "subject=842317%00",
@@ -139,25 +155,23 @@ async fn timers_are_armed_moved_fired_and_cancelled_over_http() {
             "{query}"
         );
     }
-    server.process.kill().await;
-    world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_no_timer_is_refused_with_what_to_do() {
+async fn invalid_timer_requests_are_rejected_with_a_specific_problem() {
     let world = World::new().await;
     let server = Server::start(&world, &[("OVERDUE_TIMER_KINDS", "receipt,sms")]).await;
-    let put = async |path: &str, body: Value| server.send(Method::PUT, path, &[], Some(body)).await;
-    let body = || json!({ "after_s": 60 });
+
     for (path, name) in [
         ("/timers/Receipt/1", "illegal-timer"),
         ("/timers/payment/1", "illegal-timer"),
         ("/timers/receipt/a%09b", "illegal-timer"),
         ("/timers/recipt/1", "unexpected-timer"),
     ] {
-        problem(&put(path, body()).await, 422, name);
+        problem(&put(&server, path, &[], json!({ "after_s": 60 })).await, 422, name);
     }
-    for (wanted, status, name) in [
+
+    for (body, status, name) in [
         (json!({}), 422, "invalid-request"),
         (json!({ "due_at": AT, "after_s": 1 }), 422, "invalid-request"),
         (json!({ "due_at": "tomorrow" }), 422, "invalid-request"),
@@ -174,126 +188,103 @@ async fn what_is_no_timer_is_refused_with_what_to_do() {
         (json!({ "after_s": "1" }), 400, "malformed-body"),
         (json!({ "after": 1 }), 400, "malformed-body"),
     ] {
-        problem(&put("/timers/receipt/1", wanted).await, status, name);
+        problem(&put(&server, "/timers/receipt/1", &[], body).await, status, name);
     }
+
     problem(&server.get("/timers/receipt/1").await, 404, "unknown-timer");
-    problem(
-        &server.send(Method::DELETE, "/timers/receipt/1", &[], None).await,
-        404,
-        "unknown-timer",
-    );
-    problem(
-        &server.send(Method::POST, "/timers/receipt/1/fire", &[], None).await,
-        404,
-        "unknown-timer",
-    );
+    problem(&cancel(&server, "/timers/receipt/1", &[]).await, 404, "unknown-timer");
+    problem(&fire(&server, "/timers/receipt/1").await, 404, "unknown-timer");
+
     for query in ["/timers", "/timers?subject=1&state=gone", "/timers?subject=1&limit=9"] {
         problem(&server.get(query).await, 422, "invalid-request");
     }
     assert_eq!(world.query_i64("select count(*) from timers").await, 0);
-    // In the past: at once.
-    assert_eq!(
-        put("/timers/receipt/2", json!({ "due_at": "2000-01-01T00:00:00Z" }))
-            .await
-            .0,
-        StatusCode::CREATED
-    );
+
+    // A time in the past is valid: the timer is due immediately.
+    let in_the_past = json!({ "due_at": "2000-01-01T00:00:00Z" });
+    let (status, _) = put(&server, "/timers/receipt/2", &[], in_the_past).await;
+    assert_eq!(status, StatusCode::CREATED);
+
     server.process.kill().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_command_about_a_timer_that_is_held_holds_up_no_other() {
+async fn a_command_for_a_locked_timer_does_not_delay_other_commands() {
     let world = World::new().await;
-    let foreign = world.amqp_client().await;
-    let armed = TimerDue::After(Duration::from_secs(3600));
+    let amqp = world.amqp_client().await;
+    let due = TimerDue::After(Duration::from_secs(3600));
     let mut connection = world.connection().await;
-    arm_timer(&mut connection, &"held:1".parse().unwrap(), armed, None)
+    arm_timer(&mut connection, &"locked:1".parse().unwrap(), due, None)
         .await
         .unwrap();
+
     let mut transaction = sqlx::Connection::begin(&mut *connection).await.unwrap();
     sqlx::query("select from timers for update")
         .execute(&mut *transaction)
         .await
         .unwrap();
+
     let worker = world.start(&["run", "--only", "worker"]);
-    let both = json!({ "v": 1, "cancel": [{ "kind": "held", "subject": "1" }], "arm": [{ "kind": "free", "subject": "1", "due": AT }] });
-    foreign
-        .publish(
-            "overdue.commands",
-            "",
-            both.to_string().as_bytes(),
-            BasicProperties::default(),
-        )
-        .await;
+    let both = json!({
+        "v": 1,
+        "cancel": [{ "kind": "locked", "subject": "1" }],
+        "arm": [{ "kind": "free", "subject": "1", "due": AT }],
+    });
+    publish_command(&amqp, &both).await;
     becomes(&world, "free:1", TimerState::Armed).await;
+
     let free = json!({ "v": 1, "cancel": [{ "kind": "free", "subject": "1" }] });
-    foreign
-        .publish(
-            "overdue.commands",
-            "",
-            free.to_string().as_bytes(),
-            BasicProperties::default(),
-        )
-        .await;
+    publish_command(&amqp, &free).await;
     becomes(&world, "free:1", TimerState::Cancelled).await;
-    assert_eq!(look(&world, "held:1").await.unwrap().state, TimerState::Armed);
+    assert_eq!(look(&world, "locked:1").await.unwrap().state, TimerState::Armed);
+
     transaction.rollback().await.unwrap();
-    becomes(&world, "held:1", TimerState::Cancelled).await;
+    becomes(&world, "locked:1", TimerState::Cancelled).await;
     assert_eq!(world.query_i64("select count(*) from parked").await, 0);
+
     worker.kill().await;
     drop(connection);
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_sweep_fires_what_no_message_brings_and_deletes_what_ended_long_ago() {
+async fn the_sweep_fires_timers_without_a_message_and_deletes_old_ones() {
     let world = World::new().await;
-    // More of one instant than a page holds, and no message of any.
+
+    // 400 timers are overdue (250 at one instant, which spans pages), one is not yet due, and 3,000 ended a day ago.
     world
         .execute(
             "insert into timers (kind, subject, due_at)
-             select 'sms', 's-' || n, case when n <= 250 then now() - interval '1 hour' else now() - n * interval '1 s' end
+             select 'sms', 's-' || n,
+                    case when n <= 250 then now() - interval '1 hour' else now() - n * interval '1 s' end
              from generate_series(1, 400) n;
              insert into timers (kind, subject, due_at) values ('sms', 'later', now() + interval '1 hour');
              insert into timers (kind, subject, due_at, state, changed_at, fired_at)
-             select 'old', state || n, now() - interval '2 days', state, now() - interval '1 day', case state when 'fired' then now() end
+             select 'old', state || n, now() - interval '2 days', state, now() - interval '1 day',
+                    case state when 'fired' then now() end
              from generate_series(1, 1500) n, (values ('fired'), ('cancelled')) s (state);
              truncate outbox",
         )
         .await;
-    let gateways = Gateways::none();
-    let (client, shutdown) = (world.client(2, Purpose::Settle), CancellationToken::new());
-    let timers = SharedTimers::new(Timers::new(client.clone()), None, gateways.metrics(), shutdown.clone());
-    let settings = SweepSettings {
-        every: Duration::from_millis(50),
-        grace: Duration::ZERO,
-        page_orders: 100,
-        keep_timers: Duration::from_hours(1),
-    };
-    let store = worker::SharedStore::new(world.store());
-    let sweep = tokio::spawn(Sweep::new(store, timers, client, &gateways, settings, shutdown.clone()).run());
-    let left = "select count(*) from timers where state = 'armed'";
-    eventually("all are fired but one", async || world.query_i64(left).await == 1).await;
-    eventually("the old are deleted", async || {
+
+    let sweep = Sweeping::start(&world, Gateways::none(), AT_ONCE);
+    let armed = "select count(*) from timers where state = 'armed'";
+    eventually("the overdue timers fire", async || world.query_i64(armed).await == 1).await;
+    eventually("the old timers are deleted", async || {
         world.query_i64("select count(*) from timers").await == 401
     })
     .await;
-    let metrics = gateways.metrics();
+
+    let metrics = &sweep.metrics;
     eventually("they are counted", async || metrics.timers_rescued.get() == 400).await;
-    assert_eq!(
-        (metrics.timers(OutcomeKind::Fired), metrics.sweep_stuck_timers.get()),
-        (400, 0)
-    );
-    let different = "select count(distinct e->>'id') from outbox, json_array_elements(data) e";
-    assert_eq!(
-        (
-            world.query_i64("select sum(events) from outbox").await,
-            world.query_i64(different).await
-        ),
-        (400, 400)
-    );
-    shutdown.cancel();
-    sweep.await.unwrap();
+    assert_eq!(metrics.timers(OutcomeKind::Fired), 400);
+    assert_eq!(metrics.sweep_stuck_timers.get(), 0);
+
+    let distinct_events = "select count(distinct e->>'id') from outbox, json_array_elements(data) e";
+    assert_eq!(world.query_i64("select sum(events) from outbox").await, 400);
+    assert_eq!(world.query_i64(distinct_events).await, 400);
+
+    sweep.stop().await;
     world.close().await;
 }

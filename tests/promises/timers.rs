@@ -1,14 +1,15 @@
-//! Timers: armed in the transaction of their owner, moved, cancelled, fired once in effect, whatever comes in between.
+//! Timers are armed, moved and cancelled in the caller's transaction, and fire at most once per revision.
 
-use std::collections::HashSet;
+mod races;
+
 use std::time::Duration;
 
 use database::Purpose;
 use lapin::BasicProperties;
 use order::{Deadline, TimerId, TimerState};
 use outbox::{Timer, TimerDue, arm_timer, cancel_timer, timer};
-use serde_json::{Value, json};
-use store::{FireRequest, Timers};
+use serde_json::Value;
+use store::{FireRequest, ItemReply, Timers};
 use tests::{AmqpClient, Roles, World, eventually};
 use time::OffsetDateTime;
 use worker::OutcomeKind;
@@ -17,20 +18,24 @@ use crate::events::{assert_message, document};
 
 const SUBSCRIBER: &str = "timers";
 
+// RENAME: timer_id
 pub(crate) fn id(name: &str) -> TimerId {
     name.parse().unwrap()
 }
 
+// RENAME: arm_after
 pub(crate) async fn arm(world: &World, name: &str, after: Duration) {
     arm_timer(&mut *world.connection().await, &id(name), TimerDue::After(after), None)
         .await
         .unwrap();
 }
 
+// RENAME: load_timer
 pub(crate) async fn look(world: &World, name: &str) -> Timer {
     timer(&mut *world.connection().await, &id(name)).await.unwrap().unwrap()
 }
 
+// RENAME: wait_until_fired
 pub(crate) async fn fires(world: &World, name: &str) -> Timer {
     eventually(&format!("{name} fires"), async || {
         look(world, name).await.state == TimerState::Fired
@@ -39,60 +44,73 @@ pub(crate) async fn fires(world: &World, name: &str) -> Timer {
     look(world, name).await
 }
 
-const WAITING: &str =
-    "select count(*) from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'";
-
+// RENAME: outbox_count
 pub(crate) async fn outbox(world: &World) -> i64 {
     world.query_i64("select count(*) from outbox").await
 }
 
-/// The IDs of events in the outbox, in their order.
-async fn event_ids(world: &World) -> Vec<String> {
-    let ids = "select e->>'id' from outbox, json_array_elements(data) e where event = 'batch' order by outbox.id";
-    sqlx::query_scalar(ids)
-        .fetch_all(&mut *world.connection().await)
-        .await
-        .unwrap()
+/// Loads a timer as the worker does, and returns the request that would fire it in its current state.
+async fn load_fire_request(timers: &Timers, name: &str) -> FireRequest {
+    let loaded = timers.load(&[id(name)]).await.unwrap();
+    let ItemReply::Done(facts) = loaded.items[&id(name)] else {
+        panic!("{name} cannot be loaded")
+    };
+
+    FireRequest {
+        id: id(name),
+        due: facts.due,
+        revision: facts.revision,
+    }
 }
 
-/// A subscriber of all events of timers.
+/// Returns a client that subscribes to all timer events.
+// RENAME: subscribe_to_timers
 pub(crate) async fn listening(world: &World) -> AmqpClient {
-    let foreign = world.amqp_client().await;
-    foreign.subscribe(SUBSCRIBER, "timer.*").await;
-    foreign
+    let amqp = world.amqp_client().await;
+    amqp.subscribe(SUBSCRIBER, "timer.*").await;
+    amqp
 }
 
-/// The next events.
-pub(crate) async fn events(foreign: &AmqpClient, count: usize) -> Vec<Value> {
-    let messages = foreign.take(SUBSCRIBER, count).await;
+/// Takes the next `count` timer events.
+// RENAME: take_timer_events
+pub(crate) async fn events(amqp: &AmqpClient, count: usize) -> Vec<Value> {
+    let messages = amqp.take(SUBSCRIBER, count).await;
     messages
         .iter()
         .map(|message| serde_json::from_slice(&message.body).unwrap())
         .collect()
 }
 
-pub(crate) struct Working(Roles, Roles);
-
-pub(crate) fn working(world: &World) -> Working {
-    Working(world.start_relay(), world.start_worker())
+pub(crate) struct RelayAndWorker {
+    relay: Roles,
+    worker: Roles,
 }
 
-impl Working {
+// RENAME: start_relay_and_worker
+pub(crate) fn working(world: &World) -> RelayAndWorker {
+    RelayAndWorker {
+        relay: world.start_relay(),
+        worker: world.start_worker(),
+    }
+}
+
+impl RelayAndWorker {
     pub(crate) fn timers(&self, kind: OutcomeKind) -> u64 {
-        self.1.timers(kind)
+        self.worker.timers(kind)
     }
 
     pub(crate) async fn stop(self) {
-        self.0.stop().await;
-        self.1.stop().await;
+        self.relay.stop().await;
+        self.worker.stop().await;
     }
 }
 
 #[tokio::test]
-async fn a_timer_fires_when_it_is_due_and_tells_of_it_once() {
+async fn a_due_timer_fires_and_publishes_one_event() {
     let world = World::new().await;
-    let foreign = listening(&world).await;
-    let working = working(&world);
+    let amqp = listening(&world).await;
+    let roles = working(&world);
+
     let data = r#"{"to":"+31 6","text":"two \u0000 and €"}"#;
     let due = Deadline::at(OffsetDateTime::now_utc() + Duration::from_millis(1_500));
     let mut connection = world.connection().await;
@@ -100,59 +118,72 @@ async fn a_timer_fires_when_it_is_due_and_tells_of_it_once() {
         .await
         .unwrap();
     assert_eq!(revision, 1);
+
     let fired = fires(&world, "sms:842317").await;
-    assert!(fired.fired_at.unwrap() >= due.instant(), "not before its time");
-    let [event] = &events(&foreign, 1).await[..] else {
+    assert!(fired.fired_at.unwrap() >= due.instant(), "the timer fired early");
+
+    let [event] = &events(&amqp, 1).await[..] else {
         panic!("one event")
     };
     assert_message(&document(), "TimerFired", "payload", event);
-    assert_eq!(
-        (&event["type"], &event["id"], &event["subject"]),
-        (&json!("timer.sms"), &json!("timer:sms:842317:1"), &json!("842317"))
-    );
-    let told = &event["data"];
-    assert_eq!(
-        (&told["kind"], &told["subject"], &told["revision"]),
-        (&json!("sms"), &json!("842317"), &json!(1))
-    );
-    assert_eq!(told["data"], serde_json::from_str::<Value>(data).unwrap());
+    assert_eq!(event["type"], "timer.sms");
+    assert_eq!(event["id"], "timer:sms:842317:1");
+    assert_eq!(event["subject"], "842317");
+
+    let payload = &event["data"];
+    assert_eq!(payload["kind"], "sms");
+    assert_eq!(payload["subject"], "842317");
+    assert_eq!(payload["revision"], 1);
+    assert_eq!(payload["data"], serde_json::from_str::<Value>(data).unwrap());
     assert_eq!(
         event["time"],
         Value::from(Deadline::at(fired.fired_at.unwrap()).to_string())
     );
-    // Many messages of it change nothing.
+
+    // Duplicate timeouts change nothing.
     for _ in 0..10 {
-        foreign
-            .publish("overdue.lanes", "now.timer", b"sms:842317", BasicProperties::default())
+        amqp.publish("overdue.lanes", "now.timer", b"sms:842317", BasicProperties::default())
             .await;
     }
-    eventually("the duplicates are looked at", async || {
-        working.1.counters().messages == 11
+    eventually("the original and its duplicates are processed", async || {
+        roles.worker.counters().messages == 11
     })
     .await;
-    assert!(working.timers(OutcomeKind::Unchanged) > 0);
-    assert_eq!((working.timers(OutcomeKind::Fired), outbox(&world).await), (1, 0));
-    working.stop().await;
+    assert!(roles.timers(OutcomeKind::Unchanged) > 0);
+    assert_eq!(roles.timers(OutcomeKind::Fired), 1);
+    assert_eq!(outbox(&world).await, 0);
+
+    roles.stop().await;
     drop(connection);
-    // What travels is as the document says, too.
+    world.close().await;
+}
+
+#[tokio::test]
+async fn the_timeout_message_of_a_timer_matches_its_documented_schema() {
+    let world = World::new().await;
+    let amqp = world.amqp_client().await;
     let relay = world.start_relay();
+
     arm(&world, "sms:1", Duration::from_secs(1800)).await;
-    foreign.wait_for_message_count("overdue.v1.delay.30m", 1).await;
-    let timeout = foreign.take("overdue.v1.delay.30m", 1).await.remove(0);
+    amqp.wait_for_message_count("overdue.v1.delay.30m", 1).await;
+
+    let timeout = amqp.take("overdue.v1.delay.30m", 1).await.remove(0);
     assert_message(
         &document(),
         "TimerTimeout",
         "payload",
         &serde_json::from_slice(&timeout.body).unwrap(),
     );
+
     relay.stop().await;
     world.close().await;
 }
 
 #[tokio::test]
-async fn a_timer_exists_exactly_if_its_transaction_commits() {
+async fn a_timer_exists_only_if_its_transaction_commits() {
     let world = World::new().await;
     let mut connection = world.connection().await;
+
     let mut transaction = sqlx::Connection::begin(&mut *connection).await.unwrap();
     arm_timer(
         &mut transaction,
@@ -163,13 +194,9 @@ async fn a_timer_exists_exactly_if_its_transaction_commits() {
     .await
     .unwrap();
     transaction.rollback().await.unwrap();
-    assert_eq!(
-        (
-            timer(&mut connection, &id("receipt:1")).await.unwrap(),
-            outbox(&world).await
-        ),
-        (None, 0)
-    );
+    assert_eq!(timer(&mut connection, &id("receipt:1")).await.unwrap(), None);
+    assert_eq!(outbox(&world).await, 0);
+
     drop(connection);
     arm(&world, "receipt:1", Duration::from_secs(3600)).await;
     assert_eq!(outbox(&world).await, 1);
@@ -177,231 +204,67 @@ async fn a_timer_exists_exactly_if_its_transaction_commits() {
 }
 
 #[tokio::test]
-async fn the_last_call_wins_and_the_same_call_changes_nothing() {
+async fn the_last_arm_call_wins_and_a_repeated_call_changes_nothing() {
     let world = World::new().await;
     let mut connection = world.connection().await;
-    let at = |in_s| {
-        TimerDue::At(Deadline::at(
-            OffsetDateTime::UNIX_EPOCH + Duration::from_secs(2_000_000_000 + in_s),
-        ))
+    let arm_at = async |offset_s: u64, data: Option<&str>| {
+        let instant = OffsetDateTime::UNIX_EPOCH + Duration::from_secs(2_000_000_000 + offset_s);
+        let due = TimerDue::At(Deadline::at(instant));
+        arm_timer(&mut *world.connection().await, &id("receipt:1"), due, data)
+            .await
+            .unwrap()
     };
-    let steps: [(u64, Option<&str>, i64, i64); 6] = [
-        (100, None, 1, 1),
-        (100, None, 1, 1),
-        // Later: its message comes too early, and waits on.
-        (200, None, 2, 1),
-        // Earlier: it needs a message of its own.
-        (50, None, 3, 2),
-        (50, Some("[1]"), 4, 2),
-        (50, Some("[1]"), 4, 2),
-    ];
-    for (in_s, data, revision, rows) in steps {
-        assert_eq!(
-            arm_timer(&mut connection, &id("receipt:1"), at(in_s), data)
-                .await
-                .unwrap(),
-            revision,
-            "{in_s}"
-        );
-        assert_eq!(outbox(&world).await, rows, "{in_s} {data:?}");
+
+    for _ in 0..2 {
+        let revision = arm_at(100, None).await;
+        assert_eq!(revision, 1);
+        assert_eq!(outbox(&world).await, 1);
     }
+
+    // A later time needs no new message, because the existing one arrives early and is rescheduled.
+    let revision = arm_at(200, None).await;
+    assert_eq!(revision, 2);
+    assert_eq!(outbox(&world).await, 1);
+
+    // An earlier time needs a new message.
+    let revision = arm_at(50, None).await;
+    assert_eq!(revision, 3);
+    assert_eq!(outbox(&world).await, 2);
+
+    // New data changes only the revision.
+    for _ in 0..2 {
+        let revision = arm_at(50, Some("[1]")).await;
+        assert_eq!(revision, 4);
+        assert_eq!(outbox(&world).await, 2);
+    }
+
     assert!(cancel_timer(&mut connection, &id("receipt:1")).await.unwrap());
     assert!(cancel_timer(&mut connection, &id("receipt:1")).await.unwrap(), "again");
     assert!(
         !cancel_timer(&mut connection, &id("receipt:2")).await.unwrap(),
-        "there is none"
+        "the timer does not exist"
     );
     assert_eq!(outbox(&world).await, 2);
-    assert_eq!(
-        arm_timer(&mut connection, &id("receipt:1"), at(50), Some("[1]"))
-            .await
-            .unwrap(),
-        5,
-        "armed anew"
-    );
+
+    // After a cancellation, the same call arms the timer again.
+    let revision = arm_at(50, Some("[1]")).await;
+    assert_eq!(revision, 5);
     assert_eq!(outbox(&world).await, 3);
+
     drop(connection);
     world.close().await;
 }
 
-/// Loads a timer as the worker does, lets somebody change it, and fires it as it was loaded.
-async fn fire_as_loaded(world: &World, name: &str, change: impl AsyncFnOnce()) -> bool {
-    let timers = Timers::new(world.client(2, Purpose::Settle));
-    let loaded = timers.load(&[id(name)]).await.unwrap();
-    let store::ItemReply::Done(facts) = loaded.items[&id(name)] else {
-        panic!("{name} is there")
-    };
-    change().await;
-    let firing = FireRequest {
-        id: id(name),
-        due: facts.due,
-        revision: facts.revision,
-    };
-    let fired = timers.fire(&[firing], None).await.unwrap();
-    matches!(fired.items.get(&id(name)), Some(store::ItemReply::Done(_)))
-}
-
 #[tokio::test]
-async fn what_is_armed_anew_moved_or_cancelled_between_load_and_fire_does_not_fire_as_it_was() {
-    let world = World::new().await;
-    arm(&world, "plain:1", Duration::ZERO).await;
-    assert!(fire_as_loaded(&world, "plain:1", async || {}).await);
-    arm(&world, "moved:1", Duration::ZERO).await;
-    assert!(
-        !fire_as_loaded(&world, "moved:1", async || arm(
-            &world,
-            "moved:1",
-            Duration::from_secs(60)
-        )
-        .await)
-        .await
-    );
-    arm(&world, "cancelled:1", Duration::ZERO).await;
-    let cancel = async || {
-        assert!(
-            cancel_timer(&mut *world.connection().await, &id("cancelled:1"))
-                .await
-                .unwrap()
-        )
-    };
-    assert!(!fire_as_loaded(&world, "cancelled:1", cancel).await);
-    // Fired by another, and armed anew with other data for the same moment: that is another revision.
-    arm(&world, "again:1", Duration::ZERO).await;
-    let due = look(&world, "again:1").await.due_at;
-    let again = async || {
-        assert!(fire_as_loaded(&world, "again:1", async || {}).await);
-        let due = TimerDue::At(Deadline::at(due));
-        let mut connection = world.connection().await;
-        let same = arm_timer(&mut connection, &id("again:1"), due, None).await.unwrap();
-        assert_eq!(same, 1, "the same call may come twice: its answer was lost");
-        assert_eq!(
-            arm_timer(&mut connection, &id("again:1"), due, Some("1"))
-                .await
-                .unwrap(),
-            2
-        );
-    };
-    assert!(!fire_as_loaded(&world, "again:1", again).await);
-    assert!(fire_as_loaded(&world, "again:1", async || {}).await);
-    let ids: HashSet<String> = event_ids(&world).await.into_iter().collect();
-    let expected = ["timer:plain:1:1", "timer:again:1:1", "timer:again:1:2"].map(str::to_owned);
-    assert_eq!(ids, HashSet::from(expected));
-    world.close().await;
-}
-
-#[tokio::test]
-async fn arming_at_the_moment_of_firing_gives_each_revision_one_event() {
-    let world = World::new().await;
-    let timers = Timers::new(world.client(2, Purpose::Settle));
-    // The owner's transaction holds the row while the worker comes to fire it.
-    arm(&world, "held:1", Duration::ZERO).await;
-    let mut connection = world.connection().await;
-    let mut transaction = sqlx::Connection::begin(&mut *connection).await.unwrap();
-    let due = TimerDue::After(Duration::ZERO);
-    assert_eq!(
-        arm_timer(&mut transaction, &id("held:1"), due, Some("2"))
-            .await
-            .unwrap(),
-        2
-    );
-    let loaded = timers.load(&[id("held:1")]).await.unwrap();
-    let store::ItemReply::Done(facts) = loaded.items[&id("held:1")] else {
-        panic!("it is there")
-    };
-    let firing = FireRequest {
-        id: id("held:1"),
-        due: facts.due,
-        revision: facts.revision,
-    };
-    assert_eq!(firing.revision, 1, "what is not committed is not seen");
-    let fired = timers.fire(std::slice::from_ref(&firing), None).await.unwrap();
-    assert!(matches!(fired.items[&id("held:1")], store::ItemReply::Locked(_)));
-    transaction.commit().await.unwrap();
-    let fired = timers.fire(&[firing], None).await.unwrap();
-    assert!(
-        matches!(fired.items[&id("held:1")], store::ItemReply::Changed),
-        "it stands otherwise now"
-    );
-    assert!(fire_as_loaded(&world, "held:1", async || {}).await);
-    assert_eq!(event_ids(&world).await, ["timer:held:1:2"]);
-
-    // The worker was first: the owner waits for it, and arms anew.
-    arm(&world, "first:1", Duration::ZERO).await;
-    let mut other = world.connection().await;
-    let mut firing = sqlx::Connection::begin(&mut *other).await.unwrap();
-    sqlx::query("update timers set state = 'fired', fired_at = clock_timestamp() where kind = 'first'")
-        .execute(&mut *firing)
-        .await
-        .unwrap();
-    let first = id("first:1");
-    let arming = arm_timer(&mut connection, &first, due, None);
-    let committing = async {
-        eventually("the owner waits", async || world.query_i64(WAITING).await == 1).await;
-        firing.commit().await.unwrap();
-    };
-    let (revision, ()) = tokio::join!(arming, committing);
-    assert_eq!(revision.unwrap(), 2);
-    assert_eq!(look(&world, "first:1").await.state, TimerState::Armed);
-    drop((connection, other));
-    world.close().await;
-}
-
-#[tokio::test]
-async fn a_crowd_that_arms_cancels_and_fires_loses_no_revision_and_tells_none_twice() {
-    let world = World::new().await;
-    let foreign = listening(&world).await;
-    let working = working(&world);
-    let rounds = 40;
-    let crowd = (0..4).map(async |member: u32| {
-        for round in 0..rounds {
-            let data = format!("[{member},{round}]");
-            let mut connection = world.connection().await;
-            arm_timer(
-                &mut connection,
-                &id("hot:1"),
-                TimerDue::After(Duration::ZERO),
-                Some(&data),
-            )
-            .await
-            .unwrap();
-        }
-    });
-    futures_util::future::join_all(crowd).await;
-    let last = fires(&world, "hot:1").await;
-    // They are counted after they are committed.
-    let all_sent = async || {
-        let fired = working.timers(OutcomeKind::Fired);
-        fired > 0 && outbox(&world).await == 0 && u64::from(foreign.message_count(SUBSCRIBER).await) == fired
-    };
-    eventually("all is sent, and counted", all_sent).await;
-    let fired = working.timers(OutcomeKind::Fired);
-    let ids: Vec<String> = events(&foreign, usize::try_from(fired).unwrap())
-        .await
-        .iter()
-        .map(|event| event["id"].as_str().unwrap().to_owned())
-        .collect();
-    let different: HashSet<&String> = ids.iter().collect();
-    assert_eq!(
-        (different.len(), ids.len()),
-        (ids.len(), usize::try_from(fired).unwrap()),
-        "{ids:?}"
-    );
-    assert!(
-        ids.contains(&format!("timer:hot:1:{}", last.revision)),
-        "the last was told"
-    );
-    working.stop().await;
-    world.close().await;
-}
-
-#[tokio::test]
-async fn a_timer_that_is_armed_for_the_past_is_late_from_its_arming_on_and_no_case_for_the_sweep() {
+async fn a_timer_armed_for_the_past_counts_as_late_only_since_its_arming() {
     let world = World::new().await;
     let timers = Timers::new(world.client(2, Purpose::Settle));
     let long_ago = TimerDue::At("2000-01-01T00:00:00Z".parse().unwrap());
     arm_timer(&mut *world.connection().await, &id("past:1"), long_ago, None)
         .await
         .unwrap();
+
+    // The sweep's grace period also starts at the arming.
     let page = store::PageRequest {
         grace: Duration::from_secs(60),
         after: None,
@@ -409,31 +272,25 @@ async fn a_timer_that_is_armed_for_the_past_is_late_from_its_arming_on_and_no_ca
     };
     assert!(timers.overdue(&page).await.unwrap().ids.is_empty());
     world.assert_audit_clean().await;
-    let loaded = timers.load(&[id("past:1")]).await.unwrap();
-    let store::ItemReply::Done(facts) = loaded.items[&id("past:1")] else {
-        panic!("it is there")
-    };
-    let firing = FireRequest {
-        id: id("past:1"),
-        due: facts.due,
-        revision: facts.revision,
-    };
-    let fired = timers.fire(&[firing], None).await.unwrap();
-    let store::ItemReply::Done(fired) = fired.items[&id("past:1")] else {
-        panic!("it has fired")
+
+    let request = load_fire_request(&timers, "past:1").await;
+    let reply = timers.fire(&[request], None).await.unwrap();
+    let ItemReply::Done(fired) = reply.items[&id("past:1")] else {
+        panic!("the timer did not fire")
     };
     assert!(fired.lateness < Duration::from_secs(60), "{fired:?}");
     world.close().await;
 }
 
 #[tokio::test]
-async fn what_is_cancelled_by_plain_sql_is_kept_as_long_as_what_was_cancelled_by_the_function() {
+async fn cancelling_with_plain_sql_starts_the_retention_period() {
     let world = World::new().await;
     let timers = Timers::new(world.client(2, Purpose::Settle));
     arm(&world, "old:1", Duration::from_secs(3600)).await;
     world
         .execute("update timers set changed_at = now() - interval '1 year', state = 'armed'")
         .await;
+
     world.execute("update timers set state = 'cancelled'").await;
     assert_eq!(timers.delete_ended(Duration::from_hours(1), 10).await.unwrap(), 0);
     assert_eq!(timers.delete_ended(Duration::ZERO, 10).await.unwrap(), 1);
@@ -441,10 +298,11 @@ async fn what_is_cancelled_by_plain_sql_is_kept_as_long_as_what_was_cancelled_by
 }
 
 #[tokio::test]
-async fn bad_calls_say_what_is_wrong_and_change_nothing() {
+async fn invalid_sql_calls_explain_the_error_and_change_nothing() {
     let world = World::new().await;
     let mut connection = world.connection().await;
-    for (call, words) in [
+
+    for (call, message) in [
         ("overdue_arm('Receipt', '1', now())", "'Receipt' is not a kind of timer"),
         ("overdue_arm('payment', '1', now())", "'payment' is not a kind of timer"),
         ("overdue_arm(null, '1', now())", "null is not a kind of timer"),
@@ -475,9 +333,10 @@ async fn bad_calls_say_what_is_wrong_and_change_nothing() {
             .await
             .unwrap_err();
         let error = error.into_database_error().unwrap();
-        assert!(error.message().contains(words), "{call}: {}", error.message());
+        assert!(error.message().contains(message), "{call}: {}", error.message());
         assert_eq!(error.code().unwrap(), "OV004", "{call}");
     }
+
     for cancel in [
         "overdue_cancel('Receipt', '1')",
         "overdue_cancel(null, null)",
@@ -487,22 +346,27 @@ async fn bad_calls_say_what_is_wrong_and_change_nothing() {
         let cancelled: bool = query.fetch_one(&mut *connection).await.unwrap();
         assert!(!cancelled, "{cancel}");
     }
+
+    // Data of exactly 8192 bytes, including its quotes, is accepted.
     let fits = "select overdue_arm('receipt', '1', 'yesterday', to_json(repeat('x', 8190)))";
     let revision: i64 = sqlx::query_scalar(fits).fetch_one(&mut *connection).await.unwrap();
     let count: i64 = sqlx::query_scalar("select count(*) from timers")
         .fetch_one(&mut *connection)
         .await
         .unwrap();
-    assert_eq!((revision, count), (1, 1));
-    let working = working(&world);
+    assert_eq!(revision, 1);
+    assert_eq!(count, 1);
+
+    let roles = working(&world);
     fires(&world, "receipt:1").await;
-    working.stop().await;
+
+    roles.stop().await;
     drop(connection);
     world.close().await;
 }
 
 #[tokio::test]
-async fn commands_that_overtake_each_other_end_as_the_sender_meant() {
+async fn reordered_commands_are_applied_by_version_number() {
     let world = World::new().await;
     let mut connection = world.connection().await;
     let mut call = async |call: &str| {
@@ -511,23 +375,29 @@ async fn commands_that_overtake_each_other_end_as_the_sender_meant() {
             .await
             .unwrap();
     };
+
+    // The last argument is the sender's version number.
     call("overdue_arm('receipt', '1', '2100-01-01Z', '2', 2)").await;
     call("overdue_arm('receipt', '1', '2200-01-01Z', '1', 1)").await;
     call("overdue_arm('receipt', '1', '2200-01-01Z', '2', 2)").await;
-    // The cancellation comes before what it cancels.
+
+    // A cancellation overtakes the command that arms its timer.
     call("overdue_cancel('receipt', '2', 8)").await;
     call("overdue_arm('receipt', '2', '2100-01-01Z', null, 7)").await;
     call("overdue_cancel('receipt', '1', 1)").await;
-    let shown = |timer: Timer| (timer.state, timer.revision, timer.data);
-    assert_eq!(
-        shown(look(&world, "receipt:1").await),
-        (TimerState::Armed, 1, Some("2".to_owned()))
-    );
+
+    let first = look(&world, "receipt:1").await;
+    assert_eq!(first.state, TimerState::Armed);
+    assert_eq!(first.revision, 1);
+    assert_eq!(first.data.as_deref(), Some("2"));
     assert_eq!(look(&world, "receipt:2").await.state, TimerState::Cancelled);
+
+    // Higher version numbers take effect.
     call("overdue_arm('receipt', '2', '2100-01-01Z', null, 9)").await;
     call("overdue_cancel('receipt', '1', 3)").await;
     assert_eq!(look(&world, "receipt:2").await.state, TimerState::Armed);
     assert_eq!(look(&world, "receipt:1").await.state, TimerState::Cancelled);
+
     drop(connection);
     world.close().await;
 }

@@ -1,4 +1,4 @@
-//! TLS to both servers, with the throw-away authority that `make up` makes.
+//! TLS connections to PostgreSQL, RabbitMQ and HTTP services. The servers use the test CA that `make up` creates.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -17,122 +17,115 @@ use url::Url;
 use crate::database::{seen, server};
 use crate::webhooks::{announce, one};
 
-/// This world's place at the server that `name` tells the TLS address of.
+/// Returns the TLS URL in the environment variable `name`, with this test's database or virtual host.
 pub(crate) fn tls_url(name: &str, world: &World) -> String {
     let mut url: Url = env(name).parse().unwrap();
     url.set_path(&world.vhost);
     url.to_string()
 }
 
+async fn assert_certificate_is_rejected(world: &World, database_url: &str, amqp_url: &str) {
+    let arguments = ["run", "--database-url", database_url, "--amqp-url", amqp_url];
+    let output = world.run_cli(&arguments).await;
+
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(3), "{stderr}");
+    assert!(stderr.contains("certificate"), "{stderr}");
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn a_server_that_cannot_prove_who_it_is_is_refused() {
+async fn a_server_with_an_untrusted_certificate_is_rejected() {
     let world = World::new().await;
-    let (database, amqp) = (
-        tls_url("OVERDUE_TEST_TLS_DATABASE_URL", &world),
-        tls_url("OVERDUE_TEST_TLS_AMQP_URL", &world),
-    );
-    let run = async |database: &str, amqp: &str| {
-        let output = world
-            .run_cli(&["run", "--database-url", database, "--amqp-url", amqp])
-            .await;
-        (
-            output.status.code(),
-            String::from_utf8_lossy(&output.stderr).into_owned(),
-        )
-    };
-    // An authority that this machine does not know.
-    let (code, text) = run(&world.database_url, &amqp).await;
-    assert_eq!(code, Some(3), "{text}");
-    assert!(text.contains("certificate"), "{text}");
-    let without_root = database.replace(&database[database.find("&sslrootcert").unwrap()..], "");
-    let (code, text) = run(&without_root, &world.amqp_url).await;
-    assert_eq!(code, Some(3), "{text}");
-    assert!(text.contains("certificate"), "{text}");
-    // The right authority, but a certificate for another name.
-    let (code, text) = run(&database.replace("@localhost", "@127.0.0.1"), &world.amqp_url).await;
-    assert_eq!(code, Some(3), "{text}");
-    assert!(text.contains("certificate"), "{text}");
+    let database = tls_url("OVERDUE_TEST_TLS_DATABASE_URL", &world);
+    let amqp = tls_url("OVERDUE_TEST_TLS_AMQP_URL", &world);
+
+    // The system does not trust the test CA.
+    assert_certificate_is_rejected(&world, &world.database_url, &amqp).await;
+    let (without_ca, _) = database.split_once("&sslrootcert").unwrap();
+    assert_certificate_is_rejected(&world, without_ca, &world.amqp_url).await;
+
+    // The CA is trusted, but the certificate is for another host name.
+    let wrong_host = database.replace("@localhost", "@127.0.0.1");
+    assert_certificate_is_rejected(&world, &wrong_host, &world.amqp_url).await;
     world.close().await;
 }
 
-/// As on a minimal Debian, where the package ca-certificates is missing.
+/// Returns a command that finds no CA certificates, as on a minimal Debian without the `ca-certificates` package.
+fn command_without_cas(world: &World, arguments: &[&str]) -> Command {
+    let mut command = world.command(arguments);
+    command.env("SSL_CERT_FILE", "/nowhere").env_remove("SSL_CERT_DIR");
+    command
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn without_certificates_only_what_needs_them_is_refused_and_they_are_named() {
+async fn missing_ca_certificates_are_reported_only_if_tls_is_used() {
     let world = World::new().await;
-    let command = |arguments: &[&str]| {
-        let mut command = world.command(arguments);
-        command.env("SSL_CERT_FILE", "/nowhere").env_remove("SSL_CERT_DIR");
+    let run_with_gateway = |url: &str| {
+        let mut command = command_without_cas(&world, &["run", "--listen", "127.0.0.1:0"]);
+        command
+            .env("OVERDUE_HTTP_GATEWAY_URL", url)
+            .env("OVERDUE_HTTP_GATEWAY_SECRET", "7".repeat(32))
+            .env("OVERDUE_MANAGEMENT_URL", env("OVERDUE_MANAGEMENT_URL"));
         command
     };
-    let run = |gateway: &str| {
-        let mut run = command(&["run", "--listen", "127.0.0.1:0"]);
-        run.env("OVERDUE_HTTP_GATEWAY_URL", gateway)
-            .env("OVERDUE_HTTP_GATEWAY_SECRET", "7".repeat(32));
-        run.env("OVERDUE_MANAGEMENT_URL", env("OVERDUE_MANAGEMENT_URL"));
-        run
-    };
-    let refused = run("https://127.0.0.1:9").output().await.unwrap();
-    crate::commands::refused(&refused, 2, "install the package ca-certificates");
-    let process = world.start_command(run("http://127.0.0.1:9"));
+
+    // HTTPS needs CA certificates.
+    let output = run_with_gateway("https://127.0.0.1:9").output().await.unwrap();
+    crate::commands::refused(&output, 2, "install the package ca-certificates");
+
+    // Plain HTTP and the health check do not.
+    let process = world.start_command(run_with_gateway("http://127.0.0.1:9"));
     let base = process.http_base().await;
-    let check = command(&["healthcheck", "--listen", base.trim_start_matches("http://")])
-        .output()
-        .await
-        .unwrap();
-    assert!(check.status.success() && check.stderr.is_empty(), "{check:?}");
+    let arguments = ["healthcheck", "--listen", base.trim_start_matches("http://")];
+    let check = command_without_cas(&world, &arguments).output().await.unwrap();
+    assert!(check.status.success(), "{check:?}");
+    assert!(check.stderr.is_empty(), "{check:?}");
     process.stop().await;
 
-    let amqp = tls_url("OVERDUE_TEST_TLS_AMQP_URL", &world);
-    let verify = async |url: &str, authorities: Option<String>| {
-        let mut verify = command(&["topology", "verify"]);
-        verify.env("OVERDUE_AMQP_URL", url).env_remove("OVERDUE_MANAGEMENT_URL");
-        let output = verify
-            .envs(authorities.map(|file| ("OVERDUE_CA_FILE", file)))
-            .output()
-            .await
-            .unwrap();
-        (
-            output.status.success(),
-            String::from_utf8_lossy(&output.stderr).into_owned(),
-        )
-    };
-    let (is_verified, said) = verify(&amqp, None).await;
-    assert!(
-        !is_verified && said.contains("install the package ca-certificates"),
-        "{said}"
-    );
-    let (is_verified, said) = verify(&amqp, Some(env("OVERDUE_TEST_TLS_CA_FILE"))).await;
-    assert!(is_verified, "{said}");
+    // AMQPS needs them, and `OVERDUE_CA_FILE` can provide them.
+    let mut verify = command_without_cas(&world, &["topology", "verify"]);
+    verify
+        .env("OVERDUE_AMQP_URL", tls_url("OVERDUE_TEST_TLS_AMQP_URL", &world))
+        .env_remove("OVERDUE_MANAGEMENT_URL");
+    let output = verify.output().await.unwrap();
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(!output.status.success(), "{stderr}");
+    assert!(stderr.contains("install the package ca-certificates"), "{stderr}");
+
+    verify.env("OVERDUE_CA_FILE", env("OVERDUE_TEST_TLS_CA_FILE"));
+    let output = verify.output().await.unwrap();
+    assert!(output.status.success(), "{output:?}");
     world.close().await;
 }
 
-/// A server that proves itself with this certificate.
+/// Returns a TLS acceptor that presents this certificate.
 fn acceptor(certificate: impl AsRef<Path>, key: impl AsRef<Path>) -> TlsAcceptor {
     let certificate = CertificateDer::from_pem_file(certificate).unwrap();
     let key = PrivateKeyDer::from_pem_file(key).unwrap();
+
     let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let builder = ServerConfig::builder_with_provider(provider)
+    let config = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
-        .unwrap();
-    let config = builder
+        .unwrap()
         .with_no_client_auth()
         .with_single_cert(vec![certificate], key)
         .unwrap();
     TlsAcceptor::from(Arc::new(config))
 }
 
-/// Starts a server between the program and PostgreSQL that has another certificate and forwards everything. Returns its
-/// port.
-async fn man_in_the_middle(database: String) -> u16 {
+/// Starts a proxy for PostgreSQL that terminates TLS with a different certificate, and returns its port.
+async fn start_intercepting_proxy(database: String) -> u16 {
     let [certificate, key] = ["CERT", "KEY"].map(|name| env(&format!("OVERDUE_TEST_TLS_CLIENT_{name}_FILE")));
     let acceptor = acceptor(certificate, key);
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
+
     tokio::spawn(async move {
         while let Ok((mut client, _)) = listener.accept().await {
-            let (acceptor, database) = (acceptor.clone(), database.clone());
+            let acceptor = acceptor.clone();
+            let database = database.clone();
             tokio::spawn(async move {
-                // The wish for TLS, and his consent.
+                // Read PostgreSQL's 8-byte `SSLRequest`, and accept it.
                 client.read_exact(&mut [0; 8]).await?;
                 client.write_all(b"S").await?;
                 let mut client = acceptor.accept(client).await?;
@@ -143,19 +136,17 @@ async fn man_in_the_middle(database: String) -> u16 {
     port
 }
 
-/// As Neon writes its URLs: the certificate is not verified, and the login is bound to the channel instead.
+/// Neon's URLs use these options: the certificate is not verified, and the login is bound to the TLS channel instead.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_login_that_is_bound_to_its_channel_is_made_with_nobody_but_the_server() {
+async fn channel_binding_detects_an_intercepting_proxy() {
     let world = World::with_timeouts(&["2s"]).await;
     world.add_stock("tea", 5).await;
+
     let mut url: Url = world.database_url.parse().unwrap();
     url.set_query(Some("sslmode=require&channel_binding=require"));
-    assert!(
-        seen(url.as_str())
-            .await
-            .iter()
-            .any(|(name, value)| *name == "TLS" && value != "none")
-    );
+    let session = seen(url.as_str()).await;
+    assert!(session.iter().any(|(name, value)| *name == "TLS" && value != "none"));
+
     let mut run = world.command(&["run"]);
     run.env("OVERDUE_DATABASE_URL", url.as_str());
     let program = world.start_command(run);
@@ -163,24 +154,26 @@ async fn a_login_that_is_bound_to_its_channel_is_made_with_nobody_but_the_server
     world.wait_for_status(&order.id, "closed").await;
     program.terminate().await;
 
-    url.set_port(Some(man_in_the_middle(server(&world.database_url)).await))
-        .unwrap();
+    let proxy_port = start_intercepting_proxy(server(&world.database_url)).await;
+    url.set_port(Some(proxy_port)).unwrap();
     let migrate = async |url: &Url| world.run_cli(&["migrate", "--database-url", url.as_str()]).await;
-    let refused = migrate(&url).await;
-    let said = String::from_utf8_lossy(&refused.stderr).into_owned();
-    assert!(
-        refused.status.code() == Some(3) && said.contains("channel binding"),
-        "{said}"
-    );
+    let output = migrate(&url).await;
+    let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+    assert_eq!(output.status.code(), Some(3), "{stderr}");
+    assert!(stderr.contains("channel binding"), "{stderr}");
+
+    // Without channel binding, the proxy goes unnoticed.
     url.set_query(Some("sslmode=require"));
-    assert!(migrate(&url).await.status.success(), "without it he is not noticed");
+    assert!(migrate(&url).await.status.success());
     world.close().await;
 }
 
-/// An authority of a company (`ca.pem`), and the certificate that it has given to a server on this machine. The folder is deleted in the end.
-struct Company(PathBuf);
+/// A private CA (`ca.pem`) and its certificate for localhost (`server.pem`), in a folder that is deleted on drop.
+struct PrivateCa {
+    folder: PathBuf,
+}
 
-impl Company {
+impl PrivateCa {
     async fn new(world: &World) -> Self {
         let folder = std::env::temp_dir().join(format!("overdue-test-company-{}", world.vhost));
         std::fs::create_dir(&folder).unwrap();
@@ -189,6 +182,7 @@ impl Company {
             "subjectAltName=DNS:localhost\nbasicConstraints=CA:FALSE\n",
         )
         .unwrap();
+
         for arguments in [
             "req -x509 -newkey rsa:2048 -nodes -subj /CN=company -keyout ca.key -out ca.pem",
             "req -newkey rsa:2048 -nodes -subj /CN=localhost -keyout server.key -out server.csr",
@@ -202,26 +196,29 @@ impl Company {
                 .unwrap();
             assert!(openssl.status.success(), "{openssl:?}");
         }
-        Self(folder)
+
+        Self { folder }
     }
 
-    /// The content of one of its files.
     fn read(&self, name: &str) -> String {
-        std::fs::read_to_string(self.0.join(name)).unwrap()
+        std::fs::read_to_string(self.folder.join(name)).unwrap()
     }
 
-    /// Puts TLS before an HTTP server, and returns the URL that leads there.
-    async fn https(&self, url: &str) -> Url {
+    /// Starts a TLS proxy in front of the HTTP server at `url`, and returns the proxy's URL.
+    async fn start_https_proxy(&self, url: &str) -> Url {
         let mut url: Url = url.parse().unwrap();
         let target = (url.host_str().unwrap().to_owned(), url.port_or_known_default().unwrap());
-        let acceptor = acceptor(self.0.join("server.pem"), self.0.join("server.key"));
+        let acceptor = acceptor(self.folder.join("server.pem"), self.folder.join("server.key"));
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+
         url.set_scheme("https").unwrap();
         url.set_host(Some("localhost")).unwrap();
         url.set_port(Some(listener.local_addr().unwrap().port())).unwrap();
+
         tokio::spawn(async move {
             while let Ok((client, _)) = listener.accept().await {
-                let (acceptor, target) = (acceptor.clone(), target.clone());
+                let acceptor = acceptor.clone();
+                let target = target.clone();
                 tokio::spawn(async move {
                     let mut client = acceptor.accept(client).await?;
                     copy_bidirectional(&mut client, &mut TcpStream::connect(target).await?).await
@@ -232,20 +229,22 @@ impl Company {
     }
 }
 
-impl Drop for Company {
+impl Drop for PrivateCa {
     fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.0);
+        let _ = std::fs::remove_dir_all(&self.folder);
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_client_trusts_the_authorities_of_the_company() {
-    let (world, receiver) = (World::new().await, Receiver::start().await);
-    let company = Company::new(&world).await;
-    let file = company.0.join("authorities.pem");
-    let of_the_broker = std::fs::read_to_string(env("OVERDUE_TEST_TLS_CA_FILE")).unwrap();
-    std::fs::write(&file, company.read("ca.pem") + &of_the_broker).unwrap();
-    let service = company.https(&receiver.url()).await;
+async fn every_client_trusts_the_certificates_in_the_ca_file() {
+    let world = World::new().await;
+    let receiver = Receiver::start().await;
+    let ca = PrivateCa::new(&world).await;
+    let file = ca.folder.join("authorities.pem");
+    let broker_ca = std::fs::read_to_string(env("OVERDUE_TEST_TLS_CA_FILE")).unwrap();
+    std::fs::write(&file, ca.read("ca.pem") + &broker_ca).unwrap();
+
+    let service = ca.start_https_proxy(&receiver.url()).await;
     let endpoints = EndpointFile::create(&world, &[endpoint("shop", service.as_str(), "")]);
     let command = |arguments: &[&str]| {
         let mut command = world.command(arguments);
@@ -254,13 +253,15 @@ async fn every_client_trusts_the_authorities_of_the_company() {
             .env("OVERDUE_CA_FILE", &file);
         command
     };
+
     // RabbitMQ and its management API.
     let declared = command(&["topology", "declare", "--webhooks", endpoints.path()])
         .output()
         .await
         .unwrap();
     assert!(declared.status.success(), "{declared:?}");
-    let management = company.https(&env("OVERDUE_MANAGEMENT_URL")).await;
+
+    let management = ca.start_https_proxy(&env("OVERDUE_MANAGEMENT_URL")).await;
     let mut verify = command(&["topology", "verify", "--webhooks", endpoints.path()]);
     let verified = verify
         .env("OVERDUE_MANAGEMENT_URL", management.as_str())
@@ -268,13 +269,15 @@ async fn every_client_trusts_the_authorities_of_the_company() {
         .await
         .unwrap();
     assert!(verified.status.success(), "{verified:?}");
+
     // Webhooks.
     let process = world.start_command(command(&["run", "--only", "webhooks", "--webhooks", endpoints.path()]));
     process.wait_for_log("running").await;
     announce(&world, one("e-1")).await;
     eventually("the event has arrived", async || !receiver.received().is_empty()).await;
     process.stop().await;
-    // Services that sign their answers. This one does not, but it is reached.
+
+    // The payment service. The receiver does not sign its responses, but the request reaches it over TLS.
     let mut base = service;
     base.set_query(None);
     let mut verify = command(&["gateway", "verify"]);
@@ -287,10 +290,10 @@ async fn every_client_trusts_the_authorities_of_the_company() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_file_of_authorities_that_cannot_be_used_is_refused_by_name() {
+async fn an_unusable_ca_file_is_rejected_with_its_name_and_the_reason() {
     let world = World::new().await;
-    let company = Company::new(&world).await;
-    let file = company.0.join("authorities.pem");
+    let ca = PrivateCa::new(&world).await;
+    let file = ca.folder.join("authorities.pem");
     let verify = async |content: String| {
         std::fs::write(&file, content).unwrap();
         let output = world
@@ -304,23 +307,25 @@ async fn a_file_of_authorities_that_cannot_be_used_is_refused_by_name() {
             String::from_utf8_lossy(&output.stderr).into_owned(),
         )
     };
+
     for (content, reason) in [
         (String::new(), "it is empty"),
-        (company.read("ca.pem") + &company.read("ca.key"), "private key"),
-        (company.read("server.pem"), "CN=localhost"),
+        (ca.read("ca.pem") + &ca.read("ca.key"), "private key"),
+        (ca.read("server.pem"), "CN=localhost"),
     ] {
-        let (code, text) = verify(content).await;
-        let names_all = [reason, "OVERDUE_CA_FILE", "authorities.pem"]
-            .iter()
-            .all(|part| text.contains(part));
-        assert!(code == Some(2) && names_all, "{text}");
+        let (code, stderr) = verify(content).await;
+        assert_eq!(code, Some(2), "{stderr}");
+        for expected in [reason, "OVERDUE_CA_FILE", "authorities.pem"] {
+            assert!(stderr.contains(expected), "{stderr}");
+        }
     }
-    let (code, text) = verify(company.read("server.pem") + &company.read("ca.pem")).await;
-    assert!(
-        code == Some(0) && text.contains("certificate 1 (CN=localhost)"),
-        "the other one is of use: {text}"
-    );
-    // The health check of a container must not depend on it.
+
+    // If the file also contains a CA certificate, the unusable one is only reported.
+    let (code, stderr) = verify(ca.read("server.pem") + &ca.read("ca.pem")).await;
+    assert_eq!(code, Some(0), "{stderr}");
+    assert!(stderr.contains("certificate 1 (CN=localhost)"), "{stderr}");
+
+    // Commands that need no TLS, such as a container's health check, do not read the file.
     let openapi = world
         .command(&["openapi"])
         .env("OVERDUE_CA_FILE", "/nowhere/ca.pem")

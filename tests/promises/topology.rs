@@ -1,4 +1,4 @@
-//! Code, definitions file and live broker say the same.
+//! The topology in the code matches `rabbitmq/definitions.json`, and can be verified against a live broker.
 
 use broker::{Management, Topology, verify};
 use order::Lanes;
@@ -6,6 +6,7 @@ use reqwest::Method;
 use serde_json::{Value, json};
 use tests::{World, env, management, read};
 
+// RENAME: standard_topology
 pub(crate) fn standard() -> Topology {
     Topology::new(&Lanes::standard(&[]))
 }
@@ -19,43 +20,60 @@ fn the_definitions_file_is_what_the_code_exports() {
     );
 }
 
-/// Everything of ours that the broker has, without what tells the virtual hosts apart.
+/// Returns Overdue's exchanges, queues and bindings, in a form that can be compared across virtual hosts.
+// RENAME: live_topology
 pub(crate) async fn live(vhost: &str) -> Value {
-    let rows = async |kind: &str, fields: &[&str]| {
-        let listed = management(Method::GET, &[kind, vhost], None).await;
-        let row = |row: &Value| fields.iter().map(|field| row[field].clone()).collect::<Value>();
-        let ours = |row: &&Value| row.to_string().contains("overdue.");
-        let mut rows: Vec<Value> = listed.as_array().unwrap().iter().filter(ours).map(row).collect();
-        rows.sort_by_key(Value::to_string);
-        rows
-    };
+    let exchange_fields = ["name", "type", "durable", "auto_delete", "internal", "arguments"];
+    let queue_fields = ["name", "type", "durable", "auto_delete", "exclusive", "arguments"];
+    let binding_fields = ["source", "destination", "destination_type", "routing_key", "arguments"];
+
     json!({
-        "exchanges": rows("exchanges", &["name", "type", "durable", "auto_delete", "internal", "arguments"]).await,
-        "queues": rows("queues", &["name", "type", "durable", "auto_delete", "exclusive", "arguments"]).await,
-        "bindings": rows("bindings", &["source", "destination", "destination_type", "routing_key", "arguments"]).await,
+        "exchanges": list_objects(vhost, "exchanges", &exchange_fields).await,
+        "queues": list_objects(vhost, "queues", &queue_fields).await,
+        "bindings": list_objects(vhost, "bindings", &binding_fields).await,
     })
+}
+
+/// Returns these fields of Overdue's objects of one kind, sorted.
+async fn list_objects(vhost: &str, kind: &str, fields: &[&str]) -> Vec<Value> {
+    let response = management(Method::GET, &[kind, vhost], None).await;
+
+    let mut rows = Vec::new();
+    for object in response.as_array().unwrap() {
+        if object.to_string().contains("overdue.") {
+            rows.push(fields.iter().map(|field| object[field].clone()).collect());
+        }
+    }
+
+    rows.sort_by_key(Value::to_string);
+    rows
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn verify_changes_nothing() {
     let world = World::without_topology(&[]).await;
+
+    // The virtual host is empty, so everything is reported as missing.
     let verification = verify(&standard(), &world.broker(), None).await.unwrap();
     assert_eq!(verification.findings.len(), 61, "{:?}", verification.findings);
     assert_eq!(
         verification.unchecked.len(),
         1,
-        "says what it could not check without the management API"
+        "checks that need the management API are reported as skipped"
     );
-    let left = live(&world.vhost).await;
-    assert_eq!(left, json!({ "exchanges": [], "queues": [], "bindings": [] }));
+
+    let objects = live(&world.vhost).await;
+    assert_eq!(objects, json!({ "exchanges": [], "queues": [], "bindings": [] }));
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_check_that_was_asked_for_and_could_not_be_made_is_no_pass() {
+async fn verification_fails_if_the_management_api_rejects_the_login() {
     let world = World::new().await;
-    let nobody = Management::new(&env("OVERDUE_MANAGEMENT_URL").replace('@', "wrong@").into()).unwrap();
-    let verification = verify(&standard(), &world.broker(), Some(&nobody)).await.unwrap();
+    let url_with_wrong_password = env("OVERDUE_MANAGEMENT_URL").replace('@', "wrong@");
+    let api = Management::new(&url_with_wrong_password.into()).unwrap();
+
+    let verification = verify(&standard(), &world.broker(), Some(&api)).await.unwrap();
     assert_eq!(verification.findings.len(), 1, "{verification:?}");
     assert!(
         verification.findings[0].problem.contains("refused access"),

@@ -1,4 +1,4 @@
-//! An order's way can be followed from its creation to its close: one trace, handed on in the outbox and in messages.
+//! Trace context is propagated through the outbox and messages, and logs can be written as JSON.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use serde_json::Value;
 use tests::World;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_context_that_a_foreign_service_gives_reaches_whoever_hears_of_the_close() {
+async fn the_traceparent_of_a_timeout_is_propagated_to_the_close_event() {
     let world = World::new().await;
     world.add_stock("tea", 5).await;
     let order = world.overdue_order("tea").await;
@@ -17,32 +17,23 @@ async fn a_context_that_a_foreign_service_gives_reaches_whoever_hears_of_the_clo
             order.id
         ))
         .await;
-    let foreign = world.amqp_client().await;
-    let (options, nothing) = (
-        lapin::options::QueueDeclareOptions::default(),
-        lapin::types::FieldTable::default,
-    );
-    foreign
-        .channel
-        .queue_declare("listener".into(), options, nothing())
-        .await
-        .unwrap();
-    let bind = lapin::options::QueueBindOptions::default();
-    foreign
-        .channel
-        .queue_bind("listener".into(), "overdue.events".into(), "#".into(), bind, nothing())
-        .await
-        .unwrap();
-    let (relay, worker) = (world.start_relay(), world.start_worker());
-    foreign.wait_for_message_count("listener", 1).await;
-    let event = foreign.take("listener", 1).await.remove(0);
+
+    let amqp = world.amqp_client().await;
+    amqp.subscribe("listener", "#").await;
+
+    let relay = world.start_relay();
+    let worker = world.start_worker();
+    amqp.wait_for_message_count("listener", 1).await;
+    let event = amqp.take("listener", 1).await.remove(0);
+
     assert_eq!(
         event.header("traceparent").as_deref(),
         Some(context),
-        "no traces are made here: it is handed on as it is"
+        "with tracing disabled, the context is forwarded unchanged"
     );
     let body: Value = serde_json::from_slice(&event.body).unwrap();
     assert_eq!(body["traceparent"], context);
+
     tokio::time::timeout(Duration::from_secs(30), async {
         worker.stop().await;
         relay.stop().await
@@ -53,17 +44,17 @@ async fn a_context_that_a_foreign_service_gives_reaches_whoever_hears_of_the_clo
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn logs_for_machines_are_one_object_a_line() {
+async fn json_logs_have_one_object_per_line() {
     let world = World::new().await;
     let process = world.start(&["run", "--log-format", "json"]);
     process.wait_for_log("running").await;
+
     for line in process.log_text().lines() {
         let entry: Value = serde_json::from_str(line).unwrap_or_else(|error| panic!("{error}: {line}"));
-        assert!(
-            entry["level"].is_string() && entry["fields"]["message"].is_string(),
-            "{line}"
-        );
+        assert!(entry["level"].is_string(), "{line}");
+        assert!(entry["fields"]["message"].is_string(), "{line}");
     }
+
     process.kill().await;
     world.close().await;
 }

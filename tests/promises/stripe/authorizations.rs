@@ -1,4 +1,4 @@
-//! Payments with manual capture.
+//! Payments with manual capture, which are authorized first and captured later.
 
 use gateway_sim::{Call, Mishap, State};
 
@@ -10,18 +10,20 @@ async fn an_authorization_is_released_only_if_all_its_orders_have_ended_unpaid()
     let shop = StripeShop::open().await;
     shop.checkout("pi_pending").await;
     let paid = shop.checkout("pi_paid").await;
-    let part = shop.checkout("pi_joint").await;
-    shop.order_with("pi_joint").await;
+
+    // Two orders share this payment, and only one of them is cancelled.
+    let one_of_two = shop.checkout("pi_joint").await;
+    shop.create_order_for("pi_joint").await;
     let cancelled = shop.checkout("cs_cancelled").await;
 
     let kept = ["pi_pending", "pi_paid", "pi_joint"];
-    assert!(
-        kept.iter()
-            .chain(&["cs_cancelled"])
-            .all(|trade_no| shop.ledger().authorize(trade_no))
-    );
+    for trade_no in kept {
+        assert!(shop.ledger().authorize(trade_no));
+    }
+    assert!(shop.ledger().authorize("cs_cancelled"));
+
     shop.world.pay(&paid, Some("pi_paid")).await.unwrap();
-    shop.world.cancel(&part).await.unwrap();
+    shop.world.cancel(&one_of_two).await.unwrap();
     shop.world.cancel(&cancelled).await.unwrap();
     shop.let_a_week_pass().await;
 
@@ -30,17 +32,18 @@ async fn an_authorization_is_released_only_if_all_its_orders_have_ended_unpaid()
     shop.sweep_until(0, "payments where state = 'open' and under_way_at is null")
         .await;
 
-    assert_eq!(kept.map(|trade_no| shop.state(trade_no)), [State::NotPaid; 3]);
+    assert_eq!(kept.map(|trade_no| shop.trade_state(trade_no)), [State::NotPaid; 3]);
     assert_eq!(shop.count("refunds").await, 0);
     shop.finish(process).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_operator_learns_of_a_race_even_if_the_response_is_lost() {
+async fn an_authorization_that_races_the_cancel_needs_an_operator_even_if_the_response_is_lost() {
     let shop = StripeShop::open().await;
     let id = shop.checkout("pi_1").await;
     shop.ledger().plan("pi_1", Call::Close(1), Mishap::AuthorizeBefore);
     shop.ledger().plan("pi_1", Call::Close(1), Mishap::LoseAnswer);
+
     // Worker and sweep may both cancel, and the second call may overtake the first.
     shop.ledger().plan("pi_1", Call::Close(2), Mishap::AuthorizeBefore);
     shop.let_a_week_pass().await;
@@ -53,6 +56,7 @@ async fn an_operator_learns_of_a_race_even_if_the_response_is_lost() {
         1
     );
 
+    // Resolve the entry as an operator would, so that the audit passes.
     shop.world
         .execute("update refunds set state = 'succeeded', succeeded_at = now(), resolution = 'resolved'")
         .await;

@@ -1,4 +1,4 @@
-//! Wrong keys and IDs.
+//! Wrong Stripe keys and payment IDs are reported, and never cause an order to close.
 
 use gateway_sim::{STRIPE_ACCOUNT, STRIPE_KEY, STRIPE_LIVE_KEY, STRIPE_OTHER_ACCOUNT_KEY};
 use tests::Process;
@@ -21,7 +21,8 @@ async fn assert_output(shop: &StripeShop, arguments: &[&str], key: &str, exit_co
 
     let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
     assert_eq!(output.status.code(), Some(exit_code), "{text}");
-    assert!(text.contains(expected) && !text.contains(key), "{text}");
+    assert!(text.contains(expected), "{text}");
+    assert!(!text.contains(key), "{text}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -49,6 +50,7 @@ async fn a_key_of_the_other_mode_closes_nothing_and_can_be_corrected() {
     assert_output(&shop, &["gateway", "forget", "stripe"], STRIPE_KEY, 0, "was reset").await;
     let process = shop.start();
     shop.world.wait_for_status(&paid, "paid").await;
+
     process.stop().await;
     shop.world.close().await;
 }
@@ -73,12 +75,13 @@ async fn a_key_of_another_account_closes_nothing() {
     .await;
 
     assert_eq!(shop.world.status(&id).await, "pending");
+
     process.stop().await;
     shop.world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn after_a_change_of_account_the_one_with_the_trade_decides() {
+async fn after_an_account_change_old_trades_are_closed_with_the_previous_key() {
     let shop = StripeShop::open().await;
     let id = shop.checkout("pi_1").await;
     let process = shop.start();
@@ -87,11 +90,11 @@ async fn after_a_change_of_account_the_one_with_the_trade_decides() {
     shop.world.set_deadline(&id, -1.0).await;
 
     let mut command = shop.command();
-    command.env("OVERDUE_STRIPE_KEY", STRIPE_LIVE_KEY);
     command
+        .env("OVERDUE_STRIPE_KEY", STRIPE_LIVE_KEY)
         .env("OVERDUE_PREVIOUS_STRIPE_KEY", STRIPE_KEY)
-        .env("OVERDUE_PREVIOUS_STRIPE_ACCOUNT", STRIPE_ACCOUNT);
-    command.env("OVERDUE_PREVIOUS_STRIPE_BASE_URL", shop.simulator.url());
+        .env("OVERDUE_PREVIOUS_STRIPE_ACCOUNT", STRIPE_ACCOUNT)
+        .env("OVERDUE_PREVIOUS_STRIPE_BASE_URL", shop.simulator.url());
     let process = shop.world.start_command(command);
 
     shop.world.wait_for_status(&id, "closed").await;
@@ -138,6 +141,7 @@ async fn the_database_rejects_a_missing_id_and_a_client_secret() {
         let error = begin.execute(&mut *shop.world.connection().await).await.unwrap_err();
         assert!(error.to_string().contains("record its ID"), "{error}");
     }
+
     process.kill().await;
     shop.world.close().await;
 }

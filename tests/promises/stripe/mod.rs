@@ -1,4 +1,4 @@
-//! The program with the simulator's Stripe.
+//! End-to-end tests against the Stripe simulator. `shop` contains the shared fixture.
 
 mod authorizations;
 mod credentials;

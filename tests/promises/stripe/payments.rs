@@ -1,4 +1,6 @@
-//! Sessions, the IDs of a payment, and events.
+//! Stripe payments and their webhook events.
+//!
+//! One payment can have three IDs: a Checkout Session (`cs_…`), a payment intent (`pi_…`) and a charge.
 
 use std::time::Duration;
 
@@ -27,6 +29,7 @@ async fn an_id_is_recorded_over_http_only_while_the_order_can_be_paid() {
     problem(&record("cs_2").await, 409, "order-not-pending");
 
     assert_eq!(shop.count("payments").await, 1);
+
     server.process.stop().await;
     shop.world.close().await;
 }
@@ -36,16 +39,17 @@ async fn the_intent_of_a_session_is_closed_through_its_session() {
     let shop = StripeShop::open().await;
     for session in ["cs_declined", "cs_bounced"] {
         shop.ledger().open(session, 1999, "CNY");
-        shop.order_with(&stripe_intent_id(session)).await;
+        shop.create_order_for(&stripe_intent_id(session)).await;
     }
     assert!(shop.ledger().decline("cs_declined"));
-    assert!(shop.ledger().begin_debit("cs_bounced") && shop.ledger().decline("cs_bounced"));
+    assert!(shop.ledger().begin_debit("cs_bounced"));
+    assert!(shop.ledger().decline("cs_bounced"));
     shop.let_a_week_pass().await;
 
     let process = shop.start();
     shop.wait_for_rows(2, "orders where status = 'closed'").await;
 
-    assert_eq!(shop.state("cs_declined"), State::Closed);
+    assert_eq!(shop.trade_state("cs_declined"), State::Closed);
     shop.finish(process).await;
 }
 
@@ -58,7 +62,7 @@ async fn a_shop_may_store_any_id_of_its_payment() {
         ("cs_3", stripe_charge_id("cs_3")),
     ] {
         let id = shop.checkout(session).await;
-        shop.record(&id, &stripe_intent_id(session)).await;
+        shop.record_trade(&id, &stripe_intent_id(session)).await;
         shop.ledger().pay(session);
         shop.world.pay(&id, Some(&stored)).await.unwrap();
     }
@@ -78,6 +82,7 @@ async fn a_payment_is_not_decided_until_its_other_ids_are_stored() {
     shop.ledger().pay("pi_1");
     shop.world.pay(&id, Some(&stripe_charge_id("pi_1"))).await.unwrap();
 
+    // Make the statement that stores the other IDs fail.
     shop.world
         .execute("alter table received_payments add constraint fault check (other_ids is null)")
         .await;
@@ -85,7 +90,7 @@ async fn a_payment_is_not_decided_until_its_other_ids_are_stored() {
     assert_eq!(
         shop.count("refunds").await,
         0,
-        "the charge was taken for a different payment"
+        "the charge was mistaken for a different payment"
     );
     assert!(response.is_err());
 
@@ -101,8 +106,8 @@ async fn a_payment_is_not_decided_until_its_other_ids_are_stored() {
 async fn a_wrong_amount_under_two_ids_has_one_entry_without_personal_data() {
     let shop = StripeShop::open().await;
     shop.ledger().open("cs_1", 1500, "CNY");
-    let id = shop.order_with("cs_1").await;
-    shop.record(&id, &stripe_intent_id("cs_1")).await;
+    let id = shop.create_order_for("cs_1").await;
+    shop.record_trade(&id, &stripe_intent_id("cs_1")).await;
     shop.ledger().pay("cs_1");
     shop.let_a_week_pass().await;
 
@@ -110,6 +115,7 @@ async fn a_wrong_amount_under_two_ids_has_one_entry_without_personal_data() {
     command.env("OVERDUE_LOG", "debug");
     let process = shop.world.start_command(command);
     process.wait_for_log("orders are parked").await;
+
     // The sweep may have locked the trade. Stripe repeats a rejected event.
     eventually("the event is accepted", async || shop.notify("cs_1").await.is_ok()).await;
 
@@ -119,16 +125,13 @@ async fn a_wrong_amount_under_two_ids_has_one_entry_without_personal_data() {
         1
     );
     assert_eq!(shop.count("received_payments").await, 1);
+
     for private in ["_secret_", "Jenny", gateway_sim::STRIPE_KEY] {
-        assert_eq!(
-            shop.count(&format!(
-                "refunds r where r::text || encode(said, 'escape') ~ '{private}'"
-            ))
-            .await,
-            0
-        );
+        let leaks = format!("refunds r where r::text || encode(said, 'escape') ~ '{private}'");
+        assert_eq!(shop.count(&leaks).await, 0);
         assert!(!process.log_text().contains(private), "{private}");
     }
+
     process.stop().await;
     shop.world.close().await;
 }
@@ -137,11 +140,11 @@ async fn a_wrong_amount_under_two_ids_has_one_entry_without_personal_data() {
 async fn an_id_that_is_recorded_after_the_payment_adds_no_second_entry() {
     let shop = StripeShop::open().await;
     shop.ledger().open("cs_1", 1500, "CNY");
-    let id = shop.order_with("cs_1").await;
+    let id = shop.create_order_for("cs_1").await;
     shop.ledger().pay("cs_1");
     shop.notify("cs_1").await.unwrap();
 
-    shop.record(&id, &stripe_intent_id("cs_1")).await;
+    shop.record_trade(&id, &stripe_intent_id("cs_1")).await;
     shop.notify("cs_1").await.unwrap();
 
     assert_eq!(shop.count("refunds").await, 1);
@@ -172,7 +175,7 @@ async fn a_declined_card_leaves_the_trade_open_until_the_deadline() {
     shop.ledger().decline("pi_1");
 
     assert_eq!(shop.notify("pi_1").await.unwrap(), NotificationOutcome::Queried);
-    assert_eq!(shop.state("pi_1"), State::NotPaid);
+    assert_eq!(shop.trade_state("pi_1"), State::NotPaid);
     shop.world.close().await;
 }
 

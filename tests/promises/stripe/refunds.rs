@@ -5,6 +5,8 @@ use tests::eventually;
 
 use super::shop::StripeShop;
 
+const REVERSED_REFUNDS: &str = "refunds where state = 'needs_person' and obstacle = 'refund_reversed'";
+
 /// Records a late payment, whose refund is requested when the program starts.
 async fn pay_late(shop: &StripeShop, trade_no: &str) {
     let id = shop.checkout(trade_no).await;
@@ -13,12 +15,14 @@ async fn pay_late(shop: &StripeShop, trade_no: &str) {
     shop.notify(trade_no).await.unwrap();
 }
 
+/// Makes the only refund fail at Stripe, and returns its number.
 fn fail_refund(shop: &StripeShop) -> String {
     let (refund_no, _) = shop.ledger().refunds().pop_first().unwrap();
     shop.ledger().set_refund_status(&refund_no, "ABNORMAL");
     refund_no
 }
 
+/// Stripe replays the stored error if a request repeats its idempotency key.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stored_error_does_not_block_the_retry() {
     let shop = StripeShop::open().await;
@@ -33,7 +37,7 @@ async fn a_stored_error_does_not_block_the_retry() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_failure_after_the_success_is_found_without_an_event() {
+async fn a_refund_that_fails_after_succeeding_is_detected_by_polling() {
     let shop = StripeShop::open().await;
     pay_late(&shop, "pi_1").await;
     let process = shop.start();
@@ -42,9 +46,7 @@ async fn a_failure_after_the_success_is_found_without_an_event() {
     fail_refund(&shop);
     eventually("the refund needs an operator", async || {
         shop.world.execute("update refunds set next_attempt_at = now()").await;
-        shop.count("refunds where state = 'needs_person' and obstacle = 'refund_reversed'")
-            .await
-            == 1
+        shop.count(REVERSED_REFUNDS).await == 1
     })
     .await;
 
@@ -53,7 +55,7 @@ async fn a_failure_after_the_success_is_found_without_an_event() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_event_reports_a_failure_after_the_success() {
+async fn a_refund_that_fails_after_succeeding_is_detected_by_its_event() {
     let shop = StripeShop::open().await;
     pay_late(&shop, "pi_1").await;
     let process = shop.start();
@@ -65,11 +67,7 @@ async fn an_event_reports_a_failure_after_the_success() {
         .await
         .unwrap();
 
-    assert_eq!(
-        shop.count("refunds where state = 'needs_person' and obstacle = 'refund_reversed'")
-            .await,
-        1
-    );
+    assert_eq!(shop.count(REVERSED_REFUNDS).await, 1);
     shop.world.close().await;
 }
 
@@ -83,13 +81,15 @@ async fn connect_payments_disputes_and_payments_that_the_shop_keeps_are_not_refu
 
     pay_late(&shop, "pi_connect").await;
     pay_late(&shop, "pi_disputed").await;
-    assert!(shop.ledger().set_connect("pi_connect") && shop.ledger().dispute("pi_disputed"));
+    assert!(shop.ledger().set_connect("pi_connect"));
+    assert!(shop.ledger().dispute("pi_disputed"));
 
     let process = shop.start();
     shop.wait_for_rows(0, "refunds where state = 'requested'").await;
 
     assert_eq!(shop.count("refunds where state = 'needs_person'").await, 3);
     assert!(shop.ledger().refunds().is_empty());
+
     process.stop().await;
     shop.world.close().await;
 }

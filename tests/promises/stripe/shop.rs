@@ -1,4 +1,4 @@
-//! A shop that keeps its orders in Overdue's tables, and is paid at Stripe.
+//! Test fixture: a shop that stores its orders in Overdue's tables, and takes payments with Stripe.
 
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ impl StripeShop {
         self.simulator.ledger()
     }
 
-    pub(super) fn state(&self, trade_no: &str) -> State {
+    pub(super) fn trade_state(&self, trade_no: &str) -> State {
         self.ledger().trade(trade_no).unwrap().state
     }
 
@@ -45,17 +45,18 @@ impl StripeShop {
     /// Creates a trade at Stripe, and an order for it that is due in an hour.
     pub(super) async fn checkout(&self, trade_no: &str) -> OrderId {
         self.ledger().open(trade_no, 1999, "CNY");
-        self.order_with(trade_no).await
+        self.create_order_for(trade_no).await
     }
 
     /// As `checkout`, without creating the trade.
-    pub(super) async fn order_with(&self, trade_no: &str) -> OrderId {
+    pub(super) async fn create_order_for(&self, trade_no: &str) -> OrderId {
         let id = self.world.create_order("tea", Duration::from_hours(1)).await.id;
-        self.record(&id, trade_no).await;
+        self.record_trade(&id, trade_no).await;
         id
     }
 
-    pub(super) async fn record(&self, id: &OrderId, trade_no: &str) {
+    /// Records a Stripe ID as a trade of the order.
+    pub(super) async fn record_trade(&self, id: &OrderId, trade_no: &str) {
         self.world
             .execute(&format!("select overdue_begin_payment('{id}', 'stripe', '{trade_no}')"))
             .await;
@@ -69,6 +70,7 @@ impl StripeShop {
         self.world.execute(backdate).await;
     }
 
+    /// Counts `rows`, which is a table name with an optional `where` clause.
     pub(super) async fn count(&self, rows: &str) -> i64 {
         self.world.query_i64(&format!("select count(*) from {rows}")).await
     }
@@ -92,6 +94,7 @@ impl StripeShop {
         .await;
     }
 
+    /// Delivers Stripe's event for the current state of the trade.
     pub(super) async fn notify(&self, trade_no: &str) -> Result<NotificationOutcome, NotificationError> {
         self.deliver(self.simulator.stripe_notification(trade_no)).await
     }

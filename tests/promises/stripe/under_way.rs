@@ -1,4 +1,4 @@
-//! Bank debits and vouchers.
+//! Bank debits and vouchers take days to complete. Their orders stay pending until the result is known.
 
 use std::time::Duration;
 
@@ -19,12 +19,14 @@ async fn orders_wait_for_the_result_of_their_payments() {
     let shop = StripeShop::open().await;
     let debit = shop.checkout("cs_debit").await;
     let voucher = shop.checkout("pi_voucher").await;
-    assert!(shop.ledger().begin_debit("cs_debit") && shop.ledger().issue_voucher("pi_voucher"));
+    assert!(shop.ledger().begin_debit("cs_debit"));
+    assert!(shop.ledger().issue_voucher("pi_voucher"));
     shop.let_a_week_pass().await;
 
     let process = shop.start();
     shop.wait_for_rows(2, "payments where under_way_at is not null").await;
-    assert!(shop.ledger().pay("cs_debit") && shop.ledger().decline("pi_voucher"));
+    assert!(shop.ledger().pay("cs_debit"));
+    assert!(shop.ledger().decline("pi_voucher"));
     shop.sweep_until(0, "orders where status = 'pending'").await;
 
     assert_eq!(shop.world.status(&debit).await, "paid");
@@ -37,6 +39,8 @@ async fn orders_wait_for_the_result_of_their_payments() {
 async fn waiting_for_debit() -> (StripeShop, order::OrderId) {
     let shop = StripeShop::open().await;
     let id = shop.checkout("pi_1").await;
+
+    // The event of a declined card arrives after the debit has started, and makes Overdue query the trade.
     shop.ledger().decline("pi_1");
     let event = shop.simulator.stripe_notification("pi_1");
 
@@ -86,7 +90,7 @@ async fn a_waiting_order_raises_an_alarm_only_if_its_last_report_is_old() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_event_of_a_failed_debit_closes_the_order_at_once() {
+async fn the_event_of_a_failed_debit_closes_the_order_immediately() {
     let (shop, id) = waiting_for_debit().await;
     shop.ledger().decline("pi_1");
 
@@ -96,7 +100,7 @@ async fn the_event_of_a_failed_debit_closes_the_order_at_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn orders_in_a_service_wait_too() {
+async fn remote_orders_wait_for_the_result_of_their_payments() {
     let shop = StripeShop::open().await;
     let service = ShopService::default();
     for id in ["unpaid", "debit"] {
@@ -130,7 +134,8 @@ async fn a_watch_reports_no_problem_and_releases_nothing() {
     let shop = StripeShop::open().await;
     let debit = shop.checkout("pi_debit").await;
     let cancelled = shop.checkout("pi_hold").await;
-    assert!(shop.ledger().begin_debit("pi_debit") && shop.ledger().authorize("pi_hold"));
+    assert!(shop.ledger().begin_debit("pi_debit"));
+    assert!(shop.ledger().authorize("pi_hold"));
     shop.world.cancel(&cancelled).await.unwrap();
     shop.world.set_deadline(&debit, -1.0).await;
 
@@ -147,13 +152,10 @@ async fn a_watch_reports_no_problem_and_releases_nothing() {
     shop.wait_for_rows(1, "watched_orders where transaction_id = 'pi_debit'")
         .await;
 
-    assert!(
-        WatchReport::of(shop.world.command(&["watch"]))
-            .await
-            .ids("would_park")
-            .is_empty()
-    );
+    let report = WatchReport::of(shop.world.command(&["watch"])).await;
+    assert!(report.ids("would_park").is_empty());
     assert!(shop.ledger().pay("pi_hold"), "the authorization can still be captured");
+
     process.stop().await;
     shop.world.close().await;
 }
