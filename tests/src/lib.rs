@@ -43,6 +43,7 @@ pub use gateway::{
 };
 pub use mysql_server::{MySqlKind, MySqlServer, free_port};
 pub use pgbouncer::PgBouncer;
+pub use pika::Poison;
 pub use process::{ISOLATION, Process, binary, run_script};
 pub use proxy::Proxy;
 pub use receiver::{Received, Receiver, Reply};
