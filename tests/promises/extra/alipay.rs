@@ -1,24 +1,23 @@
-//! Alipay: its signatures, checked with code that is not the client's (`openssl`), and orders that are paid there.
+//! Orders that are paid through Alipay: closing, notifications, refunds and settings.
 
 use gateway_sim::Call::{Close, Query, Refund};
-use gateway_sim::{Mishap, Signer, State};
+use gateway_sim::{Call, Mishap, Signer, State};
 use store::PaymentOutcome;
 use tests::{World, eventually, fast_gateway_settings, gateways, keys, simulator};
 use worker::{NotificationOutcome, PipelineSettings};
 
 use crate::alipay::{order, untold};
-use crate::wechat::NOW;
+use crate::commands::refused;
 
-#[tokio::test(flavor = "multi_thread")]
-async fn orders_at_alipay_close_when_it_says_so_and_are_paid_when_they_were() {
-    let (world, simulator) = (World::new().await, simulator().await);
-    world.add_stock("tea", 1_000).await;
-    let worker = world.start_worker_with_gateways(
-        gateways(&simulator, fast_gateway_settings()),
-        PipelineSettings::default(),
-    );
-    let fault = |code: &str| Mishap::Error(200, code.to_owned());
-    let mut cases: Vec<(Vec<(gateway_sim::Call, Mishap)>, &str)> = vec![
+const SUCCEEDED_REFUNDS: &str = "select count(*) from refunds where state = 'succeeded'";
+
+/// The faults to inject into the gateway calls for one order.
+type Plan = Vec<(Call, Mishap)>;
+
+/// Returns plans, each with the status that its order must reach.
+fn plans_with_expected_status() -> Vec<(Plan, &'static str)> {
+    let error = |code: &str| Mishap::Error(200, code.to_owned());
+    let mut cases = vec![
         (vec![], "closed"),
         (vec![(Query(1), Mishap::PayBefore)], "paid"),
         (vec![(Query(1), Mishap::PayAfter)], "paid"),
@@ -29,6 +28,7 @@ async fn orders_at_alipay_close_when_it_says_so_and_are_paid_when_they_were() {
         ),
         (vec![(Query(1), Mishap::State("TRADE_SOMETHING".to_owned()))], "closed"),
     ];
+
     for mishap in [
         Mishap::LoseRequest,
         Mishap::LoseAnswer,
@@ -38,147 +38,162 @@ async fn orders_at_alipay_close_when_it_says_so_and_are_paid_when_they_were() {
         Mishap::BadSignature,
         Mishap::UnknownKey,
         Mishap::OtherTrade,
-        fault("ACQ.SYSTEM_ERROR"),
-        fault("ACQ.SOMETHING_NEW"),
-        fault("isv.app-call-limited"),
+        error("ACQ.SYSTEM_ERROR"),
+        error("ACQ.SOMETHING_NEW"),
+        error("isv.app-call-limited"),
     ] {
         cases.extend([Query(1), Close(1), Query(2)].map(|call| (vec![(call, mishap.clone())], "closed")));
     }
+
+    cases
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn orders_are_settled_as_alipay_reports_despite_faults() {
+    let world = World::new().await;
+    let simulator = simulator().await;
+    world.add_stock("tea", 1_000).await;
+    let gateways = gateways(&simulator, fast_gateway_settings());
+    let worker = world.start_worker_with_gateways(gateways, PipelineSettings::default());
+
+    let cases = plans_with_expected_status();
     let mut orders = Vec::new();
     for (plan, _) in &cases {
         orders.push(order(&world, &simulator, plan).await);
     }
+    // Alipay creates a trade only when the customer scans the QR code.
     let unscanned = untold(&world).await;
-    let foreign = world.amqp_client().await;
+
+    let amqp = world.amqp_client().await;
     for order in orders.iter().chain([&unscanned]) {
-        foreign.publish_due(order.id.as_str().as_bytes()).await;
+        amqp.publish_due(order.id.as_str().as_bytes()).await;
     }
+
     for ((plan, status), order) in cases.iter().zip(&orders) {
         eventually(&format!("{plan:?}: {status}"), async || {
             world.status(&order.id).await == *status
         })
         .await;
-        let there = simulator.ledger().trade(order.id.as_str()).unwrap().state;
-        assert_eq!(
-            there,
-            if *status == "paid" { State::Paid } else { State::Closed },
-            "{plan:?}"
-        );
+
+        let trade = simulator.ledger().trade(order.id.as_str()).unwrap();
+        let expected = if *status == "paid" { State::Paid } else { State::Closed };
+        assert_eq!(trade.state, expected, "{plan:?}");
     }
+
+    // The code stays valid for days after the order is closed, and a late payment is refunded.
     world.wait_for_status(&unscanned.id, "closed").await;
-    // The code can be scanned for days still.
     let open = format!(
         "select count(*) from payments where order_id = '{}' and state = 'open'",
         unscanned.id
     );
-    eventually("it is not given up", async || world.query_i64(&open).await == 1).await;
+    eventually("the trade is recorded as open", async || {
+        world.query_i64(&open).await == 1
+    })
+    .await;
+
     simulator.ledger().open(unscanned.id.as_str(), 1999, "CNY");
     assert!(simulator.ledger().pay(unscanned.id.as_str()));
-    foreign.publish_due(unscanned.id.as_str().as_bytes()).await;
-    let back = "select count(*) from refunds where state = 'succeeded'";
-    eventually("the late payment is back", async || world.query_i64(back).await == 1).await;
-    assert_eq!(
-        (worker.counters().parked, worker.counters().gateway_circuits_open),
-        (0, 0)
-    );
+    amqp.publish_due(unscanned.id.as_str().as_bytes()).await;
+    eventually("the late payment is refunded", async || {
+        world.query_i64(SUCCEEDED_REFUNDS).await == 1
+    })
+    .await;
+
+    assert_eq!(worker.counters().parked, 0);
+    assert_eq!(worker.counters().gateway_circuits_open, 0);
+
     worker.stop().await;
     world.assert_audit_clean().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn alipay_notifies_and_refunds_once_whatever_is_lost() {
-    let (world, simulator) = (World::new().await, simulator().await);
+async fn a_late_payment_is_refunded_once_despite_a_lost_response() {
+    let world = World::new().await;
+    let simulator = simulator().await;
     world.add_stock("tea", 1_000).await;
     let gateways = gateways(&simulator, fast_gateway_settings());
-    let (paid, late) = (
-        order(&world, &simulator, &[]).await,
-        order(
-            &world,
-            &simulator,
-            &[(Refund(1), Mishap::LoseAnswer), (Refund(2), Mishap::NotEnough)],
-        )
-        .await,
-    );
+
+    let refund_faults = [(Refund(1), Mishap::LoseAnswer), (Refund(2), Mishap::NotEnough)];
+    let paid = order(&world, &simulator, &[]).await;
+    let late = order(&world, &simulator, &refund_faults).await;
     world.cancel(&late.id).await.unwrap();
     for order in [&paid, &late] {
         assert!(simulator.ledger().pay(order.id.as_str()));
     }
-    for (order, credited) in [(&paid, PaymentOutcome::Paid), (&late, PaymentOutcome::Late)] {
+
+    for (order, expected) in [(&paid, PaymentOutcome::Paid), (&late, PaymentOutcome::Late)] {
         let (headers, body) = simulator.alipay_notification(order.id.as_str());
-        let taken = world
+        let outcome = world
             .notifications(&gateways)
             .take("alipay", &headers, &body)
             .await
             .unwrap();
-        assert_eq!(taken, NotificationOutcome::Credited(order.id.clone(), credited));
+        assert_eq!(outcome, NotificationOutcome::Credited(order.id.clone(), expected));
     }
+
     let worker = world.start_worker_with_gateways(gateways.clone(), PipelineSettings::default());
-    let back = "select count(*) from refunds where state = 'succeeded'";
-    eventually("the late payment is back", async || world.query_i64(back).await == 1).await;
+    eventually("the late payment is refunded", async || {
+        world.query_i64(SUCCEEDED_REFUNDS).await == 1
+    })
+    .await;
     assert_eq!(simulator.ledger().refunds().len(), 1);
-    // What it tells of a refund that we made needs nobody.
+
+    // A notification about Overdue's own refund needs no action.
     let (headers, body) = simulator.alipay_notification(late.id.as_str());
-    let taken = world
+    let outcome = world
         .notifications(&gateways)
         .take("alipay", &headers, &body)
         .await
         .unwrap();
-    assert_eq!(taken, NotificationOutcome::Nothing);
+    assert_eq!(outcome, NotificationOutcome::Nothing);
+
     worker.stop().await;
     world.assert_audit_clean().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn settings_of_alipay_that_cannot_be_used_are_refused_with_a_sentence() {
+async fn invalid_alipay_settings_are_rejected_with_an_explanation() {
     let world = World::new().await;
-    let key = keys().await.merchant_key_file().display().to_string();
-    let public = keys().await.public_key_file(Signer::PublicKey).display().to_string();
-    let cases: [(&[&str], &str); 5] = [
-        (&["--gateway", "alipay"], "settings of that gateway are not given"),
-        (&["--alipay-app-id", "2021"], "OVERDUE_ALIPAY_PRIVATE_KEY_FILE"),
+    let private_key = keys().await.merchant_key_file().display().to_string();
+    let public_key = keys().await.public_key_file(Signer::PublicKey).display().to_string();
+    let with_key_files = |private, public| {
+        vec![
+            "run",
+            "--alipay-app-id",
+            "2021",
+            "--alipay-private-key-file",
+            private,
+            "--alipay-public-key-file",
+            public,
+        ]
+    };
+
+    for (arguments, message) in [
         (
-            &[
-                "--alipay-app-id",
-                "2021",
-                "--alipay-private-key-file",
-                "/nowhere",
-                "--alipay-public-key-file",
-                &public,
-            ],
-            "/nowhere",
+            vec!["run", "--gateway", "alipay"],
+            "settings of that gateway are not given",
         ),
         (
-            &[
-                "--alipay-app-id",
-                "2021",
-                "--alipay-private-key-file",
-                &public,
-                "--alipay-public-key-file",
-                &public,
-            ],
-            "PKCS#8",
+            vec!["run", "--alipay-app-id", "2021"],
+            "OVERDUE_ALIPAY_PRIVATE_KEY_FILE",
         ),
-        (
-            &[
-                "--alipay-app-id",
-                "2021",
-                "--alipay-private-key-file",
-                &key,
-                "--alipay-public-key-file",
-                &key,
-            ],
-            "PUBLIC KEY",
-        ),
-    ];
-    for (arguments, sentence) in cases {
-        let refused = world.run_cli(&[&["run"], arguments].concat()).await;
-        let error = String::from_utf8_lossy(&refused.stderr).into_owned();
-        assert_eq!(refused.status.code(), Some(2), "{arguments:?}: {error}");
-        assert!(error.contains(sentence), "{arguments:?}: {error}");
+        (with_key_files("/nowhere", &public_key), "/nowhere"),
+        (with_key_files(&public_key, &public_key), "PKCS#8"),
+        (with_key_files(&private_key, &private_key), "PUBLIC KEY"),
+    ] {
+        refused(&world.run_cli(&arguments).await, 2, message);
     }
-    let odd = world
+
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_order_id_with_a_hyphen_is_rejected_for_alipay() {
+    let world = World::new().await;
+
+    let output = world
         .run_cli(&[
             "order",
             "create",
@@ -191,10 +206,11 @@ async fn settings_of_alipay_that_cannot_be_used_are_refused_with_a_sentence() {
             "alipay",
         ])
         .await;
+
     assert!(
-        String::from_utf8_lossy(&odd.stderr).contains("Alipay's trade numbers"),
-        "{odd:?}"
+        String::from_utf8_lossy(&output.stderr).contains("Alipay's trade numbers"),
+        "{output:?}"
     );
-    assert!(NOW.unix_timestamp() > 0);
+
     world.close().await;
 }

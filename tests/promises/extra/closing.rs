@@ -1,4 +1,4 @@
-//! Unpaid orders close when their deadline passes; all others are left alone.
+//! Closing many orders: batching, and contention for the same stock rows.
 
 use std::time::Duration;
 
@@ -9,36 +9,41 @@ use worker::PipelineSettings;
 const LATER: Duration = Duration::from_secs(3600);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_arrives_together_is_settled_together() {
+async fn orders_that_arrive_together_are_closed_in_batches() {
     let world = World::new().await;
     world.add_stock("tea", 1000).await;
     let orders = join_all((0..600).map(|_| world.create_order("tea", LATER))).await;
     world
         .execute("update orders set payment_deadline = clock_timestamp()")
         .await;
-    let foreign = world.amqp_client().await;
+
+    let amqp = world.amqp_client().await;
     for order in &orders {
-        foreign.publish_due(order.id.as_str().as_bytes()).await;
+        amqp.publish_due(order.id.as_str().as_bytes()).await;
     }
-    foreign.wait_for_message_count("overdue.v1.due.payment", 600).await;
+    amqp.wait_for_message_count("overdue.v1.due.payment", 600).await;
+
     let worker = world.start_worker_with(PipelineSettings {
         pipelines: 1,
         ..PipelineSettings::default()
     });
-    eventually("all are closed", async || worker.counters().closed == 600).await;
+    eventually("all orders are closed", async || worker.counters().closed == 600).await;
+
     let batches = worker.counters().batches;
     assert!(batches <= 60, "600 orders took {batches} batches");
+
     worker.stop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_hot_sku_with_many_pipelines_makes_no_deadlock() {
+async fn pipelines_do_not_deadlock_on_hot_skus() {
     let world = World::new().await;
     for sku in ["a", "b", "c", "d"] {
         world.add_stock(sku, 100_000).await;
     }
-    // Everybody wants the same SKUs, and names them in different orders.
+
+    // The baskets share SKUs, but list them in different sequences.
     let baskets = [
         [("a", 1), ("b", 2), ("c", 1)],
         [("c", 2), ("b", 1), ("a", 1)],
@@ -48,11 +53,13 @@ async fn a_hot_sku_with_many_pipelines_makes_no_deadlock() {
     world
         .execute("update orders set payment_deadline = clock_timestamp(); delete from outbox")
         .await;
-    let foreign = world.amqp_client().await;
-    // Twice, and the second time backwards, so that batches overlap.
+
+    let amqp = world.amqp_client().await;
+    // Publish each order twice, the second time in reverse, so that batches overlap.
     for order in orders.iter().chain(orders.iter().rev()) {
-        foreign.publish_due(order.id.as_str().as_bytes()).await;
+        amqp.publish_due(order.id.as_str().as_bytes()).await;
     }
+
     let settings = PipelineSettings {
         pipelines: 4,
         batch_orders_max: 25,
@@ -63,14 +70,17 @@ async fn a_hot_sku_with_many_pipelines_makes_no_deadlock() {
         world.start_worker_with(settings.clone()),
         world.start_worker_with(settings),
     ];
-    // Customers go on ordering the same SKUs, and cancel again.
-    let shopping = join_all((0..100).map(async |number| {
+
+    // Concurrently, customers order the same SKUs and cancel.
+    join_all((0..100).map(async |number| {
         let order = world.create_order_with_items(&baskets[number % 3], LATER).await;
         world.cancel(&order.id).await.unwrap();
-    }));
-    shopping.await;
+    }))
+    .await;
+
     wait_for_zero("all messages are handled", async || {
-        1200_u64.saturating_sub(workers.iter().map(|worker| worker.counters().messages).sum())
+        let handled = workers.iter().map(|worker| worker.counters().messages).sum();
+        (2 * orders.len() as u64).saturating_sub(handled)
     })
     .await;
     let pending = "select count(*) from orders where status = 'pending'";
@@ -78,19 +88,17 @@ async fn a_hot_sku_with_many_pipelines_makes_no_deadlock() {
         world.query_i64(pending).await.unsigned_abs()
     })
     .await;
-    assert_eq!(
-        world
-            .query_i64("select count(*) from orders where status = 'closed'")
-            .await,
-        600
-    );
+
+    let closed = "select count(*) from orders where status = 'closed'";
+    assert_eq!(world.query_i64(closed).await, 600);
     for sku in ["a", "b", "c", "d"] {
         assert_eq!(world.stock_levels(sku).await, Stock::available(100_000));
     }
     world.assert_no_deadlocks().await;
     world.assert_audit_clean().await;
+
     for worker in workers {
-        assert_eq!(worker.counters().server_waits, 0, "no statement had to be tried again");
+        assert_eq!(worker.counters().server_waits, 0, "no statement was retried");
         worker.stop().await;
     }
     world.close().await;

@@ -1,4 +1,4 @@
-//! The program as its users meet it: what it prints, what it refuses, and with which exit code.
+//! Output and exit codes of the commands `topology`, `publish` and `demo`.
 
 use std::process::Stdio;
 
@@ -8,29 +8,36 @@ use tokio::io::AsyncWriteExt;
 use crate::commands::{err, out, refused};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_missing_topology_is_refused_with_a_sentence() {
+async fn run_and_verify_fail_until_the_topology_is_declared() {
     let world = World::without_topology(&[]).await;
+
     refused(&world.run_cli(&["run"]).await, 4, "overdue topology declare");
     refused(
         &world.run_cli(&["topology", "verify"]).await,
         1,
         "problems in virtual host",
     );
+
     assert_eq!(world.run_cli(&["topology", "declare"]).await.status.code(), Some(0));
     assert_eq!(world.run_cli(&["topology", "verify"]).await.status.code(), Some(0));
+
+    // No lane is declared for this timeout.
     refused(
         &world.run_cli(&["run", "--payment-timeouts", "45m"]).await,
         4,
         "overdue.v1.delay.45m",
     );
+
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn publish_names_bad_lines_and_sends_the_others() {
+async fn publish_reports_invalid_lines_and_publishes_the_others() {
     let world = World::with_timeouts(&["2s"]).await;
     world.add_stock("tea", 5).await;
-    let (first, second) = (world.overdue_order("tea").await, world.overdue_order("tea").await);
+    let first = world.overdue_order("tea").await;
+    let second = world.overdue_order("tea").await;
+
     let mut command = world.command(&["publish", "--after", "0s"]);
     let mut child = command
         .stdin(Stdio::piped())
@@ -41,55 +48,65 @@ async fn publish_names_bad_lines_and_sends_the_others() {
     let input = format!("{}\n\nnot\tan id\n{}\n", first.id, second.id);
     child.stdin.take().unwrap().write_all(input.as_bytes()).await.unwrap();
     let output = child.wait_with_output().await.unwrap();
+
     refused(&output, 1, "line 3: character '\\t'");
     assert!(err(&output).contains("2 orders published"));
+
     let worker = world.start_worker();
     for order in [&first, &second] {
         world.wait_for_status(&order.id, "closed").await;
     }
     eventually("one message carried both", async || worker.counters().messages == 1).await;
 
-    let bare = [world.overdue_order("tea").await, world.overdue_order("tea").await];
+    worker.stop().await;
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn publish_bare_sends_one_message_per_order() {
+    let world = World::with_timeouts(&["2s"]).await;
+    world.add_stock("tea", 5).await;
+    let worker = world.start_worker();
+    let orders = [world.overdue_order("tea").await, world.overdue_order("tea").await];
+
     let output = world
         .run_cli(&[
             "publish",
             "--bare",
             "--after",
             "500ms",
-            bare[0].id.as_str(),
-            bare[1].id.as_str(),
+            orders[0].id.as_str(),
+            orders[1].id.as_str(),
         ])
         .await;
     assert_eq!(output.status.code(), Some(0), "{}", err(&output));
-    for order in &bare {
+
+    for order in &orders {
         world.wait_for_status(&order.id, "closed").await;
     }
-    eventually("each came in a message of its own", async || {
-        worker.counters().messages == 3
-    })
-    .await;
+    eventually("two messages are received", async || worker.counters().messages == 2).await;
+
     worker.stop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_small_demo_ends_clean() {
+async fn a_small_demo_passes_its_audit() {
     let world = World::without_topology(&[]).await;
+
     let output = world.run_cli(&["demo", "--orders", "60", "--skus", "7"]).await;
     assert_eq!(output.status.code(), Some(0), "{}{}", out(&output), err(&output));
+
     let text = out(&output);
-    assert!(
-        [
-            "http://127.0.0.1:",
-            "\n60 orders\n",
-            "Money: exact",
-            "Stock: exact",
-            "Audit: all"
-        ]
-        .iter()
-        .all(|part| text.contains(part)),
-        "{text}"
-    );
+    for expected in [
+        "http://127.0.0.1:",
+        "\n60 orders\n",
+        "Money: exact",
+        "Stock: exact",
+        "Audit: all",
+    ] {
+        assert!(text.contains(expected), "{expected:?} is not in {text}");
+    }
     assert!(!text.contains("too late"), "a customer came too late: {text}");
 
     let kinds = "select count(distinct (left(trade_no, 3), state)) from payments where gateway = 'stripe'";
@@ -99,28 +116,32 @@ async fn a_small_demo_ends_clean() {
         "PaymentIntents and sessions are both paid and closed"
     );
 
-    let mut elsewhere = world.command(&["demo", "--database-url", "postgres://u@database.test:9/x"]);
-    refused(
-        &use_own_resolver(&mut elsewhere).output().await.unwrap(),
-        2,
-        "is not on this machine",
-    );
-    let mut elsewhere = world.command(&[
-        "demo",
-        "--shop",
-        "mall",
-        "--shop-database-url",
-        "mysql://u@database.test/x",
-    ]);
-    refused(
-        &use_own_resolver(&mut elsewhere).output().await.unwrap(),
-        2,
-        "is not on this machine",
-    );
-    refused(
-        &world.run_cli(&["demo", "--shop", "mall"]).await,
-        2,
-        "a virtual host of its own",
-    );
+    // The database has this demo's orders, so it cannot serve the demo of another shop.
+    let output = world.run_cli(&["demo", "--shop", "mall"]).await;
+    refused(&output, 2, "a virtual host of its own");
+
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_demo_rejects_databases_on_other_machines() {
+    let world = World::without_topology(&[]).await;
+    let cases: [&[&str]; 2] = [
+        &["demo", "--database-url", "postgres://u@database.test:9/x"],
+        &[
+            "demo",
+            "--shop",
+            "mall",
+            "--shop-database-url",
+            "mysql://u@database.test/x",
+        ],
+    ];
+
+    for arguments in cases {
+        let mut command = world.command(arguments);
+        let output = use_own_resolver(&mut command).output().await.unwrap();
+        refused(&output, 2, "is not on this machine");
+    }
+
     world.close().await;
 }

@@ -1,5 +1,4 @@
-//! The program is killed (SIGKILL) or stopped at the worst moments. The moments are forced: a gate in the
-//! database, or a network that holds up what is sent.
+//! Graceful shutdown of a busy worker. A trigger blocks its batches, so that the signal arrives in the middle of them.
 
 use futures_util::future::join_all;
 use tests::{Stock, World, eventually};
@@ -7,13 +6,14 @@ use tests::{Stock, World, eventually};
 use crate::crashes::LATER;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn sigterm_in_the_middle_finishes_acks_and_loses_nothing() {
+async fn sigterm_finishes_current_batches_and_leaves_the_rest_queued() {
     let world = World::new().await;
     world.add_stock("tea", 1000).await;
     let orders = join_all((0..300).map(|_| world.create_order("tea", LATER))).await;
     world
         .execute("update orders set payment_deadline = clock_timestamp(); delete from outbox")
         .await;
+
     let gate = world.block_at("insert on order_log").await;
     let arguments = [
         "run",
@@ -26,30 +26,33 @@ async fn sigterm_in_the_middle_finishes_acks_and_loses_nothing() {
         "--prefetch-messages",
         "80",
     ];
-    let mut stopped = world.start(&arguments);
-    let foreign = world.amqp_client().await;
+    let mut process = world.start(&arguments);
+
+    let amqp = world.amqp_client().await;
     for order in &orders {
-        foreign.publish_due(order.id.as_str().as_bytes()).await;
+        amqp.publish_due(order.id.as_str().as_bytes()).await;
     }
-    eventually("both pipelines have a batch in hand", async || {
+    eventually("both pipelines are blocked in a batch", async || {
         world.lock_waiter_count().await == 2
     })
     .await;
-    stopped.terminate().await;
-    stopped.wait_for_log("stopping: the roles finish").await;
+
+    process.terminate().await;
+    process.wait_for_log("stopping: the roles finish").await;
     gate.open().await;
-    let status = stopped.wait_for_exit().await;
-    assert_eq!(status.code(), Some(0), "{}", stopped.log_text());
+    let status = process.wait_for_exit().await;
+    assert_eq!(status.code(), Some(0), "{}", process.log_text());
+
     let closed = world
         .query_i64("select count(*) from orders where status = 'closed'")
         .await;
     assert!(
         (1..300).contains(&closed),
-        "it finished what it had in hand and took no more: {closed} closed"
+        "the worker must finish its batches and start no more, but closed {closed} orders"
     );
-    // What it closed, it acked; the rest is back in the queue.
-    foreign
-        .wait_for_message_count("overdue.v1.due.payment", 300 - u32::try_from(closed).unwrap())
+
+    // The messages of closed orders are acknowledged, and the others are back in the queue.
+    amqp.wait_for_message_count("overdue.v1.due.payment", 300 - u32::try_from(closed).unwrap())
         .await;
 
     let worker = world.start_worker();
@@ -59,6 +62,7 @@ async fn sigterm_in_the_middle_finishes_acks_and_loses_nothing() {
     .await;
     assert_eq!(world.stock_levels("tea").await, Stock::available(1000));
     world.assert_audit_clean().await;
+
     worker.stop().await;
     world.close().await;
 }

@@ -1,11 +1,11 @@
-//! `overdue demo` on servers that are slow for a moment.
+//! `overdue demo` tolerates short outages and delays.
 
 use std::time::Duration;
 
 use tests::{Proxy, World, eventually};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_demo_repeats_a_declaration_that_an_outage_interrupts() {
+async fn the_demo_retries_declaring_the_topology_after_an_outage() {
     let mut world = World::without_topology(&[]).await;
     let network = Proxy::intercept(&mut world.amqp_url).await;
 
@@ -32,6 +32,8 @@ async fn the_final_audit_waits_for_a_relay_that_is_behind() {
     let world = World::without_topology(&[]).await;
     world.add_stock("tea", 1).await;
     world.create_order("tea", Duration::from_hours(1)).await;
+
+    // The outbox row is old enough to fail the audit, and its lease keeps the demo's relay from publishing it.
     world
         .execute("update outbox set created_at = now() - interval '1 minute'")
         .await;

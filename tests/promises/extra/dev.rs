@@ -9,12 +9,12 @@ use crate::commands::refused;
 
 const CREATE_ORDER: &str = "overdue stock add tea 10; overdue order create A-1 --item tea=2 --payment-timeout 5s";
 
-/// Starts without a sweep that could hide a lost message.
-async fn start(folder: &DevFolder) -> Process {
+/// Starts `overdue dev` with a long sweep grace, so that the sweep cannot hide a lost message.
+async fn start_dev(folder: &DevFolder) -> Process {
     DevFolder::start(folder.overdue(&["dev", "--sweep-grace", "1h"])).await
 }
 
-async fn wait_for_close(folder: &DevFolder) {
+async fn wait_for_order_to_close(folder: &DevFolder) {
     let show = async || folder.second_terminal("overdue order show A-1 --json").await;
     eventually("the order is closed", async || {
         show().await.contains(r#""status": "closed""#)
@@ -27,7 +27,7 @@ fn ports(servers: &Servers) -> Ports {
 }
 
 /// Waits, because a killed process keeps its ports until its last thread has exited.
-async fn wait_until_closed(ports: Ports) {
+async fn wait_for_ports_to_close(ports: Ports) {
     let ports = [
         ports.postgres,
         ports.amqp,
@@ -35,6 +35,7 @@ async fn wait_until_closed(ports: Ports) {
         ports.distribution,
         ports.epmd,
     ];
+
     let is_closed = |port| TcpStream::connect(("127.0.0.1", port)).is_err();
     eventually("no server listens", async || ports.into_iter().all(is_closed)).await;
 }
@@ -42,20 +43,22 @@ async fn wait_until_closed(ports: Ports) {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_printed_commands_close_an_order_and_ctrl_c_stops_everything() {
     let folder = DevFolder::create();
-    let mut dev = start(&folder).await;
+    let mut dev = start_dev(&folder).await;
+
     let log = dev.log_text();
-    let console = log.split_whitespace().find(|word| word.ends_with("/console")).unwrap();
-    let commands = log.split_once("same folder:").unwrap().1.split_once("\n\n").unwrap().0;
+    let console_url = log.split_whitespace().find(|word| word.ends_with("/console")).unwrap();
+    let (_, instructions) = log.split_once("same folder:").unwrap();
+    let (commands, _) = instructions.split_once("\n\n").unwrap();
 
     folder.shell(commands).await;
-    wait_for_close(&folder).await;
+    wait_for_order_to_close(&folder).await;
     folder
         .second_terminal("overdue healthcheck --ready; overdue topology verify; overdue audit")
         .await;
 
     let second_start = folder.overdue(&["dev"]).output().await.unwrap();
     refused(&second_start, 2, &format!("as process {}", dev.id()));
-    refused(&second_start, 2, console);
+    refused(&second_start, 2, console_url);
 
     // A terminal signals the whole process group.
     folder.shell(&format!("kill -s INT -- -{}", dev.id())).await;
@@ -64,19 +67,19 @@ async fn the_printed_commands_close_an_order_and_ctrl_c_stops_everything() {
         Server::ALL.map(|server| folder.servers().process_id(server)),
         [None, None]
     );
-    wait_until_closed(ports(&folder.servers())).await;
+    wait_for_ports_to_close(ports(&folder.servers())).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_start_right_after_sigkill_closes_the_stored_order() {
     let folder = DevFolder::create();
-    let dev = start(&folder).await;
+    let dev = start_dev(&folder).await;
     folder.second_terminal(CREATE_ORDER).await;
 
     dev.kill().await;
-    let dev = start(&folder).await;
+    let dev = start_dev(&folder).await;
 
-    wait_for_close(&folder).await;
+    wait_for_order_to_close(&folder).await;
     dev.stop().await;
 }
 
@@ -84,21 +87,23 @@ async fn a_start_right_after_sigkill_closes_the_stored_order() {
 async fn a_start_adopts_a_surviving_server_and_moves_a_crashed_one_to_a_free_port() {
     let folder = DevFolder::create();
     let servers = folder.servers();
-    let dev = start(&folder).await;
+    let dev = start_dev(&folder).await;
     folder.second_terminal(CREATE_ORDER).await;
     let broker = servers.process_id(Server::RabbitMq).unwrap();
 
     // The only child is the supervisor, which would stop both servers.
     folder.shell(&format!("kill -KILL $(pgrep -P {})", dev.id())).await;
     dev.kill().await;
+
     servers.kill(Server::Postgres);
     let _other_program = TcpListener::bind(("127.0.0.1", ports(&servers).postgres)).unwrap();
-    let dev = start(&folder).await;
+    let dev = start_dev(&folder).await;
 
-    wait_for_close(&folder).await;
+    wait_for_order_to_close(&folder).await;
     assert_eq!(servers.process_id(Server::RabbitMq), Some(broker));
+
     dev.stop().await;
-    wait_until_closed(ports(&servers)).await;
+    wait_for_ports_to_close(ports(&servers)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -127,18 +132,19 @@ async fn the_settings_of_another_deployment_are_ignored() {
             .find(|line| line.starts_with("OVERDUE_") && line.contains("production")),
         None
     );
+
     dev.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_broker_stops_although_its_process_id_file_was_deleted() {
     let folder = DevFolder::create();
-    let dev = start(&folder).await;
+    let dev = start_dev(&folder).await;
 
     std::fs::remove_file(folder.path().join(".overdue/rabbitmq/pid")).unwrap();
     dev.stop().await;
 
-    wait_until_closed(ports(&folder.servers())).await;
+    wait_for_ports_to_close(ports(&folder.servers())).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -167,5 +173,5 @@ async fn a_killed_demo_leaves_no_servers() {
     demo.kill().await;
 
     eventually("the data is deleted", async || !data.exists()).await;
-    wait_until_closed(ports).await;
+    wait_for_ports_to_close(ports).await;
 }

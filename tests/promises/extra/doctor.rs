@@ -1,4 +1,4 @@
-//! `overdue doctor` names each fault that is planted, and nothing where nothing is wrong.
+//! `overdue doctor` reports each problem that a test creates, and nothing for a healthy deployment.
 
 use broker::Management;
 use lapin::BasicProperties;
@@ -10,50 +10,61 @@ use tests::{PgBouncer, World, env, eventually, management};
 
 use crate::doctor::{doctor, findings, finds};
 
+#[track_caller]
+fn assert_finding(found: &[(String, String)], expected_object: &str, expected_problem: &str) {
+    let is_reported = found
+        .iter()
+        .any(|(object, problem)| object == expected_object && problem.contains(expected_problem));
+    assert!(is_reported, "{expected_object}: {expected_problem} is not in {found:?}");
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn where_nothing_is_wrong_nothing_is_found() {
+async fn a_healthy_deployment_has_no_findings() {
     let world = World::new().await;
-    let roles = world.start(&["run"]);
-    roles.wait_for_log("sweeping").await;
-    eventually("all is well", async || {
+    let process = world.start(&["run"]);
+    process.wait_for_log("sweeping").await;
+
+    eventually("the doctor reports nothing", async || {
         let found = findings(doctor(&world)).await;
         // Shown if the test fails.
         println!("{found:?}");
         found.is_empty()
     })
     .await;
-    let text = world.run_cli(&["doctor"]).await;
+
+    let output = world.run_cli(&["doctor"]).await;
     assert!(
-        String::from_utf8_lossy(&text.stdout).contains("no faults found"),
-        "{text:?}"
+        String::from_utf8_lossy(&output.stdout).contains("no faults found"),
+        "{output:?}"
     );
     assert!(
-        String::from_utf8_lossy(&text.stderr).contains("not verified"),
+        String::from_utf8_lossy(&output.stderr).contains("not verified"),
         "without the management API"
     );
-    roles.kill().await;
+
+    process.kill().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn faults_of_the_database_are_named() {
+async fn database_problems_are_reported() {
     let world = World::new().await;
     finds(&world, "sweep", "no process sweeps").await;
-    world.execute("drop index orders_pending_by_deadline").await;
-    world
-        .execute("update pg_index set indisvalid = false where indexrelid = 'outbox_timeouts'::regclass")
-        .await;
-    world.execute("alter table orders disable trigger order_ended").await;
-    world
-        .execute("insert into outbox (order_id, due_at, created_at) values ('o-0', now(), now() - interval '1 hour')")
-        .await;
-    world.execute("insert into orders (id, amount_minor, currency, payment_deadline) values ('o-0', 1, 'CNY', now() - interval '1 hour')").await;
-    world
-        .execute(
-            "insert into refunds (refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason, state)
-             values ('r', 'x', 'wechat', 'x', 't', 1, 'CNY', 'late', 'needs_person')",
-        )
-        .await;
+
+    let create_problems = "
+        drop index orders_pending_by_deadline;
+        update pg_index set indisvalid = false where indexrelid = 'outbox_timeouts'::regclass;
+        alter table orders disable trigger order_ended;
+
+        insert into outbox (order_id, due_at, created_at) values ('o-0', now(), now() - interval '1 hour');
+        insert into orders (id, amount_minor, currency, payment_deadline)
+        values ('o-0', 1, 'CNY', now() - interval '1 hour');
+
+        insert into refunds
+            (refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason, state)
+        values ('r', 'x', 'wechat', 'x', 't', 1, 'CNY', 'late', 'needs_person')";
+    world.execute(create_problems).await;
+
     let found = findings(doctor(&world)).await;
     for (object, problem) in [
         ("index orders_pending_by_deadline", "missing or invalid"),
@@ -63,69 +74,60 @@ async fn faults_of_the_database_are_named() {
         ("orders", "1 are pending"),
         ("refunds", "1 need an operator"),
     ] {
-        assert!(
-            found.iter().any(|(o, p)| o == object && p.contains(problem)),
-            "{object}: {problem} in {found:?}"
-        );
+        assert_finding(&found, object, problem);
     }
+
     world.execute("delete from overdue_migrations where version > 2").await;
     let found = findings(doctor(&world)).await;
-    assert!(
-        found
-            .iter()
-            .any(|(o, p)| o == "schema" && p.contains("it has version 2")),
-        "{found:?}"
-    );
+    assert_finding(&found, "schema", "it has version 2");
+
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn servers_that_do_not_answer_or_refuse_are_named_and_the_rest_is_looked_at() {
+async fn an_unusable_server_is_reported_and_the_others_are_still_checked() {
     let world = World::new().await;
-    let with = async |name: &str, value: &str| {
+    let findings_with = async |name: &str, value: &str| {
         let mut command = doctor(&world);
         command.env(name, value);
         findings(command).await
     };
-    let found = with("OVERDUE_DATABASE_URL", "postgres://nobody:x@127.0.0.1:1/none").await;
-    assert!(
-        found.iter().any(|(o, p)| o == "database" && p.contains("127.0.0.1:1")),
-        "{found:?}"
-    );
-    assert!(
-        found.iter().any(|(o, _)| o.starts_with("queue overdue.v1.due")),
-        "the broker is looked at: {found:?}"
-    );
-    let found = with("OVERDUE_AMQP_URL", "amqp://nobody:x@127.0.0.1:1/none").await;
-    assert!(
-        found.iter().any(|(o, p)| o == "broker" && p.contains("127.0.0.1:1")),
-        "{found:?}"
-    );
-    assert!(
-        found.iter().any(|(o, _)| o == "sweep"),
-        "the database is looked at: {found:?}"
-    );
-    let found = with("OVERDUE_MANAGEMENT_URL", "http://nobody:x@127.0.0.1:1").await;
-    assert!(found.iter().any(|(o, _)| o == "management API"), "{found:?}");
-    let pooler = PgBouncer::start(&world, "transaction").await;
-    let found = with("OVERDUE_DATABASE_URL", &pooler.url).await;
+
+    let found = findings_with("OVERDUE_DATABASE_URL", "postgres://nobody:x@127.0.0.1:1/none").await;
+    assert_finding(&found, "database", "127.0.0.1:1");
     assert!(
         found
             .iter()
-            .any(|(o, p)| o == "database sessions" && p.contains("pooler")),
-        "{found:?}"
+            .any(|(object, _)| object.starts_with("queue overdue.v1.due")),
+        "the broker is still checked: {found:?}"
     );
+
+    let found = findings_with("OVERDUE_AMQP_URL", "amqp://nobody:x@127.0.0.1:1/none").await;
+    assert_finding(&found, "broker", "127.0.0.1:1");
+    assert!(
+        found.iter().any(|(object, _)| object == "sweep"),
+        "the database is still checked: {found:?}"
+    );
+
+    let found = findings_with("OVERDUE_MANAGEMENT_URL", "http://nobody:x@127.0.0.1:1").await;
+    assert!(found.iter().any(|(object, _)| object == "management API"), "{found:?}");
+
+    let pooler = PgBouncer::start(&world, "transaction").await;
+    let found = findings_with("OVERDUE_DATABASE_URL", &pooler.url).await;
+    assert_finding(&found, "database sessions", "pooler");
+
     pooler.stop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn faults_of_the_broker_are_named() {
+async fn missing_consumers_and_parked_messages_are_reported() {
     let world = World::new().await;
-    let foreign = world.amqp_client().await;
+    let amqp = world.amqp_client().await;
     finds(&world, "queue overdue.v1.due.payment", "has no consumer").await;
-    foreign
-        .publish("overdue.delay", "17m.payment", b"o-0", BasicProperties::default())
+
+    // No lane has this routing key.
+    amqp.publish("overdue.delay", "17m.payment", b"o-0", BasicProperties::default())
         .await;
     finds(
         &world,
@@ -133,16 +135,25 @@ async fn faults_of_the_broker_are_named() {
         "1 messages wait to be stored in the table",
     )
     .await;
+
+    // Listing moves parked messages from the queue to the table.
     assert!(world.run_cli(&["parked", "list"]).await.status.success());
     finds(&world, "parked messages", "1 messages need an operator: unroutable").await;
-    let nothing = FieldTable::default;
-    foreign
-        .channel
+
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_damaged_topology_is_reported() {
+    let world = World::new().await;
+    let amqp = world.amqp_client().await;
+
+    amqp.channel
         .queue_unbind(
             "overdue.v1.delay.5s".into(),
             "overdue.lanes".into(),
             "5s.gateway".into(),
-            nothing(),
+            FieldTable::default(),
         )
         .await
         .unwrap();
@@ -152,36 +163,46 @@ async fn faults_of_the_broker_are_named() {
         "is missing",
     )
     .await;
-    foreign
-        .channel
+
+    amqp.channel
         .queue_delete("overdue.v1.delay.1d".into(), QueueDeleteOptions::default())
         .await
         .unwrap();
     finds(&world, "queue overdue.v1.delay.1d", "is missing").await;
+
     let policy = json!({ "pattern": "^overdue", "definition": { "max-length": 10 }, "apply-to": "queues" });
     management(Method::PUT, &["policies", &world.vhost, "all"], Some(policy)).await;
     finds(&world, "queue overdue.v1.delay.30m", "the effective max-length is 10").await;
     management(Method::DELETE, &["policies", &world.vhost, "all"], None).await;
-    // Letters that nobody takes: the exchange behind the lanes is gone.
-    foreign
-        .channel
+
+    // Without its dead letter exchange, a lane keeps its expired messages.
+    amqp.channel
         .exchange_delete("overdue.due.foreign".into(), ExchangeDeleteOptions::default())
         .await
         .unwrap();
-    foreign
-        .publish("overdue.delay", "1s.payment", b"o-0", BasicProperties::default())
+    amqp.publish("overdue.delay", "1s.payment", b"o-0", BasicProperties::default())
         .await;
     finds(&world, "queue overdue.v2.foreign.1s", "holds 1 expired messages").await;
-    let clock = time::OffsetDateTime::now_utc() - time::Duration::HOUR;
+
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_clock_difference_to_the_broker_is_reported() {
+    let world = World::new().await;
+    let wrong_clock = time::OffsetDateTime::now_utc() - time::Duration::HOUR;
     let api = Management::new(&env("OVERDUE_MANAGEMENT_URL").into()).unwrap();
     let topology = broker::Topology::new(&world.lanes);
-    let found = broker::diagnose(&topology, &world.broker(), Some(&api), Some(clock))
+
+    let found = broker::diagnose(&topology, &world.broker(), Some(&api), Some(wrong_clock))
         .await
         .unwrap()
         .findings;
+
     assert!(
         found.iter().any(|finding| finding.object == "clock of the broker"),
         "{found:?}"
     );
+
     world.close().await;
 }

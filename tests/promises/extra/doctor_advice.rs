@@ -1,11 +1,13 @@
-//! What `overdue doctor` says of the servers as they are, not as they were set up; and that its advice, followed to the letter,
-//! ends the trouble.
+//! The advice of `overdue doctor` works. Each test creates a problem on a running server, follows the advice, and
+//! checks that the finding disappears.
+
+mod views;
 
 use lapin::options::{
     BasicConsumeOptions, ExchangeBindOptions, ExchangeUnbindOptions, QueueBindOptions, QueueDeclareOptions,
 };
 use lapin::types::FieldTable;
-use lapin::{Connection, ConnectionProperties};
+use lapin::{Channel, Connection, ConnectionProperties};
 use reqwest::Method;
 use serde_json::json;
 use sqlx::{Connection as _, PgConnection};
@@ -15,20 +17,45 @@ use url::Url;
 use crate::doctor::{doctor, report};
 use crate::doctor_advice::{advice, is_gone, look, text};
 
-/// Runs each command of SQL that the advice has in backquotes, up to the word "or".
-async fn follow(world: &World, advice: &str) {
-    let first = advice.split(", or ").next().unwrap();
-    let commands: Vec<&str> = first.split('`').skip(1).step_by(2).collect();
-    assert!(!commands.is_empty(), "no command in: {advice}");
-    for command in commands {
-        world.execute(command).await;
+const DUE_EXCHANGE: &str = "overdue.due";
+
+/// Executes the SQL statements that the advice has in backticks. Of several alternatives, this takes the first.
+async fn execute_advice(world: &World, advice: &str) {
+    let first_alternative = advice.split(", or ").next().unwrap();
+    let statements: Vec<&str> = first_alternative.split('`').skip(1).step_by(2).collect();
+    assert!(!statements.is_empty(), "no statement in: {advice}");
+
+    for statement in statements {
+        world.execute(statement).await;
     }
 }
 
+async fn bind_queue(channel: &Channel, queue: &str, exchange: &str) {
+    let options = QueueBindOptions::default();
+    channel
+        .queue_bind(
+            queue.into(),
+            exchange.into(),
+            "#".into(),
+            options,
+            FieldTable::default(),
+        )
+        .await
+        .unwrap();
+}
+
+async fn unbind_queue(channel: &Channel, queue: &str, exchange: &str) {
+    channel
+        .queue_unbind(queue.into(), exchange.into(), "#".into(), FieldTable::default())
+        .await
+        .unwrap();
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn policies_are_named_with_their_harm_and_narrowing_them_helps() {
+async fn harmful_queue_policies_are_reported_until_they_are_narrowed() {
     let world = World::new().await;
     let due = "queue overdue.v1.due.payment";
+
     for (kind, definition, object, problem) in [
         (
             "policies",
@@ -64,224 +91,253 @@ async fn policies_are_named_with_their_harm_and_narrowing_them_helps() {
         let policy = |pattern: &str| json!({ "pattern": pattern, "definition": definition, "apply-to": "queues" });
         management(Method::PUT, &[kind, &world.vhost, "tidy"], Some(policy(".*"))).await;
         let advice = advice(&world, object, problem).await;
-        let named = if kind == "policies" {
+        let policy_name = if kind == "policies" {
             "the policy tidy"
         } else {
             "the operator policy tidy"
         };
-        assert!(advice.contains(named), "{advice}");
-        // As the advice has it: so that it does not match overdue.*
+        assert!(advice.contains(policy_name), "{advice}");
+
+        // Narrow the pattern as advised, so that it excludes Overdue's queues.
         management(Method::PUT, &[kind, &world.vhost, "tidy"], Some(policy("^shop"))).await;
-        is_gone(&world, object, problem.split(',').next().unwrap()).await;
+        let effective_value = problem.split(',').next().unwrap();
+        is_gone(&world, object, effective_value).await;
         management(Method::DELETE, &[kind, &world.vhost, "tidy"], None).await;
     }
-    // An alternate exchange makes publishers believe that what fits no lane was routed.
+
+    world.close().await;
+}
+
+/// With an alternate exchange, publishers do not notice that a message matches no lane.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_alternate_exchange_policy_is_reported() {
+    let world = World::new().await;
     let policy =
         json!({ "pattern": "^overdue", "definition": { "alternate-exchange": "amq.fanout" }, "apply-to": "exchanges" });
     management(Method::PUT, &["policies", &world.vhost, "rest"], Some(policy)).await;
-    let said = advice(&world, "exchange overdue.lanes", "alternate exchange").await;
-    assert!(said.contains("narrow the policy rest"), "{said}");
+
+    let fix = advice(&world, "exchange overdue.lanes", "alternate exchange").await;
+    assert!(fix.contains("narrow the policy rest"), "{fix}");
+
     management(Method::DELETE, &["policies", &world.vhost, "rest"], None).await;
     is_gone(&world, "exchange overdue.lanes", "alternate").await;
+
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn bindings_and_consumers_of_others_are_named() {
+async fn bindings_that_route_due_messages_back_into_lanes_are_reported() {
     let world = World::new().await;
     let channel = world.amqp_client().await.channel;
-    let nothing = FieldTable::default;
-    // Round and round: what is due goes into its lane again.
-    let (due, lanes) = ("overdue.due", "overdue.lanes");
+    let lanes = "overdue.lanes";
+
+    // A loop through the exchange of the lanes.
     channel
         .exchange_bind(
             lanes.into(),
-            due.into(),
+            DUE_EXCHANGE.into(),
             "#".into(),
             ExchangeBindOptions::default(),
-            nothing(),
+            FieldTable::default(),
         )
         .await
         .unwrap();
-    let loops = "binding overdue.due -> overdue.lanes (#)";
-    assert_eq!(advice(&world, loops, "or in a loop").await, "remove it");
+    let binding = "binding overdue.due -> overdue.lanes (#)";
+    assert_eq!(advice(&world, binding, "or in a loop").await, "remove it");
+
     channel
         .exchange_unbind(
             lanes.into(),
-            due.into(),
+            DUE_EXCHANGE.into(),
             "#".into(),
             ExchangeUnbindOptions::default(),
-            nothing(),
+            FieldTable::default(),
         )
         .await
         .unwrap();
-    is_gone(&world, loops, "").await;
-    // The same without an exchange.
+    is_gone(&world, binding, "").await;
+
+    // A loop directly into one lane.
     let lane = "overdue.v1.delay.5s";
-    channel
-        .queue_bind(
-            lane.into(),
-            due.into(),
-            "#".into(),
-            QueueBindOptions::default(),
-            nothing(),
-        )
-        .await
-        .unwrap();
+    bind_queue(&channel, lane, DUE_EXCHANGE).await;
     advice(&world, "binding overdue.due -> overdue.v1.delay.5s (#)", "or in a loop").await;
-    channel
-        .queue_unbind(lane.into(), due.into(), "#".into(), nothing())
-        .await
-        .unwrap();
-    // A second queue that takes letters.
-    let queue = QueueDeclareOptions::default();
-    channel
-        .queue_declare("audit-copy".into(), queue, nothing())
-        .await
-        .unwrap();
-    channel
-        .queue_bind(
-            "audit-copy".into(),
-            due.into(),
-            "#".into(),
-            QueueBindOptions::default(),
-            nothing(),
-        )
-        .await
-        .unwrap();
-    let copies = "binding overdue.due -> audit-copy (#)";
-    assert_eq!(advice(&world, copies, "copies Overdue's messages").await, "remove it");
-    channel
-        .queue_unbind("audit-copy".into(), due.into(), "#".into(), nothing())
-        .await
-        .unwrap();
-    is_gone(&world, copies, "").await;
-    // Events are for everybody.
-    let events = "overdue.events".into();
-    channel
-        .queue_bind(
-            "audit-copy".into(),
-            events,
-            "#".into(),
-            QueueBindOptions::default(),
-            nothing(),
-        )
-        .await
-        .unwrap();
-    // A second consumer that takes letters away.
-    let connection = Connection::connect(&world.amqp_url, ConnectionProperties::default())
-        .await
-        .unwrap();
-    let thief = connection.create_channel().await.unwrap();
-    let options = BasicConsumeOptions::default();
-    let _taking = thief
-        .basic_consume("overdue.v1.due.payment".into(), "thief".into(), options, nothing())
-        .await
-        .unwrap();
-    let said = advice(&world, "queue overdue.v1.due.payment", "has a foreign consumer").await;
-    assert!(said.contains("stop that consumer"), "{said}");
-    connection.close(200, "OK".into()).await.unwrap();
-    is_gone(&world, "queue overdue.v1.due.payment", "has a foreign consumer").await;
-    assert!(look(&world, "binding", "").await.is_none());
+
+    unbind_queue(&channel, lane, DUE_EXCHANGE).await;
+    is_gone(&world, "binding", "").await;
+
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_commands_that_it_advises_end_troubles_of_the_database() {
+async fn another_queue_may_receive_events_but_not_due_messages() {
     let world = World::new().await;
-    // Somebody else with the sweep's key.
-    let mut squatter = PgConnection::connect(&world.database_url).await.unwrap();
+    let channel = world.amqp_client().await.channel;
+    let queue = "audit-copy";
+    channel
+        .queue_declare(queue.into(), QueueDeclareOptions::default(), FieldTable::default())
+        .await
+        .unwrap();
+
+    bind_queue(&channel, queue, "overdue.events").await;
+    bind_queue(&channel, queue, DUE_EXCHANGE).await;
+    let binding = "binding overdue.due -> audit-copy (#)";
+    assert_eq!(advice(&world, binding, "copies Overdue's messages").await, "remove it");
+
+    // The binding to events remains, and is not reported.
+    unbind_queue(&channel, queue, DUE_EXCHANGE).await;
+    is_gone(&world, binding, "").await;
+    assert!(look(&world, "binding", "").await.is_none());
+
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_foreign_consumer_of_the_due_queue_is_reported() {
+    let world = World::new().await;
+    let connection = Connection::connect(&world.amqp_url, ConnectionProperties::default())
+        .await
+        .unwrap();
+    let channel = connection.create_channel().await.unwrap();
+    let options = BasicConsumeOptions::default();
+    let _consumer = channel
+        .basic_consume(
+            "overdue.v1.due.payment".into(),
+            "thief".into(),
+            options,
+            FieldTable::default(),
+        )
+        .await
+        .unwrap();
+
+    let fix = advice(&world, "queue overdue.v1.due.payment", "has a foreign consumer").await;
+    assert!(fix.contains("stop that consumer"), "{fix}");
+
+    connection.close(200, "OK".into()).await.unwrap();
+    is_gone(&world, "queue overdue.v1.due.payment", "has a foreign consumer").await;
+
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_advice_frees_the_sweep_lock_from_another_program() {
+    let world = World::new().await;
+    let mut other_program = PgConnection::connect(&world.database_url).await.unwrap();
     sqlx::query("set application_name = 'nightly batch'")
-        .execute(&mut squatter)
+        .execute(&mut other_program)
         .await
         .unwrap();
+    // The key of the lock that elects the sweep's leader.
     sqlx::query("select pg_advisory_lock(8031718527447950625)")
-        .execute(&mut squatter)
+        .execute(&mut other_program)
         .await
         .unwrap();
-    let said = advice(&world, "sweep", "application \"nightly batch\"").await;
-    follow(&world, &said).await;
+
+    let fix = advice(&world, "sweep", "application \"nightly batch\"").await;
+    execute_advice(&world, &fix).await;
     is_gone(&world, "sweep", "another program").await;
-    // A crash would take back what was confirmed: for the database, for one user in it.
+
+    world.close().await;
+}
+
+/// Without synchronous commits, a crash can lose transactions that were confirmed.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_advice_enables_synchronous_commit_for_a_database_or_user() {
+    let world = World::new().await;
     let database = text(&world, "select current_database()::text").await;
     let user = text(&world, "select current_user::text").await;
+
     for set in [
         format!("alter database {database} set synchronous_commit = off"),
         format!("alter role {user} in database {database} set synchronous_commit = off"),
     ] {
         world.execute(&set).await;
-        let said = advice(&world, "setting synchronous_commit", "is off for").await;
-        follow(&world, &said).await;
+        let fix = advice(&world, "setting synchronous_commit", "is off for").await;
+        execute_advice(&world, &fix).await;
         is_gone(&world, "setting synchronous_commit", "").await;
     }
-    // A trigger of our name that stands on another table, or is switched off.
-    world
-        .execute(
-            "alter table orders disable trigger order_ended; create table other (status text);
-        create trigger order_ended after update of status on other for each row execute function overdue_order_ended()",
-        )
-        .await;
-    let said = advice(&world, "trigger order_ended", "on the table orders").await;
-    follow(&world, &said).await;
-    is_gone(&world, "trigger order_ended", "").await;
-    world.execute("alter table orders disable trigger order_moved").await;
-    let said = advice(&world, "trigger order_moved", "manual changes").await;
-    follow(&world, &said).await;
-    is_gone(&world, "trigger order_moved", "").await;
+
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_swallows_or_refuses_every_close_is_named_before_anything_is_late() {
+async fn the_advice_enables_disabled_triggers() {
+    let world = World::new().await;
+
+    // A trigger of the same name on another table must not hide the problem.
+    let disable = "
+        alter table orders disable trigger order_ended;
+        create table other (status text);
+        create trigger order_ended after update of status on other for each row execute function overdue_order_ended()";
+    world.execute(disable).await;
+    let fix = advice(&world, "trigger order_ended", "on the table orders").await;
+    execute_advice(&world, &fix).await;
+    is_gone(&world, "trigger order_ended", "").await;
+
+    world.execute("alter table orders disable trigger order_moved").await;
+    let fix = advice(&world, "trigger order_moved", "manual changes").await;
+    execute_advice(&world, &fix).await;
+    is_gone(&world, "trigger order_moved", "").await;
+
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn triggers_and_rules_that_prevent_closing_are_reported_before_an_order_is_due() {
     let world = World::new().await;
     world.add_stock("tea", 1).await;
     let order = world.create_order("tea", std::time::Duration::from_secs(3600)).await;
-    let row = "create function shop_rule() returns trigger language plpgsql as $$ begin return null; end $$;
-         create trigger shop_rule before update on orders for each row execute function shop_rule()";
-    let rule = "create rule shop_rule as on update to orders do instead nothing";
-    let refusal = "create function shop_rule() returns trigger language plpgsql as $$ begin raise exception 'closed for stocktaking'; end $$;
-         create trigger shop_rule before update on orders for each row execute function shop_rule()";
-    for (plant, problem, mend) in [
+
+    let discarding_trigger = "
+        create function shop_rule() returns trigger language plpgsql as $$ begin return null; end $$;
+        create trigger shop_rule before update on orders for each row execute function shop_rule()";
+    let discarding_rule = "create rule shop_rule as on update to orders do instead nothing";
+    let raising_trigger = "
+        create function shop_rule() returns trigger language plpgsql as $$
+        begin raise exception 'closed for stocktaking'; end $$;
+        create trigger shop_rule before update on orders for each row execute function shop_rule()";
+
+    for (create, problem, remove) in [
         (
-            row,
+            discarding_trigger,
             "something discards the change (trigger shop_rule)",
             "drop trigger shop_rule on orders; drop function shop_rule",
         ),
         (
-            rule,
+            discarding_rule,
             "something discards the change (rule shop_rule)",
             "drop rule shop_rule on orders",
         ),
         (
-            refusal,
+            raising_trigger,
             "closed for stocktaking",
             "drop trigger shop_rule on orders; drop function shop_rule",
         ),
     ] {
-        world.execute(plant).await;
-        let said = advice(&world, "orders", problem).await;
-        assert!(said.contains("trigger"), "{said}");
-        world.execute(mend).await;
+        world.execute(create).await;
+        let fix = advice(&world, "orders", problem).await;
+        assert!(fix.contains("trigger"), "{fix}");
+
+        world.execute(remove).await;
         is_gone(&world, "orders", problem).await;
     }
-    assert_eq!(world.status(&order.id).await, "pending", "nothing was changed");
-    assert_eq!(
-        world
-            .query_i64("select count(*) from order_log where to_status = 'closed'")
-            .await,
-        0
-    );
+
+    // The doctor's trial closes have changed nothing.
+    assert_eq!(world.status(&order.id).await, "pending");
+    let logged_closes = "select count(*) from order_log where to_status = 'closed'";
+    assert_eq!(world.query_i64(logged_closes).await, 0);
+
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn rights_that_a_role_lacks_are_named_with_the_grant() {
+async fn the_advice_grants_missing_privileges() {
     let world = World::new().await;
     world.execute(&read("docs/database-roles.sql")).await;
     assert!(
         look(&world, "role", "").await.is_none(),
-        "with the file alone, nothing is missing"
+        "the documented roles have all privileges"
     );
+
     for (revoke, role, problem) in [
         (
             "revoke update (closed_at) on orders from overdue_worker",
@@ -300,117 +356,58 @@ async fn rights_that_a_role_lacks_are_named_with_the_grant() {
         ),
     ] {
         world.execute(revoke).await;
-        let said = advice(&world, role, problem).await;
-        follow(&world, &said).await;
+        let fix = advice(&world, role, problem).await;
+        execute_advice(&world, &fix).await;
         is_gone(&world, role, problem).await;
     }
-    // The worker's user keeps no row of an order in the shop's service, unless it has the role for that.
+
     let user = format!("{}_worker", world.vhost);
     world
         .execute(&format!("create user {user} password 'tea' in role overdue_worker"))
         .await;
-    assert!(look(&world, &user, "").await.is_none(), "orders are here");
-    // It may not read all that the doctor looks at.
-    let mut url: Url = world.database_url.parse().unwrap();
-    url.set_username(&user).unwrap();
-    url.set_password(Some("tea")).unwrap();
-    let mut command = doctor(&world);
-    command.env("OVERDUE_DATABASE_URL", url.as_str());
-    let said = report(command).await;
-    let refused = said
-        .iter()
-        .find(|[_, problem, _]| problem.contains("permission denied"))
-        .expect("it is refused");
-    assert!(refused[2].contains("overdue_operator"), "{refused:?}");
-    let told = async || {
-        let mut doctor = doctor(&world);
-        doctor
-            .env("OVERDUE_SHOP_URL", "http://127.0.0.1:9")
-            .env("OVERDUE_SHOP_SECRET", SHOP_KEY.1);
-        report(doctor)
-            .await
-            .into_iter()
-            .find(|[object, ..]| *object == format!("user {user}"))
-    };
-    let [_, problem, advice] = told().await.expect("the user is named");
-    assert!(problem.contains("may not write the rows"), "{problem}");
-    follow(&world, &advice).await;
-    assert_eq!(told().await, None);
+    assert!(
+        look(&world, &user, "").await.is_none(),
+        "the worker role suffices for local orders"
+    );
+    assert_doctor_needs_the_operator_role(&world, &user).await;
+    assert_remote_orders_need_another_role(&world, &user).await;
+
     world.execute(&format!("drop role {user}")).await;
     world.close().await;
 }
 
-/// A shop's own tables, with IDs that are numbers and UUIDs, behind views: orders close, and what reads a whole table is named.
-#[tokio::test(flavor = "multi_thread")]
-async fn views_over_other_types_work_and_a_look_up_without_an_index_is_named() {
-    let world = World::new().await;
-    world
-        .execute(
-            "drop table order_items, orders, inventory cascade;
-             create schema shop;
-             create table shop.orders (id bigint primary key, state text not null default 'pending', amount numeric(12, 2) not null,
-                 currency text not null default 'CNY', pay_until timestamp not null, created_at timestamptz default now(),
-                 paid_at timestamptz, closed_at timestamptz, transaction_id text);
-             create table shop.items (order_id bigint not null, sku uuid not null, quantity integer not null);
-             create index on shop.items ((order_id::text));
-             create table shop.stock (sku uuid primary key, available integer not null, reserved integer not null);
-             create index on shop.stock ((sku::text));
-             create view orders as select id::text as id, state as status, (amount * 100)::bigint as amount_minor, currency,
-                 pay_until at time zone 'UTC' as payment_deadline, created_at, paid_at, closed_at, transaction_id from shop.orders;
-             create view order_items as select order_id::text as order_id, sku::text as sku_id, quantity from shop.items;
-             create view inventory as select sku::text as sku_id, available, reserved from shop.stock;
-             insert into shop.stock values ('9f1c2b6e-9a53-4f0e-8d57-3f0a8f6f2c11', 0, 2);
-             insert into shop.orders (id, amount, pay_until, state) select n, 19.99, now() at time zone 'UTC' + interval '1 day', 'paid' from generate_series(1, 20000) n;
-             insert into shop.orders (id, amount, pay_until) values (842317, 19.99, now() at time zone 'UTC' - interval '1 second');
-             insert into shop.items values (842317, '9f1c2b6e-9a53-4f0e-8d57-3f0a8f6f2c11', 2);
-             analyze shop.orders",
-        )
-        .await;
-    let said = advice(&world, "orders.id", "reads all of shop.orders, about 20001 rows").await;
-    let statement = said.split('`').nth(1).unwrap();
-    assert_eq!(statement, "create index concurrently on shop.orders (((id)::text))");
-    world.execute(statement).await;
-    world.execute("analyze shop.orders").await;
-    is_gone(&world, "orders.id", "reads all of").await;
-    // So does what the sweep looks for.
-    // Where PostgreSQL would refuse an index, the view is to be written in another way.
-    let deadline = async |expression: &str| {
-        let view = format!(
-            "drop view orders; create view orders as select id::text as id, state as status, (amount * 100)::bigint as amount_minor,
-                 currency, {expression} as payment_deadline, created_at, paid_at, closed_at, transaction_id from shop.orders"
-        );
-        world.execute(&view).await;
+async fn assert_doctor_needs_the_operator_role(world: &World, worker_user: &str) {
+    let mut url: Url = world.database_url.parse().unwrap();
+    url.set_username(worker_user).unwrap();
+    url.set_password(Some("tea")).unwrap();
+    let mut command = doctor(world);
+    command.env("OVERDUE_DATABASE_URL", url.as_str());
+
+    let [_, _, fix] = report(command)
+        .await
+        .into_iter()
+        .find(|[_, problem, _]| problem.contains("permission denied"))
+        .expect("a query is denied");
+
+    assert!(fix.contains("overdue_operator"), "{fix}");
+}
+
+/// If orders are in the shop's service, the worker must also be able to write Overdue's copies of them.
+async fn assert_remote_orders_need_another_role(world: &World, user: &str) {
+    let find_user_problem = async || {
+        let mut command = doctor(world);
+        command
+            .env("OVERDUE_SHOP_URL", "http://127.0.0.1:9")
+            .env("OVERDUE_SHOP_SECRET", SHOP_KEY.1);
+        report(command)
+            .await
+            .into_iter()
+            .find(|[object, ..]| *object == format!("user {user}"))
     };
-    deadline("pay_until::timestamptz").await;
-    let said = advice(&world, "orders.payment_deadline", "reads all of shop.orders").await;
-    assert!(
-        said.contains("cannot create an index on") && said.contains("pay_until at time zone 'UTC'"),
-        "{said}"
-    );
-    deadline("pay_until at time zone 'UTC'").await;
-    let said = advice(&world, "orders.payment_deadline", "reads all of shop.orders").await;
-    world.execute(said.split('`').nth(1).unwrap()).await;
-    world.execute("analyze shop.orders").await;
-    is_gone(&world, "orders.payment_deadline", "reads all of").await;
-    let process = world.start(&["run", "--only", "worker"]);
-    world.amqp_client().await.publish_due(b"842317").await;
-    let closed = "select count(*) from shop.orders, shop.stock where id = 842317 and state = 'closed' and available = 2 and reserved = 0";
-    tests::eventually("it closes, and its stock is back", async || {
-        world.query_i64(closed).await == 1
-    })
-    .await;
-    process.terminate().await;
-    for (change, words) in [
-        ("drop view orders; create view orders as select id, state as status, (amount * 100)::bigint as amount_minor, currency,
-            pay_until at time zone 'UTC' as payment_deadline, created_at, paid_at, closed_at, transaction_id from shop.orders", "orders.id is of the type bigint; it must be text or varchar; a view can cast it (id::text)"),
-        ("drop view orders; create view orders as select id::text as id, state as status, amount as amount_minor, currency,
-            pay_until as payment_deadline, created_at, paid_at, closed_at, transaction_id from shop.orders", "orders.payment_deadline is of the type timestamp without time zone"),
-    ] {
-        world.execute(change).await;
-        let refused = world.run_cli(&["run", "--only", "worker"]).await;
-        let said = String::from_utf8_lossy(&refused.stderr);
-        assert_eq!(refused.status.code(), Some(4), "{said}");
-        assert!(said.contains(words), "{said}");
-    }
-    world.close().await;
+
+    let [_, problem, fix] = find_user_problem().await.expect("the user is reported");
+    assert!(problem.contains("may not write the rows"), "{problem}");
+
+    execute_advice(world, &fix).await;
+    assert_eq!(find_user_problem().await, None);
 }

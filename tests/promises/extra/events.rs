@@ -1,38 +1,36 @@
-//! Facts are announced: each once written down, sent at least once, under the same ID each time. And all that crosses
-//! RabbitMQ is what `docs/asyncapi.json` says.
+//! The relay gives timeouts priority over events, and publishes events even if no queue subscribes to them.
 
 use std::time::Duration;
 
 use tests::{World, eventually};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nobody_needs_to_listen_and_no_timeout_waits_for_events() {
+async fn a_backlog_of_events_without_subscribers_does_not_delay_a_timeout() {
     let world = World::new().await;
     world.add_stock("tea", 1).await;
-    // As a flash sale leaves them.
+
+    // A backlog as after a flash sale.
     world
         .execute(
             "insert into outbox (order_id, due_at, event, event_id, data)
-         select 'x-' || n, clock_timestamp(), 'order.closed', 'e-' || n, '{}' from generate_series(1, 20000) n",
+             select 'x-' || n, clock_timestamp(), 'order.closed', 'e-' || n, '{}' from generate_series(1, 20000) n",
         )
         .await;
     let order = world.create_order("tea", Duration::from_secs(1800)).await;
+
+    // The gate stops the relay after its first batch, which must contain the timeout although the events are older.
     let gate = world.block_at("delete on outbox").await;
     let relay = world.start_relay();
-    // It is with the first that go out, although all the events were there before it.
     world
         .amqp_client()
         .await
         .wait_for_message_count("overdue.v1.delay.30m", 1)
         .await;
-    assert!(
-        world
-            .query_i64("select count(*) from outbox where event is not null")
-            .await
-            == 20_000
-    );
+    let events = "select count(*) from outbox where event is not null";
+    assert_eq!(world.query_i64(events).await, 20_000);
+
     gate.open().await;
-    eventually("all are sent", async || {
+    eventually("the outbox is published", async || {
         world.query_i64("select count(*) from outbox").await == 0
     })
     .await;
@@ -41,6 +39,7 @@ async fn nobody_needs_to_listen_and_no_timeout_waits_for_events() {
     })
     .await;
     assert_eq!(world.status(&order.id).await, "pending");
+
     relay.stop().await;
     world.close().await;
 }

@@ -1,4 +1,6 @@
-//! A service in another language publishes order IDs and needs to know no more than the exchange and the key.
+//! The Python example `cache.py`, a cache of orders that events invalidate.
+//!
+//! For each order ID on its standard input, it prints the status and `loaded` (a miss) or `kept` (a hit).
 
 use std::process::Stdio;
 use std::time::Duration;
@@ -11,11 +13,13 @@ use tokio::process::Command;
 use crate::api::{Server, TOKEN};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cache_of_a_shops_own_drops_an_order_when_an_event_tells_of_it() {
+async fn the_example_cache_evicts_an_order_when_it_is_paid() {
     let world = World::new().await;
     world.add_stock("tea", 5).await;
     let order = world.create_order("tea", Duration::from_secs(1800)).await;
-    let (server, relay) = (Server::start(&world, &[]).await, world.start_relay());
+    let server = Server::start(&world, &[]).await;
+    let relay = world.start_relay();
+
     let mut cache = Command::new("python3")
         .arg(repository("examples/python/cache.py"))
         .arg(&server.base)
@@ -28,21 +32,26 @@ async fn a_cache_of_a_shops_own_drops_an_order_when_an_event_tells_of_it() {
         .kill_on_drop(true)
         .spawn()
         .expect("python runs");
-    let (mut asks, answers) = (cache.stdin.take().expect("piped"), cache.stdout.take().expect("piped"));
-    let mut answers = BufReader::new(answers).lines();
-    let mut next = async || answers.next_line().await.expect("it can be read").expect("it goes on");
+
+    let mut stdin = cache.stdin.take().unwrap();
+    let mut stdout = BufReader::new(cache.stdout.take().unwrap()).lines();
+    let mut read_line = async || stdout.next_line().await.unwrap().expect("the cache is running");
     let id = order.id.to_string();
-    assert_eq!(next().await, "listening");
+    assert_eq!(read_line().await, "listening");
+
     for expected in ["pending loaded", "pending kept"] {
-        asks.write_all(format!("{id}\n").as_bytes()).await.unwrap();
-        assert_eq!(next().await, expected);
+        stdin.write_all(format!("{id}\n").as_bytes()).await.unwrap();
+        assert_eq!(read_line().await, expected);
     }
+
     server
         .post(&format!("/orders/{id}/pay"), json!({ "transaction_id": "t-1" }))
         .await;
-    assert_eq!(next().await, format!("dropped {id}"));
-    asks.write_all(format!("{id}\n").as_bytes()).await.unwrap();
-    assert_eq!(next().await, "paid loaded");
+    assert_eq!(read_line().await, format!("dropped {id}"));
+
+    stdin.write_all(format!("{id}\n").as_bytes()).await.unwrap();
+    assert_eq!(read_line().await, "paid loaded");
+
     relay.stop().await;
     world.close().await;
 }

@@ -1,4 +1,4 @@
-//! `scripts/lint` checks new files in other languages.
+//! `scripts/lint` checks new shell, Python and JavaScript files.
 
 use std::fs;
 use std::process::Command;
@@ -14,24 +14,19 @@ const UNDEFINED_FUNCTION: &str = "#!/usr/bin/env node\nmissing();\n";
 fn each_linter_rejects_a_new_file_and_skips_exempt_ones() {
     for (name, content, rejected_by) in [
         ("scripts/new tool", UNQUOTED_VARIABLE, Some("shellcheck")),
+        // Listed in `scripts/linters/exempt.txt`.
         ("scripts/bench", UNQUOTED_VARIABLE, None),
         ("tests/new.py", UNUSED_IMPORT, Some("ruff")),
         ("examples/new.py", UNTYPED_FUNCTION, Some("mypy")),
+        // Tests need no type annotations.
         ("tests/new.py", UNTYPED_FUNCTION, None),
         ("tests/new.mjs", UNDEFINED_FUNCTION, Some("eslint")),
         ("scripts/new", UNDEFINED_FUNCTION, Some("eslint")),
         ("examples/new.js", "console.log(require('os'));\n", None),
     ] {
         let clone = tempfile::tempdir().unwrap();
-        assert!(
-            Command::new("git")
-                .arg("init")
-                .arg(clone.path())
-                .output()
-                .unwrap()
-                .status
-                .success()
-        );
+        let git_init = Command::new("git").arg("init").arg(clone.path()).output().unwrap();
+        assert!(git_init.status.success());
         fs::create_dir_all(clone.path().join(name).parent().unwrap()).unwrap();
         fs::write(clone.path().join(name), content).unwrap();
 

@@ -1,5 +1,6 @@
-//! Tests that need more time, or programs of others: `make test-all` runs them, `make test` skips them. Each file continues the one of the
-//! same name beside this folder.
+//! Tests that are slow or need third-party programs. `make test-all` runs them, and `make test` skips them.
+//!
+//! Most modules extend the module of the same name in the parent folder, and use its helpers.
 
 mod alipay;
 mod api;

@@ -1,79 +1,95 @@
-//! A shop's own tables, of its own types, behind the views that the contract shows: all works on them that works on Overdue's.
+//! The API and the CLI work on a shop's own tables, exposed through the documented views.
 
-use reqwest::{Method, StatusCode};
+use reqwest::StatusCode;
 use serde_json::json;
+use tests::World;
 
 use crate::api::Server;
 use crate::own_tables::{order, world_over};
 
+// The order IDs are numeric, so that they fit both column types.
+const TO_PAY: &str = "842";
+const TO_CANCEL: &str = "843";
+const NOT_DUE: &str = "844";
+const OVERDUE: &str = "845";
+
 #[tokio::test(flavor = "multi_thread")]
-async fn api_and_commands_work_on_them_too() {
-    for number in ["bigint", r#"varchar(40) collate "und-x-icu""#] {
-        let world = world_over(number).await;
+async fn api_and_cli_work_through_views() {
+    for id_type in ["bigint", r#"varchar(40) collate "und-x-icu""#] {
+        let world = world_over(id_type).await;
         let server = Server::start(&world, &[]).await;
-        order(&world, "845", -1).await;
-        for id in ["842", "843", "844"] {
+
+        order(&world, OVERDUE, -1).await;
+        for id in [TO_PAY, TO_CANCEL, NOT_DUE] {
             order(&world, id, 3600).await;
-            let (status, shown) = server.get(&format!("/orders/{id}")).await;
-            assert_eq!(
-                (status, &shown["status"], &shown["amount_minor"]),
-                (StatusCode::OK, &json!("pending"), &json!(1999))
-            );
-            let shown = world.run_cli(&["order", "show", id]).await;
-            assert!(String::from_utf8_lossy(&shown.stdout).contains("pending"), "{shown:?}");
+            assert_shown_as_pending(&world, &server, id).await;
         }
-        assert_eq!(
-            server
-                .post("/orders/842/pay", json!({ "transaction_id": "4200" }))
-                .await
-                .0,
-            StatusCode::OK
-        );
-        assert_eq!(server.post("/orders/843/cancel", json!({})).await.0, StatusCode::OK);
-        let (status, refused) = server.post("/orders/843/pay", json!({})).await;
-        assert_eq!(
-            (status, &refused["type"]),
-            (StatusCode::CONFLICT, &json!("urn:overdue:problem:order-not-pending"))
-        );
-        // The view computes the deadline. It cannot be moved, and need not be where it has passed.
-        let body = json!({ "reason": "sold out", "operator_type": "merchant", "operator": "li" });
-        let close = async |id: &str| {
-            let (path, key) = (format!("/orders/{id}/close"), [("idempotency-key", id)]);
-            server.send(Method::POST, &path, &key, Some(body.clone())).await
-        };
-        let (status, refused) = close("844").await;
-        assert_eq!(status, StatusCode::UNPROCESSABLE_ENTITY, "{refused}");
-        assert!(
-            refused["detail"]
-                .as_str()
-                .unwrap()
-                .contains("change it in the shop's own table"),
-            "{refused}"
-        );
-        // 202 where it takes longer.
-        let (status, answer) = close("845").await;
-        let closed = (status, &answer["status"]) == (StatusCode::OK, &json!("closed"));
-        assert!(
-            closed || (status, &answer["status"]) == (StatusCode::ACCEPTED, &json!("pending")),
-            "{status}: {answer}"
-        );
-        world.wait_for_status(&"845".parse().unwrap(), "closed").await;
-        let stock = world.run_cli(&["stock", "add", "tea", "10"]).await;
-        assert!(stock.status.success(), "{stock:?}");
-        let mut connection = world.connection().await;
-        let found = shop::orders_like(&mut connection, "84", 10).await.unwrap();
-        assert_eq!(
-            found.iter().map(|line| line.id.as_str()).collect::<Vec<_>>(),
-            ["842", "843", "844", "845"]
-        );
-        assert!(shop::overdue_orders(&mut connection, 10).await.unwrap().is_empty());
-        drop(connection);
-        let doctor = world.run_cli(&["doctor"]).await;
-        assert!(
-            matches!(doctor.status.code(), Some(0 | 1)),
-            "it finds its way: {doctor:?}"
-        );
+
+        assert_pay_and_cancel_work(&server).await;
+        assert_only_an_overdue_order_can_be_closed(&world, &server).await;
+        assert_searches_work(&world).await;
+
+        let output = world.run_cli(&["stock", "add", "tea", "10"]).await;
+        assert!(output.status.success(), "{output:?}");
+
+        // The doctor may have findings (exit code 1), but must complete its checks.
+        let output = world.run_cli(&["doctor"]).await;
+        assert!(matches!(output.status.code(), Some(0 | 1)), "{output:?}");
+
         world.assert_audit_clean().await;
         world.close().await;
     }
+}
+
+async fn assert_shown_as_pending(world: &World, server: &Server, id: &str) {
+    let (status, body) = server.get(&format!("/orders/{id}")).await;
+    assert_eq!(status, StatusCode::OK);
+    assert_eq!(body["status"], "pending");
+    assert_eq!(body["amount_minor"], 1999);
+
+    let output = world.run_cli(&["order", "show", id]).await;
+    assert!(
+        String::from_utf8_lossy(&output.stdout).contains("pending"),
+        "{output:?}"
+    );
+}
+
+async fn assert_pay_and_cancel_work(server: &Server) {
+    let payment = json!({ "transaction_id": "4200" });
+    let (status, _) = server.post(&format!("/orders/{TO_PAY}/pay"), payment).await;
+    assert_eq!(status, StatusCode::OK);
+
+    let (status, _) = server.post(&format!("/orders/{TO_CANCEL}/cancel"), json!({})).await;
+    assert_eq!(status, StatusCode::OK);
+
+    let (status, body) = server.post(&format!("/orders/{TO_CANCEL}/pay"), json!({})).await;
+    assert_eq!(status, StatusCode::CONFLICT);
+    assert_eq!(body["type"], "urn:overdue:problem:order-not-pending");
+}
+
+/// An early close moves the deadline, which is impossible here because the view computes that column.
+async fn assert_only_an_overdue_order_can_be_closed(world: &World, server: &Server) {
+    let (status, body) = server.close(NOT_DUE, "key-1", "sold out").await;
+    assert_eq!(status, StatusCode::UNPROCESSABLE_ENTITY, "{body}");
+    let detail = body["detail"].as_str().unwrap();
+    assert!(detail.contains("change it in the shop's own table"), "{body}");
+
+    let (status, body) = server.close(OVERDUE, "key-2", "sold out").await;
+    match status {
+        StatusCode::OK => assert_eq!(body["status"], "closed"),
+        // On a slow machine, the response comes before the close is done.
+        StatusCode::ACCEPTED => assert_eq!(body["status"], "pending"),
+        _ => panic!("{status}: {body}"),
+    }
+    world.wait_for_status(&OVERDUE.parse().unwrap(), "closed").await;
+}
+
+async fn assert_searches_work(world: &World) {
+    let mut connection = world.connection().await;
+
+    let found = shop::orders_like(&mut connection, "84", 10).await.unwrap();
+    let ids: Vec<_> = found.iter().map(|order| order.id.as_str()).collect();
+    assert_eq!(ids, [TO_PAY, TO_CANCEL, NOT_DUE, OVERDUE]);
+
+    assert!(shop::overdue_orders(&mut connection, 10).await.unwrap().is_empty());
 }

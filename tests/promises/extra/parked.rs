@@ -1,17 +1,19 @@
-//! The parked queue in the hands of a person: looked at, sent in again, dropped; never lost by accident.
+//! The commands `parked list` and `parked show`.
 
 use tests::World;
 
 use crate::parked::{list, park_three, reasons};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn looking_takes_nothing_away() {
+async fn listing_and_showing_parked_messages_does_not_change_them() {
     let world = World::new().await;
-    let foreign = park_three(&world).await;
+    let amqp = park_three(&world).await;
+
     for _ in 0..3 {
         let all = list(&world, &[]).await;
         assert_eq!(reasons(&all), ["illegal_order_id", "unknown_order", "unroutable"]);
     }
+
     assert_eq!(
         reasons(&list(&world, &["--reason", "unroutable"]).await),
         ["unroutable"]
@@ -21,6 +23,7 @@ async fn looking_takes_nothing_away() {
         ["unknown_order", "unroutable"]
     );
     assert!(list(&world, &["--older-than", "1h"]).await.is_empty());
+
     let illegal = list(&world, &["--reason", "illegal_order_id"]).await;
     let shown = world
         .run_cli(&["parked", "show", illegal[0]["id"].as_str().unwrap()])
@@ -30,15 +33,17 @@ async fn looking_takes_nothing_away() {
         shown.contains("illegal_order_id") && shown.contains("body         not an\\tID"),
         "{shown}"
     );
-    assert_eq!(world.run_cli(&["parked", "show", "4711"]).await.status.code(), Some(1));
+
+    let unknown_id = world.run_cli(&["parked", "show", "4711"]).await;
+    assert_eq!(unknown_id.status.code(), Some(1));
+
     let table = String::from_utf8(world.run_cli(&["parked", "list"]).await.stdout).unwrap();
     assert!(table.contains("unroutable"), "{table}");
-    assert_eq!(
-        world
-            .query_i64("select count(*) from parked where state = 'held' and times = 1")
-            .await,
-        3
-    );
-    foreign.wait_for_message_count("overdue.v1.parked", 0).await;
+
+    // Each message has moved from the queue to the table exactly once, and is still parked.
+    let parked_once = "select count(*) from parked where state = 'held' and times = 1";
+    assert_eq!(world.query_i64(parked_once).await, 3);
+    amqp.wait_for_message_count("overdue.v1.parked", 0).await;
+
     world.close().await;
 }

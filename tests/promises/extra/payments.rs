@@ -1,23 +1,56 @@
-//! Orders with a payment at a gateway: asked before they close, closed there first, and never closed when paid.
-//! Every interleaving is forced: the simulator lets the customer pay, or breaks, at the call that is named.
+//! Orders with a trade at a gateway, while that gateway fails, is slow or is misconfigured.
+//!
+//! A close takes three calls: query the trade, close it, and query it again. The simulator injects faults into
+//! specific calls, such as `Query(2)` for an order's second query.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use gateway_sim::Call::{Close, Query};
 use gateway_sim::{Call, Mishap, Signer, State};
 use order::OrderId;
+use shop::Order;
 use tests::{Stock, eventually, fast_gateway_settings, wait_for_zero};
 use worker::GatewaySettings;
 
 use crate::payments::Scene;
 
-/// Every row of faults: whichever call it strikes, nothing changes by it alone, and in the end the order is closed
-/// here because it is closed there.
+async fn create_orders(scene: &Scene, count: usize) -> Vec<Order> {
+    join_all((0..count).map(|_| scene.order(&[]))).await
+}
+
+async fn publish_all_due(scene: &Scene, orders: &[Order]) {
+    for order in orders {
+        scene.due(order).await;
+    }
+}
+
+async fn wait_for_all_closed(scene: &Scene, orders: &[Order]) {
+    for order in orders {
+        scene.world.wait_for_status(&order.id, "closed").await;
+    }
+}
+
+fn trade_state(scene: &Scene, order: &Order) -> State {
+    scene.simulator.ledger().trade(order.id.as_str()).unwrap().state
+}
+
+/// Returns a plan that injects this fault into more queries than a worker attempts.
+fn on_every_query(fault: Mishap) -> Vec<(Call, Mishap)> {
+    (1..=50).map(|number| (Query(number), fault.clone())).collect()
+}
+
+/// Like [`on_every_query`], for a trade that is paid before the first query.
+fn paid_with(fault: Mishap) -> Vec<(Call, Mishap)> {
+    let mut plan = on_every_query(fault);
+    plan.push((Query(1), Mishap::PayBefore));
+    plan
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn a_fault_alone_changes_nothing() {
+async fn an_order_closes_despite_any_single_gateway_fault() {
     let scene = Scene::open().await;
     let mut faults = vec![
         Mishap::LoseRequest,
@@ -51,168 +84,173 @@ async fn a_fault_alone_changes_nothing() {
     ] {
         faults.push(Mishap::Error(status, code.to_owned()));
     }
+
     let mut orders = Vec::new();
     for call in [Query(1), Close(1), Query(2)] {
         for fault in &faults {
-            orders.push((call, fault, scene.order(&[(call, fault.clone())]).await));
+            let order = scene.order(&[(call, fault.clone())]).await;
+            orders.push((format!("{fault:?} at {call:?}"), order));
         }
     }
-    for (.., order) in &orders {
+    for (_, order) in &orders {
         scene.due(order).await;
     }
-    for (call, fault, order) in &orders {
-        let what = format!("{fault:?} at {call:?}: closed");
-        eventually(&what, async || scene.world.status(&order.id).await == "closed").await;
-        assert_eq!(scene.ledger(&order.id).0, State::Closed, "{what}");
+
+    for (case, order) in &orders {
+        eventually(&format!("the order closes after {case}"), async || {
+            scene.world.status(&order.id).await == "closed"
+        })
+        .await;
+        assert_eq!(trade_state(&scene, order), State::Closed, "{case}");
     }
     assert_eq!(scene.worker.counters().parked, 0);
+
     scene.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_trade_that_appears_after_its_order_was_closed_is_found_all_the_same() {
+async fn a_trade_that_appears_after_the_close_is_closed_or_refunded() {
     let scene = Scene::asking(GatewaySettings {
         look_again_after: Duration::from_secs(3),
         ..fast_gateway_settings()
     })
     .await;
     let world = &scene.world;
-    // The shop says that it never called the gateway. It is wrong.
-    let (unpaid, paid) = (
-        world.order_without_trade("wechat").await,
-        world.order_without_trade("wechat").await,
-    );
+
+    // The orders close while the gateway has no trades for them.
+    let unpaid = world.order_without_trade("wechat").await;
+    let paid = world.order_without_trade("wechat").await;
     for order in [&unpaid, &paid] {
         scene.due(order).await;
         world.wait_for_status(&order.id, "closed").await;
     }
-    // A duplicate finds the order closed and the trade missing still, and does not end the matter.
+
+    // A duplicate message finds no trade either, which must not cancel the later check.
     scene.due(&unpaid).await;
     eventually("the duplicate is handled", async || {
         scene.worker.counters().unchanged == 1
     })
     .await;
+
     for order in [&unpaid, &paid] {
         scene.simulator.ledger().open(order.id.as_str(), 1999, "CNY");
     }
     assert!(scene.simulator.ledger().pay(paid.id.as_str()));
+
     eventually("the trade is closed at the gateway too", async || {
-        scene.ledger(&unpaid.id).0 == State::Closed
+        trade_state(&scene, &unpaid) == State::Closed
     })
     .await;
-    eventually("the late payment is back", async || {
-        scene.ledger(&paid.id).0 == State::Refunded
+    eventually("the late payment is refunded", async || {
+        trade_state(&scene, &paid) == State::Refunded
     })
     .await;
-    eventually("that is on record", async || {
+    eventually("the refund is recorded", async || {
         world
             .query_i64("select count(*) from refunds where state = 'succeeded'")
             .await
             == 1
     })
     .await;
+
     scene.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_person_must_look_at_is_parked_and_changes_nothing() {
+async fn orders_with_unresolvable_trades_are_parked_unchanged() {
     let scene = Scene::asking(GatewaySettings {
         attempts_max: 3,
         ..fast_gateway_settings()
     })
     .await;
-    let always = |mishap: Mishap| (1..=30).map(|call| (Query(call), mishap.clone())).collect::<Vec<_>>();
-    let with = |mishap: Mishap, more: &[(Call, Mishap)]| [&always(mishap)[..], more].concat();
-    let pay = [(Query(1), Mishap::PayBefore)];
+
     let cases = [
-        ("payment_mismatch", with(Mishap::WrongAmount, &pay)),
-        ("payment_mismatch", with(Mishap::WrongApplication, &pay)),
-        ("refunded_at_gateway", with(Mishap::State("REFUND".to_owned()), &[])),
+        ("payment_mismatch", paid_with(Mishap::WrongAmount)),
+        ("payment_mismatch", paid_with(Mishap::WrongApplication)),
+        (
+            "refunded_at_gateway",
+            on_every_query(Mishap::State("REFUND".to_owned())),
+        ),
         // The details must differ, or orders of one batch would share a parked message.
-        ("payment_unknown", with(Mishap::State("NEW_STATE".to_owned()), &[])),
+        ("payment_unknown", on_every_query(Mishap::State("NEW_STATE".to_owned()))),
         (
             "payment_unknown",
-            with(Mishap::Error(400, "TRADE_ERROR".to_owned()), &[]),
+            on_every_query(Mishap::Error(400, "TRADE_ERROR".to_owned())),
         ),
-        ("payment_unknown", with(Mishap::UserPaying, &[])),
+        ("payment_unknown", on_every_query(Mishap::UserPaying)),
     ];
-    let mut expected = BTreeMap::new();
+    let mut expected_reasons = BTreeMap::new();
     for (reason, plan) in &cases {
         let order = scene.order(plan).await;
         scene.due(&order).await;
-        expected.insert(order.id.to_string(), (*reason).to_owned());
+        expected_reasons.insert(order.id.to_string(), (*reason).to_owned());
     }
-    // No gateway knows a number like this one.
-    let long = shop::NewOrder {
+
+    // This ID is too long for a trade number of WeChat Pay.
+    let overlong = shop::NewOrder {
         id: OrderId::new(&"9".repeat(33)).unwrap(),
         gateway: Some("wechat".to_owned()),
         ..scene.world.new_order(&[("tea", 1)], Duration::from_secs(3600))
     };
-    let long = scene.world.create(&long).await.unwrap();
-    scene.world.set_deadline(&long.id, -1.0).await;
-    scene.due(&long).await;
-    expected.insert(long.id.to_string(), "illegal_trade_no".to_owned());
+    let overlong = scene.world.create(&overlong).await.unwrap();
+    scene.world.set_deadline(&overlong.id, -1.0).await;
+    scene.due(&overlong).await;
+    expected_reasons.insert(overlong.id.to_string(), "illegal_trade_no".to_owned());
 
-    let parked = scene.foreign.take_parked(expected.len()).await;
-    let found: BTreeMap<String, String> = parked
+    let parked = scene.foreign.take_parked(expected_reasons.len()).await;
+    let reasons: BTreeMap<String, String> = parked
         .iter()
         .map(|parked| {
             let body = String::from_utf8_lossy(&parked.body);
-            let id = expected
+            let id = expected_reasons
                 .keys()
                 .find(|id| body.contains(id.as_str()))
-                .expect("one of ours");
+                .expect("the message names one of the orders");
             (id.clone(), parked.reason())
         })
         .collect();
-    assert_eq!(found, expected);
-    assert_eq!(
-        scene
-            .world
-            .query_i64("select count(*) from orders where status <> 'pending'")
-            .await,
-        0
-    );
+    assert_eq!(reasons, expected_reasons);
+
+    let settled = "select count(*) from orders where status <> 'pending'";
+    assert_eq!(scene.world.query_i64(settled).await, 0);
     assert_eq!(
         scene.world.stock_levels("tea").await,
         Stock::available(100_000 - 7).reserved(7)
     );
-    for id in expected.keys().filter(|id| id.as_str() != long.id.as_str()) {
-        assert_eq!(
-            scene.ledger(&OrderId::new(id).unwrap()).1[1],
-            0,
-            "nothing was closed at the gateway"
-        );
+    for id in expected_reasons.keys().filter(|id| id.as_str() != overlong.id.as_str()) {
+        let [_queries, closes, ..] = scene.simulator.ledger().trade(id).unwrap().calls;
+        assert_eq!(closes, 0, "the trade of {id} must not be closed");
     }
+
     scene.worker.stop().await;
     scene.world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_rotation_of_the_gateways_keys_holds_nobody_up() {
+async fn rotating_the_gateways_keys_causes_no_errors() {
     let scene = Scene::open().await;
+
     for signer in [Signer::Certificate1, Signer::Certificate2, Signer::Certificate1] {
-        // In the middle of a run: the first orders are asked under the old key.
-        let orders = join_all((0..20).map(async |_| scene.order(&[]).await)).await;
-        for order in &orders {
-            scene.due(order).await;
-        }
+        let orders = create_orders(&scene, 20).await;
+        publish_all_due(&scene, &orders).await;
+
+        // The key changes while the worker is querying these orders.
         scene.simulator.sign_with(signer);
-        for order in &orders {
-            scene.world.wait_for_status(&order.id, "closed").await;
-        }
+        wait_for_all_closed(&scene, &orders).await;
     }
+
     assert_eq!(scene.worker.counters().gateway_errors, 0);
     scene.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_wrong_setting_stops_the_asking_and_changes_no_order() {
+async fn a_configuration_error_opens_the_circuit_and_changes_no_order() {
     let settings = GatewaySettings {
         attempts_max: 2,
         calls_in_flight_max: 4,
         ..fast_gateway_settings()
     };
+
     for code in [
         "SIGN_ERROR",
         "NO_AUTH",
@@ -223,103 +261,101 @@ async fn a_wrong_setting_stops_the_asking_and_changes_no_order() {
     ] {
         let scene = Scene::asking(settings.clone()).await;
         scene.simulator.outage(Some(Mishap::Error(401, code.to_owned())));
-        let orders = join_all((0..20).map(async |_| scene.order(&[]).await)).await;
-        for order in &orders {
-            scene.due(order).await;
-        }
-        eventually("the orders are held", async || {
+        let orders = create_orders(&scene, 20).await;
+        publish_all_due(&scene, &orders).await;
+
+        // Three deferrals per order are more than `attempts_max`.
+        eventually("the orders are deferred repeatedly", async || {
             scene.worker.counters().gateway_deferred >= 60
         })
         .await;
-        let held = scene.worker.counters();
-        assert_eq!((held.parked, held.closed, held.paid), (0, 0, 0), "{code}");
-        assert_eq!(held.gateway_circuits_open, 1, "{code}");
-        assert!(held.gateway_calls <= 15, "{code}: {} calls", held.gateway_calls);
+        let counters = scene.worker.counters();
+        assert_eq!(counters.parked, 0, "{code}");
+        assert_eq!(counters.closed, 0, "{code}");
+        assert_eq!(counters.paid, 0, "{code}");
+        assert_eq!(counters.gateway_circuits_open, 1, "{code}");
+        assert!(counters.gateway_calls <= 15, "{code}: {} calls", counters.gateway_calls);
+
         scene.simulator.outage(None);
-        for order in &orders {
-            scene.world.wait_for_status(&order.id, "closed").await;
-        }
+        wait_for_all_closed(&scene, &orders).await;
         scene.close().await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_order_that_the_gateway_cannot_stand_does_not_stop_the_others() {
+async fn an_order_that_the_gateway_rejects_does_not_block_others() {
     let scene = Scene::asking(GatewaySettings {
         attempts_max: 3,
         ..fast_gateway_settings()
     })
     .await;
-    let poison: Vec<_> = (1..=50)
-        .map(|call| (Query(call), Mishap::Error(400, "PARAM_ERROR".to_owned())))
-        .collect();
+
+    let poison = on_every_query(Mishap::Error(400, "PARAM_ERROR".to_owned()));
     let poisoned = scene.order(&poison).await;
     scene.due(&poisoned).await;
-    let orders = join_all((0..30).map(async |_| scene.order(&[]).await)).await;
-    for order in &orders {
-        scene.due(order).await;
-    }
-    for order in &orders {
-        scene.world.wait_for_status(&order.id, "closed").await;
-    }
-    // As long as others are asked, its attempts are its own.
-    let parked = async || {
-        let more = scene.order(&[]).await;
-        scene.due(&more).await;
-        scene.world.wait_for_status(&more.id, "closed").await;
+
+    let orders = create_orders(&scene, 30).await;
+    publish_all_due(&scene, &orders).await;
+    wait_for_all_closed(&scene, &orders).await;
+
+    // Failures count against an order only while calls for other orders succeed, so keep those coming.
+    eventually("the rejected order is parked", async || {
+        let other = scene.order(&[]).await;
+        scene.due(&other).await;
+        scene.world.wait_for_status(&other.id, "closed").await;
         scene.worker.counters().parked == 1
-    };
-    eventually("it is parked", parked).await;
+    })
+    .await;
+
     assert_eq!(scene.foreign.take_parked(1).await[0].reason(), "payment_unknown");
     assert_eq!(scene.world.status(&poisoned.id).await, "pending");
-    assert_eq!(scene.worker.counters().gateway_deferred, 0, "nobody was held up");
+    assert_eq!(scene.worker.counters().gateway_deferred, 0);
+
     scene.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_slow_gateway_slows_nobody_who_does_not_need_it() {
-    // Nothing ends the calls but the test.
+async fn a_slow_gateway_does_not_delay_orders_without_a_trade() {
+    // The calls hang for the whole test.
     let scene = Scene::asking(GatewaySettings {
         call_timeout: Duration::from_secs(600),
         ..fast_gateway_settings()
     })
     .await;
     scene.simulator.outage(Some(Mishap::Hang(600_000)));
-    let slow = join_all((0..300).map(async |_| scene.order(&[]).await)).await;
-    for order in &slow {
-        scene.due(order).await;
-    }
-    eventually("the gateway is being asked", async || {
+
+    let with_trade = create_orders(&scene, 300).await;
+    publish_all_due(&scene, &with_trade).await;
+    eventually("the worker calls the gateway", async || {
         scene.worker.counters().gateway_calls > 0
     })
     .await;
-    let quick = join_all((0..100).map(async |_| scene.world.overdue_order("tea").await)).await;
+
+    let without_trade = join_all((0..100).map(async |_| scene.world.overdue_order("tea").await)).await;
     // One message names both kinds.
-    let both = format!(
+    let mixed_message = format!(
         r#"{{"v":1,"orders":[{{"id":"{}"}},{{"id":"{}"}}]}}"#,
-        slow[0].id, quick[0].id
+        with_trade[0].id, without_trade[0].id
     );
-    scene.foreign.publish_due(both.as_bytes()).await;
-    for order in &quick[1..] {
-        scene.due(order).await;
-    }
-    for order in &quick {
-        scene.world.wait_for_status(&order.id, "closed").await;
-    }
+    scene.foreign.publish_due(mixed_message.as_bytes()).await;
+    publish_all_due(&scene, &without_trade[1..]).await;
+
+    wait_for_all_closed(&scene, &without_trade).await;
     let pending = "select count(*) from orders where status = 'pending'";
     assert_eq!(
         scene.world.query_i64(pending).await,
         300,
-        "all of the others still wait for their gateway"
+        "the orders with a trade still wait for the gateway"
     );
+
     scene.worker.stop().await;
     scene.world.close().await;
 }
 
-/// Not a measurement: it shows that calls are made side by side. Prints the rate for those who look.
+/// The printed rate is for information, and is not a benchmark.
 #[tokio::test(flavor = "multi_thread")]
-async fn two_thousand_orders_are_asked_side_by_side() {
-    // No call may time out, or it is made again and counts twice.
+async fn gateway_calls_run_concurrently_up_to_the_limit() {
+    // A call that timed out would be retried and counted twice.
     let call_timeout = Duration::from_secs(60);
     let scene = Scene::asking(GatewaySettings {
         calls_in_flight_max: 128,
@@ -329,38 +365,44 @@ async fn two_thousand_orders_are_asked_side_by_side() {
     .await;
     // Much longer than a slow machine takes to make a call, so that calls pile up.
     scene.simulator.delay(Duration::from_millis(200));
+
     let count: u32 = 2_000;
-    scene
-        .world
-        .execute(&format!(
-            "insert into orders (id, amount_minor, currency, payment_deadline) select 'many-' || g, 1999, 'CNY', clock_timestamp() from generate_series(1, {count}) g;
-             insert into order_items select 'many-' || g, 'tea', 1 from generate_series(1, {count}) g;
-             update inventory set available = available - {count}, reserved = reserved + {count};
-             insert into payments (order_id, gateway, prepay) select 'many-' || g, 'wechat', 'created' from generate_series(1, {count}) g"
-        ))
-        .await;
+    let create_due_orders = format!(
+        "insert into orders (id, amount_minor, currency, payment_deadline)
+         select 'many-' || g, 1999, 'CNY', clock_timestamp() from generate_series(1, {count}) g;
+
+         insert into order_items select 'many-' || g, 'tea', 1 from generate_series(1, {count}) g;
+         update inventory set available = available - {count}, reserved = reserved + {count};
+
+         insert into payments (order_id, gateway, prepay)
+         select 'many-' || g, 'wechat', 'created' from generate_series(1, {count}) g"
+    );
+    scene.world.execute(&create_due_orders).await;
     let ids: Vec<String> = (1..=count).map(|number| format!("many-{number}")).collect();
     for id in &ids {
         scene.simulator.ledger().open(id, 1999, "CNY");
     }
-    let begun = std::time::Instant::now();
+
+    let started = Instant::now();
     for chunk in ids.chunks(256) {
         let entries: Vec<String> = chunk.iter().map(|id| format!(r#"{{"id":"{id}"}}"#)).collect();
         let body = format!(r#"{{"v":1,"orders":[{}]}}"#, entries.join(","));
         scene.foreign.publish_due(body.as_bytes()).await;
     }
-    wait_for_zero("all are closed", async || {
+    wait_for_zero("all orders are closed", async || {
         u64::from(count) - scene.worker.counters().closed
     })
     .await;
-    let took = begun.elapsed();
+
+    let elapsed = started.elapsed();
     let statistics = scene.simulator.statistics();
     println!(
-        "{count} orders in {took:.1?}: {:.0} orders/s, {:.0} calls/s at 200 ms a call, at most {} calls at a time",
-        f64::from(count) / took.as_secs_f64(),
-        statistics.calls as f64 / took.as_secs_f64(),
+        "{count} orders in {elapsed:.1?}: {:.0} orders/s, {:.0} calls/s at 200 ms a call, at most {} calls at a time",
+        f64::from(count) / elapsed.as_secs_f64(),
+        statistics.calls as f64 / elapsed.as_secs_f64(),
         statistics.in_flight_max
     );
+
     assert_eq!(
         statistics.calls,
         3 * u64::from(count),
@@ -372,26 +414,29 @@ async fn two_thousand_orders_are_asked_side_by_side() {
         statistics.in_flight_max
     );
     assert!(statistics.in_flight_max <= 128, "more calls at a time than are allowed");
+
     scene.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_rate_limit_is_kept() {
+async fn gateway_calls_respect_the_rate_limit() {
     let rate = NonZeroU32::new(50);
     let scene = Scene::asking(GatewaySettings {
         calls_per_second_max: rate,
         ..fast_gateway_settings()
     })
     .await;
-    let orders = join_all((0..50).map(async |_| scene.order(&[]).await)).await;
-    let begun = std::time::Instant::now();
-    for order in &orders {
-        scene.due(order).await;
-    }
-    for order in &orders {
-        scene.world.wait_for_status(&order.id, "closed").await;
-    }
-    // 150 calls, ten of them at once, take 2.8 seconds at the least, whatever the machine.
-    assert!(begun.elapsed() >= Duration::from_millis(2_700), "{:?}", begun.elapsed());
+    let orders = create_orders(&scene, 50).await;
+
+    let started = Instant::now();
+    publish_all_due(&scene, &orders).await;
+    wait_for_all_closed(&scene, &orders).await;
+
+    // 150 calls at 50 per second, with a burst of 10, take at least 2.8 seconds.
+    assert!(
+        started.elapsed() >= Duration::from_millis(2_700),
+        "{:?}",
+        started.elapsed()
+    );
     scene.close().await;
 }

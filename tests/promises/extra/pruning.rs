@@ -1,24 +1,27 @@
-//! `overdue doctor` mentions the retention of orders from a million settled ones on.
+//! `overdue doctor` suggests a retention period once there are a million settled orders.
 
 use tests::World;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_doctor_says_that_a_million_settled_orders_are_kept_for_ever() {
+async fn the_doctor_warns_about_a_million_settled_orders_without_retention() {
     let world = World::new().await;
-    let says_so = async |arguments: &[&str]| {
+    let doctor_warns = async |arguments: &[&str]| {
         let output = world.run_cli(&[&["doctor"], arguments].concat()).await;
         String::from_utf8_lossy(&output.stderr).contains("are kept for ever")
     };
-    let insert = |from, to| {
+    let insert_orders = |from, to| {
         format!(
             "insert into orders (id, status, amount_minor, currency, payment_deadline)
              select 'order_' || n, 'cancelled', 1, 'CNY', now() from generate_series({from}, {to}) n"
         )
     };
-    world.execute(&insert(2, 1_000_000)).await;
-    assert!(!says_so(&[]).await);
-    world.execute(&insert(1, 1)).await;
-    assert!(says_so(&[]).await);
-    assert!(!says_so(&["--keep-orders", "90days"]).await);
+
+    world.execute(&insert_orders(1, 999_999)).await;
+    assert!(!doctor_warns(&[]).await);
+
+    world.execute(&insert_orders(1_000_000, 1_000_000)).await;
+    assert!(doctor_warns(&[]).await);
+    assert!(!doctor_warns(&["--keep-orders", "90days"]).await);
+
     world.close().await;
 }

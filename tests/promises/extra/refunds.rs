@@ -1,15 +1,13 @@
-//! Money for an order that is closed already goes back once: whatever is sent twice, in any order, or not at all, and
-//! whoever dies in between.
+//! A payment for a closed order is refunded exactly once, despite duplicate notifications, races and gateway errors.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use gateway_sim::Call::{Query, Refund};
 use gateway_sim::{Mishap, State};
+use sqlx::PgTransaction;
 use store::{Actor, ItemReply, PaymentOutcome};
-use tests::{Stock, eventually, fast_gateway_settings, gateways};
-use tokio::task::JoinHandle;
+use tests::{Stock, World, eventually, fast_gateway_settings, gateways};
 use worker::{GatewaySettings, NotificationError, NotificationOutcome, PipelineSettings};
 
 use crate::refunds::{
@@ -17,39 +15,45 @@ use crate::refunds::{
 };
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_notified_payment_makes_a_pending_order_paid_and_a_closed_one_refunded() {
+async fn a_notification_pays_a_pending_order_and_refunds_a_closed_one() {
     let (world, simulator, gateways) = scene().await;
     let pending = world
         .order_at_gateway(&simulator, &[(Query(1), Mishap::PayBefore)])
         .await;
     assert!(simulator.ledger().pay(pending.id.as_str()));
     let late = late_payment(&world, &simulator, &[]).await;
-    for (order, credited) in [(&pending, PaymentOutcome::Paid), (&late, PaymentOutcome::Late)] {
-        let first = notify(&world, &gateways, simulator.notification(order.id.as_str())).await;
-        assert_eq!(first, NotificationOutcome::Credited(order.id.clone(), credited));
-        // Sent again, as it was and signed anew.
+
+    for (order, expected) in [(&pending, PaymentOutcome::Paid), (&late, PaymentOutcome::Late)] {
+        let outcome = notify(&world, &gateways, simulator.notification(order.id.as_str())).await;
+        assert_eq!(outcome, NotificationOutcome::Credited(order.id.clone(), expected));
+
+        // Duplicates, each with a new signature.
         for _ in 0..3 {
-            let again = notify(&world, &gateways, simulator.notification(order.id.as_str())).await;
+            let outcome = notify(&world, &gateways, simulator.notification(order.id.as_str())).await;
             assert_eq!(
-                again,
+                outcome,
                 NotificationOutcome::Credited(order.id.clone(), PaymentOutcome::AlreadyRecorded)
             );
         }
     }
+
     assert_eq!(world.status(&pending.id).await, "paid");
     let logged = "select count(*) from order_log where to_status = 'paid' and actor = 'notification'";
     assert_eq!(world.query_i64(logged).await, 1);
+
     let worker = world.start_worker_with_gateways(gateways, PipelineSettings::default());
     refund_becomes(&world, &late.id, "succeeded").await;
-    assert_eq!(world.status(&late.id).await, "closed", "it stays closed");
+    assert_eq!(world.status(&late.id).await, "closed");
+
     let refunds = simulator.ledger().refunds();
     assert_eq!(refunds.len(), 1);
     assert_eq!(refunds[&refund_no(&world, &late.id).await].amount_minor, 1999);
     assert_eq!(
         world.stock_levels("tea").await,
         Stock::available(999),
-        "one sold, one back"
+        "one unit is sold, and the other is released"
     );
+
     worker.stop().await;
     world.assert_audit_clean().await;
     world.close().await;
@@ -60,16 +64,14 @@ async fn notifications_in_any_order_and_number_refund_once() {
     let (world, simulator, gateways) = scene().await;
     let worker = world.start_worker_with_gateways(gateways.clone(), PipelineSettings::default());
     let orders = join_all((0..10).map(|_| late_payment(&world, &simulator, &[]))).await;
-    // All at once, five times over, backwards every other time.
-    let copies: Vec<_> = (0..5)
-        .flat_map(|copy| {
-            let mut ids: Vec<_> = orders.iter().map(|order| order.id.clone()).collect();
-            if copy % 2 == 1 {
-                ids.reverse();
-            }
-            ids
-        })
-        .collect();
+
+    // Deliver five copies of each notification concurrently, in alternating sequence.
+    let mut ids: Vec<_> = orders.iter().map(|order| &order.id).collect();
+    let mut copies = Vec::new();
+    for _ in 0..5 {
+        copies.extend_from_slice(&ids);
+        ids.reverse();
+    }
     let notifications = world.notifications(&gateways);
     join_all(
         copies
@@ -77,9 +79,11 @@ async fn notifications_in_any_order_and_number_refund_once() {
             .map(|id| deliver(&notifications, simulator.notification(id.as_str()))),
     )
     .await;
+
     for order in &orders {
         refund_becomes(&world, &order.id, "succeeded").await;
-        // And once more after the end.
+
+        // Notifications after the refund change nothing either.
         let id = order.id.as_str();
         notify(&world, &gateways, simulator.notification(id)).await;
         notify(
@@ -89,94 +93,129 @@ async fn notifications_in_any_order_and_number_refund_once() {
         )
         .await;
     }
+
     assert_eq!(simulator.ledger().refunds().len(), 10);
     assert_eq!(world.query_i64("select count(*) from refunds").await, 10);
+
     worker.stop().await;
     world.assert_audit_clean().await;
     world.close().await;
 }
 
-/// The worker waits for the order's lock to close it; behind it, or before it, waits the notification.
+/// The operation that gets an order's row lock first.
+#[derive(Debug, Clone, Copy)]
+enum Winner {
+    Notification,
+    Close,
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn whoever_comes_first_between_close_and_notification_decides() {
-    for notification_first in [true, false] {
-        // Neither waits for long. On a slow machine the first may have given up before the second comes.
-        let mut tries = 0..10;
-        while !is_decided_by_the_first(notification_first).await {
-            tries.next().expect("they wait together");
+async fn the_order_lock_decides_a_race_between_close_and_notification() {
+    const RETRIES_MAX: u32 = 10;
+
+    for winner in [Winner::Notification, Winner::Close] {
+        // Lock waits are short, so on a slow machine the first operation may time out before the second starts.
+        let mut retries = 0;
+        while !try_race(winner).await {
+            retries += 1;
+            assert!(retries <= RETRIES_MAX, "{winner:?}: every race timed out");
         }
     }
 }
 
-/// `false`: one of them has given up.
-async fn is_decided_by_the_first(notification_first: bool) -> bool {
+/// Queues both operations behind a lock, releases it, and checks the outcome. Returns false if either timed out.
+async fn try_race(winner: Winner) -> bool {
     let (world, simulator, gateways) = scene().await;
-    let (store, notifications, by) = (world.store(), world.notifications(&gateways), Actor::on_timeout("test"));
-    // Their connections stand then, and their statements are prepared: the second comes soon enough.
-    let before = world.order_at_gateway(&simulator, &[]).await;
-    drop(store.settle(&[closing(&before)], &by, None).await);
-    simulator.ledger().pay_closed(before.id.as_str());
-    deliver(&notifications, simulator.notification(before.id.as_str())).await;
+    let store = world.store();
+    let notifications = world.notifications(&gateways);
+    let actor = Actor::on_timeout("test");
+
+    // Open the connections and prepare the statements, so that the second operation starts quickly.
+    let warm_up = world.order_at_gateway(&simulator, &[]).await;
+    let _ = store.settle(&[closing(&warm_up)], &actor, None).await;
+    simulator.ledger().pay_closed(warm_up.id.as_str());
+    deliver(&notifications, simulator.notification(warm_up.id.as_str())).await;
+
     let order = world.order_at_gateway(&simulator, &[]).await;
     let lock = world.lock_order(&order.id).await;
-    // No gateway should take money for a closed trade. This one does.
+    // Simulate a gateway that accepts a payment even for a closed trade.
     simulator.ledger().pay_closed(order.id.as_str());
-    let (mut notifying, mut closing_it) = (None, None);
-    for (waiting, notification) in [(1, notification_first), (2, !notification_first)] {
-        if notification {
-            let (headers, body) = simulator.notification(order.id.as_str());
-            let notifications = notifications.clone();
-            notifying = Some(tokio::spawn(async move {
-                notifications.take("wechat", &headers, &body).await
-            }));
-        } else {
-            let (store, closing, by) = (Arc::clone(&store), closing(&order), by.clone());
-            closing_it = Some(tokio::spawn(async move { store.settle(&[closing], &by, None).await }));
+
+    let (headers, body) = simulator.notification(order.id.as_str());
+    let requests = [closing(&order)];
+    let notification = async move { notifications.take("wechat", &headers, &body).await };
+    let close = async move { store.settle(&requests, &actor, None).await };
+    let (notified, closed) = match winner {
+        Winner::Notification => run_queued_behind(&world, lock, notification, close).await,
+        Winner::Close => {
+            let (closed, notified) = run_queued_behind(&world, lock, close, notification).await;
+            (notified, closed)
         }
-        let gave_up = || {
-            notifying.as_ref().is_some_and(JoinHandle::is_finished)
-                || closing_it.as_ref().is_some_and(JoinHandle::is_finished)
-        };
-        eventually("the lock is waited for", async || {
-            gave_up() || world.lock_waiter_count().await == waiting
-        })
-        .await;
-    }
-    lock.commit().await.unwrap();
-    let notified = notifying.expect("one is the notification").await.unwrap();
-    let closed = closing_it.expect("one is the close").await.unwrap();
-    let gave_up = matches!(
+    };
+
+    let notification_timed_out = matches!(
         &notified,
         Err(NotificationError::Later(..) | NotificationError::Store(_))
-    ) || closed.as_ref().map_or_else(is_passing, |closed| {
-        closed.items.values().any(|reply| matches!(reply, ItemReply::Locked(_)))
-    });
-    if !gave_up {
-        let (credited, count) = if notification_first {
-            (PaymentOutcome::Paid, 0)
-        } else {
-            (PaymentOutcome::Late, 1)
-        };
-        assert_eq!(
-            notified.unwrap(),
-            NotificationOutcome::Credited(order.id.clone(), credited)
-        );
-        assert_eq!(closed.unwrap().items.len(), count);
-        let shelf = if notification_first {
-            Stock::available(999)
-        } else {
-            Stock::available(1_000)
-        };
-        assert_eq!(world.stock_levels("tea").await, shelf);
+    );
+    let close_timed_out = match &closed {
+        Ok(settled) => settled
+            .items
+            .values()
+            .any(|reply| matches!(reply, ItemReply::Locked(_))),
+        Err(error) => is_passing(error),
+    };
+    if notification_timed_out || close_timed_out {
+        world.close().await;
+        return false;
     }
+
+    let outcome = notified.unwrap();
+    let closed_orders = closed.unwrap().items.len();
+    let stock = world.stock_levels("tea").await;
+    match winner {
+        Winner::Notification => {
+            assert_eq!(outcome, NotificationOutcome::Credited(order.id, PaymentOutcome::Paid));
+            assert_eq!(closed_orders, 0);
+            assert_eq!(stock, Stock::available(999));
+        }
+        Winner::Close => {
+            assert_eq!(outcome, NotificationOutcome::Credited(order.id, PaymentOutcome::Late));
+            assert_eq!(closed_orders, 1);
+            assert_eq!(stock, Stock::available(1_000));
+        }
+    }
+
     world.close().await;
-    !gave_up
+    true
+}
+
+/// Starts two operations so that they wait for the lock in this sequence, then releases it and returns their results.
+async fn run_queued_behind<A: Send + 'static, B: Send + 'static>(
+    world: &World,
+    lock: PgTransaction<'_>,
+    first: impl Future<Output = A> + Send + 'static,
+    second: impl Future<Output = B> + Send + 'static,
+) -> (A, B) {
+    let first = tokio::spawn(first);
+    eventually("the first operation waits for the lock", async || {
+        first.is_finished() || world.lock_waiter_count().await == 1
+    })
+    .await;
+
+    let second = tokio::spawn(second);
+    eventually("both operations wait for the lock", async || {
+        first.is_finished() || second.is_finished() || world.lock_waiter_count().await == 2
+    })
+    .await;
+
+    lock.commit().await.unwrap();
+    (first.await.unwrap(), second.await.unwrap())
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn two_workers_do_not_ask_for_the_same_refund_at_once() {
+async fn two_workers_request_each_refund_only_once() {
     let (world, simulator, _) = scene().await;
-    // A call that is given up is made again, by the same worker.
+    // A call that timed out would be retried and counted twice.
     let gateways = gateways(
         &simulator,
         GatewaySettings {
@@ -184,17 +223,22 @@ async fn two_workers_do_not_ask_for_the_same_refund_at_once() {
             ..fast_gateway_settings()
         },
     );
+
     let orders = join_all((0..20).map(|_| late_payment(&world, &simulator, &[(Refund(1), Mishap::Slow(500))]))).await;
     for order in &orders {
         notify(&world, &gateways, simulator.notification(order.id.as_str())).await;
     }
-    let workers = [(); 2].map(|()| world.start_worker_with_gateways(gateways.clone(), PipelineSettings::default()));
+
+    let start_worker = || world.start_worker_with_gateways(gateways.clone(), PipelineSettings::default());
+    let workers = [start_worker(), start_worker()];
     for order in &orders {
         refund_becomes(&world, &order.id, "succeeded").await;
     }
+
     let refunds = simulator.ledger().refunds();
     assert_eq!(refunds.len(), 20);
     assert!(refunds.values().all(|refund| refund.requests == 1), "{refunds:?}");
+
     for worker in workers {
         worker.stop().await;
     }
@@ -202,7 +246,7 @@ async fn two_workers_do_not_ask_for_the_same_refund_at_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_refund_is_followed_up_until_it_arrives_or_needs_a_person() {
+async fn a_refund_is_retried_until_it_succeeds_or_needs_an_operator() {
     let (world, simulator, _) = scene().await;
     let gateways = gateways(
         &simulator,
@@ -211,28 +255,34 @@ async fn a_refund_is_followed_up_until_it_arrives_or_needs_a_person() {
             ..fast_gateway_settings()
         },
     );
+
     let abnormal = late_payment(&world, &simulator, &[(Refund(1), Mishap::Abnormal)]).await;
-    let poor: Vec<_> = (1..=3).map(|call| (Refund(call), Mishap::NotEnough)).collect();
-    let not_enough = late_payment(&world, &simulator, &poor).await;
-    let flaky = [
+
+    let plan: Vec<_> = (1..=3).map(|call| (Refund(call), Mishap::NotEnough)).collect();
+    let low_balance = late_payment(&world, &simulator, &plan).await;
+
+    let plan = [
         (Refund(1), Mishap::Error(500, "SYSTEM_ERROR".to_owned())),
         (Refund(2), Mishap::Unsigned),
         (Refund(3), Mishap::LoseAnswer),
         (Refund(4), Mishap::Html(502)),
     ];
-    let flaky = late_payment(&world, &simulator, &flaky).await;
-    let never: Vec<_> = (1..=60)
+    let flaky = late_payment(&world, &simulator, &plan).await;
+
+    let plan: Vec<_> = (1..=60)
         .map(|call| (Refund(call), Mishap::Error(400, "RULE_LIMIT".to_owned())))
         .collect();
-    let never = late_payment(&world, &simulator, &never).await;
-    for order in [&abnormal, &not_enough, &flaky, &never] {
+    let rejected = late_payment(&world, &simulator, &plan).await;
+
+    for order in [&abnormal, &low_balance, &flaky, &rejected] {
         notify(&world, &gateways, simulator.notification(order.id.as_str())).await;
     }
+
     let worker = world.start_worker_with_gateways(gateways.clone(), PipelineSettings::default());
-    refund_becomes(&world, &not_enough.id, "succeeded").await;
+    refund_becomes(&world, &low_balance.id, "succeeded").await;
     refund_becomes(&world, &flaky.id, "succeeded").await;
     refund_becomes(&world, &abnormal.id, "needs_person").await;
-    refund_becomes(&world, &never.id, "needs_person").await;
+    refund_becomes(&world, &rejected.id, "needs_person").await;
 
     let listed = world
         .run_cli(&["refunds", "list", "--state", "needs_person", "--json"])
@@ -246,18 +296,27 @@ async fn a_refund_is_followed_up_until_it_arrives_or_needs_a_person() {
             "{refund}"
         );
     }
+
     let table = world.run_cli(&["refunds", "list"]).await;
     let table = String::from_utf8_lossy(&table.stdout).into_owned();
-    for order in [&abnormal, &not_enough, &flaky, &never] {
+    for order in [&abnormal, &low_balance, &flaky, &rejected] {
         assert!(table.contains(&refund_no(&world, &order.id).await), "{table}");
     }
-    // A person has done something about the other, and says so.
-    let never_no = refund_no(&world, &never.id).await;
-    let resolve = ["refunds", "resolve", &never_no, "--note", "paid back by bank transfer"];
+
+    // An operator resolves the rejected refund manually, which works only once.
+    let rejected_no = refund_no(&world, &rejected.id).await;
+    let resolve = [
+        "refunds",
+        "resolve",
+        &rejected_no,
+        "--note",
+        "paid back by bank transfer",
+    ];
     assert_eq!(world.run_cli(&resolve).await.status.code(), Some(0));
-    assert_eq!(refund_state(&world, &never.id).await, "succeeded");
-    assert_eq!(world.run_cli(&resolve).await.status.code(), Some(1), "once");
-    // A person has completed it at the gateway, which says so.
+    assert_eq!(refund_state(&world, &rejected.id).await, "succeeded");
+    assert_eq!(world.run_cli(&resolve).await.status.code(), Some(1));
+
+    // An operator completes the abnormal refund at the gateway, which sends a notification.
     let refund_no = refund_no(&world, &abnormal.id).await;
     assert_eq!(
         notify(&world, &gateways, simulator.refund_notification(&refund_no)).await,
@@ -267,6 +326,7 @@ async fn a_refund_is_followed_up_until_it_arrives_or_needs_a_person() {
         simulator.ledger().trade(abnormal.id.as_str()).unwrap().state,
         State::Refunded
     );
+
     worker.stop().await;
     world.close().await;
 }

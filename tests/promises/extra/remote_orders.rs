@@ -1,9 +1,8 @@
-//! Orders that live in a service of the shop. They close once, whatever that service answers, or does not.
+//! Orders in the shop's own service close exactly once, even if that service fails or returns invalid responses.
 
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
-use lapin::BasicProperties;
 use serde_json::json;
 use store::{Actor, ItemReply, OrderStore, PageRequest, StoreError};
 use tests::{Fault, ShopService, Stock, World, eventually};
@@ -11,8 +10,18 @@ use worker::Gateways;
 
 use crate::remote_orders::{Scene, id, load, store, sweeping};
 
+/// Adds the overdue orders `o-0`, `o-1`, … to the shop, and returns a message body that names them all.
+fn add_overdue_orders(shop: &ShopService, count: usize) -> String {
+    let ids: Vec<String> = (0..count).map(|number| format!("o-{number}")).collect();
+    for id in &ids {
+        shop.add_order(id, -1);
+    }
+
+    json!({ "v": 1, "orders": ids }).to_string()
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn what_the_service_does_not_say_closes_nothing_and_is_asked_again() {
+async fn a_failed_call_is_retried_and_the_order_closes_once() {
     let cases = [
         ("/orders/load", Fault::OmitOrder("a".to_owned())),
         ("/orders/load", Fault::DuplicateOrder("a".to_owned())),
@@ -36,79 +45,70 @@ async fn what_the_service_does_not_say_closes_nothing_and_is_asked_again() {
         ("/orders/settle", Fault::Unsigned),
         ("/orders/settle", Fault::Plain200),
     ];
-    // Each waits more than it works.
-    let closes = async |(path, fault): (&'static str, Fault)| {
-        let scene = Scene::open().await;
-        scene.shop.add_order("a", -1);
-        scene.shop.inject_fault(path, fault.clone(), 1);
-        scene.due("a").await;
-        let kept = "select count(*) from orders where status = 'closed'";
-        eventually(&format!("it is closed after {path} {fault:?}"), async || {
-            scene.count(kept).await == 1
-        })
+
+    // The cases run concurrently, because they mostly wait for retries.
+    stream::iter(cases)
+        .for_each_concurrent(7, |(path, fault)| assert_closes_once_after(path, fault))
         .await;
-        assert_eq!(
-            (scene.shop.status("a").as_str(), scene.shop.stock()),
-            ("closed", Stock::available(1)),
-            "{path} {fault:?}"
-        );
-        assert_eq!(scene.announced("order.closed", "a").await, 1, "{path} {fault:?}");
-        let log = "select count(*) from order_log where to_status = 'closed'";
-        assert_eq!(scene.count(log).await, 1, "{path} {fault:?}");
-        assert_eq!(scene.count("select count(*) from parked").await, 0, "{path} {fault:?}");
-        scene.close().await;
-    };
-    stream::iter(cases).for_each_concurrent(7, closes).await;
 }
 
-/// While a service answers to nothing but in words that mean nothing, its orders stay as they are.
+async fn assert_closes_once_after(path: &'static str, fault: Fault) {
+    let case = format!("{fault:?} at {path}");
+    let scene = Scene::open().await;
+    scene.shop.add_order("a", -1);
+    scene.shop.inject_fault(path, fault, 1);
+
+    scene.due("a").await;
+    let closed = "select count(*) from orders where status = 'closed'";
+    eventually(&format!("the order closes after {case}"), async || {
+        scene.count(closed).await == 1
+    })
+    .await;
+
+    assert_eq!(scene.shop.status("a"), "closed", "{case}");
+    assert_eq!(scene.shop.stock(), Stock::available(1), "{case}");
+    assert_eq!(scene.announced("order.closed", "a").await, 1, "{case}");
+    let logged = "select count(*) from order_log where to_status = 'closed'";
+    assert_eq!(scene.count(logged).await, 1, "{case}");
+    assert_eq!(scene.count("select count(*) from parked").await, 0, "{case}");
+
+    scene.close().await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn no_number_of_bad_answers_closes_an_order() {
+async fn an_order_stays_pending_while_the_service_returns_an_unknown_status() {
     let scene = Scene::open().await;
     scene.shop.add_order("a", -1);
     scene
         .shop
         .inject_fault("/orders/load", Fault::OverrideOutcome("overdue".to_owned()), usize::MAX);
+
     scene.due("a").await;
-    eventually("it is asked again and again", async || {
-        scene.shop.calls("/orders/load") >= 3
-    })
-    .await;
-    assert_eq!(
-        (scene.shop.status("a").as_str(), scene.shop.calls("/orders/settle")),
-        ("pending", 0)
-    );
+    eventually("the load is retried", async || scene.shop.calls("/orders/load") >= 3).await;
+    assert_eq!(scene.shop.status("a"), "pending");
+    assert_eq!(scene.shop.calls("/orders/settle"), 0);
+
     scene.shop.clear_faults();
     scene.is("a", "closed").await;
     scene.close().await;
 }
 
-/// One item that the service cannot bear holds up no other; nor does one of which what is said makes the whole answer no JSON.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_order_on_which_the_service_fails_is_left_alone() {
+async fn an_order_that_fails_its_whole_request_does_not_block_others() {
     let poisoned = |status| Fault::Poisoned(status, "o-7".to_owned());
-    // Frameworks answer 404 where a row is missing by which the order hangs.
+
+    // Some frameworks return 404 for the whole request if a row that one order refers to is missing.
     for fault in [poisoned(500), poisoned(404), Fault::InvalidJson("o-7".to_owned())] {
         let scene = Scene::open().await;
-        let ids: Vec<String> = (0..40).map(|number| format!("o-{number}")).collect();
-        for id in &ids {
-            scene.shop.add_order(id, -1);
-        }
+        let body = add_overdue_orders(&scene.shop, 40);
         scene.shop.inject_fault("/orders/load", fault, usize::MAX);
-        let body = json!({ "v": 1, "orders": ids }).to_string();
-        scene
-            .foreign
-            .publish(
-                "overdue.due",
-                "30m.payment",
-                body.as_bytes(),
-                BasicProperties::default(),
-            )
-            .await;
+
+        scene.foreign.publish_due(body.as_bytes()).await;
         eventually("all others are closed", async || {
             scene.shop.stock() == Stock::available(39).reserved(1)
         })
         .await;
+
         scene.shop.clear_faults();
         scene.is("o-7", "closed").await;
         scene.close().await;
@@ -119,49 +119,50 @@ async fn an_order_on_which_the_service_fails_is_left_alone() {
 async fn a_request_that_is_too_large_or_takes_too_long_is_split() {
     for status in [413, 504] {
         let scene = Scene::open().await;
-        let ids: Vec<String> = (0..100).map(|number| format!("o-{number}")).collect();
-        for id in &ids {
-            scene.shop.add_order(id, -1);
-        }
+        let body = add_overdue_orders(&scene.shop, 100);
         scene
             .shop
             .inject_fault("/orders/load", Fault::TooManyItems(status, 30), usize::MAX);
         scene
             .shop
             .inject_fault("/orders/settle", Fault::TooManyItems(status, 10), usize::MAX);
-        let body = json!({ "v": 1, "orders": ids }).to_string();
-        scene
-            .foreign
-            .publish(
-                "overdue.due",
-                "30m.payment",
-                body.as_bytes(),
-                BasicProperties::default(),
-            )
-            .await;
-        eventually("all are closed", async || scene.shop.stock() == Stock::available(100)).await;
-        eventually("and on record", async || {
+
+        scene.foreign.publish_due(body.as_bytes()).await;
+
+        eventually("all orders are closed", async || {
+            scene.shop.stock() == Stock::available(100)
+        })
+        .await;
+        eventually("Overdue's copies are closed", async || {
             scene.count("select count(*) from orders where status = 'closed'").await == 100
         })
         .await;
+
         scene.close().await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_clock_of_the_shop_decides_and_one_that_is_far_off_decides_nothing() {
+async fn the_shops_clock_decides_unless_it_is_far_off() {
     let scene = Scene::open().await;
-    // By our clock it is due in three seconds. By the shop's it is overdue.
+
+    // The order is due in three seconds by Overdue's clock, but overdue by the shop's.
     scene.shop.add_order("soon", 3);
     scene.shop.clock_ahead(time::Duration::seconds(4));
     scene.due("soon").await;
     scene.is("soon", "closed").await;
+
+    // While the clocks differ by minutes, even an overdue order stays pending.
     scene.shop.add_order("off", -1);
     scene.shop.clock_ahead(time::Duration::minutes(10));
     let loads = scene.shop.calls("/orders/load");
     scene.due("off").await;
-    eventually("it is asked", async || scene.shop.calls("/orders/load") > loads + 1).await;
+    eventually("the load is retried", async || {
+        scene.shop.calls("/orders/load") > loads + 1
+    })
+    .await;
     assert_eq!(scene.shop.status("off"), "pending");
+
     scene.shop.clock_ahead(time::Duration::ZERO);
     scene.is("off", "closed").await;
     scene.close().await;
@@ -169,28 +170,36 @@ async fn the_clock_of_the_shop_decides_and_one_that_is_far_off_decides_nothing()
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_sweep_finds_orders_of_the_shop_whose_messages_were_lost() {
-    let (world, shop) = (World::new().await, ShopService::default());
+    let world = World::new().await;
+    let shop = ShopService::default();
     for number in 0..700 {
         shop.add_order(&format!("lost-{number}"), -5);
     }
     shop.add_order("not-due", 600);
+
     let sweep = sweeping(&world, &shop, &Gateways::none());
     eventually("all that are due are closed", async || {
         shop.stock() == Stock::available(700).reserved(1)
     })
     .await;
     assert_eq!(shop.status("not-due"), "pending");
+
     sweep.stop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_sweep_sees_all_orders_of_a_service_with_short_pages() {
-    let (world, shop) = (World::new().await, ShopService::default());
-    (0..25).for_each(|number| shop.add_order(&format!("lost-{number}"), -5));
+    let world = World::new().await;
+    let shop = ShopService::default();
+    for number in 0..25 {
+        shop.add_order(&format!("lost-{number}"), -5);
+    }
     shop.page_max(10);
     let store = store(&world, &shop);
-    let (mut seen, mut after) = (0, None);
+
+    let mut seen = 0;
+    let mut after = None;
     loop {
         let page = store
             .overdue(&PageRequest {
@@ -207,16 +216,18 @@ async fn the_sweep_sees_all_orders_of_a_service_with_short_pages() {
             break;
         }
     }
+
     assert_eq!(seen, 25);
     world.close().await;
 }
 
-/// The service has a limit for its most expensive call.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_service_that_wants_a_rest_from_the_sweep_closes_orders_all_the_same() {
-    let (world, shop) = (World::new().await, ShopService::default());
+async fn a_rate_limit_on_the_sweep_does_not_prevent_closing() {
+    let world = World::new().await;
+    let shop = ShopService::default();
     shop.add_order("a", -5);
     let store = store(&world, &shop);
+
     shop.inject_fault("/orders/overdue", Fault::RateLimited, 1);
     let page = PageRequest {
         grace: Duration::ZERO,
@@ -226,29 +237,35 @@ async fn a_service_that_wants_a_rest_from_the_sweep_closes_orders_all_the_same()
     for _ in 0..2 {
         assert!(matches!(store.overdue(&page).await, Err(StoreError::Unavailable(_))));
     }
-    assert_eq!(shop.calls("/orders/overdue"), 1, "it is left alone");
+    assert_eq!(shop.calls("/orders/overdue"), 1, "the second call is not sent");
+
     let closings = load(&*store, &["a"]).await;
     let settled = store
         .settle(&closings, &Actor::on_timeout("worker"), None)
         .await
         .unwrap();
     assert!(matches!(settled.items[&id("a")], ItemReply::Done(_)), "{settled:?}");
+
     world.close().await;
 }
 
-/// Its message is lost, and the shop has ended it: no page of the shop's names it. Its row here is not left pending.
+/// The orders' messages are lost and the shop does not list them as overdue, so only Overdue's copies lead to them.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_order_of_which_nobody_tells_any_more_is_looked_at_again() {
-    let (world, shop) = (World::new().await, ShopService::default());
+async fn the_sweep_reloads_orders_whose_copies_are_still_pending() {
+    let world = World::new().await;
+    let shop = ShopService::default();
     for id in ["ended", "closed"] {
         shop.add_order(id, -300);
     }
     load(&*store(&world, &shop), &["ended", "closed"]).await;
+
     shop.change("ended", |order| order.status = "cancelled".to_owned());
     shop.without_sweep();
+
     let sweep = sweeping(&world, &shop, &Gateways::none());
     let ended = "select count(*) from orders where (id, status) in (('ended', 'cancelled'), ('closed', 'closed'))";
-    eventually("both have ended here", async || world.query_i64(ended).await == 2).await;
+    eventually("both copies are updated", async || world.query_i64(ended).await == 2).await;
+
     sweep.stop().await;
     world.close().await;
 }
