@@ -1,4 +1,7 @@
-//! Customers who order, pay once or twice, cancel, pay after cancelling, or do nothing, and staff that edits orders.
+//! Simulated customers, who order and then pay once or twice, cancel, pay after cancelling, or do nothing. Staff edit
+//! some of the orders in the meantime.
+//!
+//! The shop's database can be killed at any moment, so each [`Sale`] also records which commits were not confirmed.
 
 use std::time::Duration;
 
@@ -15,10 +18,13 @@ use crate::stage::{SHOP, Stage, TIMEOUT_S};
 /// Time between two orders.
 const ORDER_EVERY: Duration = Duration::from_millis(50);
 
-/// Time after which the gateway repeats a message that the shop has not answered.
+/// Delay before the gateway repeats a notification that the shop did not acknowledge.
 const REPEAT_AFTER: Duration = Duration::from_millis(300);
 
-/// Order, and what its customer knows about it.
+/// Multiplier that turns consecutive order numbers into unrelated seeds.
+const SEED_SPREAD: u64 = 0x9E37_79B9_7F4A_7C15;
+
+/// An order and its history, as the customer saw it.
 #[derive(Debug)]
 pub(crate) struct Sale {
     pub(crate) order: Order,
@@ -30,16 +36,16 @@ pub(crate) struct Sale {
     pub(crate) has_cancelled_first: bool,
 }
 
-/// Start of the payment.
+/// Whether and when the payment was started.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Payment {
     None,
-    /// Begun with the order, so the gateway knows the trade before the deadline.
+    /// Started with the order, so the trade exists at the gateway before the deadline.
     Early,
-    /// Begun at any time, perhaps while the order closes.
+    /// Started at any time, possibly while the order closes.
     Late,
-    /// The shop may have begun it, but has not opened a trade.
-    Unclear,
+    /// The shop's commit was not confirmed, so no trade was opened.
+    Unconfirmed,
 }
 
 /// Last action of a customer.
@@ -48,57 +54,64 @@ pub(crate) enum Action {
     Nothing,
     Cancelled,
     /// The shop has not confirmed the cancellation.
-    CancelUnclear,
-    /// Paid, and the gateway has told the shop.
+    CancelUnconfirmed,
+    /// Paid, and the gateway notified the shop.
     Paid,
-    /// Paid, but the gateway's message to the shop was lost.
+    /// Paid, but the gateway's notification was lost.
     PaidUnrecorded,
 }
 
 /// Result of a transaction of the shop.
 enum Outcome<T> {
     Done(T),
-    /// The shop has refused.
-    Refused,
+    /// The shop rejected the action.
+    Rejected,
     /// The database has failed before the commit.
     Failed,
     /// The database has failed during the commit.
-    Unclear(T),
+    Unconfirmed(T),
 }
 
 /// Sells for some time, and returns all sales once the last customer has left.
-pub(crate) async fn sell<S: ShopCode>(stage: &Stage, seed: u64, time: Duration) -> Vec<Sale> {
-    let (begun, mut ticks) = (Instant::now(), interval(ORDER_EVERY));
+pub(crate) async fn sell<S: ShopCode>(stage: &Stage, seed: u64, duration: Duration) -> Vec<Sale> {
+    let started_at = Instant::now();
+    let mut ticks = interval(ORDER_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let (mut customers, mut sales, mut number) = (FuturesUnordered::new(), Vec::new(), 0_u64);
-    while begun.elapsed() < time {
+
+    let mut customers = FuturesUnordered::new();
+    let mut sales = Vec::new();
+    let mut number = 0_u64;
+    while started_at.elapsed() < duration {
         tokio::select! {
             _ = ticks.tick() => {
                 number += 1;
-                let dice = Rng::with_seed(seed ^ number.wrapping_mul(0x9E37_79B9_7F4A_7C15));
-                customers.push(customer::<S>(stage, number, dice));
+                let rng = Rng::with_seed(seed ^ number.wrapping_mul(SEED_SPREAD));
+                customers.push(run_customer::<S>(stage, number, rng));
             }
             Some(sale) = customers.next() => sales.extend(sale),
         }
     }
+
     while let Some(sale) = customers.next().await {
         sales.extend(sale);
     }
     sales
 }
 
-/// Places an order, and may pay or cancel it. Returns `None` if the shop has refused the order.
-async fn customer<S: ShopCode>(stage: &Stage, number: u64, mut dice: Rng) -> Option<Sale> {
-    let mut order = new_order(number, &mut dice);
-    let held = if dice.u8(..100) < 5 {
-        Duration::from_millis(dice.u64(1000..2000))
+/// Places an order, and may pay or cancel it. Returns `None` if the order was not created.
+async fn run_customer<S: ShopCode>(stage: &Stage, number: u64, mut rng: Rng) -> Option<Sale> {
+    let mut order = random_order(number, &mut rng);
+
+    // Slow commits and rollbacks leave gaps between the IDs, which the search for new orders must handle.
+    let commit_delay = if percent_chance(&mut rng, 5) {
+        Duration::from_millis(rng.u64(1000..2000))
     } else {
         Duration::ZERO
     };
-    let is_rolled_back = dice.u8(..100) < 3;
-    let created = transact(stage, async |shop| {
+    let is_rolled_back = percent_chance(&mut rng, 3);
+    let created = in_transaction(stage, async |shop| {
         let id = S::create(shop, &order).await?;
-        sleep(held).await;
+        sleep(commit_delay).await;
         if is_rolled_back {
             Err(sqlx::Error::RowNotFound)
         } else {
@@ -107,9 +120,10 @@ async fn customer<S: ShopCode>(stage: &Stage, number: u64, mut dice: Rng) -> Opt
     });
     let (id, is_certain) = match created.await {
         Outcome::Done(id) => (id, true),
-        Outcome::Unclear(id) => (id, false),
-        Outcome::Refused | Outcome::Failed => return None,
+        Outcome::Unconfirmed(id) => (id, false),
+        Outcome::Rejected | Outcome::Failed => return None,
     };
+
     order.id = Some(id);
     let mut sale = Sale {
         order,
@@ -119,92 +133,100 @@ async fn customer<S: ShopCode>(stage: &Stage, number: u64, mut dice: Rng) -> Opt
         has_cancelled_first: false,
     };
     if !is_certain {
-        // The ledger reads whether the order exists.
+        // The replay checks in the shop's tables whether the order exists.
         return Some(sale);
     }
-    if dice.u8(..3) == 0 {
-        begin_payment::<S>(stage, &mut sale, Payment::Early, Duration::ZERO).await;
-        if dice.bool()
-            && let Outcome::Done(()) =
-                transact(stage, async |shop| S::begin_second_payment(shop, &sale.order).await).await
-        {
-            stage
-                .gateway
-                .ledger()
-                .open(&sale.order.second_trade_no(), sale.order.amount_minor, "CNY");
+
+    if one_in(&mut rng, 3) {
+        start_payment::<S>(stage, &mut sale, Payment::Early, Duration::ZERO).await;
+        if rng.bool() {
+            start_second_payment::<S>(stage, &sale.order).await;
         }
     }
-    if dice.u8(..100) < 10 {
-        sleep(Duration::from_millis(dice.u64(..2000))).await;
-        edit::<S>(stage, &mut sale, &mut dice).await;
+
+    if percent_chance(&mut rng, 10) {
+        sleep(Duration::from_millis(rng.u64(..2000))).await;
+        edit::<S>(stage, &mut sale, &mut rng).await;
     }
-    // Some act when the order is about to close, or later.
-    sleep(Duration::from_millis(dice.u64(..TIMEOUT_S * 1300))).await;
-    match dice.u8(..10) {
+
+    // Waits for up to 1.3 timeouts, so that some customers act during or after the close.
+    sleep(Duration::from_millis(rng.u64(..TIMEOUT_S * 1300))).await;
+    match rng.u8(..10) {
         0..3 => {}
-        3 => cancel_and_pay::<S>(stage, &mut sale, &mut dice).await,
+        3 => cancel_and_pay::<S>(stage, &mut sale, &mut rng).await,
         4..6 => cancel::<S>(stage, &mut sale).await,
-        _ => pay::<S>(stage, &mut sale, &mut dice).await,
+        _ => pay::<S>(stage, &mut sale, &mut rng).await,
     }
     Some(sale)
 }
 
-fn new_order(number: u64, dice: &mut Rng) -> Order {
+fn percent_chance(rng: &mut Rng, percent: u8) -> bool {
+    rng.u8(..100) < percent
+}
+
+fn one_in(rng: &mut Rng, count: u8) -> bool {
+    rng.u8(..count) == 0
+}
+
+fn random_order(number: u64, rng: &mut Rng) -> Order {
     let mut lines: Vec<Line> = Vec::new();
-    for _ in 0..dice.u8(1..=3) {
+    for _ in 0..rng.u8(1..=3) {
         let line = Line {
-            sku: dice.u64(1..=SKUS),
-            quantity: dice.i64(1..5),
+            sku: rng.u64(1..=SKUS),
+            quantity: rng.i64(1..5),
         };
         if lines.iter().all(|other| other.sku != line.sku) {
             lines.push(line);
         }
     }
+
     Order {
         number: format!("2026{number:08}"),
         id: None,
         // The owner of the coupon.
         member: number % MEMBERS + 1,
-        amount_minor: dice.i64(2..100_000),
+        amount_minor: rng.i64(2..100_000),
         lines,
-        coupon: (dice.u8(..3) == 0).then_some(number),
-        points: if dice.u8(..3) == 0 { dice.u64(1..50) } else { 0 },
+        coupon: one_in(rng, 3).then_some(number),
+        points: if one_in(rng, 3) { rng.u64(1..50) } else { 0 },
     }
 }
 
-/// Adds pieces to a line of the order, as staff does.
-async fn edit<S: ShopCode>(stage: &Stage, sale: &mut Sale, dice: &mut Rng) {
-    let place = dice.usize(..sale.order.lines.len());
-    let more = Line {
-        quantity: dice.i64(1..4),
-        ..sale.order.lines[place]
+/// Increases the quantity of one order line, as staff would.
+async fn edit<S: ShopCode>(stage: &Stage, sale: &mut Sale, rng: &mut Rng) {
+    let index = rng.usize(..sale.order.lines.len());
+    let addition = Line {
+        quantity: rng.i64(1..4),
+        ..sale.order.lines[index]
     };
-    match transact(stage, async |shop| S::edit(shop, &sale.order, more).await).await {
-        Outcome::Done(()) => sale.order.lines[place].quantity += more.quantity,
-        Outcome::Unclear(()) => sale.has_certain_lines = false,
-        Outcome::Refused | Outcome::Failed => {}
+
+    match in_transaction(stage, async |shop| S::edit(shop, &sale.order, addition).await).await {
+        Outcome::Done(()) => sale.order.lines[index].quantity += addition.quantity,
+        Outcome::Unconfirmed(()) => sale.has_certain_lines = false,
+        Outcome::Rejected | Outcome::Failed => {}
     }
 }
 
 async fn cancel<S: ShopCode>(stage: &Stage, sale: &mut Sale) {
-    let cancelled = transact(stage, async |shop| {
+    let cancelled = in_transaction(stage, async |shop| {
         let lines = lines_of::<S>(shop, &sale.order).await?;
         S::end(shop, &sale.order, End::Cancelled, &lines).await
     });
+
     sale.action = match cancelled.await {
         Outcome::Done(()) => Action::Cancelled,
-        Outcome::Unclear(()) => Action::CancelUnclear,
-        Outcome::Refused | Outcome::Failed => Action::Nothing,
+        Outcome::Unconfirmed(()) => Action::CancelUnconfirmed,
+        Outcome::Rejected | Outcome::Failed => Action::Nothing,
     };
 }
 
 /// Cancels the order while its QR code is on the screen, and scans the code later.
-async fn cancel_and_pay<S: ShopCode>(stage: &Stage, sale: &mut Sale, dice: &mut Rng) {
+async fn cancel_and_pay<S: ShopCode>(stage: &Stage, sale: &mut Sale, rng: &mut Rng) {
     if sale.payment == Payment::None {
-        sale.payment = match transact(stage, async |shop| S::begin_payment(shop, &sale.order).await).await {
+        sale.payment = match in_transaction(stage, async |shop| S::start_payment(shop, &sale.order).await).await {
             Outcome::Done(()) => Payment::Late,
-            Outcome::Unclear(()) => Payment::Unclear,
-            Outcome::Refused | Outcome::Failed => return,
+            Outcome::Unconfirmed(()) => Payment::Unconfirmed,
+            Outcome::Rejected | Outcome::Failed => return,
         };
     }
 
@@ -214,89 +236,101 @@ async fn cancel_and_pay<S: ShopCode>(stage: &Stage, sale: &mut Sale, dice: &mut 
     }
     sale.has_cancelled_first = true;
 
-    sleep(Duration::from_millis(dice.u64(..TIMEOUT_S * 1500))).await;
+    sleep(Duration::from_millis(rng.u64(..TIMEOUT_S * 1500))).await;
     if sale.payment == Payment::Late {
-        stage
-            .gateway
-            .ledger()
-            .open(&S::trade_no(&sale.order), sale.order.amount_minor, "CNY");
+        open_trade(stage, &S::trade_no(&sale.order), &sale.order);
     }
-    pay::<S>(stage, sale, dice).await;
+    pay::<S>(stage, sale, rng).await;
 }
 
-/// Opens the trade if the order still waits. The call to the gateway takes some time.
-async fn begin_payment<S: ShopCode>(stage: &Stage, sale: &mut Sale, payment: Payment, call: Duration) {
-    match transact(stage, async |shop| S::begin_payment(shop, &sale.order).await).await {
+/// Opens the trade if the order is still pending. The gateway call takes `latency`.
+async fn start_payment<S: ShopCode>(stage: &Stage, sale: &mut Sale, payment: Payment, latency: Duration) {
+    match in_transaction(stage, async |shop| S::start_payment(shop, &sale.order).await).await {
         Outcome::Done(()) => {
-            sleep(call).await;
-            stage
-                .gateway
-                .ledger()
-                .open(&S::trade_no(&sale.order), sale.order.amount_minor, "CNY");
+            sleep(latency).await;
+            open_trade(stage, &S::trade_no(&sale.order), &sale.order);
             sale.payment = payment;
         }
-        Outcome::Unclear(()) => sale.payment = Payment::Unclear,
-        Outcome::Refused | Outcome::Failed => {}
+        Outcome::Unconfirmed(()) => sale.payment = Payment::Unconfirmed,
+        Outcome::Rejected | Outcome::Failed => {}
     }
 }
 
-async fn pay<S: ShopCode>(stage: &Stage, sale: &mut Sale, dice: &mut Rng) {
-    if sale.payment == Payment::None {
-        begin_payment::<S>(stage, sale, Payment::Late, Duration::from_millis(dice.u64(..4000))).await;
-        sleep(Duration::from_millis(dice.u64(..1000))).await;
+async fn start_second_payment<S: ShopCode>(stage: &Stage, order: &Order) {
+    let outcome = in_transaction(stage, async |shop| S::start_second_payment(shop, order).await).await;
+    if let Outcome::Done(()) = outcome {
+        open_trade(stage, &order.second_trade_no(), order);
     }
+}
+
+fn open_trade(stage: &Stage, trade_no: &str, order: &Order) {
+    stage.gateway.ledger().open(trade_no, order.amount_minor, "CNY");
+}
+
+/// Pays the order's open trades. The gateway's notification may be lost, delayed or duplicated.
+async fn pay<S: ShopCode>(stage: &Stage, sale: &mut Sale, rng: &mut Rng) {
+    if sale.payment == Payment::None {
+        start_payment::<S>(stage, sale, Payment::Late, Duration::from_millis(rng.u64(..4000))).await;
+        sleep(Duration::from_millis(rng.u64(..1000))).await;
+    }
+
     if !stage.gateway.ledger().pay(&S::trade_no(&sale.order)) {
         return;
     }
     // The shop rejects the callback of a second payment.
     stage.gateway.ledger().pay(&sale.order.second_trade_no());
 
-    let after_ms = match dice.u8(..10) {
+    let notification_delay_ms = match rng.u8(..10) {
         0 => {
             sale.action = Action::PaidUnrecorded;
             return;
         }
-        1 | 2 => dice.u64(1000..8000),
-        _ => dice.u64(..300),
+        1 | 2 => rng.u64(1000..8000),
+        _ => rng.u64(..300),
     };
     sale.action = Action::Paid;
-    sleep(Duration::from_millis(after_ms)).await;
-    call_back::<S>(stage, sale).await;
+    sleep(Duration::from_millis(notification_delay_ms)).await;
+    notify_shop::<S>(stage, sale).await;
 
-    if dice.u8(..5) == 0 {
-        sleep(Duration::from_millis(dice.u64(..3000))).await;
-        call_back::<S>(stage, sale).await;
+    if one_in(rng, 5) {
+        sleep(Duration::from_millis(rng.u64(..3000))).await;
+        notify_shop::<S>(stage, sale).await;
     }
 }
 
 /// Delivers the gateway's notification to the shop.
-async fn call_back<S: ShopCode>(stage: &Stage, sale: &Sale) {
+async fn notify_shop<S: ShopCode>(stage: &Stage, sale: &Sale) {
     for step in 0..S::PAYMENT_STEPS {
-        let record = async || transact(stage, async |shop| S::record_payment(shop, &sale.order, step).await).await;
-        while matches!(record().await, Outcome::Failed | Outcome::Unclear(())) {
+        let record =
+            async || in_transaction(stage, async |shop| S::record_payment(shop, &sale.order, step).await).await;
+        while matches!(record().await, Outcome::Failed | Outcome::Unconfirmed(())) {
             sleep(REPEAT_AFTER).await;
         }
     }
 }
 
 /// Runs statements of the shop in a transaction.
-async fn transact<T>(stage: &Stage, work: impl AsyncFnOnce(&mut MySqlConnection) -> sqlx::Result<T>) -> Outcome<T> {
+async fn in_transaction<T>(
+    stage: &Stage,
+    work: impl AsyncFnOnce(&mut MySqlConnection) -> sqlx::Result<T>,
+) -> Outcome<T> {
     let Ok(mut connection) = stage.connect(SHOP).await else {
         return Outcome::Failed;
     };
     let Ok(mut transaction) = connection.begin().await else {
         return Outcome::Failed;
     };
+
     match work(&mut transaction).await {
-        Ok(done) => match transaction.commit().await {
-            Ok(()) => Outcome::Done(done),
-            Err(_) => Outcome::Unclear(done),
+        Ok(value) => match transaction.commit().await {
+            Ok(()) => Outcome::Done(value),
+            Err(_) => Outcome::Unconfirmed(value),
         },
         Err(error) => {
-            // Without an answer, the connection has ended, and the transaction with it.
+            // If the rollback fails, the connection is lost, which also ends the transaction.
             let _ = transaction.rollback().await;
             if matches!(error, sqlx::Error::RowNotFound) {
-                Outcome::Refused
+                Outcome::Rejected
             } else {
                 Outcome::Failed
             }

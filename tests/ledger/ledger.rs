@@ -1,15 +1,18 @@
-//! The ledger: what the shop's tables must contain after all sales.
+//! The oracle for the shop's tables.
+//!
+//! All sales are replayed sequentially in a second database, the ledger, using only the shop's own code and without
+//! any outage. Both databases must then contain the same rows.
 
 use std::collections::{BTreeMap, HashMap};
 
-use sqlx::mysql::MySqlConnection;
+use sqlx::mysql::{MySqlConnection, MySqlRow};
 use sqlx::{AssertSqlSafe, Column as _, Row as _};
 
 use crate::customers::{Action, Payment, Sale};
-use crate::shop_code::{End, ShopCode, lines_of, rows, run};
+use crate::shop_code::{End, ShopCode, execute, lines_of, query_rows};
 use crate::stage::{LEDGER, SHOP, Stage};
 
-/// Present state of an order in the shop.
+/// Current state of an order in the shop.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct OrderState {
     pub(crate) id: u64,
@@ -21,10 +24,10 @@ pub(crate) struct OrderState {
 /// Orders by number.
 type Orders = HashMap<String, OrderState>;
 
-/// Returns what Overdue has done about an order.
+/// Returns Overdue's trail of an order, for failure reports.
 pub(crate) async fn history(stage: &Stage, id: u64) -> String {
-    let steps = "select concat_ws(' ', at, actor, step, detail) from order_trail where subject = $1 order by at";
-    let steps: Vec<String> = sqlx::query_scalar(steps)
+    let query = "select concat_ws(' ', at, actor, step, detail) from order_trail where subject = $1 order by at";
+    let steps: Vec<String> = sqlx::query_scalar(query)
         .bind(id.to_string())
         .fetch_all(&stage.world.pool)
         .await
@@ -32,106 +35,107 @@ pub(crate) async fn history(stage: &Stage, id: u64) -> String {
     steps.join("\n    ")
 }
 
-/// Plays all sales one after the other in a database of their own, with the shop's code alone. Returns the rows that
-/// differ from those of the shop.
+/// Replays all sales into the ledger, and returns the rows in which it differs from the shop's database.
 pub(crate) async fn differences<S: ShopCode>(stage: &Stage, sales: &[Sale]) -> Vec<String> {
     let mut shop = stage.connect(SHOP).await.unwrap();
-    let orders = orders::<S>(&mut shop).await;
-    let mut ledger = stage.create::<S>(LEDGER).await;
-    run(&mut ledger, "set autocommit = 0").await.unwrap();
+    let orders = load_orders::<S>(&mut shop).await;
+
+    let mut ledger = stage.create_database::<S>(LEDGER).await;
+    execute(&mut ledger, "set autocommit = 0").await.unwrap();
     for sale in sales {
-        if let Some(found) = orders.get(&sale.order.number) {
-            replay::<S>(&mut shop, &mut ledger, sale, *found)
+        if let Some(state) = orders.get(&sale.order.number) {
+            replay::<S>(&mut shop, &mut ledger, sale, *state)
                 .await
                 .unwrap_or_else(|error| panic!("{sale:?}: {error}"));
         }
     }
-    run(&mut ledger, "commit").await.unwrap();
-    let mut counts: BTreeMap<String, i64> = BTreeMap::new();
-    for (database, sign) in [(SHOP, 1), (LEDGER, -1)] {
-        for row in all_rows::<S>(&mut ledger, database).await {
-            *counts.entry(row).or_default() += sign;
-        }
-    }
-    let mut differences: Vec<String> = counts
-        .into_iter()
-        .filter(|(_, count)| *count != 0)
-        .map(|(row, count)| format!("{} {row}", if count > 0 { "in the shop:  " } else { "in the ledger:" }))
-        .collect();
-    if let Some(query) = S::MISTAKES {
-        differences.extend(
-            rows(&mut shop, query)
-                .await
-                .unwrap()
-                .iter()
-                .map(|row| format!("mistake: {row:?}")),
-        );
+    execute(&mut ledger, "commit").await.unwrap();
+
+    let mut differences = compare_databases::<S>(&mut ledger).await;
+    if let Some(query) = S::INVALID_ROWS_QUERY {
+        let invalid_rows = query_rows(&mut shop, query).await.unwrap();
+        differences.extend(invalid_rows.iter().map(|row| format!("invalid row: {row:?}")));
     }
     differences
 }
 
-/// Returns the present state of all orders.
-pub(crate) async fn orders<S: ShopCode>(shop: &mut MySqlConnection) -> Orders {
-    let found = rows(shop, S::ORDERS).await.unwrap();
-    let order = |row: Vec<Option<String>>| {
-        let Ok([Some(number), Some(id), end, age_s]) = <[_; 4]>::try_from(row) else {
-            panic!("an order without a number")
-        };
-        let end = end.map(|end| if end == "closed" { End::Closed } else { End::Cancelled });
-        (
-            number,
-            OrderState {
-                id: id.parse().unwrap(),
-                end,
-                age_s: age_s.and_then(|age| age.parse().ok()).unwrap_or_default(),
-            },
-        )
-    };
-    found.into_iter().map(order).collect()
+/// Returns the rows that occur more often in one database than in the other.
+async fn compare_databases<S: ShopCode>(connection: &mut MySqlConnection) -> Vec<String> {
+    let mut surplus_in_shop: BTreeMap<String, i64> = BTreeMap::new();
+    for row in all_rows::<S>(connection, SHOP).await {
+        *surplus_in_shop.entry(row).or_default() += 1;
+    }
+    for row in all_rows::<S>(connection, LEDGER).await {
+        *surplus_in_shop.entry(row).or_default() -= 1;
+    }
+
+    surplus_in_shop
+        .into_iter()
+        .filter_map(|(row, surplus)| match surplus {
+            0 => None,
+            1.. => Some(format!("in the shop:   {row}")),
+            ..0 => Some(format!("in the ledger: {row}")),
+        })
+        .collect()
 }
 
-/// Repeats a sale as it must have been. Only where the customer himself does not know it, the shop's tables tell.
+/// Returns the current state of all orders.
+pub(crate) async fn load_orders<S: ShopCode>(shop: &mut MySqlConnection) -> Orders {
+    let mut orders = Orders::new();
+    for row in query_rows(shop, S::ORDERS_QUERY).await.unwrap() {
+        let Ok([Some(number), Some(id), end, age_s]) = <[_; 4]>::try_from(row) else {
+            panic!("an order has no number or ID")
+        };
+
+        let state = OrderState {
+            id: id.parse().unwrap(),
+            end: end.map(|end| if end == "closed" { End::Closed } else { End::Cancelled }),
+            age_s: age_s.and_then(|age| age.parse().ok()).unwrap_or_default(),
+        };
+        orders.insert(number, state);
+    }
+    orders
+}
+
+/// Replays a sale from the customer's view. The shop's tables are read only for outcomes that the customer cannot know.
 async fn replay<S: ShopCode>(
     shop: &mut MySqlConnection,
     ledger: &mut MySqlConnection,
     sale: &Sale,
-    found: OrderState,
+    state: OrderState,
 ) -> sqlx::Result<()> {
     let mut order = sale.order.clone();
-    order.id = Some(found.id);
+    order.id = Some(state.id);
     if !sale.has_certain_lines {
         order.lines = lines_of::<S>(shop, &order).await?;
     }
     S::create(ledger, &order).await?;
-    let has_begun = match (sale.payment, S::TRADE) {
-        (Payment::None, _) | (Payment::Unclear, None) => false,
-        (Payment::Early | Payment::Late, _) => true,
-        (Payment::Unclear, Some(query)) => !rows(shop, &format!("{query} '{}'", S::trade_no(&order)))
-            .await?
-            .is_empty(),
+
+    let has_started_payment = match sale.payment {
+        Payment::None => false,
+        Payment::Early | Payment::Late => true,
+        Payment::Unconfirmed => has_trade::<S>(shop, &S::trade_no(&order)).await?,
     };
-    if has_begun {
-        S::begin_payment(ledger, &order).await?;
+    if has_started_payment {
+        S::start_payment(ledger, &order).await?;
     }
-    if let Some(query) = S::TRADE
-        && !rows(shop, &format!("{query} '{}'", order.second_trade_no()))
-            .await?
-            .is_empty()
-    {
-        S::begin_second_payment(ledger, &order).await?;
+    if has_trade::<S>(shop, &order.second_trade_no()).await? {
+        S::start_second_payment(ledger, &order).await?;
     }
+
     let end = match sale.action {
         _ if sale.has_cancelled_first => Some(End::Cancelled),
         Action::Nothing => Some(End::Closed),
         Action::Cancelled => Some(End::Cancelled),
-        Action::CancelUnclear => Some(found.end.unwrap_or(End::Closed)),
-        // The payment has begun while the order closed.
-        Action::Paid | Action::PaidUnrecorded if sale.payment == Payment::Late => found.end,
+        Action::CancelUnconfirmed => Some(state.end.unwrap_or(End::Closed)),
+        // The payment raced with the close, so either result is correct.
+        Action::Paid | Action::PaidUnrecorded if sale.payment == Payment::Late => state.end,
         Action::Paid | Action::PaidUnrecorded => None,
     };
     if let Some(end) = end {
         S::end(ledger, &order, end, &order.lines).await?;
     }
+
     if sale.action == Action::Paid {
         for step in 0..S::PAYMENT_STEPS {
             match S::record_payment(ledger, &order, step).await {
@@ -143,36 +147,54 @@ async fn replay<S: ShopCode>(
     Ok(())
 }
 
-/// Returns all rows of all tables as texts, without the columns that depend on the order of the transactions. Any time
-/// counts as the same.
+/// Returns true if the shop has stored this trade.
+async fn has_trade<S: ShopCode>(shop: &mut MySqlConnection, trade_no: &str) -> sqlx::Result<bool> {
+    let Some(query) = S::TRADE_QUERY else {
+        return Ok(false);
+    };
+
+    let trades = query_rows(shop, &format!("{query} '{trade_no}'")).await?;
+    Ok(!trades.is_empty())
+}
+
+/// Returns all rows of all tables in a comparable form.
 async fn all_rows<S: ShopCode>(connection: &mut MySqlConnection, database: &str) -> Vec<String> {
-    let names = format!("select table_name from information_schema.tables where table_schema = '{database}'");
-    let mut all = Vec::new();
-    for name in rows(connection, &names).await.unwrap().into_iter().flatten().flatten() {
-        let query = format!("select * from {database}.{name}");
+    let query = format!("select table_name from information_schema.tables where table_schema = '{database}'");
+    let tables = query_rows(connection, &query).await.unwrap();
+
+    let mut lines = Vec::new();
+    for table in tables.into_iter().flatten().flatten() {
+        let query = format!("select * from {database}.{table}");
         let rows = sqlx::raw_sql(AssertSqlSafe(query))
             .fetch_all(&mut *connection)
             .await
             .unwrap();
-        all.extend(rows.iter().map(|row| {
-            let columns = row
-                .columns()
-                .iter()
-                .filter(|column| !S::UNORDERED.contains(&format!("{name}.{}", column.name()).as_str()));
-            let values = columns.map(|column| {
-                let value: Option<Vec<u8>> = row.try_get_unchecked(column.ordinal()).unwrap();
-                let value = value.map_or_else(
-                    || "null".to_owned(),
-                    |value| String::from_utf8_lossy(&value).into_owned(),
-                );
-                format!(" {}={}", column.name(), if is_time(&value) { "time" } else { &value })
-            });
-            format!("{name}{}", values.collect::<String>())
-        }));
+        lines.extend(rows.iter().map(|row| format_row::<S>(&table, row)));
     }
-    all
+    lines
 }
 
-fn is_time(value: &str) -> bool {
-    value.len() == 19 && value.as_bytes()[10] == b' ' && value.as_bytes()[13] == b':'
+/// Formats a row as `table column=value …`. Times are masked, and nondeterministic columns are left out.
+fn format_row<S: ShopCode>(table: &str, row: &MySqlRow) -> String {
+    let mut line = table.to_owned();
+    for column in row.columns() {
+        let name = column.name();
+        if S::NONDETERMINISTIC_COLUMNS.contains(&format!("{table}.{name}").as_str()) {
+            continue;
+        }
+
+        let bytes: Option<Vec<u8>> = row.try_get_unchecked(column.ordinal()).unwrap();
+        let value = match &bytes {
+            None => "null".into(),
+            Some(bytes) if is_time(bytes) => "time".into(),
+            Some(bytes) => String::from_utf8_lossy(bytes),
+        };
+        line += &format!(" {name}={value}");
+    }
+    line
+}
+
+/// Returns true for values of the form `2026-01-05 10:00:00`.
+fn is_time(value: &[u8]) -> bool {
+    value.len() == 19 && value[10] == b' ' && value[13] == b':'
 }

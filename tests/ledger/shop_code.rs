@@ -1,10 +1,14 @@
-//! The part of a shop's own code that changes orders: its statements, in its transactions.
+//! The interface to a simulated shop: the SQL with which its own code creates, edits, pays and ends orders.
 
-use sqlx::mysql::{MySqlConnection, MySqlQueryResult};
+use std::collections::BTreeMap;
+
+use sqlx::mysql::{MySqlConnection, MySqlQueryResult, MySqlRow};
 use sqlx::{AssertSqlSafe, Row as _};
 
-/// Number of the shop's SKUs. Each product has four.
+/// Number of the shop's SKUs.
 pub(crate) const SKUS: u64 = 200;
+
+const SKUS_PER_PRODUCT: u64 = 4;
 
 /// Number of the shop's members.
 pub(crate) const MEMBERS: u64 = 100;
@@ -14,7 +18,7 @@ pub(crate) const MEMBERS: u64 = 100;
 pub(crate) struct Order {
     /// Number that the shop chooses before it stores the order.
     pub(crate) number: String,
-    /// ID by which the database knows the order. It is chosen there unless it is given.
+    /// Primary key. The database generates it if this is `None`.
     pub(crate) id: Option<u64>,
     pub(crate) member: u64,
     pub(crate) amount_minor: i64,
@@ -40,7 +44,7 @@ pub(crate) struct Line {
 
 impl Line {
     pub(crate) fn product(self) -> u64 {
-        (self.sku - 1) / 4 + 1
+        (self.sku - 1) / SKUS_PER_PRODUCT + 1
     }
 }
 
@@ -53,26 +57,43 @@ pub(crate) enum End {
     Cancelled,
 }
 
-/// Statements of a shop. Each function runs in a transaction of its own, and fails with `RowNotFound` if the shop
-/// refuses.
+/// Direction in which an order changes stock or points.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Adjustment {
+    Deduct,
+    Restore,
+}
+
+impl Adjustment {
+    /// Returns the signed amount to add to the balance.
+    pub(crate) fn delta(self, quantity: i64) -> i64 {
+        match self {
+            Self::Deduct => -quantity,
+            Self::Restore => quantity,
+        }
+    }
+}
+
+/// A shop's statements. Each function runs in a separate transaction, and fails with `RowNotFound` if the shop rejects
+/// the action.
 pub(crate) trait ShopCode {
     /// Name of the shop's files.
     const NAME: &str;
     /// True if the shop has credentials for WeChat Pay v2 and Alipay certificates, instead of v3 and Alipay keys.
     const USES_V2_AND_CERTIFICATES: bool = false;
     /// Statements that fill the tables with SKUs, members and coupons.
-    const OPENING: &str;
+    const INITIAL_DATA: &str;
     /// Query of all orders: number, ID, `closed` or `cancelled` for those that have ended unpaid, even if paid since,
     /// and the seconds from their creation to their end.
-    const ORDERS: &str;
-    /// Query of the lines of an order, whose number follows: SKU and quantity.
-    const LINES: &str;
-    /// Query that finds the trade of an order whose number follows, if the shop stores its trades.
-    const TRADE: Option<&str> = None;
+    const ORDERS_QUERY: &str;
+    /// Query for the SKU and quantity of an order's lines. The caller appends the order number.
+    const LINES_QUERY: &str;
+    /// Query that finds a trade, if the shop stores its trades. The caller appends the trade number.
+    const TRADE_QUERY: Option<&str> = None;
     /// Columns whose values depend on the order of the transactions, as `table.column`.
-    const UNORDERED: &[&str];
+    const NONDETERMINISTIC_COLUMNS: &[&str];
     /// Query of rows that should not exist.
-    const MISTAKES: Option<&str> = None;
+    const INVALID_ROWS_QUERY: Option<&str> = None;
     /// True if the shop marks an order as paid that has ended before.
     const ACCEPTS_CLOSED: bool = false;
     /// Number of transactions that record a payment.
@@ -81,45 +102,49 @@ pub(crate) trait ShopCode {
     /// Stores an order, and takes or reserves its stock. Returns its ID.
     async fn create(shop: &mut MySqlConnection, order: &Order) -> sqlx::Result<u64>;
 
-    /// Adds pieces to a line of an order that waits, as staff does.
-    async fn edit(shop: &mut MySqlConnection, order: &Order, more: Line) -> sqlx::Result<()>;
+    /// Increases the quantity of a line of a pending order, as staff would.
+    async fn edit(shop: &mut MySqlConnection, order: &Order, addition: Line) -> sqlx::Result<()>;
 
     /// Returns the number of the order's trade at the gateway.
     fn trade_no(order: &Order) -> String {
         order.number.clone()
     }
 
-    /// Begins the payment of an order that waits. The shop opens the trade after that.
-    async fn begin_payment(shop: &mut MySqlConnection, order: &Order) -> sqlx::Result<()>;
+    /// Starts the payment of a pending order. The caller then opens the trade.
+    async fn start_payment(shop: &mut MySqlConnection, order: &Order) -> sqlx::Result<()>;
 
-    /// Begins a further payment with another number, if the shop can have several per order.
-    async fn begin_second_payment(_: &mut MySqlConnection, _: &Order) -> sqlx::Result<()> {
+    /// Starts a second payment with another trade number, if the shop allows several per order.
+    async fn start_second_payment(_: &mut MySqlConnection, _: &Order) -> sqlx::Result<()> {
         Err(sqlx::Error::RowNotFound)
     }
 
-    /// Handles the gateway's message about a payment.
+    /// Runs one of the `PAYMENT_STEPS` transactions that handle a payment notification.
     async fn record_payment(shop: &mut MySqlConnection, order: &Order, step: usize) -> sqlx::Result<()>;
 
-    /// Ends an order that waits, with these lines.
+    /// Ends a pending order, and restores the stock of these lines.
     async fn end(shop: &mut MySqlConnection, order: &Order, end: End, lines: &[Line]) -> sqlx::Result<()>;
 }
 
-/// Returns the present lines of an order.
+/// Returns the current lines of an order.
 pub(crate) async fn lines_of<S: ShopCode>(shop: &mut MySqlConnection, order: &Order) -> sqlx::Result<Vec<Line>> {
-    let rows = rows(shop, &format!("{} '{}'", S::LINES, order.number)).await?;
-    let number = |text: &Option<String>| text.as_ref().and_then(|text| text.parse().ok()).unwrap_or_default();
-    Ok(rows
-        .iter()
-        .map(|row| Line {
-            sku: number(&row[0]),
-            quantity: number(&row[1]) as i64,
-        })
-        .collect())
+    let rows = query_rows(shop, &format!("{} '{}'", S::LINES_QUERY, order.number)).await?;
+
+    let mut lines = Vec::new();
+    for row in rows {
+        let [Some(sku), Some(quantity)] = row.as_slice() else {
+            panic!("incomplete order line: {row:?}")
+        };
+        lines.push(Line {
+            sku: sku.parse().unwrap(),
+            quantity: quantity.parse().unwrap(),
+        });
+    }
+    Ok(lines)
 }
 
 /// Returns the products of these lines with their quantities.
-pub(crate) fn products(lines: &[Line]) -> std::collections::BTreeMap<u64, i64> {
-    let mut products = std::collections::BTreeMap::new();
+pub(crate) fn quantities_by_product(lines: &[Line]) -> BTreeMap<u64, i64> {
+    let mut products = BTreeMap::new();
     for line in lines {
         *products.entry(line.product()).or_default() += line.quantity;
     }
@@ -127,18 +152,18 @@ pub(crate) fn products(lines: &[Line]) -> std::collections::BTreeMap<u64, i64> {
 }
 
 /// Returns a value as SQL.
-pub(crate) fn or_null(value: Option<u64>) -> String {
+pub(crate) fn sql_or_null(value: Option<u64>) -> String {
     value.map_or_else(|| "null".to_owned(), |value| value.to_string())
 }
 
 /// Runs a statement, whether or not it matches a row.
-pub(crate) async fn run(shop: &mut MySqlConnection, statement: &str) -> sqlx::Result<MySqlQueryResult> {
+pub(crate) async fn execute(shop: &mut MySqlConnection, statement: &str) -> sqlx::Result<MySqlQueryResult> {
     sqlx::raw_sql(AssertSqlSafe(statement)).execute(shop).await
 }
 
 /// Runs a statement that must match a row.
-pub(crate) async fn must(shop: &mut MySqlConnection, statement: &str) -> sqlx::Result<()> {
-    let matched = run(shop, statement).await?.rows_affected();
+pub(crate) async fn must_change(shop: &mut MySqlConnection, statement: &str) -> sqlx::Result<()> {
+    let matched = execute(shop, statement).await?.rows_affected();
     if matched == 0 {
         Err(sqlx::Error::RowNotFound)
     } else {
@@ -147,20 +172,23 @@ pub(crate) async fn must(shop: &mut MySqlConnection, statement: &str) -> sqlx::R
 }
 
 /// Returns the first value of a query that must find a row.
-pub(crate) async fn find(shop: &mut MySqlConnection, query: &str) -> sqlx::Result<String> {
-    let value = rows(shop, query).await?.into_iter().flatten().next();
-    value.ok_or(sqlx::Error::RowNotFound).map(Option::unwrap_or_default)
+pub(crate) async fn query_value(shop: &mut MySqlConnection, query: &str) -> sqlx::Result<String> {
+    let rows = query_rows(shop, query).await?;
+    let first_value = rows.into_iter().flatten().next().ok_or(sqlx::Error::RowNotFound)?;
+    Ok(first_value.unwrap_or_default())
 }
 
-/// Returns the rows of a query as texts.
-pub(crate) async fn rows(shop: &mut MySqlConnection, query: &str) -> sqlx::Result<Vec<Vec<Option<String>>>> {
+/// Returns the rows of a query, with each value as a string.
+pub(crate) async fn query_rows(shop: &mut MySqlConnection, query: &str) -> sqlx::Result<Vec<Vec<Option<String>>>> {
     let rows = sqlx::raw_sql(AssertSqlSafe(query)).fetch_all(shop).await?;
-    let text = |bytes: Vec<u8>| String::from_utf8_lossy(&bytes).into_owned();
-    rows.iter()
-        .map(|row| {
-            (0..row.len())
-                .map(|at| Ok(row.try_get_unchecked::<Option<_>, _>(at)?.map(text)))
-                .collect()
-        })
-        .collect()
+    rows.iter().map(row_values).collect()
+}
+
+fn row_values(row: &MySqlRow) -> sqlx::Result<Vec<Option<String>>> {
+    let mut values = Vec::new();
+    for index in 0..row.len() {
+        let bytes: Option<Vec<u8>> = row.try_get_unchecked(index)?;
+        values.push(bytes.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()));
+    }
+    Ok(values)
 }

@@ -1,4 +1,4 @@
-//! A shop that is open: its database, its payment gateway, and Overdue, which closes its orders.
+//! The fixture for one shop: its database, a simulated payment gateway, and the configuration of Overdue.
 
 use std::path::PathBuf;
 
@@ -10,13 +10,15 @@ use tests::{
     wechat_environment,
 };
 
-use crate::shop_code::{ShopCode, run};
+use crate::shop_code::{ShopCode, execute};
 
 /// Time that customers have to pay, in seconds.
 pub(crate) const TIMEOUT_S: u64 = 6;
 
-/// Database of the shop, and that in which the ledger plays its orders again.
+/// Name of the shop's database.
 pub(crate) const SHOP: &str = "shop";
+
+/// Name of the database in which the sales are replayed.
 pub(crate) const LEDGER: &str = "ledger";
 
 pub(crate) struct Stage {
@@ -28,19 +30,17 @@ pub(crate) struct Stage {
 }
 
 impl Stage {
-    /// Opens the shop. The server is returned apart, because it is killed while the shop goes on.
+    /// Sets up the shop. The server is returned separately, so that it can be killed while customers use the stage.
     pub(crate) async fn open<S: ShopCode>() -> (Self, MySqlServer) {
         let world = World::with_timeouts(&[&format!("{TIMEOUT_S}s")]).await;
-        // A commit survives the end of the process, though not that of the machine.
+        // Commits must survive a killed process, but need not survive a power failure.
         let server = MySqlServer::start(&world, MySqlKind::MariaDb, &["--innodb-flush-log-at-trx-commit=2"]).await;
+
         let text = shop_file_text(S::NAME);
-        let minutes = text.lines().find(|line| line.starts_with("minutes = ")).unwrap();
+        let original_timeout = text.lines().find(|line| line.starts_with("minutes = ")).unwrap();
+        let short_timeout = format!("minutes = {}", TIMEOUT_S as f64 / 60.0);
         let file = std::env::temp_dir().join(format!("overdue-{}.toml", world.vhost));
-        std::fs::write(
-            &file,
-            text.replace(minutes, &format!("minutes = {}", TIMEOUT_S as f64 / 60.0)),
-        )
-        .unwrap();
+        std::fs::write(&file, text.replace(original_timeout, &short_timeout)).unwrap();
 
         let gateway = simulator().await;
         let credentials = if S::USES_V2_AND_CERTIFICATES {
@@ -57,31 +57,31 @@ impl Stage {
             port: server.port,
             file,
         };
-        stage.create::<S>(SHOP).await;
+        stage.create_database::<S>(SHOP).await;
         (stage, server)
     }
 
-    /// Creates a database with the shop's tables before its first order.
-    pub(crate) async fn create<S: ShopCode>(&self, name: &str) -> MySqlConnection {
+    /// Creates a database with the shop's tables and initial data, but no orders.
+    pub(crate) async fn create_database<S: ShopCode>(&self, name: &str) -> MySqlConnection {
         let mut connection = self.connect("mysql").await.unwrap();
-        run(&mut connection, &format!("create database {name}; use {name}"))
+        execute(&mut connection, &format!("create database {name}; use {name}"))
             .await
             .unwrap();
+
         let sql = shop_tables(S::NAME);
         let (tables, _sample_rows) = sql.split_once("\ninsert ").unwrap();
-        run(&mut connection, tables).await.unwrap();
-        run(&mut connection, S::OPENING).await.unwrap();
+        execute(&mut connection, tables).await.unwrap();
+        execute(&mut connection, S::INITIAL_DATA).await.unwrap();
         connection
     }
 
     /// Connects as the shop does.
     pub(crate) async fn connect(&self, database: &str) -> sqlx::Result<MySqlConnection> {
-        let options = MySqlConnectOptions::new()
+        MySqlConnectOptions::new()
             .host("127.0.0.1")
             .port(self.port)
             .username("root")
-            .database(database);
-        options
+            .database(database)
             .timezone(Some("+08:00".to_owned()))
             .disable_statement_logging()
             .connect()
@@ -89,7 +89,7 @@ impl Stage {
     }
 
     /// Starts Overdue as its users do, but with shorter waits.
-    pub(crate) fn overdue(&self) -> Process {
+    pub(crate) fn start_overdue(&self) -> Process {
         let mut command = self.world.command(&["run"]);
         for (setting, value) in [
             ("--sweep-every", "1s"),
@@ -106,11 +106,13 @@ impl Stage {
         ] {
             command.args([setting, value]);
         }
+
         command.envs(self.credentials.clone());
         let url = format!("mysql://root@127.0.0.1:{}/{SHOP}", self.port);
         command
             .env("OVERDUE_SHOP_FILE", &self.file)
             .env("OVERDUE_SHOP_DATABASE_URL", url);
+
         self.world.start_command(command)
     }
 

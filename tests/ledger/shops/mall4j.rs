@@ -2,26 +2,31 @@ use std::collections::BTreeMap;
 
 use sqlx::mysql::MySqlConnection;
 
-use crate::shop_code::{End, Line, Order, ShopCode, must, products, rows, run};
+use crate::shop_code::{
+    Adjustment, End, Line, Order, ShopCode, execute, must_change, quantities_by_product, query_rows,
+};
 
 /// gz-yami/mall4j has several sellers. A checkout creates an order for each of them, and one payment for all. The stock
-/// of the last product is unlimited.
+/// of the last product is unlimited (-1).
+///
+/// An order's `status` is 1 (unpaid), 2 (paid) or 6 (closed or cancelled). Its number consists of the 12 digits of the
+/// checkout and the seller's ID.
 pub(crate) struct Mall4j;
 
 impl ShopCode for Mall4j {
     const NAME: &str = "mall4j";
     const USES_V2_AND_CERTIFICATES: bool = true;
-    const OPENING: &str = "
+    const INITIAL_DATA: &str = "
         insert into tz_prod select seq, if(seq = 50, -1, 4000000), 0 from seq_1_to_50;
         insert into tz_sku select seq, (seq - 1) div 4 + 1, if(seq > 196, -1, 1000000), 0 from seq_1_to_200";
-    const ORDERS: &str = "
+    const ORDERS_QUERY: &str = "
         select left(order_number, 12), min(order_id),
                if(count(cancel_time) < count(*), null, if(max(close_type) = 1, 'closed', 'cancelled')),
                max(timestampdiff(second, create_time, cancel_time))
         from tz_order group by left(order_number, 12)";
-    const LINES: &str = "select sku_id, prod_count from tz_order_item where left(order_number, 12) =";
-    const TRADE: Option<&str> = Some("select settlement_id from tz_order_settlement where pay_no =");
-    const UNORDERED: &[&str] = &[
+    const LINES_QUERY: &str = "select sku_id, prod_count from tz_order_item where left(order_number, 12) =";
+    const TRADE_QUERY: Option<&str> = Some("select settlement_id from tz_order_settlement where pay_no =");
+    const NONDETERMINISTIC_COLUMNS: &[&str] = &[
         "tz_order.order_id",
         "tz_order_item.order_item_id",
         "tz_order_settlement.settlement_id",
@@ -29,61 +34,73 @@ impl ShopCode for Mall4j {
     const ACCEPTS_CLOSED: bool = true;
 
     async fn create(shop: &mut MySqlConnection, order: &Order) -> sqlx::Result<u64> {
-        add_stock(shop, &order.lines, -1).await?;
-        let (sellers, member) = (sellers(order), order.member);
-        let (mut orders, mut left) = (Vec::new(), order.amount_minor);
-        for (place, (seller, lines)) in sellers.iter().enumerate() {
-            let (number, amount) = (number(order, *seller), left / (sellers.len() - place) as i64);
-            left -= amount;
+        adjust_stock(shop, &order.lines, Adjustment::Deduct).await?;
+
+        // The amount is divided evenly among the sellers.
+        let sellers = lines_by_seller(order);
+        let member = order.member;
+        let mut orders = Vec::new();
+        let mut remaining_amount = order.amount_minor;
+        for (index, (seller, lines)) in sellers.iter().enumerate() {
+            let number = seller_order_number(order, *seller);
+            let amount = remaining_amount / (sellers.len() - index) as i64;
+            remaining_amount -= amount;
+
             let settlement = format!(
                 "insert into tz_order_settlement (order_number, pay_amount, pay_status, version)
                  values ('{number}', {amount} / 100, 0, 0)"
             );
-            run(shop, &settlement).await?;
+            execute(shop, &settlement).await?;
+
             for line in lines {
-                let (sku, quantity, product) = (line.sku, line.quantity, line.product());
+                let Line { sku, quantity } = line;
+                let product = line.product();
                 let insert = format!(
                     "insert into tz_order_item (shop_id, order_number, prod_id, sku_id, prod_count)
                      values ({seller}, '{number}', {product}, {sku}, {quantity})"
                 );
-                run(shop, &insert).await?;
+                execute(shop, &insert).await?;
             }
+
             orders.push(format!(
                 "({seller}, 'u{member}', '{number}', {amount} / 100, 1, now(), 0)"
             ));
         }
+
         let insert = format!(
             "insert into tz_order (shop_id, user_id, order_number, actual_total, status, create_time, is_payed)
              values {}",
             orders.join(", ")
         );
-        Ok(run(shop, &insert).await?.last_insert_id())
+        Ok(execute(shop, &insert).await?.last_insert_id())
     }
 
-    async fn edit(shop: &mut MySqlConnection, order: &Order, more: Line) -> sqlx::Result<()> {
-        lock(shop, order).await?;
+    async fn edit(shop: &mut MySqlConnection, order: &Order, addition: Line) -> sqlx::Result<()> {
+        lock_unpaid_orders(shop, order).await?;
+
         let edit = format!(
             "update tz_order_item set prod_count = prod_count + {} where order_number in ({}) and sku_id = {}",
-            more.quantity,
-            numbers(order),
-            more.sku
+            addition.quantity,
+            order_numbers_sql(order),
+            addition.sku
         );
-        must(shop, &edit).await?;
-        add_stock(shop, &[more], -1).await
+        must_change(shop, &edit).await?;
+        adjust_stock(shop, &[addition], Adjustment::Deduct).await
     }
 
     fn trade_no(order: &Order) -> String {
         format!("P{}", order.number)
     }
 
-    async fn begin_payment(shop: &mut MySqlConnection, order: &Order) -> sqlx::Result<()> {
-        lock(shop, order).await?;
-        let begin = format!(
+    async fn start_payment(shop: &mut MySqlConnection, order: &Order) -> sqlx::Result<()> {
+        lock_unpaid_orders(shop, order).await?;
+
+        let update = format!(
             "update tz_order_settlement set pay_no = '{}', pay_type = 1 where order_number in ({})",
             Self::trade_no(order),
-            numbers(order)
+            order_numbers_sql(order)
         );
-        must(shop, &begin).await
+        must_change(shop, &update).await
     }
 
     /// Accepts orders that were cancelled or closed, too.
@@ -93,81 +110,85 @@ impl ShopCode for Mall4j {
              where pay_no = '{}' and pay_status = 0 and version = 0",
             Self::trade_no(order)
         );
-        must(shop, &settle).await?;
+        must_change(shop, &settle).await?;
+
         let pay = format!(
             "update tz_order set is_payed = 1, status = 2, update_time = now(), pay_time = now(), pay_type = 1
              where order_number in ({})",
-            numbers(order)
+            order_numbers_sql(order)
         );
-        must(shop, &pay).await
+        must_change(shop, &pay).await
     }
 
     async fn end(shop: &mut MySqlConnection, order: &Order, end: End, lines: &[Line]) -> sqlx::Result<()> {
-        lock(shop, order).await?;
-        let closed = if end == End::Closed {
+        lock_unpaid_orders(shop, order).await?;
+
+        let close_columns = if end == End::Closed {
             ", update_time = now(), close_type = 1"
         } else {
             ""
         };
         let cancel = format!(
-            "update tz_order set status = 6, cancel_time = now(){closed} where order_number in ({})",
-            numbers(order)
+            "update tz_order set status = 6, cancel_time = now(){close_columns} where order_number in ({})",
+            order_numbers_sql(order)
         );
-        must(shop, &cancel).await?;
-        add_stock(shop, lines, 1).await
+        must_change(shop, &cancel).await?;
+
+        adjust_stock(shop, lines, Adjustment::Restore).await
     }
 }
 
-/// Returns the lines of each seller.
-fn sellers(order: &Order) -> BTreeMap<u64, Vec<Line>> {
+fn lines_by_seller(order: &Order) -> BTreeMap<u64, Vec<Line>> {
     let mut sellers: BTreeMap<u64, Vec<Line>> = BTreeMap::new();
     for line in &order.lines {
-        sellers.entry(line.product() % 2 + 1).or_default().push(*line);
+        let seller = line.product() % 2 + 1;
+        sellers.entry(seller).or_default().push(*line);
     }
     sellers
 }
 
-fn number(order: &Order, seller: u64) -> String {
+fn seller_order_number(order: &Order, seller: u64) -> String {
     format!("{}{seller}", order.number)
 }
 
 /// Returns the numbers of all orders of a checkout as SQL.
-fn numbers(order: &Order) -> String {
-    let numbers = sellers(order)
+fn order_numbers_sql(order: &Order) -> String {
+    lines_by_seller(order)
         .into_keys()
-        .map(|seller| format!("'{}'", number(order, seller)));
-    numbers.collect::<Vec<_>>().join(", ")
+        .map(|seller| format!("'{}'", seller_order_number(order, seller)))
+        .collect::<Vec<_>>()
+        .join(", ")
 }
 
-/// Locks the orders of a checkout, which must all wait.
-async fn lock(shop: &mut MySqlConnection, order: &Order) -> sqlx::Result<()> {
+/// Locks the orders of a checkout. Fails unless all are unpaid.
+async fn lock_unpaid_orders(shop: &mut MySqlConnection, order: &Order) -> sqlx::Result<()> {
     let lock = format!(
         "select status from tz_order where order_number in ({}) for update",
-        numbers(order)
+        order_numbers_sql(order)
     );
-    let waits = rows(shop, &lock)
-        .await?
-        .iter()
-        .all(|row| row[0].as_deref() == Some("1"));
-    if waits { Ok(()) } else { Err(sqlx::Error::RowNotFound) }
+    let statuses = query_rows(shop, &lock).await?;
+
+    if statuses.iter().any(|row| row[0].as_deref() != Some("1")) {
+        return Err(sqlx::Error::RowNotFound);
+    }
+    Ok(())
 }
 
-/// Adds the pieces of these lines to the stock, or takes them.
-async fn add_stock(shop: &mut MySqlConnection, lines: &[Line], sign: i64) -> sqlx::Result<()> {
+/// Adjusts the stock of the SKUs and products of these lines, unless it is unlimited.
+async fn adjust_stock(shop: &mut MySqlConnection, lines: &[Line], adjustment: Adjustment) -> sqlx::Result<()> {
     for line in lines {
-        let (sku, more) = (line.sku, sign * line.quantity);
-        run(
-            shop,
-            &format!("update tz_sku set stocks = stocks + {more} where sku_id = {sku} and stocks >= 0"),
-        )
-        .await?;
+        let sku = line.sku;
+        let delta = adjustment.delta(line.quantity);
+        let update = format!("update tz_sku set stocks = stocks + {delta} where sku_id = {sku} and stocks >= 0");
+        execute(shop, &update).await?;
     }
-    for (product, quantity) in products(lines) {
-        let add = format!(
+
+    for (product, quantity) in quantities_by_product(lines) {
+        let update = format!(
             "update tz_prod set total_stocks = total_stocks + {} where prod_id = {product} and total_stocks >= 0",
-            sign * quantity
+            adjustment.delta(quantity)
         );
-        run(shop, &add).await?;
+        execute(shop, &update).await?;
     }
     Ok(())
 }
