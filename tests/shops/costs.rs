@@ -2,16 +2,15 @@
 
 use database::Purpose;
 use order::{Deadline, Money, OrderStatus, Prepay};
-use store::{Actor, ItemReply, RemoteOrder, RemotePayment, ShopSearch};
+use store::{RemoteOrder, RemotePayment, ShopSearch};
 use tests::{World, read_by};
 use time::OffsetDateTime;
 
-use crate::shop::{NOW, Shop, id, load, reply_of};
+use crate::shop::{NOW, Shop};
+use crate::support::orders::{assert_done, id, load_for_close, settle};
 
-#[tokio::test(flavor = "multi_thread")]
-async fn recording_a_new_order_does_not_read_those_that_wait() {
-    let world = World::new().await;
-    let order = |number: u32| RemoteOrder {
+fn pending_order(number: u32) -> RemoteOrder {
+    RemoteOrder {
         id: id(&number.to_string()),
         status: OrderStatus::Pending,
         deadline: Deadline::at(OffsetDateTime::now_utc() + time::Duration::HOUR),
@@ -26,27 +25,26 @@ async fn recording_a_new_order_does_not_read_those_that_wait() {
             prepay: Prepay::Attempted,
             begun_at: None,
         }],
-    };
-    // The plans are made while the tables are empty, as at the first start.
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn recording_a_new_order_does_not_read_other_pending_orders() {
+    let world = World::new().await;
+    // PostgreSQL plans the statements while the tables are empty, as at the first start.
     let client = world.client(1, Purpose::Settle);
     let search = ShopSearch::new(client.clone());
-    search
-        .record(&(0..1000).map(order).collect::<Vec<_>>(), None)
-        .await
-        .unwrap();
-    let mut reads = Vec::new();
-    for (number, table) in (1000..).zip(["orders", "payments"]) {
-        let record = async { search.record(&[order(number)], None).await.unwrap() };
+    let existing_orders: Vec<_> = (0..1000).map(pending_order).collect();
+    search.record(&existing_orders, None).await.unwrap();
+
+    for (number, table) in [(1000, "orders"), (1001, "payments")] {
+        let record = async { search.record(&[pending_order(number)], None).await.unwrap() };
         let (rows, entries) = read_by(&client, table, record).await;
-        reads.push((table, rows + entries));
+        assert!(rows + entries < 100, "{table}: {rows} rows, {entries} index entries");
     }
-    assert!(reads.iter().all(|(_, rows)| *rows < 100), "{reads:?}");
-    assert_eq!(
-        world
-            .number("select count(distinct order_id) from outbox where event is null")
-            .await,
-        1002
-    );
+
+    let armed_orders = "select count(distinct order_id) from outbox where event is null";
+    assert_eq!(world.query_i64(armed_orders).await, 1002);
     world.close().await;
 }
 
@@ -54,19 +52,20 @@ async fn recording_a_new_order_does_not_read_those_that_wait() {
 async fn returning_a_coupon_of_mall_does_not_read_those_of_other_members() {
     let world = World::new().await;
     let shop = Shop::open(&world, "mall").await;
-    let entries_read_for = async |order: &str| {
+    let index_reads_to_close = async |order: &str| {
         let store = shop.store(&world);
-        let requests = load(&*store, &[order]).await;
-        let before = shop.status("Handler_read_next").await;
-        let reply = store.settle(&requests, &Actor::on_timeout("test"), None).await.unwrap();
-        assert!(matches!(reply_of(&reply, order), ItemReply::Done(_)), "{reply:?}");
-        shop.status("Handler_read_next").await - before
+        let requests = load_for_close(&*store, &[order]).await;
+
+        let before = shop.server_counter("Handler_read_next").await;
+        let reply = settle(&*store, &requests).await;
+        assert_done(&reply, order);
+        shop.server_counter("Handler_read_next").await - before
     };
 
     // MySQL also counts the reads of table definitions, and more of them at first. Order 104 has no coupon.
-    entries_read_for("104").await;
+    index_reads_to_close("104").await;
     shop.execute("update oms_order set status = 0 where id = 104").await;
-    let baseline = entries_read_for("104").await;
+    let baseline = index_reads_to_close("104").await;
 
     // 4,000 members have ten coupons each, of 100 kinds.
     shop.execute(
@@ -77,38 +76,41 @@ async fn returning_a_coupon_of_mall_does_not_read_those_of_other_members() {
     )
     .await;
 
-    let entries = entries_read_for("101").await.saturating_sub(baseline);
-    assert!(entries < 200, "{entries} entries of indexes were read");
+    let entries = index_reads_to_close("101").await.saturating_sub(baseline);
+    assert!(entries < 200, "{entries} index entries were read");
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn gaps_between_ids_do_not_enlarge_the_queries_and_late_rows_are_found_in_them() {
+    const ID_GAP: u64 = 1 << 32;
+
     let world = World::without_broker().await;
     let shop = Shop::open(&world, "mall").await;
-    let database = shop.database();
-    let mut search = database.new_orders(None).await.unwrap();
+    let connector = shop.connector();
+    let mut search = connector.new_orders(None).await.unwrap();
     let insert = async |ids: Vec<u64>| {
         let rows: Vec<String> = ids.iter().map(|id| format!("({id}, 1, {NOW}, 1, 0)")).collect();
-        shop.execute(&format!(
+        let insert = format!(
             "insert into oms_order (id, member_id, create_time, pay_amount, status) values {}",
             rows.join(",")
-        ))
-        .await;
+        );
+        shop.execute(&insert).await;
     };
-    insert((1..=900).map(|order| order << 32).collect()).await;
+
+    insert((1..=900).map(|order| order * ID_GAP).collect()).await;
     assert_eq!(search.poll().await.unwrap().waiting.len(), 900);
 
-    let late = (500 << 32) + 7;
+    let late = 500 * ID_GAP + 7;
     insert(vec![late]).await;
-    let before = shop.status("Bytes_received").await;
+    let before = shop.server_counter("Bytes_received").await;
     let mut found = Vec::new();
     for _ in 0..10 {
         found.extend(search.poll().await.unwrap().waiting.into_iter().map(|order| order.id));
     }
 
     assert_eq!(found, [id(&late.to_string())]);
-    let bytes = shop.status("Bytes_received").await - before;
+    let bytes = shop.server_counter("Bytes_received").await - before;
     assert!(bytes < 20_000, "ten polls sent {bytes} bytes");
     world.close().await;
 }
@@ -119,15 +121,15 @@ async fn polls_by_a_numeric_time_share_their_prepared_statements() {
     let shop = Shop::open(&world, "mall").await;
     shop.execute("truncate oms_order; alter table oms_order modify id bigint, modify create_time bigint")
         .await;
-    let database = shop.database();
-    let mut search = database.new_orders(Some("2026-01-01T00:00:00Z")).await.unwrap();
+    let connector = shop.connector();
+    let mut search = connector.new_orders(Some("2026-01-01T00:00:00Z")).await.unwrap();
 
     for order in 1..=40 {
+        // Each order is a minute newer than the last, so each poll starts from a different time.
         let row = format!("{order}, 1, unix_timestamp() - 3000 + 60 * {order}, 1, 0");
-        shop.execute(&format!(
-            "insert into oms_order (id, member_id, create_time, pay_amount, status) values ({row})"
-        ))
-        .await;
+        let insert = format!("insert into oms_order (id, member_id, create_time, pay_amount, status) values ({row})");
+        shop.execute(&insert).await;
+
         let found = search.poll().await.unwrap().waiting;
         assert!(
             found.iter().any(|found| found.id == id(&order.to_string())),
@@ -135,6 +137,6 @@ async fn polls_by_a_numeric_time_share_their_prepared_statements() {
         );
     }
 
-    assert!(shop.status("Prepared_stmt_count").await < 20);
+    assert!(shop.server_counter("Prepared_stmt_count").await < 20);
     world.close().await;
 }

@@ -2,7 +2,8 @@
 
 use tests::World;
 
-use crate::shop::{Shop, output_of};
+use crate::shop::Shop;
+use crate::support::process::{assert_contains_all, output_of};
 
 /// A price before and after discounts, two candidates for the SKU, and stock in two tables.
 const TABLES: &str = "drop database mall; create database mall; use mall;
@@ -22,27 +23,28 @@ async fn a_draft_shows_candidates_and_the_check_lists_its_blanks() {
     let shop = Shop::open(&world, "mall").await;
     shop.execute(TABLES).await;
 
-    let draft = String::from_utf8(world.overdue(&["shop", "init", &shop.url()]).await.stdout).unwrap();
-    for expected in [
+    let draft = String::from_utf8(world.run_cli(&["shop", "init", &shop.url()]).await.stdout).unwrap();
+    let expected = [
         "ls_order.total_amount: 50.00, 32.00",
         "ls_order.order_amount: 45.00, 20.00  to pay",
         "ls_order_goods.item_id: 71",
         "ls_goods.stock: 30",
         "ls_goods_item.stock: 10",
         "created = \"create_time\"  # GUESS",
-    ] {
-        assert!(draft.contains(expected), "{expected} in {draft}");
-    }
+    ];
+    assert_contains_all(&draft, &expected);
 
-    shop.describe(&draft, &[]);
-    let output = output_of(shop.command(&world, &["shop", "check", &shop.file()])).await;
-    let keys: Vec<_> = output
+    shop.write_file(&draft, &[]);
+    let output = output_of(shop.command(&world, &["shop", "check", &shop.file_path()])).await;
+
+    // After the heading, each line ends with a key that is still blank, such as `orders.waiting`.
+    let blank_keys: Vec<_> = output
         .lines()
         .skip(1)
         .filter_map(|line| line.rsplit('.').next())
         .collect();
     assert_eq!(
-        keys,
+        blank_keys,
         [
             "waiting",
             "minutes",
@@ -61,10 +63,10 @@ async fn a_draft_shows_candidates_and_the_check_lists_its_blanks() {
 async fn the_defaults_of_a_known_shop_are_listed_as_guesses() {
     let world = World::without_broker().await;
     let shop = Shop::open(&world, "litemall").await;
-    let file = world.overdue(&["shop", "init", &shop.url()]).await.stdout;
-    shop.describe(&String::from_utf8(file).unwrap(), &[]);
+    let file = world.run_cli(&["shop", "init", &shop.url()]).await.stdout;
+    shop.write_file(&String::from_utf8(file).unwrap(), &[]);
 
-    let output = output_of(shop.command(&world, &["shop", "check", &shop.file()])).await;
+    let output = output_of(shop.command(&world, &["shop", "check", &shop.file_path()])).await;
     assert!(
         output.contains("guesses of `overdue shop init`: time_zone, minutes, currency"),
         "{output}"

@@ -3,9 +3,11 @@
 
 use connector::{ErrorKind, Outcome};
 use fastrand::Rng;
+use order::OrderId;
 use tests::World;
 
-use crate::shop::{Shop, close, id, try_close};
+use crate::shop::Shop;
+use crate::support::orders::{close, id, try_close};
 
 const CASES: u64 = 120;
 
@@ -31,6 +33,7 @@ const QUERIES: &[&str] = &[
     "select id order_id, 3 target, (select stock % 7 from shelf where id = 1) n from orders where id in (:orders)",
 ];
 
+/// Statements for the rows of any query. Many depend on their execution order, so batching them would be wrong.
 const CHANGES: &[&str] = &[
     "update skus set stock = stock + :n where id = :target",
     "update skus set stock = (stock * 3 + :n) % 1000 where id = :target -- not commutative",
@@ -52,6 +55,7 @@ const CHANGES: &[&str] = &[
     "insert into skus (id) values (:target) on duplicate key update stock = stock + :n",
 ];
 
+/// The view and the function that some of the statements use.
 const HELPERS: &str = "set global log_bin_trust_function_creators = 1, global max_connections = 1000;
     create view shelf as select id, stock from skus;
     create function total_stock() returns int reads sql data return (select sum(stock) from skus)";
@@ -59,6 +63,7 @@ const HELPERS: &str = "set global log_bin_trust_function_creators = 1, global ma
 const TRIGGER: &str =
     "create trigger noted after update on skus for each row insert into ledger (note) values (new.stock)";
 
+/// Returns one to three steps of a shop file, as TOML.
 fn random_steps(random: &mut Rng) -> String {
     let mut steps = String::new();
     for _ in 0..random.usize(1..=3) {
@@ -81,22 +86,30 @@ fn random_rows(random: &mut Rng) -> String {
     );
 
     for key in 1..=6 {
-        let (customer, coupon_order) = (random.u8(1..=3), random.u8(7..=12));
+        let customer = random.u8(1..=3);
+        let coupon_order = random.u8(7..=12);
         sql += &format!(
             "insert into orders (id, customer) values ({key} + 6, {customer}); insert into skus (id) values ({key});
              insert into customers (id) values ({key}); insert into coupons values ({key}, {coupon_order}, 1);"
         );
     }
     for key in 1..=12 {
-        let (order, sku, quantity) = (random.u8(7..=12), random.u8(1..=4), random.u8(1..=2));
+        let order = random.u8(7..=12);
+        let sku = random.u8(1..=4);
+        let quantity = random.u8(1..=2);
         sql += &format!("insert into items values ({key}, {order}, {sku}, {quantity});");
     }
-    sql + "commit;" + if random.u8(..10) == 0 { TRIGGER } else { "" }
+    sql += "commit;";
+
+    if random.u8(..10) == 0 {
+        sql += TRIGGER;
+    }
+    sql
 }
 
-/// Returns all rows. The ledger has its sequence instead of IDs, in which a rollback leaves gaps.
+/// Returns all rows. The IDs of `ledger` are left out, because rollbacks leave gaps in them.
 async fn contents(shop: &Shop) -> Vec<String> {
-    shop.texts(
+    shop.query_column(
         "select concat_ws(' ', 'order', id, status) from orders order by id;
          select concat_ws(' ', 'item', id, quantity) from items order by id;
          select concat_ws(' ', 'sku', id, stock, sold) from skus order by id;
@@ -107,52 +120,65 @@ async fn contents(shop: &Shop) -> Vec<String> {
     .await
 }
 
+/// Closes each order separately, and returns the orders for the equivalent batch.
+async fn close_one_by_one(shop: &Shop, steps: &str) -> Vec<OrderId> {
+    // `clerk` cannot see triggers, so its statements are not even combined within one order.
+    let connector = shop.connector_at(&shop.clerk_url());
+
+    let mut ids = Vec::new();
+    for number in 7..=12 {
+        let order = id(&number.to_string());
+        let result = try_close(&connector, std::slice::from_ref(&order)).await;
+        if let Err(error) = &result {
+            assert_eq!(error.kind, ErrorKind::Refused, "{steps}{error:?}");
+        }
+
+        // A batch retries the orders that fail before its first success, so they are left out.
+        if result.is_ok() || !ids.is_empty() {
+            ids.push(order);
+        }
+    }
+    ids
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn closing_together_equals_closing_one_after_another() {
     let world = World::without_broker().await;
     let shop = Shop::open_small(&world).await;
     shop.execute(HELPERS).await;
     let first_seed = tests::seed();
-    let (mut batched, mut with_rejections) = (0, 0);
+    let mut batched = 0;
+    let mut with_rejections = 0;
 
     for seed in first_seed..first_seed + CASES {
         let mut random = Rng::with_seed(seed);
-        let (steps, rows) = (random_steps(&mut random), random_rows(&mut random));
+        let steps = random_steps(&mut random);
+        let rows = random_rows(&mut random);
         shop.set_steps(&steps);
 
-        // The reference user cannot see triggers, so its statements are not even combined within one order.
-        shop.execute(&format!(
-            "grant insert, update, delete, execute on mall.* to clerk; {rows}"
-        ))
-        .await;
-        let reference = shop.database_at(&shop.clerk_url());
-        let mut ids = Vec::new();
-        for order in (7..=12).map(|number| id(&number.to_string())) {
-            let result = try_close(&reference, std::slice::from_ref(&order)).await;
-            assert!(
-                result
-                    .as_ref()
-                    .err()
-                    .is_none_or(|error| error.kind == ErrorKind::Refused),
-                "{steps}{result:?}"
-            );
-            // A batch retries the orders that fail before its first success, so they are left out.
-            if result.is_ok() || !ids.is_empty() {
-                ids.push(order);
-            }
-        }
+        shop.execute("grant insert, update, delete, execute on mall.* to clerk")
+            .await;
+        shop.execute(&rows).await;
+        let mut ids = close_one_by_one(&shop, &steps).await;
         let expected = contents(&shop).await;
 
         shop.execute(&rows).await;
         random.shuffle(&mut ids);
-        let updates_before = shop.status("Com_update").await;
-        let outcomes = close(&shop.database(), &ids).await;
+        let updates_before = shop.server_counter("Com_update").await;
+        let outcomes = close(&shop.connector(), &ids).await;
 
         assert_eq!(contents(&shop).await, expected, "seed {seed}\n{steps}{outcomes:?}");
-        batched += u32::from(shop.status("Com_update").await - updates_before < ids.len() as u64);
-        with_rejections += u32::from(outcomes.iter().any(|outcome| matches!(outcome, Outcome::Refused(_))));
+
+        let update_count = shop.server_counter("Com_update").await - updates_before;
+        if update_count < ids.len() as u64 {
+            batched += 1;
+        }
+        if outcomes.iter().any(|outcome| matches!(outcome, Outcome::Refused(_))) {
+            with_rejections += 1;
+        }
     }
 
+    // The property proves little unless enough cases exercise batching and rejections.
     assert!(
         batched >= 5 && with_rejections >= 5,
         "{batched} cases were batched, {with_rejections} had rejections"

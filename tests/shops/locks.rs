@@ -1,79 +1,82 @@
-//! Customers hold rows that a close needs.
+//! Closes that need rows which other transactions have locked.
 
 use connector::Outcome;
 use order::OrderId;
 use sqlx::Connection as _;
-use store::{Actor, ItemReply};
+use store::{ItemReply, OrderStore};
 use tests::{World, eventually};
 
-use crate::shop::{Shop, close, id, load, reply_of};
-
-fn by() -> Actor {
-    Actor::on_timeout("test")
-}
+use crate::shop::Shop;
+use crate::support::mall;
+use crate::support::orders::{actor, assert_done, close, id, load_for_close, reply_of, settle};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_row_that_a_customer_holds_delays_only_the_orders_that_need_it() {
+async fn a_locked_row_delays_only_the_orders_that_need_it() {
     let world = World::new().await;
     let shop = Shop::open(&world, "mall").await;
-    // The order itself, a SKU that only this order has, and the table of customers, whose points it returns.
-    let held_rows = [
-        "select id from oms_order where id = 101 for update",
-        "select id from pms_sku_stock where id = 202 for update",
-        "lock tables ums_member write; select 1",
-    ];
-    for (number, held) in held_rows.into_iter().enumerate() {
-        shop.execute("update oms_order set status = 0 where id = 104; update pms_sku_stock set lock_stock = 9")
-            .await;
-        // Another process does not know yet what was held before.
-        let store = shop.store(&world);
-        let requests = load(&*store, &["101", "104"]).await;
-        let held = shop.hold(held).await;
-        let reply = store.settle(&requests, &by(), None).await.unwrap();
-        assert!(matches!(reply_of(&reply, "101"), ItemReply::Locked(_)), "{reply:?}");
-        assert!(matches!(reply_of(&reply, "104"), ItemReply::Done(_)), "{reply:?}");
-        assert_eq!(
-            shop.texts("select lock_stock from pms_sku_stock order by id").await,
-            ["8", "9"]
-        );
-        drop(held);
-        if number == 2 {
-            eventually("the order closes", async || {
-                let requests = load(&*store, &["101"]).await;
-                let reply = store.settle(&requests, &by(), None).await;
-                reply.is_ok_and(|reply| matches!(reply_of(&reply, "101"), ItemReply::Done(_)))
-            })
-            .await;
-        }
-    }
+
+    // Only order 101 needs these: its own row, one of its SKUs, and the table to which its points return.
+    let order_lock = "select id from oms_order where id = 101 for update";
+    let sku_lock = "select id from pms_sku_stock where id = 202 for update";
+    let table_lock = "lock tables ums_member write; select 1";
+
+    // Each case gets a new store, because a store remembers which rows were locked.
+    assert_only_order_101_waits(&shop, &*shop.store(&world), order_lock).await;
+    assert_only_order_101_waits(&shop, &*shop.store(&world), sku_lock).await;
+    let store = shop.store(&world);
+    assert_only_order_101_waits(&shop, &*store, table_lock).await;
+
+    eventually("the order closes once the lock is released", async || {
+        let requests = load_for_close(&*store, &["101"]).await;
+        let reply = store.settle(&requests, &actor(), None).await;
+        reply.is_ok_and(|reply| matches!(reply_of(&reply, "101"), ItemReply::Done(_)))
+    })
+    .await;
     world.close().await;
 }
 
+async fn assert_only_order_101_waits(shop: &Shop, store: &dyn OrderStore, lock_query: &str) {
+    let update = "update oms_order set status = 0 where id = 104; update pms_sku_stock set lock_stock = 9";
+    shop.execute(update).await;
+    let requests = load_for_close(store, &["101", "104"]).await;
+    let _lock = shop.lock_rows(lock_query).await;
+
+    let reply = settle(store, &requests).await;
+
+    assert!(matches!(reply_of(&reply, "101"), ItemReply::Locked(_)), "{reply:?}");
+    assert_done(&reply, "104");
+    assert_eq!(mall::reserved_stock(shop, 201).await, 8);
+    assert_eq!(mall::reserved_stock(shop, 202).await, 9);
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn a_customer_gets_a_row_although_a_close_waits_for_another_of_his() {
+async fn a_waiting_close_does_not_deadlock_with_a_customer() {
     let world = World::new().await;
     let shop = Shop::open(&world, "mall").await;
     let store = shop.store(&world);
-    // The order has both SKUs. A close that held the one and waited for the other would end the customer's transaction.
-    let requests = load(&*store, &["101"]).await;
+
+    // The order has SKUs 201 and 202. If the close locked 201 while it waited for 202, it would cause a deadlock.
+    let requests = load_for_close(&*store, &["101"]).await;
     let mut customer = shop
-        .hold("select id from pms_sku_stock where id = 202 for update")
+        .lock_rows("select id from pms_sku_stock where id = 202 for update")
         .await;
     let closing = tokio::spawn({
         let store = store.clone();
-        async move { store.settle(&requests, &by(), None).await }
+        async move { store.settle(&requests, &actor(), None).await }
     });
-    shop.until_a_transaction_waits().await;
-    let take = "update pms_sku_stock set lock_stock = lock_stock + 1 where id = 201; commit";
-    sqlx::raw_sql(take).execute(&mut customer).await.unwrap();
+
+    shop.wait_for_lock_waiter().await;
+    let reserve = "update pms_sku_stock set lock_stock = lock_stock + 1 where id = 201; commit";
+    sqlx::raw_sql(reserve).execute(&mut customer).await.unwrap();
     customer.close().await.unwrap();
+
     let reply = closing.await.unwrap().unwrap();
-    assert!(matches!(reply_of(&reply, "101"), ItemReply::Done(_)), "{reply:?}");
+    assert_done(&reply, "101");
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn rights_on_the_changed_columns_suffice_for_stock() {
+async fn an_update_privilege_on_the_stock_column_suffices() {
     let world = World::new().await;
     let shop = Shop::open(&world, "mall").await;
     shop.execute(
@@ -82,15 +85,18 @@ async fn rights_on_the_changed_columns_suffice_for_stock() {
          grant update (lock_stock) on mall.pms_sku_stock to stocker",
     )
     .await;
-    let database = shop.database_at(&shop.url().replace("root@", "stocker@"));
-    assert_eq!(close(&database, &[id("101")]).await, [Outcome::Done(None)]);
+
+    let connector = shop.connector_at(&shop.url().replace("root@", "stocker@"));
+    assert_eq!(close(&connector, &[id("101")]).await, [Outcome::Done(None)]);
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn two_processes_close_orders_with_the_same_stock_side_by_side() {
+async fn two_processes_close_orders_with_the_same_stock_concurrently() {
     let world = World::new().await;
     let shop = Shop::open(&world, "mall").await;
+
+    // 200 due orders, each with one unit of both SKUs.
     shop.execute(
         "insert into oms_order (id, member_id, create_time, pay_amount, status)
              select 1000 + id, 1, '2026-01-05 10:00:00', 1, 0 from (
@@ -101,13 +107,17 @@ async fn two_processes_close_orders_with_the_same_stock_side_by_side() {
          update pms_sku_stock set lock_stock = 200",
     )
     .await;
+
     let ids: Vec<OrderId> = (1001..=1200).map(|number| id(&number.to_string())).collect();
-    let processes = [(); 2].map(|()| shop.database());
+    let first = shop.connector();
+    let second = shop.connector();
     let (odd, even): (Vec<_>, Vec<_>) = ids
         .into_iter()
         .partition(|id| id.as_str().ends_with(['1', '3', '5', '7', '9']));
-    let (one, other) = tokio::join!(close(&processes[0], &odd), close(&processes[1], &even));
-    assert_eq!([one, other].concat(), vec![Outcome::Done(None); 200]);
-    assert_eq!(shop.texts("select sum(lock_stock) from pms_sku_stock").await, ["0"]);
+    let (odd_outcomes, even_outcomes) = tokio::join!(close(&first, &odd), close(&second, &even));
+
+    assert_eq!([odd_outcomes, even_outcomes].concat(), vec![Outcome::Done(None); 200]);
+    let query = "select sum(lock_stock) from pms_sku_stock";
+    assert_eq!(shop.query_column(query).await, ["0"]);
     world.close().await;
 }

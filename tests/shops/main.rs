@@ -1,11 +1,16 @@
-//! Orders in a shop's own MySQL or MariaDB, which close by the statements of a file. `tables` has the tables of known shops with
-//! sample rows, and for each what closing the due orders changes:
+//! Orders in a shop's own MySQL or MariaDB, which Overdue closes with the statements of a shop file.
 //!
-//! - `close 101 8850 alipay:2026…`: an order that is due, its amount, and its trades
-//! - `oms_order 101 status 4`: table, primary key, column and new value. `now` is the time of the close, and a `+` before
-//!   the key stands for a new row
+//! Each test starts its own server. The shared fixtures are in `support`; `support::mall` lists the sample orders that
+//! most tests use.
 //!
-//! `released` has the shop files of the first release with that format, which must keep their results.
+//! `tables/NAME.sql` has the schema and sample rows of a known shop. `tables/NAME.expected` lists the effects of
+//! closing its due orders, with two kinds of lines:
+//!
+//! - `close 101 8850 alipay:2026…`: a due order, its amount and its trades.
+//! - `oms_order 101 status 4`: table, primary key, column and new value. `now` means the time of the close, and a `+`
+//!   before the key marks a new row.
+//!
+//! `released` has the shop files of the first release with that format, which must keep producing the same results.
 
 mod bulk_updates;
 mod checks;
@@ -31,6 +36,7 @@ mod shop;
 mod small_shop;
 mod statements;
 mod stripe;
+mod support;
 mod time_zones;
 mod watch;
 mod wechat_v2;

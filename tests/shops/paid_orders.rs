@@ -4,11 +4,18 @@ use gateway_sim::{Simulator, State};
 use tests::{Process, WatchReport, World, eventually, simulator, wechat_environment};
 use tokio::process::Command;
 
-use crate::payments::litemall;
-use crate::shop::{NOW, Shop, wait_for_rows};
+use crate::shop::{NOW, Shop};
+use crate::support::litemall;
+use crate::support::process::{http_get, wait_for_rows};
 
-/// Edits that declare the orders of customer 2 as paid by wallet.
-const WALLET: [(&str, &str); 2] = [
+/// The customer whose orders `add_paid_orders` also pays at the gateway.
+const GATEWAY_CUSTOMER: u32 = 1;
+
+/// A customer whose paid orders have no payment at the gateway.
+const WALLET_CUSTOMER: u32 = 2;
+
+/// Edits to the shop file that declare the orders of `WALLET_CUSTOMER` as paid by wallet.
+const DECLARE_WALLET: [(&str, &str); 2] = [
     (
         "'wechat' as gateway",
         "if(user_id = 2 and pay_time is not null, 'wallet', 'wechat') as gateway",
@@ -28,7 +35,8 @@ struct Setup {
 impl Setup {
     async fn new() -> Self {
         let world = World::new().await;
-        let shop = litemall(&world).await;
+        let shop = litemall::open(&world).await;
+        // Keeps one pending order, whose trade number is 20990101100002.
         shop.execute("delete from litemall_order where id <> 402").await;
         Self {
             world,
@@ -37,13 +45,14 @@ impl Setup {
         }
     }
 
-    /// Adds four paid orders of 19.90 with the numbers `order-CUSTOMER-0` and so on. Only customer 1 pays at the gateway.
+    /// Adds four orders of 19.90 CNY that the shop has marked as paid, numbered `order-CUSTOMER-0` and so on.
     async fn add_paid_orders(&self, customer: u32) {
         for number in (0..4).map(|index| format!("order-{customer}-{index}")) {
-            if customer == 1 {
+            if customer == GATEWAY_CUSTOMER {
                 self.simulator.ledger().open(&number, 1990, "CNY");
                 self.simulator.ledger().pay(&number);
             }
+
             let insert = format!(
                 "insert into litemall_order (user_id, order_sn, order_status, actual_price, add_time, pay_time)
                  values ({customer}, '{number}', 201, 19.9, {NOW}, {NOW})"
@@ -58,25 +67,30 @@ impl Setup {
         command
     }
 
-    async fn assert_check(&self, code: i32, expected: &str) {
-        assert_output(self.command(&["shop", "check", &self.shop.file()]), code, expected).await;
+    async fn assert_check(&self, exit_code: i32, expected: &str) {
+        assert_output(
+            self.command(&["shop", "check", &self.shop.file_path()]),
+            exit_code,
+            expected,
+        )
+        .await;
     }
 
     async fn start(&self) -> Process {
-        let process =
-            self.world
-                .start_command(self.command(&["run", "--sweep-every", "200ms", "--listen", "127.0.0.1:0"]));
+        let command = self.command(&["run", "--sweep-every", "200ms", "--listen", "127.0.0.1:0"]);
+        let process = self.world.start_command(command);
         wait_for_rows(&self.world, 1, "order_book where seen_until is not null").await;
         process
     }
 }
 
-async fn assert_output(mut command: Command, code: i32, expected: &str) {
+async fn assert_output(mut command: Command, exit_code: i32, expected: &str) {
     let output = command.output().await.unwrap();
     let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+
     assert!(
-        output.status.code() == Some(code) && text.contains(expected),
-        "{code}, {expected}: {text}"
+        output.status.code() == Some(exit_code) && text.contains(expected),
+        "{exit_code}, {expected}: {text}"
     );
 }
 
@@ -86,11 +100,13 @@ async fn the_check_verifies_payments_only_once_it_has_found_some() {
     setup.simulator.ledger().open("20990101100002", 1990, "CNY");
     setup.assert_check(0, "at wechat: no paid order was looked up").await;
 
-    setup.add_paid_orders(1).await;
+    setup.add_paid_orders(GATEWAY_CUSTOMER).await;
     setup.simulator.ledger().return_whole("order-1-0");
     setup
         .assert_check(0, "wechat has the payments of 4 of 4 paid orders")
         .await;
+
+    // The check leaves the trade of the pending order open.
     assert_eq!(
         setup.simulator.ledger().trade("20990101100002").unwrap().state,
         State::NotPaid
@@ -101,8 +117,8 @@ async fn the_check_verifies_payments_only_once_it_has_found_some() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_check_fails_for_a_wrong_number_amount_or_currency() {
     let setup = Setup::new().await;
-    setup.add_paid_orders(1).await;
-    let file = std::fs::read_to_string(setup.shop.file()).unwrap();
+    setup.add_paid_orders(GATEWAY_CUSTOMER).await;
+    let file = setup.shop.file_text();
 
     for (right, wrong, expected) in [
         ("order_sn as", "concat(order_sn, 'X') as", "has no payment for 4 of 4"),
@@ -115,7 +131,7 @@ async fn the_check_fails_for_a_wrong_number_amount_or_currency() {
         ),
         ("\"CNY\"", "\"USD\"", "19.90 USD in the file"),
     ] {
-        setup.shop.describe(&file, &[(right, wrong)]);
+        setup.shop.write_file(&file, &[(right, wrong)]);
         setup.assert_check(1, expected).await;
     }
     setup.world.close().await;
@@ -124,11 +140,9 @@ async fn the_check_fails_for_a_wrong_number_amount_or_currency() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_check_compares_a_common_trade_with_the_sum_of_its_orders() {
     let setup = Setup::new().await;
-    setup.add_paid_orders(2).await;
-    setup
-        .shop
-        .execute("update litemall_order set order_sn = 'common' where user_id = 2")
-        .await;
+    setup.add_paid_orders(WALLET_CUSTOMER).await;
+    let update = "update litemall_order set order_sn = 'common' where user_id = 2";
+    setup.shop.execute(update).await;
     setup.simulator.ledger().open("common", 4 * 1990, "CNY");
     setup.assert_check(1, "has no payment for 4 of 4").await;
 
@@ -143,7 +157,7 @@ async fn the_check_compares_a_common_trade_with_the_sum_of_its_orders() {
 async fn check_and_doctor_name_rejected_credentials_without_any_paid_order() {
     let setup = Setup::new().await;
 
-    for arguments in [&["doctor"][..], &["shop", "check", &setup.shop.file()]] {
+    for arguments in [&["doctor"][..], &["shop", "check", &setup.shop.file_path()]] {
         let mut command = setup.command(arguments);
         command.env("OVERDUE_WECHAT_SERIAL_NO", "0123456789ABCDEF");
         assert_output(command, 1, "a test query failed: the gateway rejects the signature").await;
@@ -156,20 +170,21 @@ async fn missing_payments_block_a_watch_until_they_are_declared_as_wallet_paymen
     let setup = Setup::new().await;
     assert_output(setup.command(&["watch", "start"]), 0, "only watches").await;
     let process = setup.start().await;
-    setup.add_paid_orders(1).await;
-    setup.add_paid_orders(2).await;
+    setup.add_paid_orders(GATEWAY_CUSTOMER).await;
+    setup.add_paid_orders(WALLET_CUSTOMER).await;
 
-    let obstacles = async || WatchReport::of(setup.command(&["watch"])).await.obstacles();
-    eventually("the watch objects", async || {
-        obstacles().await.contains("has no payment for 4 of 8 paid orders")
+    let blockers = async || WatchReport::of(setup.command(&["watch"])).await.blockers();
+    eventually("the watch reports a blocker", async || {
+        blockers().await.contains("has no payment for 4 of 8 paid orders")
     })
     .await;
 
-    setup.shop.edit(&WALLET);
-    assert!(!obstacles().await.contains("paid orders"));
+    setup.shop.edit_file(&DECLARE_WALLET);
+    assert!(!blockers().await.contains("paid orders"));
     setup
         .assert_check(0, "wechat has the payments of 4 of 4 paid orders")
         .await;
+
     process.stop().await;
     setup.world.close().await;
 }
@@ -178,17 +193,15 @@ async fn missing_payments_block_a_watch_until_they_are_declared_as_wallet_paymen
 async fn after_going_live_missing_payments_show_in_the_metrics_and_in_doctor() {
     let setup = Setup::new().await;
     let process = setup.start().await;
-    setup.add_paid_orders(1).await;
-    setup.add_paid_orders(2).await;
+    setup.add_paid_orders(GATEWAY_CUSTOMER).await;
+    setup.add_paid_orders(WALLET_CUSTOMER).await;
 
     let url = format!("{}/metrics", process.http_base().await);
     let metric = "overdue_paid_orders_without_payment_ratio{gateway=\"wechat\"} 0.5\n";
-    eventually(metric, async || {
-        reqwest::get(&url).await.unwrap().text().await.unwrap().contains(metric)
-    })
-    .await;
+    eventually(metric, async || http_get(&url).await.contains(metric)).await;
 
     assert_output(setup.command(&["doctor"]), 1, "has no payment for 4 of 8 paid orders").await;
+
     process.stop().await;
     setup.world.close().await;
 }
@@ -196,7 +209,11 @@ async fn after_going_live_missing_payments_show_in_the_metrics_and_in_doctor() {
 #[tokio::test(flavor = "multi_thread")]
 async fn invalid_and_unpaid_trades_of_paid_orders_block_a_watch_but_refunded_ones_do_not_count() {
     let setup = Setup::new().await;
-    setup.shop.edit(&[("order_sn as", "if(user_id = 2, id, order_sn) as")]);
+
+    // Customer 1 has paid trades, customer 2 invalid trade numbers, customer 3 unpaid trades, and customer 4 refunds.
+    setup
+        .shop
+        .edit_file(&[("order_sn as", "if(user_id = 2, id, order_sn) as")]);
     for index in 0..4 {
         setup.simulator.ledger().open(&format!("order-3-{index}"), 1990, "CNY");
 
@@ -211,14 +228,16 @@ async fn invalid_and_unpaid_trades_of_paid_orders_block_a_watch_but_refunded_one
     for customer in 1..=4 {
         setup.add_paid_orders(customer).await;
     }
-    let is_queried = "is_refunded or transaction_id is not null or problem is not null or order_id in (select order_id from watched_trades)";
+    let is_queried = "is_refunded or transaction_id is not null or problem is not null
+                      or order_id in (select order_id from watched_trades)";
     wait_for_rows(&setup.world, 16, &format!("watched_orders where {is_queried}")).await;
 
-    let obstacles = WatchReport::of(setup.command(&["watch"])).await.obstacles();
+    let blockers = WatchReport::of(setup.command(&["watch"])).await.blockers();
     assert!(
-        obstacles.contains("has no payment for 8 of 12 paid orders"),
-        "{obstacles}"
+        blockers.contains("has no payment for 8 of 12 paid orders"),
+        "{blockers}"
     );
+
     process.stop().await;
     setup.world.close().await;
 }

@@ -1,18 +1,16 @@
-//! Payments that need an operator or a second look, with orders in a shop's tables.
+//! Payments for orders in a shop's tables that need an operator or another gateway query.
 
 use gateway_sim::{Simulator, State};
 use tests::{World, eventually, simulator};
 
-use crate::payments::{litemall, run, status};
-use crate::shop::{NOW, Shop, id, output_of, wait_for_rows};
+use crate::shop::Shop;
+use crate::support::litemall::{self, CLOSED, PAID, start_with_wechat};
+use crate::support::orders::id;
+use crate::support::process::{SLOW_POLL_LIMIT, assert_contains_all, output_of, wait_for_rows};
 
 /// Places an order of 19.90 CNY with the trade number `trade-ID`.
-async fn place(shop: &Shop, id: u32) {
-    shop.execute(&format!(
-        "insert into litemall_order (id, user_id, order_sn, order_status, actual_price, add_time, update_time)
-         values ({id}, 1, 'trade-{id}', 101, 19.9, {NOW}, {NOW})"
-    ))
-    .await;
+async fn place_order(shop: &Shop, id: u32) {
+    litemall::place_order(shop, Some(id), &format!("trade-{id}")).await;
 }
 
 fn pay(simulator: &Simulator, trade_no: &str, amount_minor: i64) {
@@ -20,71 +18,63 @@ fn pay(simulator: &Simulator, trade_no: &str, amount_minor: i64) {
     assert!(simulator.ledger().pay(trade_no));
 }
 
-async fn decide(world: &World, command: &str, order: &str) -> String {
+async fn decide_as_operator(world: &World, command: &str, order: &str) -> String {
     output_of(world.command(&["order", command, order, "--reason", "agreed"])).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_operator_leaves_a_payment_to_the_shop_or_returns_it() {
-    let (world, simulator) = (World::new().await, simulator().await);
-    let shop = litemall(&world).await;
-    let process = run(&shop, &world, &simulator).await;
+    let world = World::new().await;
+    let simulator = simulator().await;
+    let shop = litemall::open(&world).await;
+    let process = start_with_wechat(&shop, &world, &simulator).await;
+
+    // Each customer pays 0.01 CNY instead of 19.90.
     for order in [501, 502, 503] {
         pay(&simulator, &format!("trade-{order}"), 1);
-        place(&shop, order).await;
+        place_order(&shop, order).await;
     }
-    shop.execute("update litemall_order set order_status = 201, pay_time = now() where id = 503")
-        .await;
-    wait_for_rows(
-        &world,
-        3,
-        "refunds where cause = 'wrong_amount' and state = 'needs_person'",
-    )
-    .await;
+    let update = "update litemall_order set order_status = 201, pay_time = now() where id = 503";
+    shop.execute(update).await;
+    let rows = "refunds where cause = 'wrong_amount' and state = 'needs_person'";
+    wait_for_rows(&world, 3, rows).await;
 
+    // The file has no `[payment]` section, so accepting the payment changes nothing in the shop.
     let before = shop.tables().await;
-    decide(&world, "accept-payment", "501").await;
-    wait_for_rows(
-        &world,
-        1,
-        "refunds where resolution = 'accepted' and recheck_at is null",
-    )
-    .await;
+    decide_as_operator(&world, "accept-payment", "501").await;
+    let rows = "refunds where resolution = 'accepted' and recheck_at is null";
+    wait_for_rows(&world, 1, rows).await;
     assert_eq!(shop.tables().await, before);
-    wait_for_rows(
-        &world,
-        1,
-        "(select from parked where '501' = any(orders) limit 1) parked",
-    )
-    .await;
-    let shown = output_of(world.command(&["order", "show", "501"])).await;
-    assert!(
-        shown.contains("0.01 CNY") && shown.contains("left_to_shop") && shown.contains("open      parked"),
-        "{shown}"
-    );
+    let rows = "(select from parked where '501' = any(orders) limit 1) parked";
+    wait_for_rows(&world, 1, rows).await;
 
-    decide(&world, "return-payment", "502").await;
-    eventually("the order closes", async || status(&shop, "trade-502").await == "103").await;
+    let details = output_of(world.command(&["order", "show", "501"])).await;
+    assert_contains_all(&details, &["0.01 CNY", "left_to_shop", "open      parked"]);
+
+    // Returning the payment refunds it and closes the order.
+    decide_as_operator(&world, "return-payment", "502").await;
+    eventually("the order closes", async || {
+        litemall::order_status(&shop, "trade-502").await == CLOSED
+    })
+    .await;
     wait_for_rows(&world, 1, "refunds where kind = 'refund' and state = 'succeeded'").await;
 
     // A repeated notification reaches the shop, which does not check the status.
-    shop.execute("update litemall_order set order_status = 201, pay_time = now() where id = 502")
-        .await;
-    wait_for_rows(
-        &world,
-        1,
-        "refunds where cause = 'paid_after_refund' and order_id = '502'",
-    )
-    .await;
+    let update = "update litemall_order set order_status = 201, pay_time = now() where id = 502";
+    shop.execute(update).await;
+    let rows = "refunds where cause = 'paid_after_refund' and order_id = '502'";
+    wait_for_rows(&world, 1, rows).await;
     assert_eq!(simulator.ledger().refunds().len(), 1);
+
     process.stop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn accepting_runs_the_statements_of_the_file_and_reports_their_failure() {
-    let (world, simulator) = (World::new().await, simulator().await);
-    let shop = litemall(&world).await;
+    let world = World::new().await;
+    let simulator = simulator().await;
+    let shop = litemall::open(&world).await;
     shop.execute("create table tills (id int primary key, cents int)").await;
     let payment = r#"[payment]
 set = "order_status = 201, pay_time = :paid_at"
@@ -92,74 +82,71 @@ set = "order_status = 201, pay_time = :paid_at"
 must_change = ["update tills set cents = cents + :amount_minor where id = 1"]
 [close]
 "#;
-    shop.edit(&[("[close]\n", payment)]);
-    let process = run(&shop, &world, &simulator).await;
+    shop.edit_file(&[("[close]\n", payment)]);
+
+    let process = start_with_wechat(&shop, &world, &simulator).await;
     pay(&simulator, "trade-501", 1500);
-    place(&shop, 501).await;
+    place_order(&shop, 501).await;
     wait_for_rows(&world, 1, "refunds where cause = 'wrong_amount'").await;
 
-    decide(&world, "accept-payment", "501").await;
-    wait_for_rows(
-        &world,
-        1,
-        "refunds where state = 'needs_person' and problem like '%cannot be recorded%'",
-    )
-    .await;
+    // The payment step fails while `tills` is empty.
+    decide_as_operator(&world, "accept-payment", "501").await;
+    let rows = "refunds where state = 'needs_person' and problem like '%cannot be recorded%'";
+    wait_for_rows(&world, 1, rows).await;
 
     shop.execute("insert into tills values (1, 0)").await;
-    decide(&world, "accept-payment", "501").await;
+    decide_as_operator(&world, "accept-payment", "501").await;
     wait_for_rows(&world, 1, "orders where id = '501' and transaction_id is not null").await;
-    assert_eq!(status(&shop, "trade-501").await, "201");
-    assert_eq!(shop.texts("select cents from tills").await, ["1500"]);
-    assert_eq!(world.look_at_the_books().await.balances[0].applied_minor, 1500);
+    assert_eq!(litemall::order_status(&shop, "trade-501").await, PAID);
+    assert_eq!(shop.query_column("select cents from tills").await, ["1500"]);
+    assert_eq!(world.audit_report().await.balances[0].applied_minor, 1500);
+
     process.stop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_overwritten_trade_number_is_closed() {
-    let (world, simulator) = (World::new().await, simulator().await);
-    let shop = litemall(&world).await;
-    shop.edit(&[("minutes = 0.05", "minutes = 30")]);
-    let process = run(&shop, &world, &simulator).await;
-    simulator.ledger().open("trade-501", 1990, "CNY");
-    place(&shop, 501).await;
-    // Overdue rests for up to four minutes between two readings if the shop's server is slow.
-    let stored = "select count(*) from payments where trade_no = 'trade-501'";
-    tests::eventually_within(std::time::Duration::from_mins(5), stored, async || {
-        world.number(stored).await == 1
-    })
-    .await;
+    let world = World::new().await;
+    let simulator = simulator().await;
+    let shop = litemall::open(&world).await;
+    shop.edit_file(&[("minutes = 0.05", "minutes = 30")]);
+    let process = start_with_wechat(&shop, &world, &simulator).await;
 
-    shop.execute("update litemall_order set order_sn = 'replaced', order_status = 102 where id = 501")
-        .await;
+    simulator.ledger().open("trade-501", 1990, "CNY");
+    place_order(&shop, 501).await;
+    let stored = "select count(*) from payments where trade_no = 'trade-501'";
+    tests::eventually_within(SLOW_POLL_LIMIT, stored, async || world.query_i64(stored).await == 1).await;
+
+    let update = "update litemall_order set order_sn = 'replaced', order_status = 102 where id = 501";
+    shop.execute(update).await;
     shop.store(&world).load(&[id("501")], None).await.unwrap();
 
     let is_closed = async || simulator.ledger().trade("trade-501").unwrap().state == State::Closed;
     eventually("the first trade is closed", is_closed).await;
+
     process.stop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_payment_of_a_deleted_order_goes_to_an_operator() {
-    let (world, simulator) = (World::new().await, simulator().await);
-    let shop = litemall(&world).await;
-    shop.edit(&[("minutes = 0.05", "minutes = 30")]);
-    let (process, store) = (run(&shop, &world, &simulator).await, shop.store(&world));
-    place(&shop, 501).await;
+    let world = World::new().await;
+    let simulator = simulator().await;
+    let shop = litemall::open(&world).await;
+    shop.edit_file(&[("minutes = 0.05", "minutes = 30")]);
+    let process = start_with_wechat(&shop, &world, &simulator).await;
+    let store = shop.store(&world);
+    place_order(&shop, 501).await;
     store.load(&[id("501")], None).await.unwrap();
 
     pay(&simulator, "trade-501", 1990);
     shop.execute("delete from litemall_order where id = 501").await;
     store.load(&[id("501")], None).await.unwrap();
 
-    wait_for_rows(
-        &world,
-        1,
-        "refunds where cause = 'unknown_order' and state = 'needs_person'",
-    )
-    .await;
+    let rows = "refunds where cause = 'unknown_order' and state = 'needs_person'";
+    wait_for_rows(&world, 1, rows).await;
+
     process.stop().await;
     world.close().await;
 }
@@ -169,15 +156,15 @@ async fn the_gateway_of_a_mall4j_trade_follows_its_pay_type() {
     let world = World::without_broker().await;
     let shop = Shop::open(&world, "mall4j").await;
     // The released file ignores `pay_type`, so the current one is always used.
-    shop.describe(&tests::read("examples/shops/mall4j.toml"), &[]);
+    shop.write_file(&tests::read("examples/shops/mall4j.toml"), &[]);
 
     for (pay_type, gateway) in [(1, "wechat"), (2, "alipay"), (9, "other")] {
         shop.execute(&format!("update tz_order_settlement set pay_type = {pay_type}"))
             .await;
-        assert_eq!(
-            shop.database().trades(&[id("801")]).await.unwrap()[0].1.gateway,
-            gateway
-        );
+
+        let trades = shop.connector().trades(&[id("801")]).await.unwrap();
+        let (_, trade) = &trades[0];
+        assert_eq!(trade.gateway, gateway);
     }
     world.close().await;
 }

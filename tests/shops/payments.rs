@@ -1,4 +1,4 @@
-//! Payments that a gateway has received while the order of the shop is open, or closed.
+//! Payments that a gateway has received for a shop's pending or closed orders.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,84 +10,58 @@ use remote::{RemoteStore, ShopServiceSettings, TableBackend};
 use secrecy::SecretString;
 use serde_json::Value;
 use signed::{Environment, RandomNonce, SystemClock};
-use store::{Actor, ItemReply, OrderStore, Payment, PaymentOutcome, RemoteOrderTable};
-use tests::{Process, SHOP_KEY, World, eventually, eventually_within, simulator, wechat_environment};
+use store::{ItemReply, OrderStore, Payment, PaymentOutcome, RemoteOrderTable};
+use tests::{SHOP_KEY, World, eventually, eventually_within, simulator};
 
-use crate::shop::{NOW, Shop, id, load, reply_of, wait_for_rows};
+use crate::shop::{NOW, Shop};
+use crate::support::litemall::{self, PAID, UNPAID, start_with_wechat};
+use crate::support::orders::{actor, assert_all_done, assert_locked, id, load_for_close, reply_of, settle};
+use crate::support::process::{SLOW_POLL_LIMIT, assert_cli_succeeds, wait_for_rows};
 
-/// Starts a process that queries WeChat Pay.
-pub(crate) async fn run(shop: &Shop, world: &World, simulator: &Simulator) -> Process {
-    let mut settings = wechat_environment(simulator);
-    settings.push(("OVERDUE_SWEEP_EVERY", "1s".to_owned()));
-    let settings: Vec<(&str, &str)> = settings.iter().map(|(name, value)| (*name, value.as_str())).collect();
-    let process = shop.run(world, &settings);
-    process.says("sweeping as the leader").await;
-    wait_for_rows(world, 1, "order_book where searched_to is not null").await;
-    process
-}
-
-/// Opens a shop like litemall, whose customers have three seconds to pay.
-pub(crate) async fn litemall(world: &World) -> Shop {
-    let shop = Shop::open(world, "litemall").await;
-    shop.edit(&[
-        ("\nunqueried_gateways", "\n# unqueried_gateways"),
-        ("minutes = 30", "minutes = 0.05"),
-    ]);
-    shop
-}
-
-/// Creates an order that its customer pays at the gateway, while the shop hears nothing of it.
-async fn paid_in_silence(shop: &Shop, simulator: &Simulator, trade_no: &str) {
-    simulator.ledger().open(trade_no, 1990, "CNY");
-    shop.execute(&format!(
-        "insert into litemall_order (user_id, order_sn, order_status, actual_price, add_time, update_time)
-         values (1, '{trade_no}', 101, 19.9, {NOW}, {NOW})"
-    ))
-    .await;
+/// Places an order that is paid at the gateway, but whose notification never reaches the shop.
+async fn place_order_with_missed_payment(shop: &Shop, simulator: &Simulator, trade_no: &str) {
+    litemall::open_trade(simulator, trade_no);
+    litemall::place_order(shop, None, trade_no).await;
     assert!(simulator.ledger().pay(trade_no));
-}
-
-pub(crate) async fn status(shop: &Shop, trade_no: &str) -> String {
-    shop.texts(&format!(
-        "select order_status from litemall_order where order_sn = '{trade_no}'"
-    ))
-    .await
-    .remove(0)
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_that_the_shop_has_missed_is_announced_and_keeps_the_order_open() {
-    let (world, simulator) = (World::new().await, simulator().await);
-    let (shop, foreign) = (litemall(&world).await, world.foreign().await);
-    foreign.subscribe("listener", "#").await;
-    let process = run(&shop, &world, &simulator).await;
-    paid_in_silence(&shop, &simulator, "order-1").await;
-    foreign.queue_holds("listener", 1).await;
-    let message = foreign.take("listener", 1).await.remove(0);
+    let world = World::new().await;
+    let simulator = simulator().await;
+    let shop = litemall::open(&world).await;
+    let amqp = world.amqp_client().await;
+    amqp.subscribe("listener", "#").await;
+    let process = start_with_wechat(&shop, &world, &simulator).await;
+
+    place_order_with_missed_payment(&shop, &simulator, "order-1").await;
+    amqp.wait_for_message_count("listener", 1).await;
+
+    let message = amqp.take("listener", 1).await.remove(0);
     let event: Value = serde_json::from_slice(&message.body).unwrap();
-    assert_eq!(
-        (message.routing_key.as_str(), event["data"]["amount_minor"].as_i64()),
-        ("payment.unrecorded", Some(1990))
-    );
+    assert_eq!(message.routing_key, "payment.unrecorded");
+    assert_eq!(event["data"]["amount_minor"].as_i64(), Some(1990));
     assert_eq!(
         event["data"]["transaction_id"].as_str(),
         simulator.ledger().trade("order-1").unwrap().transaction_id.as_deref()
     );
-    assert_eq!(status(&shop, "order-1").await, "101");
-    shop.execute(&format!(
-        "update litemall_order set order_status = 201, pay_time = {NOW} where order_sn = 'order-1'"
-    ))
-    .await;
-    foreign.queue_holds("listener", 1).await;
-    assert_eq!(foreign.take("listener", 1).await.remove(0).routing_key, "order.paid");
+    assert_eq!(litemall::order_status(&shop, "order-1").await, UNPAID);
+
+    // The shop records the payment.
+    let update = format!("update litemall_order set order_status = 201, pay_time = {NOW} where order_sn = 'order-1'");
+    shop.execute(&update).await;
+    amqp.wait_for_message_count("listener", 1).await;
+    assert_eq!(amqp.take("listener", 1).await.remove(0).routing_key, "order.paid");
+
     process.stop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_file_can_say_how_a_payment_is_recorded() {
-    let (world, simulator) = (World::new().await, simulator().await);
-    let shop = litemall(&world).await;
+async fn a_missed_payment_is_recorded_with_the_payment_statements_of_the_file() {
+    let world = World::new().await;
+    let simulator = simulator().await;
+    let shop = litemall::open(&world).await;
     shop.execute("create table notes (order_id int primary key, text varchar(99))")
         .await;
     let payment = r#"
@@ -95,28 +69,28 @@ async fn the_file_can_say_how_a_payment_is_recorded() {
 set = "order_status = 201, pay_id = :transaction_id, pay_time = :paid_at, update_time = now()"
 
 [[payment.step]]
-must_change = ["insert into notes (order_id, text) values (:order_id, concat(:gateway, ' ', :trade_no, ' ', :amount_minor))"]
+must_change = ["""insert into notes (order_id, text)
+                  values (:order_id, concat(:gateway, ' ', :trade_no, ' ', :amount_minor))"""]
 
 [close]
 "#;
-    shop.edit(&[("[close]\n", payment)]);
-    let process = run(&shop, &world, &simulator).await;
-    paid_in_silence(&shop, &simulator, "order-1").await;
-    eventually("the order is paid", async || status(&shop, "order-1").await == "201").await;
-    let trade = simulator.ledger().trade("order-1").unwrap();
-    let recorded = "select concat(pay_id, ' ', abs(timestampdiff(second, pay_time, add_time)) < 30) from litemall_order where order_sn = 'order-1'";
-    assert_eq!(
-        shop.texts(recorded).await,
-        [format!("{} 1", trade.transaction_id.unwrap())]
-    );
-    assert_eq!(shop.texts("select text from notes").await, ["wechat order-1 1990"]);
-    eventually("Overdue has recorded it, too", async || {
-        world
-            .number("select count(*) from orders where status = 'paid' and transaction_id is not null")
-            .await
-            == 1
+    shop.edit_file(&[("[close]\n", payment)]);
+    let process = start_with_wechat(&shop, &world, &simulator).await;
+
+    place_order_with_missed_payment(&shop, &simulator, "order-1").await;
+    eventually("the order is paid", async || {
+        litemall::order_status(&shop, "order-1").await == PAID
     })
     .await;
+
+    let trade = simulator.ledger().trade("order-1").unwrap();
+    let recorded = "select pay_id from litemall_order
+                    where order_sn = 'order-1' and abs(timestampdiff(second, pay_time, add_time)) < 30";
+    assert_eq!(shop.query_column(recorded).await, [trade.transaction_id.unwrap()]);
+    let query = "select text from notes";
+    assert_eq!(shop.query_column(query).await, ["wechat order-1 1990"]);
+    wait_for_rows(&world, 1, "orders where status = 'paid' and transaction_id is not null").await;
+
     process.stop().await;
     world.close().await;
 }
@@ -140,16 +114,13 @@ fn payment(order: &str, trade_no: &str, transaction: &str) -> Payment {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_service_of_the_shop_can_record_a_payment() {
-    let world = World::new().await;
-    let shop = Shop::open(&world, "litemall").await;
-    let service = tests::ShopService::default();
-    service.order("401", -60);
+/// Returns a store that reads the shop's tables, but records payments by calling its service.
+fn store_with_service(world: &World, shop: &Shop, service: &tests::ShopService) -> RemoteStore {
+    let (key_id, secret) = SHOP_KEY;
     let settings = ShopServiceSettings {
         base_url: "http://127.0.0.1/shop".parse().unwrap(),
-        key_id: SHOP_KEY.0.to_owned(),
-        secret: SecretString::from(SHOP_KEY.1),
+        key_id: key_id.to_owned(),
+        secret: SecretString::from(secret),
         old_secret: None,
         call_timeout: Duration::from_secs(1),
         calls_in_flight_max: 1,
@@ -159,53 +130,59 @@ async fn a_service_of_the_shop_can_record_a_payment() {
         clock: Arc::new(SystemClock),
         nonce: Arc::new(RandomNonce::default()),
     };
+    let service_client = Arc::new(remote::ShopService::new(&settings, environment).unwrap());
+
     let client = world.client(4, Purpose::Settle);
-    let tables = TableBackend::new(shop.database(), client.clone()).recording_payments_by(Some(Arc::new(
-        remote::ShopService::new(&settings, environment).unwrap(),
-    )));
-    let store = RemoteStore::new(Arc::new(tables), RemoteOrderTable::new(client));
-    load(&store, &["401"]).await;
-    let (by, payment) = (Actor::on_timeout("test"), [payment("401", "20260105100001", "4200")]);
-    // The service has recorded it, but not in the tables.
-    let reply = store.pay(&payment, &by, None).await.unwrap();
-    assert!(
-        matches!(reply_of(&reply, "401"), ItemReply::Locked(why) if why.contains("still waits")),
-        "{reply:?}"
-    );
+    let tables = TableBackend::new(shop.connector(), client.clone()).recording_payments_by(Some(service_client));
+    RemoteStore::new(Arc::new(tables), RemoteOrderTable::new(client))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_service_of_the_shop_can_record_a_payment() {
+    let world = World::new().await;
+    let shop = Shop::open(&world, "litemall").await;
+    let service = tests::ShopService::default();
+    service.add_order("401", -60);
+    let store = store_with_service(&world, &shop, &service);
+    load_for_close(&store, &["401"]).await;
+    let payments = [payment("401", "20260105100001", "4200")];
+
+    // The service accepts the payment, but the tables do not show it yet.
+    let reply = store.pay(&payments, &actor(), None).await.unwrap();
+    assert_locked(&reply, "401", "still waits");
     assert_eq!(service.status("401"), "paid");
-    shop.execute("update litemall_order set order_status = 201, pay_time = now() where id = 401")
-        .await;
-    let reply = store.pay(&payment, &by, None).await.unwrap();
+
+    let update = "update litemall_order set order_status = 201, pay_time = now() where id = 401";
+    shop.execute(update).await;
+    let reply = store.pay(&payments, &actor(), None).await.unwrap();
     assert_eq!(*reply_of(&reply, "401"), ItemReply::Done(PaymentOutcome::Paid));
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_late_payment_that_the_shop_has_accepted_is_not_refunded() {
-    let (world, simulator) = (World::new().await, simulator().await);
+    let world = World::new().await;
+    let simulator = simulator().await;
     let shop = Shop::open(&world, "litemall").await;
     shop.execute(
         "insert into litemall_order (id, user_id, order_sn, order_status, actual_price, add_time, update_time)
          values (405, 1, 'order-2', 101, 19.9, '2026-01-05 10:00:00', '2026-01-05 10:00:00')",
     )
     .await;
+
     let store = shop.store(&world);
-    let requests = load(&*store, &["401", "405"]).await;
-    let reply = store.settle(&requests, &Actor::on_timeout("test"), None).await.unwrap();
-    assert!(
-        reply.items.values().all(|item| matches!(item, ItemReply::Done(_))),
-        "{reply:?}"
-    );
+    let requests = load_for_close(&*store, &["401", "405"]).await;
+    let reply = settle(&*store, &requests).await;
+    assert_all_done(&reply);
+
+    // Both orders are paid after their close.
     let payments = [("401", "20260105100001"), ("405", "order-2")].map(|(order, trade_no)| {
         simulator.ledger().open(trade_no, 1990, "CNY");
         assert!(simulator.ledger().pay(trade_no));
-        payment(
-            order,
-            trade_no,
-            &simulator.ledger().trade(trade_no).unwrap().transaction_id.unwrap(),
-        )
+        let transaction_id = simulator.ledger().trade(trade_no).unwrap().transaction_id.unwrap();
+        payment(order, trade_no, &transaction_id)
     });
-    let reply = store.pay(&payments, &Actor::on_timeout("test"), None).await.unwrap();
+    let reply = store.pay(&payments, &actor(), None).await.unwrap();
     for order in ["401", "405"] {
         assert_eq!(
             *reply_of(&reply, order),
@@ -213,106 +190,97 @@ async fn a_late_payment_that_the_shop_has_accepted_is_not_refunded() {
             "{reply:?}"
         );
     }
+
     // The shop accepts one of them before its refund is requested.
-    shop.execute("update litemall_order set order_status = 201, pay_time = now() where id = 401")
-        .await;
-    let kept = store.load(&[id("401")], None).await.unwrap();
-    assert!(matches!(reply_of(&kept, "401"), ItemReply::Done(order) if order.facts.status == OrderStatus::Paid));
-    let process = run(&shop, &world, &simulator).await;
+    let update = "update litemall_order set order_status = 201, pay_time = now() where id = 401";
+    shop.execute(update).await;
+    let loaded = store.load(&[id("401")], None).await.unwrap();
+    assert!(matches!(reply_of(&loaded, "401"), ItemReply::Done(order) if order.facts.status == OrderStatus::Paid));
+
+    let process = start_with_wechat(&shop, &world, &simulator).await;
     let states =
         "select count(*) from refunds where (order_id, state) in (('401', 'needs_person'), ('405', 'succeeded'))";
-    eventually("one is refunded, and a person decides about the other", async || {
-        world.number(states).await == 2
+    eventually("one payment is refunded, and the other needs an operator", async || {
+        world.query_i64(states).await == 2
     })
     .await;
     assert_eq!(simulator.ledger().refunds().len(), 1);
+
     process.stop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_payment_that_begins_while_the_order_closes_is_closed_as_well() {
-    let (world, simulator) = (World::new().await, simulator().await);
+async fn a_trade_that_starts_while_its_order_closes_is_closed_too() {
+    let world = World::new().await;
+    let simulator = simulator().await;
     let shop = Shop::open(&world, "mall4j").await;
-    shop.edit(&[("\nunqueried_gateways", "\n# unqueried_gateways")]);
-    shop.execute("update tz_order set create_time = '2026-01-05 10:00:00' where order_id = 803")
-        .await;
-    let process = run(&shop, &world, &simulator).await;
-    assert!(
-        world
-            .overdue(&["publish", "--after", "0s", "803"])
-            .await
-            .status
-            .success()
-    );
+    shop.edit_file(&[("\nunqueried_gateways", "\n# unqueried_gateways")]);
+    let update = "update tz_order set create_time = '2026-01-05 10:00:00' where order_id = 803";
+    shop.execute(update).await;
+
+    let process = start_with_wechat(&shop, &world, &simulator).await;
+    assert_cli_succeeds(&world, &["publish", "--after", "0s", "803"]).await;
     let recorded = "select count(*) from shop_closes where recorded_at is not null";
-    eventually("the order is closed", async || world.number(recorded).await == 1).await;
+    eventually("the order is closed", async || world.query_i64(recorded).await == 1).await;
+
+    // The trade appears after the close. Backdating the close makes Overdue query the order's trades again.
     simulator.ledger().open("payment-1", 4000, "CNY");
-    shop.execute("update tz_order_settlement set pay_no = 'payment-1' where settlement_id = 3")
-        .await;
-    world
-        .execute("update shop_closes set recorded_at = recorded_at - interval '1 minute'")
-        .await;
-    // Overdue rests for up to four minutes after each look if the shop's server is slow.
-    eventually_within(Duration::from_mins(5), "the payment is closed", async || {
+    let update = "update tz_order_settlement set pay_no = 'payment-1' where settlement_id = 3";
+    shop.execute(update).await;
+    let update = "update shop_closes set recorded_at = recorded_at - interval '1 minute'";
+    world.execute(update).await;
+    eventually_within(SLOW_POLL_LIMIT, "the trade is closed", async || {
         simulator
             .ledger()
             .trade("payment-1")
             .is_some_and(|trade| trade.state == State::Closed)
     })
     .await;
-    let left = "select count(*) from shop_closes";
-    eventually("the order needs no further look", async || {
-        world.number(left).await == 0
-    })
-    .await;
+    wait_for_rows(&world, 0, "shop_closes").await;
+
     process.stop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_watch_names_the_payments_that_would_park_their_orders() {
-    let (world, simulator) = (World::new().await, simulator().await);
-    let shop = litemall(&world).await;
-    shop.edit(&[("minutes = 0.05", "minutes = 30")]);
-    let mut settings = wechat_environment(&simulator);
-    settings.extend([
-        ("OVERDUE_WATCH", "true".to_owned()),
-        ("OVERDUE_SWEEP_EVERY", "1s".to_owned()),
-    ]);
+async fn a_watch_reports_the_payments_that_would_park_their_orders() {
+    let world = World::new().await;
+    let simulator = simulator().await;
+    let shop = litemall::open(&world).await;
+    shop.edit_file(&[("minutes = 0.05", "minutes = 30")]);
     for trade_no in ["missed", "other-status"] {
-        paid_in_silence(&shop, &simulator, trade_no).await;
+        place_order_with_missed_payment(&shop, &simulator, trade_no).await;
     }
-    shop.execute("update litemall_order set add_time = add_time - interval 31 minute where order_sn = 'missed'")
-        .await;
-    let process = shop.run(
-        &world,
-        &settings
-            .iter()
-            .map(|(name, value)| (*name, value.as_str()))
-            .collect::<Vec<_>>(),
-    );
-    let has_recorded = async |count, condition: &str| {
-        let query = format!("select count(*) from watched_orders where {condition}");
-        eventually(condition, async || world.number(&query).await == count).await;
-    };
-    has_recorded(1, "trade_no = 'missed' and problem like '%no way to record%'").await;
-    eventually("all are found", async || {
-        world.number("select count(listed_at) from watch_mode").await == 1
-    })
-    .await;
-    let set_status = async |trade_no: &str, change: &str| {
-        shop.execute(&format!(
-            "update litemall_order set {change} where order_sn = '{trade_no}'"
-        ))
-        .await;
-        world.execute("update watched_orders set next_read_at = now()").await;
-    };
-    set_status("other-status", "order_status = 999").await;
-    has_recorded(1, "trade_no = 'other-status' and problem like '%correct `paid`%'").await;
-    // The notification has reached the shop after all.
-    set_status("missed", &format!("order_status = 201, pay_time = {NOW}")).await;
-    has_recorded(1, "trade_no = 'missed' and problem is null").await;
+    let update = "update litemall_order set add_time = add_time - interval 31 minute where order_sn = 'missed'";
+    shop.execute(update).await;
+
+    let mut command = litemall::wechat_command(&shop, &world, &simulator);
+    command.env("OVERDUE_WATCH", "true");
+    let process = world.start_command(command);
+    wait_for_watched_order(&world, "trade_no = 'missed' and problem like '%no way to record%'").await;
+    wait_for_rows(&world, 1, "watch_mode where listed_at is not null").await;
+
+    // The shop uses a status for paid orders that the file does not define.
+    update_and_reread(&world, &shop, "other-status", "order_status = 999").await;
+    wait_for_watched_order(&world, "trade_no = 'other-status' and problem like '%correct `paid`%'").await;
+
+    // The notification reaches the shop after all.
+    let mark_paid = format!("order_status = {PAID}, pay_time = {NOW}");
+    update_and_reread(&world, &shop, "missed", &mark_paid).await;
+    wait_for_watched_order(&world, "trade_no = 'missed' and problem is null").await;
+
     process.stop().await;
     world.close().await;
+}
+
+async fn wait_for_watched_order(world: &World, condition: &str) {
+    wait_for_rows(world, 1, &format!("watched_orders where {condition}")).await;
+}
+
+/// Updates an order in the shop, and makes the watch read all orders again.
+async fn update_and_reread(world: &World, shop: &Shop, trade_no: &str, changes: &str) {
+    let update = format!("update litemall_order set {changes} where order_sn = '{trade_no}'");
+    shop.execute(&update).await;
+    world.execute("update watched_orders set next_read_at = now()").await;
 }

@@ -3,15 +3,17 @@
 use connector::Outcome;
 use tests::World;
 
-use crate::shop::{Shop, close, output_of};
+use crate::shop::Shop;
 use crate::small_shop::{ITEMS, RESTOCK, due_orders, step};
+use crate::support::orders::close;
+use crate::support::process::{assert_contains_all, output_of};
 
-const USABLE: &str = "No test failed";
+const CHECK_PASSED: &str = "No test failed";
 const UPSERT: &str = "insert into skus (id) values (:sku) on duplicate key update stock = stock + :quantity";
 
 /// Returns the output of the check, with single spaces between words.
-async fn check(world: &World, shop: &Shop, url: &str) -> String {
-    let mut command = shop.command(world, &["shop", "check", &shop.file()]);
+async fn run_check(world: &World, shop: &Shop, url: &str) -> String {
+    let mut command = shop.command(world, &["shop", "check", &shop.file_path()]);
     command.env("OVERDUE_SHOP_DATABASE_URL", url);
 
     let output = output_of(command).await;
@@ -31,7 +33,7 @@ fn suggested_sql(output: &str) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn printed_grants_suffice_and_allow_no_change_of_a_table_that_is_only_read() {
-    let world = World::bare(&[]).await;
+    let world = World::without_topology(&[]).await;
     let shop = Shop::open_small(&world).await;
 
     for change in [
@@ -51,19 +53,16 @@ async fn printed_grants_suffice_and_allow_no_change_of_a_table_that_is_only_read
         .await;
         shop.set_steps(&step(ITEMS, &[change]));
 
-        let grants = suggested_sql(&check(&world, &shop, &shop.clerk_url()).await);
-        assert!(
-            grants
-                .split(';')
-                .all(|grant| !grant.contains("items") || grant.contains("grant select on")),
-            "{grants}"
-        );
+        let grants = suggested_sql(&run_check(&world, &shop, &shop.clerk_url()).await);
+        for grant in grants.split(';').filter(|grant| grant.contains("items")) {
+            assert!(grant.contains("grant select on"), "`items` is only read: {grants}");
+        }
         shop.execute(&grants).await;
 
-        let output = check(&world, &shop, &shop.clerk_url()).await;
-        assert!(output.contains(USABLE), "{change}\n{output}");
+        let output = run_check(&world, &shop, &shop.clerk_url()).await;
+        assert!(output.contains(CHECK_PASSED), "{change}\n{output}");
         assert_eq!(
-            close(&shop.database_at(&shop.clerk_url()), &due_orders()).await,
+            close(&shop.connector_at(&shop.clerk_url()), &due_orders()).await,
             vec![Outcome::Done(None); 3]
         );
     }
@@ -72,7 +71,7 @@ async fn printed_grants_suffice_and_allow_no_change_of_a_table_that_is_only_read
 
 #[tokio::test(flavor = "multi_thread")]
 async fn changed_rows_are_shown_or_declared_unknown() {
-    let world = World::bare(&[]).await;
+    let world = World::without_topology(&[]).await;
     let shop = Shop::open_small(&world).await;
 
     for (change, expected) in [
@@ -100,9 +99,9 @@ async fn changed_rows_are_shown_or_declared_unknown() {
     ] {
         shop.set_steps(&step(ITEMS, &[change]));
 
-        let output = check(&world, &shop, &shop.url()).await;
+        let output = run_check(&world, &shop, &shop.url()).await;
         assert!(
-            output.contains(expected) && output.contains(USABLE),
+            output.contains(expected) && output.contains(CHECK_PASSED),
             "{change}\n{output}"
         );
     }
@@ -111,24 +110,21 @@ async fn changed_rows_are_shown_or_declared_unknown() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_suggested_index_and_privileges_make_a_file_fast() {
-    let world = World::bare(&[]).await;
+    let world = World::without_topology(&[]).await;
     let shop = Shop::open_small(&world).await;
     shop.execute("grant update on mall.* to clerk; drop index order_id on items")
         .await;
     shop.set_steps(&step(ITEMS, &[RESTOCK]));
 
-    let output = check(&world, &shop, &shop.clerk_url()).await;
+    let output = run_check(&world, &shop, &shop.clerk_url()).await;
     assert!(
         output.contains("line 13 rows order by order: the user cannot see the triggers of orders"),
         "{output}"
     );
-    assert!(
-        output.contains("on `items` (`order_id`);") && output.contains(USABLE),
-        "{output}"
-    );
+    assert_contains_all(&output, &["on `items` (`order_id`);", CHECK_PASSED]);
     shop.execute(&suggested_sql(&output)).await;
 
-    let output = check(&world, &shop, &shop.clerk_url()).await;
+    let output = run_check(&world, &shop, &shop.clerk_url()).await;
     assert!(
         output.contains("line 11 set batched\nline 13 rows batched\nline 14 must_change batched"),
         "{output}"
@@ -139,7 +135,7 @@ async fn the_suggested_index_and_privileges_make_a_file_fast() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_plan_follows_grants_foreign_keys_and_automatic_columns() {
-    let world = World::bare(&[]).await;
+    let world = World::without_topology(&[]).await;
     let shop = Shop::open_small(&world).await;
     shop.execute("alter table skus add touched datetime").await;
     let rows = "select order_id, sku, quantity, touched from items, skus s where s.id = sku and order_id in (:orders)";
@@ -148,6 +144,7 @@ async fn the_plan_follows_grants_foreign_keys_and_automatic_columns() {
         &[RESTOCK, "delete from coupons where order_id = :order_id"],
     ));
 
+    // The changes accumulate.
     for (change, expected) in [
         (
             "grant update, delete on mall.* to clerk; grant trigger on `m%`.* to clerk",
@@ -165,7 +162,7 @@ async fn the_plan_follows_grants_foreign_keys_and_automatic_columns() {
     ] {
         shop.execute(change).await;
 
-        let output = check(&world, &shop, &shop.clerk_url()).await;
+        let output = run_check(&world, &shop, &shop.clerk_url()).await;
         assert!(output.contains(expected), "{change}\n{output}");
     }
     world.close().await;
@@ -173,7 +170,7 @@ async fn the_plan_follows_grants_foreign_keys_and_automatic_columns() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_incomplete_rollback_ends_the_check() {
-    let world = World::bare(&[]).await;
+    let world = World::without_topology(&[]).await;
     let shop = Shop::open_small(&world).await;
     shop.execute(
         "grant update on mall.* to clerk; create table history (order_id bigint) engine = MyISAM;
@@ -182,35 +179,30 @@ async fn an_incomplete_rollback_ends_the_check() {
     .await;
     shop.set_steps("");
 
-    let output = check(&world, &shop, &shop.clerk_url()).await;
+    let output = run_check(&world, &shop, &shop.clerk_url()).await;
 
     assert!(output.contains("the rollback was incomplete"), "{output}");
-    assert!(
-        !output.contains("Nothing was changed") && !output.contains(USABLE),
-        "{output}"
-    );
-    assert_eq!(shop.texts("select count(*) from history").await, ["1"]);
+    assert!(!output.contains("Nothing was changed"), "{output}");
+    assert!(!output.contains(CHECK_PASSED), "{output}");
+    assert_eq!(shop.query_column("select count(*) from history").await, ["1"]);
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn may_change_runs_last_and_the_check_warns_if_it_is_written_first() {
-    let world = World::bare(&[]).await;
+    let world = World::without_topology(&[]).await;
     let shop = Shop::open_small(&world).await;
     let doubling = "may_change = ['update skus set stock = stock * 2 where id = :sku']\n";
     let restock = step(ITEMS, &[RESTOCK]);
+    let written_first = restock.replace("must_change", &format!("{doubling}must_change"));
+    let written_last = restock + doubling;
 
-    for (steps, warns) in [
-        (restock.replace("must_", &format!("{doubling}must_")), true),
-        (restock + doubling, false),
-    ] {
+    for (steps, warns) in [(written_first, true), (written_last, false)] {
         shop.set_steps(&steps);
 
-        let output = check(&world, &shop, &shop.url()).await;
-        assert!(
-            output.contains("stock 100 -> 204") && output.contains(USABLE),
-            "{output}"
-        );
+        let output = run_check(&world, &shop, &shop.url()).await;
+        // (100 + 2) * 2: the stock is restored before it is doubled.
+        assert_contains_all(&output, &["stock 100 -> 204", CHECK_PASSED]);
         assert_eq!(
             output.contains("`may_change` is written before `must_change`"),
             warns,
@@ -222,14 +214,14 @@ async fn may_change_runs_last_and_the_check_warns_if_it_is_written_first() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unparsed_sql_is_not_tried_on_a_table_without_transactions() {
-    let world = World::bare(&[]).await;
+    let world = World::without_topology(&[]).await;
     let shop = Shop::open_small(&world).await;
     shop.execute("alter table ledger engine = MyISAM").await;
     shop.set_steps(&step(ITEMS, &["insert /*! ignore */ into ledger (note) values (:sku)"]));
 
-    let output = check(&world, &shop, &shop.url()).await;
+    let output = run_check(&world, &shop, &shop.url()).await;
 
     assert!(output.contains("ledger has the engine MyISAM"), "{output}");
-    assert_eq!(shop.texts("select count(*) from ledger").await, ["0"]);
+    assert_eq!(shop.query_column("select count(*) from ledger").await, ["0"]);
     world.close().await;
 }

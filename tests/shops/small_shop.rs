@@ -3,9 +3,10 @@
 use order::OrderId;
 use tests::World;
 
-use crate::shop::{Shop, id};
+use crate::shop::Shop;
+use crate::support::orders::id;
 
-/// Three due orders of one customer, each with a coupon and two pieces of SKU 1. The user `clerk` may only read.
+/// Three due orders of one customer, each with a coupon and two units of SKU 1. The user `clerk` may only read.
 const TABLES: &str = "
     drop database mall; create database mall character set utf8mb4; use mall;
     create user clerk; grant select on mall.* to clerk;
@@ -22,6 +23,7 @@ const TABLES: &str = "
     insert into skus (id) values (1), (2);
     insert into customers (id) values (1)";
 
+/// The shop file without any steps.
 const FILE: &str = r#"[orders]
 table = "orders -- with a comment"
 id = "id"
@@ -35,6 +37,7 @@ currency = "CNY"
 set = "status = 2"
 "#;
 
+// Queries and a statement for building steps.
 pub(crate) const ITEMS: &str = "select order_id, id as item, sku, quantity from items where order_id in (:orders)";
 pub(crate) const CUSTOMER: &str = "select id as order_id, customer from orders where id in (:orders)";
 pub(crate) const RESTOCK: &str = "update skus set stock = stock + :quantity where id = :sku";
@@ -57,8 +60,9 @@ impl Shop {
         shop
     }
 
+    /// Replaces the steps of the shop file.
     pub(crate) fn set_steps(&self, steps: &str) {
-        self.describe(&format!("{FILE}{steps}"), &[]);
+        self.write_file(&format!("{FILE}{steps}"), &[]);
     }
 
     pub(crate) fn clerk_url(&self) -> String {

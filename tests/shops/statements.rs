@@ -1,17 +1,18 @@
-//! The SQL of a file means the same in the check and in a close of several orders.
+//! A shop file's SQL has the same effect in a batch of orders as for a single order.
 
 use connector::{MissedPayment, Outcome, Trade};
 use tests::{World, eventually};
 
-use crate::shop::{Shop, close, id};
+use crate::shop::Shop;
 use crate::small_shop::{CUSTOMER, ITEMS, RESTOCK, due_orders, step};
+use crate::support::orders::{close, id};
 
 const STOCK: &str = "select stock from skus where id = 1";
 const NOTES: &str = "select group_concat(note order by id) from ledger";
 
 /// Checks the file, and closes the three orders together.
 async fn check_and_close(shop: &Shop, url: &str) {
-    let connector = shop.database_at(url);
+    let connector = shop.connector_at(url);
     let report = connector.check(&[], &[]).await.unwrap();
 
     assert!(!report.has_faults(), "{:?}", report.findings);
@@ -22,6 +23,8 @@ async fn check_and_close(shop: &Shop, url: &str) {
 async fn steps_that_are_written_for_one_order_work_for_three() {
     let world = World::without_broker().await;
     let shop = Shop::open_small(&world).await;
+
+    // Each of these would give a wrong result if it ran once for all three orders.
     let coupon = "select order_id, id from coupons where order_id in (:orders) limit 1";
     let new_stock = "select order_id, sku, stock + quantity as total from items join skus on skus.id = sku
                      where order_id in (:orders) for update -- as an ORM does";
@@ -61,13 +64,13 @@ async fn steps_that_are_written_for_one_order_work_for_three() {
         shop.set_steps(&steps);
 
         check_and_close(&shop, &shop.url()).await;
-        assert_eq!(shop.texts(query).await, [expected], "{steps}");
+        assert_eq!(shop.query_column(query).await, [expected], "{steps}");
     }
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn values_behave_like_their_columns() {
+async fn parameters_behave_like_the_columns_that_they_come_from() {
     let world = World::without_broker().await;
     let shop = Shop::open_small(&world).await;
     let rows = "select o.id as order_id, v from orders o, sample where o.id in (:orders)";
@@ -92,6 +95,8 @@ async fn values_behave_like_their_columns() {
         ("json", r#"'{"a": "茶"}'"#, "json_extract(:v, '$.a')"),
     ] {
         shop.reopen_orders().await;
+
+        // The expression is evaluated twice: here on the column, and by the close on the parameter.
         shop.execute(&format!(
             "drop table if exists sample; create table sample (v {column_type}); insert into sample values ({value});
              insert into ledger (note) select {} from sample",
@@ -103,8 +108,8 @@ async fn values_behave_like_their_columns() {
             &[&format!("insert into ledger (note) values ({expression})")],
         ));
 
-        close(&shop.database(), &[id("9")]).await;
-        let notes = shop.texts("select note from ledger order by id").await;
+        close(&shop.connector(), &[id("9")]).await;
+        let notes = shop.query_column("select note from ledger order by id").await;
         assert_eq!(notes[1], notes[0], "{column_type}");
     }
     world.close().await;
@@ -115,22 +120,24 @@ async fn hidden_and_new_triggers_see_one_order_at_a_time() {
     let world = World::without_broker().await;
     let shop = Shop::open_small(&world).await;
     shop.set_steps(&step(ITEMS, &[RESTOCK]));
-    let running = shop.database();
-    close(&running, &due_orders()).await;
+    let running_connector = shop.connector();
+    close(&running_connector, &due_orders()).await;
+
     shop.execute(&format!(
         "grant update on mall.* to clerk;
          create trigger noted after update on orders for each row insert into ledger (note) {STOCK}"
     ))
     .await;
 
+    // `clerk` cannot see the trigger, which logs the stock before each order's units are restored.
     shop.reopen_orders().await;
     check_and_close(&shop, &shop.clerk_url()).await;
-    assert_eq!(shop.texts(NOTES).await, ["100,102,104"]);
+    assert_eq!(shop.query_column(NOTES).await, ["100,102,104"]);
 
     eventually("a running process notices the trigger", async || {
         shop.reopen_orders().await;
-        close(&running, &due_orders()).await;
-        shop.texts(NOTES).await == ["100,102,104"]
+        close(&running_connector, &due_orders()).await;
+        shop.query_column(NOTES).await == ["100,102,104"]
     })
     .await;
     world.close().await;
@@ -148,20 +155,23 @@ async fn an_unbatched_close_holds_no_row_while_it_waits_for_a_customer() {
     for rows in [ITEMS, locking_rows] {
         shop.reopen_orders().await;
         shop.set_steps(&step(rows, &[&format!("{RESTOCK} -- comment")]));
-        let (connector, orders) = (shop.database_at(&shop.clerk_url()), due_orders());
-        let mut customer = shop.hold("select id from skus where id = 2 for update").await;
+        let connector = shop.connector_at(&shop.clerk_url());
+        let orders = due_orders();
+        let mut customer = shop.lock_rows("select id from skus where id = 2 for update").await;
 
+        // The customer also needs SKU 1, which would deadlock if the waiting close had it locked.
         tokio::join!(close(&connector, &orders), async {
-            shop.until_a_transaction_waits().await;
+            shop.wait_for_lock_waiter().await;
             sqlx::raw_sql("update skus set stock = stock - 50 where id = 1; commit")
                 .execute(&mut customer)
                 .await
                 .unwrap();
         });
 
-        // On a slow machine, the first close has given up its wait.
-        close(&shop.database(), &orders).await;
-        assert_eq!(shop.texts("select stock from skus order by id").await, ["54", "102"]);
+        // On a slow machine, the first close may have timed out.
+        close(&shop.connector(), &orders).await;
+        let query = "select stock from skus order by id";
+        assert_eq!(shop.query_column(query).await, ["54", "102"]);
     }
     world.close().await;
 }
@@ -171,19 +181,19 @@ async fn slow_statements_get_smaller_transactions() {
     let world = World::without_broker().await;
     let shop = Shop::open_small(&world).await;
     shop.set_steps(&step(&ITEMS.replace("id as item", "sleep(0.11)"), &[RESTOCK]));
-    let commits_before = shop.status("Com_commit").await;
+    let commits_before = shop.server_counter("Com_commit").await;
 
     assert_eq!(
-        close(&shop.database(), &due_orders()).await,
+        close(&shop.connector(), &due_orders()).await,
         vec![Outcome::Done(None); 3]
     );
 
     assert_eq!(
-        shop.status("Com_commit").await - commits_before,
+        shop.server_counter("Com_commit").await - commits_before,
         4,
         "one for the load, and one per order"
     );
-    assert_eq!(shop.texts(STOCK).await, ["106"]);
+    assert_eq!(shop.query_column(STOCK).await, ["106"]);
     world.close().await;
 }
 
@@ -196,19 +206,22 @@ async fn orders_of_one_trade_are_settled_although_the_first_changes_their_common
         "{restock}[payment]\nset = 'status = 1'\n{}",
         restock.replace("close.", "payment.")
     ));
+
+    // All orders share one trade, and `waiting` becomes false as soon as the first one restores its stock.
     let trades = "select o.id order_id, 'http' gateway, 'T' trade_no from orders o, orders d where d.id in (:orders)";
     let waiting = format!("status = 0 and ({STOCK}) = 100");
-    shop.edit(&[
+    shop.edit_file(&[
         ("status = 0", &waiting),
         ("[close]", &format!("trades = {trades:?}\n[close]")),
     ]);
 
     assert_eq!(
-        close(&shop.database(), &due_orders()).await,
+        close(&shop.connector(), &due_orders()).await,
         vec![Outcome::Done(None); 3]
     );
-    assert_eq!(shop.texts(STOCK).await, ["106"]);
+    assert_eq!(shop.query_column(STOCK).await, ["106"]);
 
+    // The same holds for recording their payment.
     shop.reopen_orders().await;
     let trade = Trade {
         gateway: "http".into(),
@@ -221,7 +234,7 @@ async fn orders_of_one_trade_are_settled_although_the_first_changes_their_common
         paid_at: None,
         amount_minor: 300,
     };
-    shop.database().record_payment(&payment).await.unwrap();
-    assert_eq!(shop.texts("select status from orders").await, ["1", "1", "1"]);
+    shop.connector().record_payment(&payment).await.unwrap();
+    assert_eq!(shop.query_column("select status from orders").await, ["1", "1", "1"]);
     world.close().await;
 }

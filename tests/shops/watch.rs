@@ -1,134 +1,143 @@
-//! The watch over the tables of a shop, by a user who may only read them.
+//! Watch mode on a shop's tables, with a read-only database user.
 
 use tests::{WatchReport, World, eventually};
 
 use crate::shop::{NOW, Shop};
+use crate::support::mall;
+use crate::support::process::{assert_contains_all, wait_for_rows};
 
-async fn report(shop: &Shop, world: &World, url: &str) -> WatchReport {
-    let mut command = world.command(&["watch"]);
-    command
-        .env("OVERDUE_SHOP_FILE", shop.file())
-        .env("OVERDUE_SHOP_DATABASE_URL", url);
+async fn watch_report(shop: &Shop, world: &World, url: &str) -> WatchReport {
+    let mut command = shop.command(world, &["watch"]);
+    command.env("OVERDUE_SHOP_DATABASE_URL", url);
     WatchReport::of(command).await
 }
 
-/// Adds an order that was created so many minutes ago. Customers have 120.
-pub(crate) async fn add_order(shop: &Shop, id: u32, minutes_ago: f64) {
-    let seconds = minutes_ago * 60.0;
-    shop.execute(&format!(
-        "insert into oms_order (id, member_id, create_time, pay_amount, status)
-         values ({id}, 1, {NOW} - interval {seconds} second, 1, 0);
-         insert into oms_order_item (order_id, product_sku_id, product_quantity) values ({id}, 202, 1);
-         update pms_sku_stock set lock_stock = lock_stock + 1 where id = 202"
-    ))
-    .await;
+async fn wait_for_watched_orders(world: &World, count: i64, condition: &str) {
+    let rows = format!("watched_orders, watch_mode where listed_at is not null and {condition}");
+    wait_for_rows(world, count, &rows).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_user_with_select_suffices_and_the_switch_closes_what_the_job_has_left() {
+async fn a_read_only_user_can_watch_and_the_switch_closes_the_remaining_orders() {
     let world = World::new().await;
     let shop = Shop::open(&world, "mall").await;
     shop.allow_backdating();
     shop.execute("create user reader@'127.0.0.1' identified by 'secret'; grant select on mall.* to reader@'127.0.0.1'")
         .await;
     let reader = shop.url().replace("root", "reader:secret");
+
+    // Three orders that are ten minutes overdue.
     for id in [201, 202, 203] {
-        add_order(&shop, id, 130.0).await;
+        mall::add_order(&shop, id, 130.0).await;
     }
-    let (tables, digests) = (shop.tables().await, world.digests().await);
-    let process = shop.run(
+    let tables = shop.tables().await;
+    let digests = world.table_digests().await;
+
+    let process = shop.start_overdue(
         &world,
         &[("OVERDUE_WATCH", "true"), ("OVERDUE_SHOP_DATABASE_URL", &reader)],
     );
-    let has_recorded = async |count, condition: &str| {
-        let query =
-            format!("select count(*) from watched_orders, watch_mode where listed_at is not null and {condition}");
-        eventually(condition, async || world.number(&query).await == count).await;
-    };
-    has_recorded(3, "decision = 'close'").await;
+    wait_for_watched_orders(&world, 3, "decision = 'close'").await;
 
-    let found = report(&shop, &world, &reader).await;
-    assert!(found.has("would_close", &["201", "202", "203"]), "{found:#?}");
-    let counts = ["seen", "in_shop", "close_at_once", "held"].map(|name| &found.0["pending"][name]);
-    assert_eq!(counts, [6, 6, 3, 2]);
-    assert!(
-        found.obstacles().contains("grant select, update on `mall`.`oms_order`"),
-        "{}",
-        found.obstacles()
-    );
-    assert_eq!(found.0["stock"], "failed");
-    let found = report(&shop, &world, &shop.url()).await;
-    assert!(
-        found.0["stock"].to_string().contains(r#""column":"lock_stock""#),
-        "{found:#?}"
-    );
-    assert_eq!(found.obstacles(), "");
-    assert_eq!((shop.tables().await, world.digests().await), (tables, digests));
+    assert_initial_report(&world, &shop, &reader).await;
+    assert_eq!(shop.tables().await, tables, "the shop's tables are unchanged");
+    assert_eq!(world.table_digests().await, digests, "Overdue's tables are unchanged");
+    assert_report_follows_the_shop(&world, &shop, &reader).await;
 
-    shop.execute("update oms_order set status = 4 where id = 201").await;
-    shop.execute(&format!(
-        "update oms_order set status = 1, payment_time = {NOW} where id = 202"
-    ))
-    .await;
-    // Half a minute passes, after which orders of this age are read again.
-    world
-        .execute("update watched_orders set next_read_at = now() where decision is not null")
-        .await;
-    add_order(&shop, 204, 119.9).await;
-    has_recorded(2, "status <> 'pending'").await;
-    has_recorded(4, "decision = 'close'").await;
-    let found = report(&shop, &world, &reader).await;
-    assert!(
-        found.has("also_closed", &["201"]) && found.has("paid_afterwards", &["202"]),
-        "{found:#?}"
-    );
     process.stop().await;
-    let found = report(&shop, &world, &reader).await;
-    assert!(found.obstacles().contains("no process sweeps"), "{}", found.obstacles());
+    let report = watch_report(&shop, &world, &reader).await;
+    assert_contains_all(&report.blockers(), &["no process sweeps"]);
 
-    add_order(&shop, 205, 119.9).await;
-    let process = shop.run(&world, &[("OVERDUE_SWEEP_GRACE", "1day")]);
+    assert_switch_closes_recent_orders(&world, &shop).await;
+    world.close().await;
+}
+
+async fn assert_initial_report(world: &World, shop: &Shop, reader_url: &str) {
+    let report = watch_report(shop, world, reader_url).await;
+    assert!(report.has("would_close", &["201", "202", "203"]), "{report:#?}");
+
+    // Three sample orders are pending too, of which two are long overdue.
+    let pending = &report.0["pending"];
+    assert_eq!(pending["seen"], 6);
+    assert_eq!(pending["in_shop"], 6);
+    assert_eq!(pending["close_at_once"], 3);
+    assert_eq!(pending["held"], 2);
+
+    // Previewing the stock changes needs write privileges.
+    assert_contains_all(&report.blockers(), &["grant select, update on `mall`.`oms_order`"]);
+    assert_eq!(report.0["stock"], "failed");
+
+    let root_report = watch_report(shop, world, &shop.url()).await;
+    assert_contains_all(&root_report.0["stock"].to_string(), &[r#""column":"lock_stock""#]);
+    assert_eq!(root_report.blockers(), "");
+}
+
+async fn assert_report_follows_the_shop(world: &World, shop: &Shop, reader_url: &str) {
+    // The shop closes order 201, and records a payment for order 202.
+    shop.execute("update oms_order set status = 4 where id = 201").await;
+    let update = format!("update oms_order set status = 1, payment_time = {NOW} where id = 202");
+    shop.execute(&update).await;
+
+    // Skips the half minute after which orders of this age are read again.
+    let update = "update watched_orders set next_read_at = now() where decision is not null";
+    world.execute(update).await;
+    mall::add_order(shop, 204, 119.9).await;
+    wait_for_watched_orders(world, 2, "status <> 'pending'").await;
+    wait_for_watched_orders(world, 4, "decision = 'close'").await;
+
+    let report = watch_report(shop, world, reader_url).await;
+    assert!(report.has("also_closed", &["201"]), "{report:#?}");
+    assert!(report.has("paid_afterwards", &["202"]), "{report:#?}");
+}
+
+async fn assert_switch_closes_recent_orders(world: &World, shop: &Shop) {
+    mall::add_order(shop, 205, 119.9).await;
+    let process = shop.start_overdue(world, &[("OVERDUE_SWEEP_GRACE", "1day")]);
     process
-        .says("2 orders were due in the last hour and close at once; 2 are older")
+        .wait_for_log("2 orders were due in the last hour and close at once; 2 are older")
         .await;
-    let waiting = async || {
-        shop.texts("select id from oms_order where status = 0 order by id")
+
+    let pending_ids = async || {
+        shop.query_column("select id from oms_order where status = 0 order by id")
             .await
     };
     eventually("the orders of the last hour close", async || {
-        waiting().await == ["101", "102", "104"]
+        pending_ids().await == ["101", "102", "104"]
     })
     .await;
-    process.says("and stay pending").await;
-    let output = world.overdue(&["order", "close-old"]).await;
+
+    // The long-overdue orders are on hold until an operator decides.
+    process.wait_for_log("and stay pending").await;
+    let output = world.run_cli(&["order", "close-old"]).await;
     assert!(
         String::from_utf8_lossy(&output.stdout).contains("close 2 orders"),
         "{output:?}"
     );
-    eventually("the old orders close", async || waiting().await == ["102"]).await;
+    eventually("the old orders close", async || pending_ids().await == ["102"]).await;
     process.stop().await;
-    world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_report_agrees_with_a_shop_whose_cron_job_closes_the_orders() {
-    let world = World::bare(&[]).await;
+    let world = World::without_topology(&[]).await;
+
     let output = world
         .command(&["demo", "--watch", "--orders", "120", "--skus", "7"])
         .output()
         .await
         .unwrap();
-    let (text, errors) = (
-        String::from_utf8_lossy(&output.stdout),
-        String::from_utf8_lossy(&output.stderr),
-    );
+
+    let text = String::from_utf8_lossy(&output.stdout);
+    let errors = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(0), "{text}{errors}");
     assert!(text.contains("Alipay's trades: exact; 120 orders"), "{text}");
-    for fate in [
+
+    // Both groups are listed, and neither is empty.
+    for group in [
         "that your job never closed",
         "that your job closed although the customer had paid",
     ] {
-        assert!(text.contains(fate) && !text.contains(&format!(" 0 {fate}")), "{text}");
+        assert!(text.contains(group) && !text.contains(&format!(" 0 {group}")), "{text}");
     }
     world.close().await;
 }

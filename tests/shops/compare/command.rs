@@ -1,4 +1,4 @@
-//! Output and exit codes of the command.
+//! Output and exit codes of `overdue shop compare`.
 
 use std::process::Stdio;
 
@@ -6,12 +6,12 @@ use serde_json::{Value, json};
 use tests::World;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 
-use super::{OWN_CLOSE, commit, small_shop};
+use super::{OWN_CLOSE, commit, open_small_shop};
 use crate::shop::Shop;
 
-/// Runs the command, and the shop's statements after the first line of progress. Returns exit code and output.
-async fn run(world: &World, shop: &Shop, options: &[&str], statements: &str) -> (Option<i32>, String) {
-    let mut command = shop.command(world, &["shop", "compare", &shop.file(), "--grace", "1s"]);
+/// Runs the command, and commits `statements` once it waits for the shop. Returns the exit code and output.
+async fn run_compare(world: &World, shop: &Shop, options: &[&str], statements: &str) -> (Option<i32>, String) {
+    let mut command = shop.command(world, &["shop", "compare", &shop.file_path(), "--grace", "1s"]);
     let mut child = command
         .args(options)
         .stdout(Stdio::piped())
@@ -20,13 +20,12 @@ async fn run(world: &World, shop: &Shop, options: &[&str], statements: &str) -> 
         .unwrap();
 
     let mut progress = BufReader::new(child.stderr.take().unwrap()).lines();
-    while !progress
-        .next_line()
-        .await
-        .unwrap()
-        .expect("progress")
-        .starts_with("waiting for")
-    {}
+    loop {
+        let line = progress.next_line().await.unwrap().expect("a progress line");
+        if line.starts_with("waiting for") {
+            break;
+        }
+    }
     commit(shop, statements).await;
 
     let output = child.wait_with_output().await.unwrap();
@@ -36,33 +35,29 @@ async fn run(world: &World, shop: &Shop, options: &[&str], statements: &str) -> 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_newest_order_is_compared_by_default() {
     let world = World::without_broker().await;
-    let shop = small_shop(&world).await;
+    let shop = open_small_shop(&world).await;
     shop.execute("update orders set created = now() where id = 9").await;
 
-    let (code, text) = run(&world, &shop, &[], OWN_CLOSE).await;
+    let (code, text) = run_compare(&world, &shop, &[], OWN_CLOSE).await;
+
     assert_eq!(code, Some(0), "{text}");
-    assert!(
-        text.starts_with("Orders: 9\n") && text.contains("100 -> 102") && text.contains("Not verified:"),
-        "{text}"
-    );
+    assert!(text.starts_with("Orders: 9\n"), "{text}");
+    assert!(text.contains("100 -> 102"), "{text}");
+    assert!(text.contains("Not verified:"), "{text}");
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_difference_exits_with_1_and_is_listed_in_json() {
     let world = World::without_broker().await;
-    let shop = small_shop(&world).await;
+    let shop = open_small_shop(&world).await;
 
-    let (code, text) = run(
-        &world,
-        &shop,
-        &["9", "--json"],
-        &OWN_CLOSE.replace("status = 2", "status = 6"),
-    )
-    .await;
+    let close_with_other_status = OWN_CLOSE.replace("status = 2", "status = 6");
+    let (code, text) = run_compare(&world, &shop, &["9", "--json"], &close_with_other_status).await;
     let report: Value = serde_json::from_str(&text).unwrap();
 
-    assert_eq!((code, &report["result"]), (Some(1), &json!("different")));
+    assert_eq!(code, Some(1));
+    assert_eq!(report["result"], "different");
     assert_eq!(
         report["only_shop"][0]["columns"],
         json!([{ "column": "status", "before": "0", "after": "6" }])
@@ -74,13 +69,14 @@ async fn a_difference_exits_with_1_and_is_listed_in_json() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_time_limit_exits_with_5_and_names_the_waiting_orders() {
     let world = World::without_broker().await;
-    let shop = small_shop(&world).await;
+    let shop = open_small_shop(&world).await;
 
     let output = shop
-        .command(&world, &["shop", "compare", &shop.file(), "--timeout", "1ms"])
+        .command(&world, &["shop", "compare", &shop.file_path(), "--timeout", "1ms"])
         .output()
         .await
         .unwrap();
+
     assert_eq!(output.status.code(), Some(5));
     assert!(
         String::from_utf8_lossy(&output.stdout).contains("at the time limit: 9, 10, 11"),

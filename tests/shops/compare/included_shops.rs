@@ -7,12 +7,13 @@ use shop_file::{ShopFile, Statement, Syntax};
 use tests::{World, read, shop_tables};
 
 use super::{commit, compare_with};
-use crate::shop::{NOW, Shop, database, id};
+use crate::shop::{NOW, Shop, mysql_connector};
+use crate::support::orders::id;
 
 /// Columns that the files set and the real shops do not.
 const NOT_SET_BY_SHOPS: [&str; 2] = ["modify_time", "close_type"];
 
-/// Turns the expected changes of the sample orders into statements, so that the shop's close owes nothing to the file.
+/// Builds the shop's own close from an `.expected` file, so that it is independent of the shop file under test.
 fn own_close(expected: &str) -> String {
     let mut rows: BTreeMap<_, Vec<String>> = BTreeMap::new();
 
@@ -25,6 +26,7 @@ fn own_close(expected: &str) -> String {
         } else {
             format!("'{value}'")
         };
+
         if column != "id" && !NOT_SET_BY_SHOPS.contains(&column) {
             rows.entry((table, key))
                 .or_default()
@@ -33,16 +35,25 @@ fn own_close(expected: &str) -> String {
     }
 
     // The reverse order makes the shop insert its rows in another sequence than the file.
-    let statements = rows.into_iter().rev().map(|((table, key), values)| {
-        let key_column = table
-            .strip_prefix("tz_")
-            .map_or("id".to_owned(), |name| format!("{name}_id"));
-        match key.starts_with('+') {
-            true => format!("insert into {table} set {}", values.join(", ")),
-            false => format!("update {table} set {} where {key_column} = {key}", values.join(", ")),
-        }
-    });
-    statements.collect::<Vec<_>>().join("; ")
+    let mut statements = Vec::new();
+    for ((table, key), assignments) in rows.into_iter().rev() {
+        let assignments = assignments.join(", ");
+        let is_new_row = key.starts_with('+');
+        statements.push(if is_new_row {
+            format!("insert into {table} set {assignments}")
+        } else {
+            format!("update {table} set {assignments} where {} = {key}", key_column(table))
+        });
+    }
+    statements.join("; ")
+}
+
+/// Returns the primary key: `sku_id` for mall4j's `tz_sku` and so on, and `id` in the other shops.
+fn key_column(table: &str) -> String {
+    match table.strip_prefix("tz_") {
+        Some(name) => format!("{name}_id"),
+        None => "id".to_owned(),
+    }
 }
 
 /// Returns each wrong variant of a file, with the table that it gets wrong.
@@ -58,10 +69,11 @@ fn wrong_files(file: &ShopFile) -> Vec<(ShopFile, String)> {
             dropped.close.steps[step_index].changes.remove(index);
             variants.push((dropped, table.clone()));
 
-            for (sign, opposite) in [("+ :", "- :"), ("- :", "+ :")]
-                .into_iter()
-                .filter(|(sign, _)| text.contains(sign))
-            {
+            for (sign, opposite) in [("+ :", "- :"), ("- :", "+ :")] {
+                if !text.contains(sign) {
+                    continue;
+                }
+
                 let mut inverted = file.clone();
                 inverted.close.steps[step_index].changes[index].statement =
                     Statement::parse(&text.replace(sign, opposite), *line, Syntax::MySql).unwrap();
@@ -86,13 +98,14 @@ async fn compare_on_fresh_tables(shop: &Shop, file: ShopFile) -> CloseComparison
         .filter_map(|line| line.strip_prefix("close ")?.split(' ').next())
         .map(id)
         .collect();
-    compare_with(&*database(file, &shop.url()), &due, async |_| {
+
+    compare_with(&*mysql_connector(file, &shop.url()), &due, async |_| {
         commit(shop, &own_close(&expected)).await
     })
     .await
 }
 
-async fn assert_only_the_right_file_passes(name: &'static str, variants: usize) {
+async fn assert_only_the_right_file_passes(name: &'static str, wrong_file_count: usize) {
     let world = World::without_broker().await;
     let shop = Shop::open(&world, name).await;
     let file = ShopFile::parse(name, &read(&format!("examples/shops/{name}.toml"))).unwrap();
@@ -101,7 +114,7 @@ async fn assert_only_the_right_file_passes(name: &'static str, variants: usize) 
     assert_eq!(right.result, Agreement::Same, "{right:#?}");
 
     let wrong = wrong_files(&file);
-    assert_eq!(wrong.len(), variants);
+    assert_eq!(wrong.len(), wrong_file_count);
     for (file, table) in wrong {
         let comparison = compare_on_fresh_tables(&shop, file).await;
         assert_eq!(comparison.result, Agreement::Different, "{table}: {comparison:#?}");

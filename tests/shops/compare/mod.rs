@@ -1,4 +1,5 @@
-//! `overdue shop compare`. The tests play the shop's timeout with SQL of their own, once the comparison waits.
+//! `overdue shop compare` waits for the shop to close an order, and compares the changes with those of the shop file.
+//! These tests simulate the shop's close with SQL.
 
 mod command;
 mod included_shops;
@@ -12,21 +13,26 @@ use order::OrderId;
 use tests::World;
 use tokio::sync::Notify;
 
-use crate::shop::{Shop, id};
+use crate::shop::Shop;
 use crate::small_shop::{ITEMS, RESTOCK, step};
+use crate::support::orders::id;
 
 /// The small shop's own close of order 9.
 const OWN_CLOSE: &str = "update skus set stock = stock + 2 where id = 1; update orders set status = 2 where id = 9";
 
 /// Opens the small shop with a file that matches `OWN_CLOSE`.
-async fn small_shop(world: &World) -> Shop {
+async fn open_small_shop(world: &World) -> Shop {
     let shop = Shop::open_small(world).await;
     shop.set_steps(&step(ITEMS, &[RESTOCK]));
     shop
 }
 
 /// Runs a comparison, and `own_close` as soon as it waits. `own_close` receives a signal for each further poll.
-async fn compare_with(file: &dyn Connector, ids: &[OrderId], own_close: impl AsyncFnOnce(&Notify)) -> CloseComparison {
+async fn compare_with(
+    connector: &dyn Connector,
+    ids: &[OrderId],
+    own_close: impl AsyncFnOnce(&Notify),
+) -> CloseComparison {
     let polled = Notify::new();
     let on_wait = |_: &[OrderId], _| polled.notify_one();
     let request = CompareRequest {
@@ -36,20 +42,21 @@ async fn compare_with(file: &dyn Connector, ids: &[OrderId], own_close: impl Asy
         on_wait: &on_wait,
     };
 
+    // This future never completes, so `select!` always returns the comparison.
     let shop = async {
         polled.notified().await;
         own_close(&polled).await;
         std::future::pending().await
     };
     tokio::select! {
-        comparison = file.compare(request) => comparison.unwrap(),
+        comparison = connector.compare(request) => comparison.unwrap(),
         never = shop => never,
     }
 }
 
 /// Compares order 9 of the small shop, which closes it with these statements in one transaction.
 async fn compare(shop: &Shop, statements: &str) -> CloseComparison {
-    compare_with(&*shop.database(), &[id("9")], async |_| commit(shop, statements).await).await
+    compare_with(&*shop.connector(), &[id("9")], async |_| commit(shop, statements).await).await
 }
 
 async fn commit(shop: &Shop, statements: &str) {
@@ -57,15 +64,17 @@ async fn commit(shop: &Shop, statements: &str) {
 }
 
 /// Returns a line such as `skus.stock 100 -> 102` per changed column.
-fn lines(rows: &[RowChange]) -> Vec<String> {
-    let columns = rows
-        .iter()
-        .flat_map(|row| row.columns.iter().map(move |change| (row, change)));
-    columns
-        .map(|(row, change)| format!("{}.{} {}", row.table, change.column, row.describe(change)))
-        .collect()
+fn describe_changes(rows: &[RowChange]) -> Vec<String> {
+    let mut lines = Vec::new();
+    for row in rows {
+        for change in &row.columns {
+            lines.push(format!("{}.{} {}", row.table, change.column, row.describe(change)));
+        }
+    }
+    lines
 }
 
+/// Returns the findings that the comparison could not verify, one per line.
 fn not_verified(comparison: &CloseComparison) -> String {
     comparison
         .evidence
