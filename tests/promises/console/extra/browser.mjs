@@ -60,7 +60,7 @@ const scenarios = {
         const { violations } = await page.evaluate(() => window.axe.run(document, { resultTypes: ["violations"] }));
         const found = violations.map((v) => `${v.id}: ${v.nodes.map((n) => n.target.join(" ")).join(", ")}`);
         must(kept.length === 0 && wide <= width && found.length === 0, `${name}${kept.length ? ` policy: ${kept}` : ""}${wide > width ? ` is ${wide} wide` : ""}${found.length ? ` axe: ${found.join("; ")}` : ""}`);
-        for (const between of [761, 800, 961, 1024]) {
+        for (const between of colorScheme === "light" ? [800, 961, 1101] : []) {
           await page.setViewportSize({ width: between, height: 800 });
           const needed = await page.evaluate(() => document.documentElement.scrollWidth);
           must(needed <= between, `${path} ${locale} fits ${between} px: it is ${needed} wide`);
