@@ -172,7 +172,7 @@ mod tests {
     /// Returns the status of a request that arms a timer.
     async fn status(subject: &str, content_type: &str, body: &'static str) -> u16 {
         let router = Router::new()
-            .route("/{content_type}/{subject}", put(async |_: PathTimer| ()))
+            .route("/{kind}/{subject}", put(async |_: PathTimer| ()))
             .layer(from_fn(require_json));
         let request = Request::put(format!("/sms/{subject}"))
             .header(CONTENT_TYPE, content_type)

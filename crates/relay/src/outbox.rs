@@ -301,15 +301,6 @@ impl Outbox {
         self.write_trail(connection, &results.trail).await
     }
 
-    /// Logs the lanes that rejected a timeout, at most every ten seconds per lane.
-    fn log_rejected_timeouts(&self, results: &PublicationResults) {
-        for (key, error) in &results.rejected_keys {
-            if let Some(more) = self.warnings.lets_through(key) {
-                tracing::warn!(%error, key, more, "a message was not accepted; its rows stay in the outbox");
-            }
-        }
-    }
-
     /// Adds the entries to the trail. The trail is only informational, so its errors do not stop the relay.
     async fn write_trail(&self, connection: &mut PgConnection, entries: &[TrailEntry]) -> Result<(), StatementError> {
         let step = if self.kind == RowKind::Timeouts {

@@ -15,4 +15,4 @@ select oid::regclass::text as table_name,
 from tables
 where not has_index and relkind in ('r', 'p')
   and exists (select from tables root where root.is_root and not root.has_index and pg_has_role(root.relowner, 'usage'))
-order by is_root, oid
+order by is_root, table_name

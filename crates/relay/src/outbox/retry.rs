@@ -84,6 +84,15 @@ impl Outbox {
             .await
     }
 
+    /// Logs the lanes that rejected a timeout, at most every ten seconds per lane.
+    pub(super) fn log_rejected_timeouts(&self, results: &PublicationResults) {
+        for (key, error) in &results.rejected_keys {
+            if let Some(more) = self.warnings.lets_through(key) {
+                tracing::warn!(%error, key, more, "a message was not accepted; its rows stay in the outbox");
+            }
+        }
+    }
+
     /// Records the result of each event type in the schedule. A type succeeds only if none of its events was rejected.
     pub(super) fn update_retry_schedule(&self, results: &PublicationResults) {
         let now = Instant::now();
