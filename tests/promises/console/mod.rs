@@ -1,8 +1,9 @@
 //! The console, over HTTP and in a browser.
 
+mod access;
 mod actions;
 mod below_a_path;
-mod curves;
+mod charts;
 mod extra;
 mod order_list;
 mod order_page;

@@ -1,4 +1,4 @@
-//! What the pages tell.
+//! Content, escaping and security headers of the console's pages, also during outages.
 
 use std::time::Duration;
 
@@ -9,48 +9,43 @@ use tests::{EndpointFile, Proxy, Receiver, Reply, SHOP_KEY, World, endpoint, eve
 use url::Url;
 
 use super::order_page::titles;
-use super::stage::{ACTS, Stage, park, redirect};
+use super::stage::{OPERATOR, Stage, between, park_messages, redirect_path, status_of};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_story_of_an_order_has_its_late_payment_and_its_refund_and_who_did_what() {
-    let (world, simulator) = (World::with_timeouts(&["2s"]).await, simulator().await);
+async fn order_history_shows_operator_close_late_payment_and_refund() {
+    let world = World::with_timeouts(&["2s"]).await;
+    let simulator = simulator().await;
     world.add_stock("tea", 5).await;
     let environment = tests::wechat_environment(&simulator);
     let environment: Vec<(&str, &str)> = environment
         .iter()
         .map(|(name, value)| (*name, value.as_str()))
         .collect();
-    let stage = Stage::with(&world, &["run"], &environment).await;
+    let console = Stage::with(&world, &["run"], &environment).await;
+
     let order = world.order_at_gateway(&simulator, &[]).await;
     let path = format!("/console/orders/{}", order.id);
-    stage
-        .done(
-            "order-close",
-            &[("order", order.id.as_str()), ("why", "asked by phone")],
-        )
-        .await;
+    let form = [("order", order.id.as_str()), ("why", "asked by phone")];
+    console.done("order-close", &form).await;
     world.wait_for_status(&order.id, "closed").await;
-    // What the gateway has said is on record before anything comes after it.
-    stage.shows(&path, "gateway queried").await;
-    // The customer pays all the same.
+    // Wait until the gateway query is recorded, so that it precedes the next steps.
+    console.wait_for_text(&path, "gateway queried").await;
+
+    // The customer pays although the order is closed.
     simulator.ledger().pay_closed(order.id.as_str());
     let (headers, body) = simulator.notification(order.id.as_str());
-    let notify = stage
+    let notify = console
         .client
-        .post(format!("{}/payments/wechat/notify", stage.base))
+        .post(format!("{}/payments/wechat/notify", console.base))
         .headers(headers)
         .body(body);
     eventually("the notification is accepted", async || {
         notify.try_clone().unwrap().send().await.unwrap().status().is_success()
     })
     .await;
-    eventually("the money is back", async || {
-        world
-            .query_i64("select count(*) from refunds where state = 'succeeded'")
-            .await
-            == 1
-    })
-    .await;
+    let refunded = "select count(*) from refunds where state = 'succeeded'";
+    eventually("the refund succeeds", async || world.query_i64(refunded).await == 1).await;
+
     for step in [
         "order created",
         "gateway queried",
@@ -66,9 +61,10 @@ async fn the_story_of_an_order_has_its_late_payment_and_its_refund_and_who_did_w
         "payment.refunded",
         "None: the order has ended.",
     ] {
-        stage.shows(&path, step).await;
+        console.wait_for_text(&path, step).await;
     }
-    let history = titles(&stage.page(&path).await, "story");
+
+    let history = titles(&console.page(&path).await, "story");
     let steps = [
         "order created",
         "gateway queried",
@@ -76,17 +72,19 @@ async fn the_story_of_an_order_has_its_late_payment_and_its_refund_and_who_did_w
         "payment notification",
         "late payment: refund recorded",
     ];
-    let places = steps.map(|step| history.iter().position(|title| title == step).expect(step));
-    assert!(places.is_sorted(), "{history:?}");
-    stage.end().await;
+    let positions = steps.map(|step| history.iter().position(|title| title == step).expect(step));
+    assert!(positions.is_sorted(), "{history:?}");
+
+    console.end().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whatever_an_id_has_in_it_has_a_page() {
+async fn order_ids_with_special_characters_have_a_page() {
     let world = World::new().await;
     world.add_stock("tea", 50).await;
-    let stage = Stage::new(&world).await;
+    let console = Stage::start(&world).await;
+
     for id in [".", "..", "a.b", "a:b", "close", "list", "-", "~x"] {
         let Ok(order) = OrderId::new(id) else { continue };
         let new = NewOrder {
@@ -94,20 +92,20 @@ async fn whatever_an_id_has_in_it_has_a_page() {
             ..world.new_order(&[("tea", 1)], Duration::from_secs(3600))
         };
         world.create(&new).await.unwrap();
-        // As a browser goes: a segment of dots leads up.
-        let found = stage
+
+        // Follow the redirect as a browser does, which resolves `.` and `..` in a path.
+        let response = console
             .get(&format!("/console/orders?id={}", id.replace(':', "%3A")))
             .send()
             .await
             .unwrap();
-        let page = stage.page(&redirect(&found)).await;
-        assert!(
-            page.contains("order created") && page.contains(&format!("Order {id}")),
-            "{id}: {page}"
-        );
+        let page = console.page(&redirect_path(&response)).await;
+        assert!(page.contains("order created"), "{id}: {page}");
+        assert!(page.contains(&format!("Order {id}")), "{id}: {page}");
     }
-    // What can be no ID is told of, whatever is in it.
-    for odd in [
+
+    // Unknown and malformed IDs cause no server error and are escaped.
+    for encoded_id in [
         "SO%2F2024%2F001",
         "%23x",
         "%3Cscript%3E",
@@ -115,30 +113,35 @@ async fn whatever_an_id_has_in_it_has_a_page() {
         "a%00b",
         "%FF",
     ] {
-        let response = stage.get(&format!("/console/orders/{odd}")).send().await.unwrap();
-        let (status, page) = (response.status(), response.text().await.unwrap());
+        let response = console
+            .get(&format!("/console/orders/{encoded_id}"))
+            .send()
+            .await
+            .unwrap();
+        let status = response.status();
+        let page = response.text().await.unwrap();
         assert!(
             status.as_u16() < 500 && !page.contains("<script>x") && !page.contains("<script></"),
-            "{odd}: {status}"
+            "{encoded_id}: {status}"
         );
     }
-    let page = stage.page("/console/orders?id=SO%2F2024%2F001").await;
+
+    let page = console.page("/console/orders?id=SO%2F2024%2F001").await;
     assert!(page.contains("No order ID begins with SO/2024/001"), "{page}");
-    assert!(stage.page("/console/orders?id=a").await.contains("Search results"));
-    stage.end().await;
+    assert!(console.page("/console/orders?id=a").await.contains("Search results"));
+
+    console.end().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_picture_on_the_first_page_links_each_part_to_its_page_without_a_script() {
+async fn overview_diagram_links_each_part_to_its_page() {
     let world = World::new().await;
-    let stage = Stage::new(&world).await;
-    let page = stage.page("/console").await;
-    let picture = page
-        .split("<svg")
-        .nth(1)
-        .and_then(|rest| rest.split("</svg>").next())
-        .expect("a picture");
+    let console = Stage::start(&world).await;
+
+    let page = console.page("/console").await;
+    let diagram = between(&page, "<svg", "</svg>");
+
     for (part, path) in [
         ("Outbox", "/console/processes"),
         ("Lanes", "/console/lanes"),
@@ -148,61 +151,64 @@ async fn the_picture_on_the_first_page_links_each_part_to_its_page_without_a_scr
         ("Parked", "/console/parked"),
     ] {
         let link = format!("<a href=\"{}\"", path.trim_start_matches('/'));
-        let is_linked = picture
+        let is_linked = diagram
             .split("</a>")
             .any(|card| card.contains(&link) && card.contains(&format!(">{part}<")));
-        assert!(is_linked, "{part} does not lead to {path}: {picture}");
-        assert!(stage.get(path).send().await.unwrap().status().is_success(), "{path}");
+        assert!(is_linked, "{part} does not lead to {path}: {diagram}");
+        assert!(status_of(console.get(path)).await.is_success(), "{path}");
     }
-    stage.end().await;
+
+    console.end().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_others_write_is_text_and_nothing_else() {
+async fn untrusted_text_is_escaped() {
     let world = World::new().await;
-    let stage = Stage::new(&world).await;
-    let evil = "<img src=x onerror=alert(1)>\u{202e}\"'";
+    let console = Stage::start(&world).await;
+
+    let payload = "<img src=x onerror=alert(1)>\u{202e}\"'";
     sqlx::query(
         "insert into parked (reason, detail, orders, routing_key, headers, body, fingerprint, first_at, last_at)
          values ($1, $1, array[$1], $1, jsonb_build_object($1, $1), convert_to($1, 'UTF8'), 'x', now(), now())",
     )
-    .bind(evil)
+    .bind(payload)
     .execute(&world.pool)
     .await
     .unwrap();
-    stage
-        .act(ACTS, "endpoint-stop", &[("name", "shop"), ("note", evil)])
+    console
+        .post_action(OPERATOR, "endpoint-stop", &[("name", "shop"), ("note", payload)])
         .await;
-    stage.act(ACTS, "order-look", &[("order", evil)]).await;
-    let message = format!("/console/parked/{}", world.query_i64("select id from parked").await);
+    console.post_action(OPERATOR, "order-look", &[("order", payload)]).await;
+
+    let message_path = format!("/console/parked/{}", world.query_i64("select id from parked").await);
     for path in [
         "/console",
         "/console/parked",
         "/console/parked/list",
-        &message,
+        &message_path,
         "/console/gateways",
         "/console/actions",
     ] {
-        let page = stage.page(path).await;
-        assert!(
-            !page.contains("<img src=x") && !page.contains('\u{202e}'),
-            "{path}: {page}"
-        );
+        let page = console.page(path).await;
+        assert!(!page.contains("<img src=x"), "{path}: {page}");
+        assert!(!page.contains('\u{202e}'), "{path}: {page}");
     }
-    stage.end().await;
+
+    console.end().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_page_has_its_policy_and_is_kept_by_nobody() {
+async fn every_page_has_security_headers_and_is_not_cached() {
     let world = World::new().await;
-    let stage = Stage::new(&world).await;
+    let console = Stage::start(&world).await;
+
     for path in PAGES
         .into_iter()
         .chain(["/console/nowhere", "/console/assets/console.js"])
     {
-        let response = stage.get(path).send().await.unwrap();
+        let response = console.get(path).send().await.unwrap();
         let header = |name: &str| {
             response
                 .headers()
@@ -210,135 +216,141 @@ async fn every_page_has_its_policy_and_is_kept_by_nobody() {
                 .map(|value| value.to_str().unwrap().to_owned())
                 .unwrap_or_default()
         };
+
         let policy = header("content-security-policy");
-        assert!(
-            policy.starts_with("default-src 'none'") && !policy.contains("unsafe"),
-            "{path}: {policy}"
-        );
-        assert_eq!(
-            (header("referrer-policy"), header("x-content-type-options")),
-            ("same-origin".to_owned(), "nosniff".to_owned())
-        );
+        assert!(policy.starts_with("default-src 'none'"), "{path}: {policy}");
+        assert!(!policy.contains("unsafe"), "{path}: {policy}");
+        assert_eq!(header("referrer-policy"), "same-origin");
+        assert_eq!(header("x-content-type-options"), "nosniff");
         assert_eq!(
             header("cache-control").contains("no-store"),
             !path.contains("assets"),
             "{path}"
         );
+
         let page = response.text().await.unwrap();
-        let inline = page.contains("<script>")
+        let has_inline_code = page.contains("<script>")
             || page.contains(" style=")
             || page.contains(" onclick=")
             || page.contains("<style");
-        assert!(path.contains("assets") || !inline, "{path}");
+        assert!(path.contains("assets") || !has_inline_code, "{path}");
     }
-    assert_eq!(stage.get("/console/nowhere").send().await.unwrap().status(), 404);
-    stage.end().await;
+
+    assert_eq!(console.get("/console/nowhere").send().await.unwrap().status(), 404);
+
+    console.end().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn while_the_database_is_away_the_page_says_since_when_and_shows_what_it_knew() {
+async fn database_outage_is_shown_with_its_start_and_the_last_known_state() {
     let mut world = World::new().await;
+
+    // Only the console connects through the proxy.
     let mut url: Url = world.database_url.parse().unwrap();
     let server = format!("{}:{}", url.host_str().unwrap(), url.port().unwrap_or(5432));
     let proxy = Proxy::to(&server).await;
     let direct = world.database_url.clone();
     url.set_port(Some(proxy.port())).unwrap();
     world.database_url = url.to_string();
-    let stage = Stage::with(&world, &["run", "--only", "console,sweep"], &[]).await;
+    let console = Stage::with(&world, &["run", "--only", "console,sweep"], &[]).await;
     world.database_url = direct;
-    park(&world, 2, "k").await;
-    stage.shows("/console", "Parked messages: 2 (not_json)").await;
+
+    park_messages(&world, 2, "k").await;
+    console.wait_for_text("/console", "Parked messages: 2 (not_json)").await;
+
     proxy.cut();
-    stage.shows("/console", "No response from the database").await;
-    let page = stage.page("/console").await;
+    console.wait_for_text("/console", "No response from the database").await;
+    let page = console.page("/console").await;
     assert!(
         page.contains("Parked messages: 2 (not_json)") && page.contains("since <time"),
-        "what it knew: {page}"
+        "the last known state is shown: {page}"
     );
-    assert!(!page.contains("No problems"), "it is not known");
+    assert!(!page.contains("No problems"), "the current state is unknown");
     assert!(
-        !stage.page("/console/orders/A-1").await.contains("None: the order"),
-        "nothing is made up"
+        !console.page("/console/orders/A-1").await.contains("None: the order"),
+        "the order's next step is unknown"
     );
-    let refused = stage.act(ACTS, "doctor-run", &[]).await;
-    assert_eq!(refused.status(), 409, "what cannot be written down is not done");
+
+    let response = console.post_action(OPERATOR, "doctor-run", &[]).await;
+    assert_eq!(response.status(), 409, "an action that cannot be recorded is rejected");
+
     proxy.restore();
-    eventually("it is back", async || {
-        !stage.page("/console").await.contains("No response from the database")
+    eventually("the database is back", async || {
+        !console.page("/console").await.contains("No response from the database")
     })
     .await;
-    stage.end().await;
+
+    console.end().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_endpoint_that_was_given_up_is_shown_and_tried_when_an_operator_says_so() {
+async fn open_circuit_of_an_endpoint_is_shown_and_probed_on_request() {
     let world = World::new().await;
     world.add_stock("tea", 50).await;
     let receiver = Receiver::start().await;
     receiver.respond_with(|_| Reply::status(503));
     let file = EndpointFile::create(&world, &[endpoint("shop", &receiver.url(), "concurrency = 16")]);
-    assert!(
-        world
-            .run_cli(&["topology", "declare", "--webhooks", file.path()])
-            .await
-            .status
-            .success()
-    );
-    let stage = Stage::with(&world, &["run", "--webhooks", file.path()], &[]).await;
+    let output = world.run_cli(&["topology", "declare", "--webhooks", file.path()]).await;
+    assert!(output.status.success());
+    let console = Stage::with(&world, &["run", "--webhooks", file.path()], &[]).await;
+
+    // The failed deliveries of 21 events open the circuit.
     let order = world.create_order("tea", Duration::from_millis(300)).await;
     for _ in 0..20 {
         world.create_order("tea", Duration::from_millis(300)).await;
     }
-    // Another look would be a minute later.
-    stage.shows("/console/gateways", "circuit breaker open").await;
-    stage
-        .shows("/console", "Circuit breaker open for endpoint shop: HTTP 503")
+    console.wait_for_text("/console/gateways", "circuit breaker open").await;
+    console
+        .wait_for_text("/console", "Circuit breaker open for endpoint shop: HTTP 503")
         .await;
+
+    // The endpoint recovers. Without the operator, the next probe would be a minute later.
     receiver.respond_with(|_| Reply::status(204));
-    stage
+    console
         .done("circuit-probe", &[("kind", "endpoint"), ("name", "shop")])
         .await;
-    stage.shows("/console/gateways", "delivering").await;
-    eventually("it is delivered to again", async || receiver.received().len() > 21).await;
+    console.wait_for_text("/console/gateways", "delivering").await;
+    eventually("deliveries resume", async || receiver.received().len() > 21).await;
     let delivered = "select count(*) from order_trail where step = 'delivered'";
-    eventually("deliveries are on record", async || {
-        world.query_i64(delivered).await > 0
-    })
-    .await;
-    stage
-        .shows(&format!("/console/orders/{}", order.id), "webhook failed")
+    eventually("deliveries are recorded", async || world.query_i64(delivered).await > 0).await;
+    console
+        .wait_for_text(&format!("/console/orders/{}", order.id), "webhook failed")
         .await;
-    stage.end().await;
-    // Nobody delivers any more, and nobody's circuit tells of it.
+    console.end().await;
+
+    // Without a process in the webhooks role there is no circuit to show, so the page reports the endpoint's queue.
     world.execute("delete from processes").await;
-    let stage = Stage::with(
+    let console = Stage::with(
         &world,
         &["run", "--only", "relay,worker,sweep,console", "--webhooks", file.path()],
         &[],
     )
     .await;
     world.create_order("tea", Duration::from_millis(300)).await;
-    stage.shows("/console", "overdue.v1.webhook.shop").await;
-    assert!(!stage.page("/console").await.contains("No problems"));
-    stage.end().await;
+    console.wait_for_text("/console", "overdue.v1.webhook.shop").await;
+    assert!(!console.page("/console").await.contains("No problems"));
+
+    console.end().await;
     world.close().await;
 }
 
-/// It may well be in the shop's service.
+/// The order may exist in the shop's service although Overdue has not loaded it.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_order_of_a_service_that_was_not_seen_here_is_not_called_unknown() {
+async fn remote_order_that_was_never_loaded_is_not_reported_as_unknown() {
     let world = World::new().await;
-    let elsewhere = [
+    let environment = [
         ("OVERDUE_SHOP_URL", "http://127.0.0.1:9/shop"),
         ("OVERDUE_SHOP_SECRET", SHOP_KEY.1),
     ];
-    let stage = Stage::with(&world, &["run", "--only", "console"], &elsewhere).await;
+    let console = Stage::with(&world, &["run", "--only", "console"], &environment).await;
+
     for path in ["/console/orders/A-1", "/console/orders?id=A-1"] {
-        let page = stage.page(path).await;
+        let page = console.page(path).await;
         assert!(page.contains("No data about order A-1 yet"), "{page}");
     }
-    stage.end().await;
+
+    console.end().await;
     world.close().await;
 }

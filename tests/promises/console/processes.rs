@@ -1,17 +1,38 @@
-//! Who is at work, and what they say of themselves.
+//! The data that processes record for the console: heartbeats, and the steps in an order's history (the trail).
 
 use std::time::{Duration, Instant};
 
-use database::Purpose;
+use database::{Client, Purpose};
 use sqlx::AssertSqlSafe;
 use store::{CircuitState, CircuitTarget, Heartbeat, Lateness, OrderStep, Processes, StepLog};
-use tests::{Process, World, eventually};
+use tests::{World, eventually};
 use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;
 
-use super::stage::Stage;
+use super::stage::{Stage, status_of};
 
-fn beat(id: &str, late: Vec<u64>, max_ms: u64, rescued: u64) -> Heartbeat {
+const PROCESS_A: &str = "00000000-0000-0000-0000-000000000001";
+const PROCESS_B: &str = "00000000-0000-0000-0000-000000000002";
+
+/// Index of the last bucket in the lateness histogram.
+const LAST_BUCKET: usize = 14;
+
+/// The numbers in a heartbeat. Orders are counted since the start of the process.
+#[derive(Clone, Copy, Default)]
+struct Work {
+    closed_on_time: u64,
+    closed_late: u64,
+    lateness_max_ms: u64,
+    rescued: u64,
+}
+
+/// Returns a worker's heartbeat with two paid orders per closed one.
+fn heartbeat(id: &str, work: Work) -> Heartbeat {
+    let closed = work.closed_on_time + work.closed_late;
+    let mut counts = vec![0; LAST_BUCKET + 1];
+    counts[0] = work.closed_on_time;
+    counts[LAST_BUCKET] = work.closed_late;
+
     Heartbeat {
         id: id.to_owned(),
         host: "a".to_owned(),
@@ -23,115 +44,138 @@ fn beat(id: &str, late: Vec<u64>, max_ms: u64, rescued: u64) -> Heartbeat {
         follows_mode: false,
         sweep_leader: false,
         held_orders: 3,
-        counters: [("closed".to_owned(), late.iter().sum())].into(),
+        counters: [("closed".to_owned(), closed)].into(),
         circuits: Vec::new(),
-        paid: 2 * late.iter().sum::<u64>(),
+        paid: 2 * closed,
         lateness: Lateness {
-            counts: late,
-            max: Duration::from_millis(max_ms),
+            counts,
+            max: Duration::from_millis(work.lateness_max_ms),
         },
         fired: 0,
-        rescued,
+        rescued: work.rescued,
     }
 }
 
+fn one_close() -> Work {
+    Work {
+        closed_on_time: 1,
+        lateness_max_ms: 3,
+        ..Work::default()
+    }
+}
+
+/// Returns the lateness histogram of all processes, and asserts that paid orders were counted in step with it.
+async fn total_lateness(client: &Client) -> Lateness {
+    let minutes = store::totals(client, Duration::from_mins(1), 5).await.unwrap();
+    let mut total = Lateness::default();
+    for minute in &minutes {
+        total.add(&minute.lateness);
+    }
+
+    let paid: u64 = minutes.iter().filter_map(|minute| minute.paid).sum();
+    assert_eq!(paid, 2 * total.count());
+
+    total
+}
+
+async fn stored_heartbeat(processes: &Processes, id: &str) -> Heartbeat {
+    let all = processes.all().await.unwrap();
+    let process = all.into_iter().find(|process| process.heartbeat.id == id);
+    process.unwrap().heartbeat
+}
+
+fn record_step(step_log: &StepLog, step: OrderStep, order_id: &str, detail: &str) {
+    step_log.record(step, Instant::now(), "worker", [order_id].into_iter(), detail);
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_process_says_twice_counts_once() {
+async fn repeated_heartbeats_count_once() {
     let world = World::without_broker().await;
     let client = world.client(2, Purpose::Shop);
     let processes = Processes::new(client.clone());
-    let totals = async || {
-        let (minutes, mut all) = (
-            store::totals(&client, Duration::from_mins(1), 5).await.unwrap(),
-            Lateness::default(),
-        );
-        minutes.iter().for_each(|minute| all.add(&minute.lateness));
-        assert_eq!(
-            minutes.iter().filter_map(|minute| minute.paid).sum::<u64>(),
-            2 * all.count()
-        );
-        all
+
+    // Process A sends each of its counts twice, as it does after a lost response.
+    let first = Work {
+        closed_on_time: 5,
+        lateness_max_ms: 9,
+        ..Work::default()
     };
-    let (one, other) = (
-        "00000000-0000-0000-0000-000000000001",
-        "00000000-0000-0000-0000-000000000002",
+    let second = Work {
+        closed_on_time: 8,
+        closed_late: 1,
+        lateness_max_ms: 8_000_000,
+        rescued: 2,
+    };
+    let idle = Work {
+        lateness_max_ms: 0,
+        ..second
+    };
+    for work in [first, first, second, idle] {
+        processes.record_heartbeat(&heartbeat(PROCESS_A, work)).await.unwrap();
+    }
+    let other_process = heartbeat(PROCESS_B, one_close());
+    processes.record_heartbeat(&other_process).await.unwrap();
+
+    let total = total_lateness(&client).await;
+    assert_eq!(total.counts[0], 8 + 1);
+    assert_eq!(total.counts[LAST_BUCKET], 1);
+    assert_eq!(total.max, Duration::from_millis(8_000_000));
+    let rescued = processes.rescued_by_hour().await.unwrap();
+    assert_eq!(rescued.iter().map(|(_, count)| count).sum::<u64>(), 2);
+
+    // If the row of a running process is deleted, its next heartbeat only sets a new baseline.
+    assert!(processes.remove(PROCESS_A).await.unwrap());
+    for closed_on_time in [9, 10] {
+        let work = Work {
+            closed_on_time,
+            lateness_max_ms: 7,
+            ..second
+        };
+        let mut later = heartbeat(PROCESS_A, work);
+        later.is_first = false;
+        processes.record_heartbeat(&later).await.unwrap();
+    }
+    assert_eq!(total_lateness(&client).await.count(), total.count() + 1);
+
+    assert!(
+        !processes.remove_silent(PROCESS_A).await.unwrap(),
+        "the process is alive"
     );
-    let counts = |first, last| [vec![first], vec![0; 13], vec![last]].concat();
-    processes
-        .record_heartbeat(&beat(one, counts(5, 0), 9, 0))
-        .await
-        .unwrap();
-    // Its answer was lost, so it is said again; then there is more.
-    processes
-        .record_heartbeat(&beat(one, counts(5, 0), 9, 0))
-        .await
-        .unwrap();
-    processes
-        .record_heartbeat(&beat(one, counts(8, 1), 8_000_000, 2))
-        .await
-        .unwrap();
-    processes
-        .record_heartbeat(&beat(one, counts(8, 1), 0, 2))
-        .await
-        .unwrap();
-    processes
-        .record_heartbeat(&beat(other, counts(1, 0), 3, 0))
-        .await
-        .unwrap();
-    let all = totals().await;
-    assert_eq!(
-        (all.counts[0], all.counts[14], all.max),
-        (9, 1, Duration::from_millis(8_000_000))
-    );
-    assert_eq!(
-        processes
-            .rescued_by_hour()
-            .await
-            .unwrap()
-            .iter()
-            .map(|(_, count)| count)
-            .sum::<u64>(),
-        2
-    );
-    // A row that is gone is no reason to count all of it anew.
-    assert!(processes.remove(one).await.unwrap());
-    processes
-        .record_heartbeat(&Heartbeat {
-            is_first: false,
-            ..beat(one, counts(9, 1), 7, 2)
-        })
-        .await
-        .unwrap();
-    processes
-        .record_heartbeat(&Heartbeat {
-            is_first: false,
-            ..beat(one, counts(10, 1), 7, 2)
-        })
-        .await
-        .unwrap();
-    assert_eq!(totals().await.count(), all.count() + 1);
-    assert!(!processes.remove_silent(one).await.unwrap(), "it is at work");
-    let known = processes.all().await.unwrap();
-    let said = &known
-        .iter()
-        .find(|process| process.heartbeat.id == one)
-        .unwrap()
-        .heartbeat;
-    assert_eq!((known.len(), said.held_orders, said.counters["closed"]), (2, 3, 11));
-    // What an operator wants tried, everybody is told.
+    assert_eq!(processes.all().await.unwrap().len(), 2);
+    let stored = stored_heartbeat(&processes, PROCESS_A).await;
+    assert_eq!(stored.held_orders, 3);
+    assert_eq!(stored.counters["closed"], 10 + 1);
+
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn heartbeat_returns_the_probes_that_an_operator_has_requested() {
+    let world = World::without_broker().await;
+    let processes = Processes::new(world.client(2, Purpose::Shop));
+    let heartbeat = heartbeat(PROCESS_A, one_close());
+    processes.record_heartbeat(&heartbeat).await.unwrap();
+
     processes
         .request_probe(CircuitTarget::Gateway, "wechat", "alice")
         .await
         .unwrap();
-    let told = processes
-        .record_heartbeat(&beat(other, counts(1, 0), 0, 0))
-        .await
-        .unwrap();
-    assert_eq!(
-        (told.len(), told[0].target, told[0].name.as_str()),
-        (1, CircuitTarget::Gateway, "wechat")
-    );
-    // Whatever a gateway says of its fault, the process can say that it is at work.
+    let probes = processes.record_heartbeat(&heartbeat).await.unwrap();
+
+    assert_eq!(probes.len(), 1);
+    assert_eq!(probes[0].target, CircuitTarget::Gateway);
+    assert_eq!(probes[0].name, "wechat");
+
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nul_byte_in_a_gateway_error_does_not_break_the_heartbeat() {
+    let world = World::without_broker().await;
+    let processes = Processes::new(world.client(2, Purpose::Shop));
+    let mut heartbeat = heartbeat(PROCESS_A, one_close());
+    processes.record_heartbeat(&heartbeat).await.unwrap();
+
     let circuit = CircuitState {
         failures: 0,
         answered_at: None,
@@ -144,205 +188,195 @@ async fn what_a_process_says_twice_counts_once() {
         fault_at: None,
         in_flight: 0,
     };
-    processes
-        .record_heartbeat(&Heartbeat {
-            circuits: vec![circuit],
-            ..beat(other, counts(1, 0), 0, 0)
-        })
-        .await
-        .unwrap();
-    let known = processes.all().await.unwrap();
-    let said = &known
-        .iter()
-        .find(|process| process.heartbeat.id == other)
-        .unwrap()
-        .heartbeat;
-    assert_eq!(said.circuits[0].fault.as_deref(), Some("ab \\u0000"));
-    world
-        .execute("update processes set seen_at = now() - interval '2 hours' where id::text like '%1'")
-        .await;
-    world
-        .execute("update process_minutes set minute = minute - interval '2 days'")
-        .await;
-    processes.tidy().await.unwrap();
-    assert_eq!(
-        (
-            processes.all().await.unwrap().len(),
-            world.query_i64("select count(*) from process_minutes").await
-        ),
-        (1, 0)
-    );
+    heartbeat.circuits.push(circuit);
+    processes.record_heartbeat(&heartbeat).await.unwrap();
+
+    let stored = stored_heartbeat(&processes, PROCESS_A).await;
+    assert_eq!(stored.circuits[0].fault.as_deref(), Some("ab \\u0000"));
+
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_process_that_stops_says_so_and_one_that_dies_is_missed() {
+async fn cleanup_deletes_dead_processes_and_old_minutes() {
+    let world = World::without_broker().await;
+    let processes = Processes::new(world.client(2, Purpose::Shop));
+    for id in [PROCESS_A, PROCESS_B] {
+        processes.record_heartbeat(&heartbeat(id, one_close())).await.unwrap();
+    }
+    let backdate = format!(
+        "update processes set seen_at = now() - interval '2 hours' where id = '{PROCESS_A}';
+         update process_minutes set minute = minute - interval '2 days'"
+    );
+    world.execute(&backdate).await;
+
+    processes.tidy().await.unwrap();
+
+    assert_eq!(processes.all().await.unwrap().len(), 1);
+    assert_eq!(world.query_i64("select count(*) from process_minutes").await, 0);
+
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn stopped_process_deregisters_and_killed_process_is_reported() {
     let world = World::new().await;
     world.add_stock("tea", 50).await;
-    let stage = Stage::with(&world, &["run", "--only", "console,sweep"], &[]).await;
-    stage.shows("/console", "role relay: no process runs it").await;
+    let console = Stage::with(&world, &["run", "--only", "console,sweep"], &[]).await;
+    console
+        .wait_for_text("/console", "role relay: no process runs it")
+        .await;
+
     let mut relay = world.start(&["run", "--only", "relay"]);
-    let worker: Process = world.start(&["run", "--only", "worker"]);
-    stage.shows("/console", "No problems").await;
+    let worker = world.start(&["run", "--only", "worker"]);
+    console.wait_for_text("/console", "No problems").await;
+
     for _ in 0..20 {
         world.create_order("tea", Duration::from_millis(500)).await;
     }
-    // Counted, though another process shows it.
+    // The console shows the count of the worker, which is another process.
     let closed = "select coalesce(sum((select sum(n) from unnest(late) n)), 0)::bigint from process_minutes";
     eventually("the closes are counted", async || world.query_i64(closed).await == 20).await;
-    stage
-        .shows("/console", "<td class=\"n\" data-label=\"Closed\">20</td>")
+    console
+        .wait_for_text("/console", "<td class=\"n\" data-label=\"Closed\">20</td>")
         .await;
+
     relay.terminate().await;
     assert!(relay.wait_for_exit().await.success());
-    assert_eq!(
-        world
-            .query_i64("select count(*) from processes where roles = '{relay}'")
-            .await,
-        0,
-        "it has said so"
-    );
-    stage.shows("/console", "role relay: no process runs it").await;
+    let relays = "select count(*) from processes where roles = '{relay}'";
+    assert_eq!(world.query_i64(relays).await, 0);
+    console
+        .wait_for_text("/console", "role relay: no process runs it")
+        .await;
+
     worker.kill().await;
     world
         .execute("update processes set seen_at = seen_at - interval '1 minute' where roles = '{worker}'")
         .await;
-    stage.shows("/console", "has sent no heartbeat for").await;
-    stage.shows("/console/processes", "no heartbeat").await;
+    console.wait_for_text("/console", "has sent no heartbeat for").await;
+    console.wait_for_text("/console/processes", "no heartbeat").await;
+
     let output = world.run_cli(&["doctor"]).await;
-    let text = String::from_utf8_lossy(&output.stdout).into_owned();
-    assert!(
-        text.contains("role relay: no process") && text.contains("role worker: no process"),
-        "{text}"
-    );
-    assert!(text.contains("has sent no heartbeat for"), "{text}");
-    stage.end().await;
+    let report = String::from_utf8_lossy(&output.stdout).into_owned();
+    assert!(report.contains("role relay: no process"), "{report}");
+    assert!(report.contains("role worker: no process"), "{report}");
+    assert!(report.contains("has sent no heartbeat for"), "{report}");
+
+    console.end().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_step_that_waited_to_be_written_down_is_as_old_as_it_is() {
+async fn step_keeps_its_time_if_its_insert_is_delayed() {
     let world = World::new().await;
-    let (step_log, stop) = (StepLog::default(), CancellationToken::new());
-    let writer = step_log.writer(world.client(1, Purpose::Shop)).expect("the first");
+    let step_log = StepLog::default();
+    let stop = CancellationToken::new();
+    let writer = step_log
+        .writer(world.client(1, Purpose::Shop))
+        .expect("the only writer");
     let writing = tokio::spawn(writer.run(stop.clone()));
-    let tell = |subject| {
-        step_log.record(
-            OrderStep::GatewayQueried,
-            Instant::now(),
-            "worker",
-            [subject].into_iter(),
-            "closed",
-        )
+    let wait_until_stored = async |order_id: &str| {
+        let steps = format!("select count(*) from order_trail where subject = '{order_id}'");
+        eventually("the step is stored", async || world.query_i64(&steps).await > 0).await;
     };
-    let written = async |subject: &str| {
-        let query = format!("select count(*) from order_trail where subject = '{subject}'");
-        eventually("the step is written down", async || world.query_i64(&query).await > 0).await;
-        query
-    };
-    // What waits is the statement itself, and not its preparation.
-    tell("A-0");
-    written("A-0").await;
+
+    // A first step prepares the statement, so that the lock blocks its execution and not its preparation.
+    record_step(&step_log, OrderStep::GatewayQueried, "A-0", "closed");
+    wait_until_stored("A-0").await;
+
     let mut locked = world.connection().await;
     sqlx::raw_sql("begin; lock table order_trail in access exclusive mode")
         .execute(&mut *locked)
         .await
         .unwrap();
-    tell("A-1");
-    let waits = "from pg_stat_activity
-                 where datname = current_database() and wait_event_type = 'Lock' and query like 'insert into order_trail%'
-                   and query_start < clock_timestamp() - interval '0.5 s'";
-    let query = format!("select count(*) {waits}");
-    eventually("the step waits for long", async || world.query_i64(&query).await > 0).await;
-    let came: OffsetDateTime = sqlx::query_scalar(AssertSqlSafe(format!("select xact_start {waits}")))
+    record_step(&step_log, OrderStep::GatewayQueried, "A-1", "closed");
+
+    let from_blocked_insert = "
+        from pg_stat_activity
+        where datname = current_database() and wait_event_type = 'Lock' and query like 'insert into order_trail%'
+          and query_start < clock_timestamp() - interval '0.5 s'";
+    let blocked = format!("select count(*) {from_blocked_insert}");
+    eventually("the insert is blocked", async || world.query_i64(&blocked).await > 0).await;
+    let start_time = format!("select xact_start {from_blocked_insert}");
+    let insert_started_at: OffsetDateTime = sqlx::query_scalar(AssertSqlSafe(start_time))
         .fetch_one(&mut *locked)
         .await
         .unwrap();
     sqlx::raw_sql("rollback").execute(&mut *locked).await.unwrap();
     drop(locked);
-    // It was told before its statement came, and the statement came before it had to wait.
-    let late = format!("{} and at >= '{came}'", written("A-1").await);
+
+    // The step happened before its insert started, and must be dated accordingly.
+    wait_until_stored("A-1").await;
+    let late = format!("select count(*) from order_trail where subject = 'A-1' and at >= '{insert_started_at}'");
     assert_eq!(world.query_i64(&late).await, 0);
+
     stop.cancel();
     writing.await.unwrap();
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_step_that_is_recorded_during_the_last_write_is_stored_before_the_stop() {
+async fn step_recorded_during_the_last_write_is_stored_before_shutdown() {
     let world = World::without_broker().await;
-    let (step_log, stop) = (StepLog::default(), CancellationToken::new());
-    let writer = step_log.writer(world.client(1, Purpose::Shop)).expect("the first");
+    let step_log = StepLog::default();
+    let stop = CancellationToken::new();
+    let writer = step_log
+        .writer(world.client(1, Purpose::Shop))
+        .expect("the only writer");
     let writing = tokio::spawn(writer.run(stop.clone()));
+
     let mut locked = world.pool.begin().await.unwrap();
     sqlx::raw_sql("lock table order_trail in access exclusive mode")
         .execute(&mut *locked)
         .await
         .unwrap();
-    step_log.record(
-        OrderStep::Refund,
-        Instant::now(),
-        "worker",
-        ["A-1"].into_iter(),
-        "requested",
-    );
+    record_step(&step_log, OrderStep::Refund, "A-1", "requested");
     eventually("the first step waits", async || world.lock_waiter_count().await > 0).await;
-    step_log.record(
-        OrderStep::Refund,
-        Instant::now(),
-        "worker",
-        ["A-2"].into_iter(),
-        "requested",
-    );
+    record_step(&step_log, OrderStep::Refund, "A-2", "requested");
+
     stop.cancel();
     locked.rollback().await.unwrap();
     writing.await.unwrap();
-    assert_eq!(
-        world
-            .query_i64("select count(*) from order_trail where subject = 'A-2'")
-            .await,
-        1
-    );
+
+    let second_step = "select count(*) from order_trail where subject = 'A-2'";
+    assert_eq!(world.query_i64(second_step).await, 1);
+
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whoever_locks_the_trail_holds_up_nothing_that_matters() {
+async fn locked_trail_blocks_neither_closes_nor_heartbeats() {
     let world = World::new().await;
     world.add_stock("tea", 50).await;
-    let stage = Stage::new(&world).await;
+    let console = Stage::start(&world).await;
     let mut locked = world.connection().await;
     sqlx::raw_sql("begin; lock table order_trail in access exclusive mode")
         .execute(&mut *locked)
         .await
         .unwrap();
-    let mut orders = Vec::new();
+
     for _ in 0..5 {
-        orders.push(world.create_order("tea", Duration::from_millis(300)).await);
-        world.wait_for_status(&orders[orders.len() - 1].id, "closed").await;
+        let order = world.create_order("tea", Duration::from_millis(300)).await;
+        world.wait_for_status(&order.id, "closed").await;
     }
-    assert!(
-        stage
-            .client
-            .get(format!("{}/readyz", stage.base))
-            .send()
-            .await
-            .unwrap()
-            .status()
-            .is_success()
-    );
-    // It goes on saying that it is at work.
-    let seen = "select extract(epoch from max(seen_at))::bigint from processes";
+    assert!(status_of(console.get_anonymously("/readyz")).await.is_success());
+
+    let last_heartbeat = "select extract(epoch from max(seen_at))::bigint from processes";
     for _ in 0..2 {
-        let before = world.query_i64(seen).await;
-        eventually("its next heartbeat", async || world.query_i64(seen).await > before).await;
+        let before = world.query_i64(last_heartbeat).await;
+        eventually("the next heartbeat", async || {
+            world.query_i64(last_heartbeat).await > before
+        })
+        .await;
     }
-    stage
+
+    console
         .process
         .wait_for_log("the history of published orders cannot be recorded")
         .await;
+
     sqlx::raw_sql("rollback").execute(&mut *locked).await.unwrap();
     drop(locked);
-    stage.end().await;
+    console.end().await;
     world.close().await;
 }

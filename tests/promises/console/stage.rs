@@ -1,68 +1,99 @@
-//! A process with a console, and somebody who looks at it.
+//! The fixture of the console tests: a running console, its users, and helpers for requests and pages.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use console::hash_password;
-use reqwest::{Client, RequestBuilder, Response, StatusCode};
+use reqwest::{Client, Method, RequestBuilder, Response, StatusCode};
 use tests::{Process, World, eventually};
 use url::Position;
 
-/// A console with a person who may act, and one who may look.
+/// A process that serves the console to [`OPERATOR`] and [`VIEWER`], with a client that does not follow redirects.
+// RENAME: TestConsole
 pub(crate) struct Stage {
     pub(crate) process: Process,
+    /// `http://127.0.0.1:<port>`
     pub(crate) base: String,
     pub(crate) client: Client,
-    users: PathBuf,
+    users_file: PathBuf,
 }
 
-pub(crate) const ACTS: (&str, &str) = ("alice", "correct horse battery");
-pub(crate) const LOOKS: (&str, &str) = ("bob", "a window to look through");
+#[derive(Clone, Copy)]
+pub(crate) struct User {
+    pub(crate) name: &'static str,
+    pub(crate) password: &'static str,
+}
+
+/// A user with the role `act`.
+pub(crate) const OPERATOR: User = User {
+    name: "alice",
+    password: "correct horse battery",
+};
+
+/// A user with the read-only role `look`.
+pub(crate) const VIEWER: User = User {
+    name: "bob",
+    password: "a window to look through",
+};
 
 impl Stage {
-    /// With all roles in one process.
-    pub(crate) async fn new(world: &World) -> Self {
+    /// Starts a process with all roles.
+    pub(crate) async fn start(world: &World) -> Self {
         Self::with(world, &["run"], &[]).await
     }
 
+    pub(crate) async fn start_console_only(world: &World) -> Self {
+        Self::with(world, &["run", "--only", "console"], &[]).await
+    }
+
+    // RENAME: start_with
     pub(crate) async fn with(world: &World, arguments: &[&str], environment: &[(&str, &str)]) -> Self {
-        let users = std::env::temp_dir().join(format!("overdue-test-users-{}.toml", world.vhost));
-        let person = |(name, password): (&str, &str), role: &str| {
-            format!(
-                "[{name}]\nrole = \"{role}\"\npassword = \"{}\"\n",
-                hash_password(password).unwrap()
-            )
-        };
-        std::fs::write(&users, person(ACTS, "act") + &person(LOOKS, "look")).unwrap();
+        let users_file = std::env::temp_dir().join(format!("overdue-test-users-{}.toml", world.vhost));
+        let entries = [users_file_entry(OPERATOR, "act"), users_file_entry(VIEWER, "look")];
+        std::fs::write(&users_file, entries.concat()).unwrap();
+
         let mut command = world.command(arguments);
         command
             .args(["--listen", "127.0.0.1:0"])
-            .env("OVERDUE_CONSOLE_USERS_FILE", &users);
-        command.envs(environment.iter().copied());
+            .env("OVERDUE_CONSOLE_USERS_FILE", &users_file)
+            .envs(environment.iter().copied());
         let process = world.start_command(command);
         let base = process.http_base().await;
+
         let client = Client::builder()
             .redirect(reqwest::redirect::Policy::none())
             .build()
             .unwrap();
+
         Self {
             process,
             base,
             client,
-            users,
+            users_file,
         }
     }
 
-    pub(crate) fn get(&self, path: &str) -> RequestBuilder {
+    pub(crate) fn request(&self, method: Method, path: &str, user: User) -> RequestBuilder {
         self.client
-            .get(format!("{}{path}", self.base))
-            .basic_auth(ACTS.0, Some(ACTS.1))
+            .request(method, format!("{}{path}", self.base))
+            .basic_auth(user.name, Some(user.password))
     }
 
-    /// The page, in English.
+    /// Builds a GET request with the operator's credentials.
+    pub(crate) fn get(&self, path: &str) -> RequestBuilder {
+        self.request(Method::GET, path, OPERATOR)
+    }
+
+    pub(crate) fn get_anonymously(&self, path: &str) -> RequestBuilder {
+        self.client.get(format!("{}{path}", self.base))
+    }
+
+    /// Returns the HTML of a page in English. Panics on any error status but 404.
     pub(crate) async fn page(&self, path: &str) -> String {
         let response = self.get(path).send().await.unwrap();
-        let (status, text) = (response.status(), response.text().await.unwrap());
+        let status = response.status();
+        let text = response.text().await.unwrap();
+
         assert!(
             status.is_success() || status == StatusCode::NOT_FOUND,
             "{path}: {status} {text}"
@@ -70,33 +101,32 @@ impl Stage {
         text
     }
 
-    /// Waits until a page says this.
-    pub(crate) async fn shows(&self, path: &str, text: &str) {
+    /// Reloads a page until it contains `text`.
+    pub(crate) async fn wait_for_text(&self, path: &str, text: &str) {
         eventually(&format!("{path} shows {text:?}"), async || {
             self.page(path).await.contains(text)
         })
         .await;
     }
 
-    pub(crate) async fn act(&self, (name, password): (&str, &str), action: &str, form: &[(&str, &str)]) -> Response {
-        let request = self.client.post(format!("{}/console/act/{action}", self.base));
-        with_form(request.basic_auth(name, Some(password)), form)
-            .send()
-            .await
-            .unwrap()
+    /// Submits the form of an action.
+    pub(crate) async fn post_action(&self, user: User, action: &str, form: &[(&str, &str)]) -> Response {
+        let request = self.request(Method::POST, &format!("/console/act/{action}"), user);
+        with_form(request, form).send().await.unwrap()
     }
 
-    /// Does it, and gives the page that is shown then.
+    /// Submits an action as the operator, waits until it has finished, and returns the page with its result.
+    // RENAME: perform
     pub(crate) async fn done(&self, action: &str, form: &[(&str, &str)]) -> String {
-        let response = self.act(ACTS, action, form).await;
+        let response = self.post_action(OPERATOR, action, form).await;
         assert_eq!(
             response.status(),
             StatusCode::SEE_OTHER,
             "{action} {form:?}: {}",
             response.text().await.unwrap()
         );
-        let path = redirect(&response);
-        // What takes longer than a moment is told of when it is done.
+
+        let path = redirect_path(&response);
         for _ in 0..100 {
             let page = self.page(&path).await;
             if !page.contains("<strong>running</strong>") {
@@ -104,25 +134,43 @@ impl Stage {
             }
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
-        panic!("{action} does not end");
+
+        panic!("{action} did not finish");
     }
 
+    // RENAME: stop
     pub(crate) async fn end(self) {
         self.process.kill().await;
-        std::fs::remove_file(&self.users).unwrap();
+        std::fs::remove_file(&self.users_file).unwrap();
     }
 }
 
-/// The path that a redirect leads to, as a browser finds it.
-pub(crate) fn redirect(response: &Response) -> String {
-    let to = response
-        .url()
-        .join(response.headers()["location"].to_str().unwrap())
-        .unwrap();
-    to[Position::BeforePath..].to_owned()
+fn users_file_entry(user: User, role: &str) -> String {
+    let hash = hash_password(user.password).unwrap();
+    format!("[{}]\nrole = \"{role}\"\npassword = \"{hash}\"\n", user.name)
 }
 
-/// As a browser sends a form.
+/// Sends the request, and returns the status of the response.
+pub(crate) async fn status_of(request: RequestBuilder) -> StatusCode {
+    request.send().await.unwrap().status()
+}
+
+/// Returns the HTML from the first `start` to the next `end`, excluding both.
+pub(crate) fn between<'a>(html: &'a str, start: &str, end: &str) -> &'a str {
+    let Some((_, rest)) = html.split_once(start) else {
+        panic!("{start} is missing in {html}");
+    };
+    rest.split(end).next().unwrap()
+}
+
+/// Returns the path and query of a redirect's target, resolved as a browser does.
+pub(crate) fn redirect_path(response: &Response) -> String {
+    let location = response.headers()["location"].to_str().unwrap();
+    let target = response.url().join(location).unwrap();
+    target[Position::BeforePath..].to_owned()
+}
+
+/// Adds a URL-encoded form body.
 pub(crate) fn with_form(request: RequestBuilder, form: &[(&str, &str)]) -> RequestBuilder {
     let body = url::form_urlencoded::Serializer::new(String::new())
         .extend_pairs(form)
@@ -132,13 +180,14 @@ pub(crate) fn with_form(request: RequestBuilder, form: &[(&str, &str)]) -> Reque
         .body(body)
 }
 
-/// Messages that wait for a person: so many for each of three reasons, each about an order of its own.
-pub(crate) async fn park(world: &World, each: i64, prefix: &str) {
+/// Parks `per_reason` messages for each of three reasons. Their order IDs are `<prefix>-<reason>-<n>`.
+pub(crate) async fn park_messages(world: &World, per_reason: i64, prefix: &str) {
     let insert = format!(
         "insert into parked (reason, detail, orders, routing_key, body, fingerprint, first_at, last_at)
-         select reason, 'an example', array['{prefix}-' || reason || '-' || n], 'now.payment', convert_to('{prefix}-' || reason || '-' || n, 'UTF8'),
-                decode(md5('{prefix}' || reason || n), 'hex'), now() - interval '3 hours', now() - interval '1 minute'
-         from generate_series(1, {each}) n, unnest(array['unknown_order', 'not_json', 'delivery_limit']) reason"
+         select reason, 'an example', array['{prefix}-' || reason || '-' || n], 'now.payment',
+                convert_to('{prefix}-' || reason || '-' || n, 'UTF8'), decode(md5('{prefix}' || reason || n), 'hex'),
+                now() - interval '3 hours', now() - interval '1 minute'
+         from generate_series(1, {per_reason}) n, unnest(array['unknown_order', 'not_json', 'delivery_limit']) reason"
     );
     world.execute(&insert).await;
 }

@@ -1,22 +1,20 @@
-//! A console over much: what a page costs does not grow with what there is.
+//! The cost of a console page does not grow with the size of the tables.
 
 use std::time::{Duration, Instant};
 
-use database::Purpose;
+use database::{Client, Purpose};
 use store::{OperatorActions, OrderStore, ParkedTable, PostgresStore, Processes, StoppedEndpoints};
 use tests::{World, read_by, reads};
 
-use super::browser::all;
 use crate::console::order_list::assert_pages_read_little;
 use crate::console::stage::Stage;
 
-/// Orders and parked messages: few, or as `make test-console` has them.
-fn sizes() -> (i64, i64) {
-    if all() { (1_000_000, 100_000) } else { (60_000, 30_000) }
+/// Returns true under `make test-console`, which uses the full data sizes and runs the heavy tests.
+pub(super) fn is_full_run() -> bool {
+    std::env::var("OVERDUE_TEST_CONSOLE").is_ok_and(|part| part == "all")
 }
 
-/// What there is much of.
-const FURNISHED: [&str; 8] = [
+const LARGE_TABLES: [&str; 8] = [
     "orders",
     "parked",
     "processes",
@@ -27,59 +25,97 @@ const FURNISHED: [&str; 8] = [
     "payments",
 ];
 
-pub(super) async fn furnish(world: &World) {
-    let (orders, parked) = sizes();
-    world
-        .execute(&format!(
-            "insert into orders (id, amount_minor, currency, payment_deadline, status, closed_at)
-             select 'o-' || n, 1, 'CNY', now() + (n % 7200) * interval '1 second' + interval '10 minutes',
-                    case when n % 2 = 0 then 'pending' else 'closed' end, case when n % 2 = 1 then now() end
-             from generate_series(1, {orders}) n;
-             insert into parked (reason, detail, orders, routing_key, headers, body, fingerprint, first_at, last_at)
-             select (array['unknown_order', 'not_json', 'delivery_limit', 'not_closed', 'payment_unknown'])[1 + n % 5], 'an example', array['o-' || n],
-                    '30m.payment', jsonb_build_object('x-first-death-queue', 'overdue.v1.delay.30m', 'x-first-death-reason', 'expired',
-                                                        'traceparent', '00-' || md5(n::text) || '-0123456789abcdef-01'),
-                    convert_to('o-' || n, 'utf8'), decode(md5(n::text), 'hex'), now(), now()
-             from generate_series(1, {parked}) n;
-             insert into processes (id, host, pid, version, roles, started_at, seen_at, circuits)
-             select gen_random_uuid(), 'host-' || n, n, '0.1.0', '{{relay,worker}}', now() - interval '1 day', now() + interval '1 hour',
-                    '[{{\"of\":\"gateway\",\"name\":\"wechat\",\"call\":\"query\"}},{{\"of\":\"endpoint\",\"name\":\"shop\",\"call\":\"\"}}]'
-             from generate_series(1, 20) n;
-             insert into minute_totals
-             select date_trunc('minute', now()) - m * interval '1 minute', array[100 + m % 37, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0], 20, m % 91, 3, m % 7
-             from generate_series(1, 31 * 24 * 60) m;
-             insert into order_trail (subject, step, actor, detail, at)
-             select 'o-' || n, 'came', 'worker', 'from its queue', now() - (n % 9) * interval '1 day' - n * interval '1 microsecond' from generate_series(1, {orders}) n;
-             insert into operator_actions (operator, role, action, subject, state)
-             select 'alice', 'act', 'order.look', 'o-' || n, 'done' from generate_series(1, {parked}) n;
-             insert into refunds (refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason, state, succeeded_at)
-             select 'overdue-' || n, 'o-' || n, 'wechat', 'o-' || n, 't-' || n, 1, 'CNY', 'late', 'succeeded', now() from generate_series(1, {parked}) n;
-             insert into payments (order_id, gateway, trade_no) select 'o-' || 2 * n, 'wechat', 'o-' || 2 * n from generate_series(1, {parked}) n"
-        ))
-        .await;
-    for table in FURNISHED {
+pub(super) async fn insert_large_data_set(world: &World) {
+    let orders = if is_full_run() { 1_000_000 } else { 60_000 };
+    let other_rows = if is_full_run() { 100_000 } else { 30_000 };
+
+    let insert = format!(
+        "insert into orders (id, amount_minor, currency, payment_deadline, status, closed_at)
+         select 'o-' || n, 1, 'CNY', now() + (n % 7200) * interval '1 second' + interval '10 minutes',
+                case when n % 2 = 0 then 'pending' else 'closed' end, case when n % 2 = 1 then now() end
+         from generate_series(1, {orders}) n;
+
+         insert into parked (reason, detail, orders, routing_key, headers, body, fingerprint, first_at, last_at)
+         select (array['unknown_order', 'not_json', 'delivery_limit', 'not_closed', 'payment_unknown'])[1 + n % 5],
+                'an example', array['o-' || n], '30m.payment',
+                jsonb_build_object('x-first-death-queue', 'overdue.v1.delay.30m', 'x-first-death-reason', 'expired',
+                                   'traceparent', '00-' || md5(n::text) || '-0123456789abcdef-01'),
+                convert_to('o-' || n, 'utf8'), decode(md5(n::text), 'hex'), now(), now()
+         from generate_series(1, {other_rows}) n;
+
+         insert into processes (id, host, pid, version, roles, started_at, seen_at, circuits)
+         select gen_random_uuid(), 'host-' || n, n, '0.1.0', '{{relay,worker}}',
+                now() - interval '1 day', now() + interval '1 hour',
+                '[{{\"of\":\"gateway\",\"name\":\"wechat\",\"call\":\"query\"}},
+                  {{\"of\":\"endpoint\",\"name\":\"shop\",\"call\":\"\"}}]'
+         from generate_series(1, 20) n;
+
+         insert into minute_totals (minute, late, late_max_ms, paid, parked_messages, outbox_rows)
+         select date_trunc('minute', now()) - m * interval '1 minute',
+                array[100 + m % 37, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0], 20, m % 91, 3, m % 7
+         from generate_series(1, 31 * 24 * 60) m;
+
+         insert into order_trail (subject, step, actor, detail, at)
+         select 'o-' || n, 'came', 'worker', 'from its queue',
+                now() - (n % 9) * interval '1 day' - n * interval '1 microsecond'
+         from generate_series(1, {orders}) n;
+
+         insert into operator_actions (operator, role, action, subject, state)
+         select 'alice', 'act', 'order.look', 'o-' || n, 'done' from generate_series(1, {other_rows}) n;
+
+         insert into refunds (refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency,
+                              reason, state, succeeded_at)
+         select 'overdue-' || n, 'o-' || n, 'wechat', 'o-' || n, 't-' || n, 1, 'CNY', 'late', 'succeeded', now()
+         from generate_series(1, {other_rows}) n;
+
+         insert into payments (order_id, gateway, trade_no)
+         select 'o-' || 2 * n, 'wechat', 'o-' || 2 * n from generate_series(1, {other_rows}) n"
+    );
+    world.execute(&insert).await;
+
+    for table in LARGE_TABLES {
         world.execute(&format!("vacuum analyze {table}")).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_page_counts_to_the_end_or_reads_a_table_as_a_whole() {
+async fn no_page_scans_a_whole_table_or_index() {
     let world = World::new().await;
-    furnish(&world).await;
+    insert_large_data_set(&world).await;
     let client = world.client(1, Purpose::Shop);
-    let read_without_index = async || {
-        let mut rows = Vec::new();
-        for table in ["orders", "parked", "order_trail", "operator_actions", "refunds"] {
-            rows.push((table, reads(&client, table).await.0));
-        }
-        rows
-    };
-    let before = read_without_index().await;
-    let stage = Stage::with(&world, &["run", "--only", "console"], &[]).await;
-    assert!(
-        stage.page("/console").await.contains("10,000 or more"),
-        "it says that it has not counted to the end"
-    );
+
+    let scanned_before = scanned_rows_by_table(&client).await;
+    load_all_pages(&world).await;
+    assert_eq!(scanned_rows_by_table(&client).await, scanned_before);
+
+    assert_pages_read_little(&world, "orders").await;
+    assert_counts_stop_at_their_limits(&client).await;
+
+    let sweep_client = world.client(1, Purpose::Settle);
+    assert_open_payments_are_found_by_index(&sweep_client).await;
+    assert_trail_cleanup_reads_only_old_steps(&world, &sweep_client).await;
+
+    print_snapshot_latency(&world).await;
+
+    world.close().await;
+}
+
+/// Returns the number of rows that sequential scans have read so far.
+async fn scanned_rows_by_table(client: &Client) -> Vec<(&'static str, i64)> {
+    let mut counts = Vec::new();
+    for table in ["orders", "parked", "order_trail", "operator_actions", "refunds"] {
+        let (scanned_rows, _) = reads(client, table).await;
+        counts.push((table, scanned_rows));
+    }
+    counts
+}
+
+/// Loads each page ten times, and prints its latency.
+async fn load_all_pages(world: &World) {
+    let console = Stage::start_console_only(world).await;
+    let overview = console.page("/console").await;
+    assert!(overview.contains("10,000 or more"), "a capped count is marked");
+
     let pages = [
         "/console",
         "/console?period=day",
@@ -104,95 +140,101 @@ async fn no_page_counts_to_the_end_or_reads_a_table_as_a_whole() {
         "/console/actions",
     ];
     for path in pages {
-        let mut took: Vec<Duration> = Vec::new();
-        for _ in 0..10 {
-            let begun = Instant::now();
-            stage.page(path).await;
-            took.push(begun.elapsed());
-        }
-        took.sort();
-        println!(
-            "{path:<70} {:>8.1} ms median {:>8.1} ms worst",
-            ms(took[5]),
-            ms(took[9])
-        );
+        let Latency { median_ms, max_ms } = measure(10, async || console.page(path).await).await;
+        println!("{path:<70} {median_ms:>8.1} ms median {max_ms:>8.1} ms worst");
     }
-    stage.end().await;
-    assert_eq!(read_without_index().await, before);
-    // Nor is an index read to its end.
-    assert_pages_read_little(&world, "orders").await;
-    let parked = ParkedTable::new(client.clone());
-    let (rows, entries) = read_by(&client, "parked", parked.groups_up_to(1_000)).await;
-    assert!(
-        rows == 0 && (5_000..6_000).contains(&entries),
-        "five reasons, each to its bound: {entries}"
-    );
-    let (rows, entries) = read_by(&client, "orders", store::overview(&client)).await;
-    assert!(
-        rows == 0 && (10_001..30_100).contains(&entries),
-        "three counts, each to its bound: {entries}"
-    );
-    // What the sweep asks gateways about is found by its time. These are all in the future.
-    let settle = world.client(1, Purpose::Settle);
-    let store = PostgresStore::new(settle.clone());
-    let (rows, entries) = read_by(&settle, "payments", store.ended_with_open_payments(100)).await;
-    assert!(rows == 0 && entries < 100, "{rows} {entries}");
-    // What is too old of the trail is found by its age, and the rest is not read for it.
-    let old = "select count(*) from order_trail where at < now() - interval '7 days'";
-    assert!(world.query_i64(old).await > 10_000, "more than are deleted together");
-    let mut may_be_more = true;
-    while may_be_more {
-        let tidy = async { may_be_more = store::delete_old_steps(&settle).await.unwrap() };
-        let (rows, entries) = read_by(&settle, "order_trail", tidy).await;
-        // Those that are deleted, twice, and once more those that were deleted just before.
-        assert!(rows == 0 && entries <= 30_100, "{rows} {entries}");
-    }
-    assert_eq!(world.query_i64(old).await, 0);
-    snapshot(&world).await;
-    world.close().await;
+
+    console.end().await;
 }
 
-/// What the database takes for what all pages share, round trips included.
-async fn snapshot(world: &World) {
+async fn assert_counts_stop_at_their_limits(client: &Client) {
+    // Five reasons, each counted up to 1,000.
+    let parked = ParkedTable::new(client.clone());
+    let (scanned_rows, index_entries) = read_by(client, "parked", parked.groups_up_to(1_000)).await;
+    assert_eq!(scanned_rows, 0);
+    assert!((5_000..6_000).contains(&index_entries), "{index_entries}");
+
+    // Three counts, each up to 10,000.
+    let (scanned_rows, index_entries) = read_by(client, "orders", store::overview(client)).await;
+    assert_eq!(scanned_rows, 0);
+    assert!((10_001..30_100).contains(&index_entries), "{index_entries}");
+}
+
+/// The sweep finds payments by the time of their next gateway query, and none of these is due.
+async fn assert_open_payments_are_found_by_index(client: &Client) {
+    let store = PostgresStore::new(client.clone());
+    let (scanned_rows, index_entries) = read_by(client, "payments", store.ended_with_open_payments(100)).await;
+
+    assert_eq!(scanned_rows, 0);
+    assert!(index_entries < 100, "{index_entries}");
+}
+
+async fn assert_trail_cleanup_reads_only_old_steps(world: &World, client: &Client) {
+    let old_steps = "select count(*) from order_trail where at < now() - interval '7 days'";
+    assert!(world.query_i64(old_steps).await > 10_000, "more than one batch");
+
+    let mut may_be_more = true;
+    while may_be_more {
+        let delete_batch = async { may_be_more = store::delete_old_steps(client).await.unwrap() };
+        let (scanned_rows, index_entries) = read_by(client, "order_trail", delete_batch).await;
+
+        assert_eq!(scanned_rows, 0);
+        // A batch reads its 10,000 entries twice, and those of the previous batch once.
+        assert!(index_entries <= 30_100, "{index_entries}");
+    }
+
+    assert_eq!(world.query_i64(old_steps).await, 0);
+}
+
+/// Prints the latency of the queries for the snapshot that all pages share, including round trips.
+async fn print_snapshot_latency(world: &World) {
+    const RUNS: usize = 20;
     let client = world.client(1, Purpose::Shop);
-    let (processes, parked) = (Processes::new(client.clone()), ParkedTable::new(client.clone()));
-    let mut parts: Vec<(&str, Vec<Duration>)> = Vec::new();
-    for _ in 0..20 {
-        let begun = Instant::now();
-        let mut ends = Vec::new();
-        store::overview(&client).await.unwrap();
-        ends.push(("overview", begun.elapsed()));
-        processes.all().await.unwrap();
-        ends.push(("processes", begun.elapsed()));
-        store::totals(&client, Duration::from_mins(1), 60).await.unwrap();
-        ends.push(("minutes", begun.elapsed()));
-        parked.groups_up_to(1_000).await.unwrap();
-        ends.push(("groups", begun.elapsed()));
+    let process_table = Processes::new(client.clone());
+    let parked = ParkedTable::new(client.clone());
+    let minute = Duration::from_mins(1);
+
+    let overview = measure(RUNS, async || store::overview(&client).await.unwrap()).await;
+    let processes = measure(RUNS, async || process_table.all().await.unwrap()).await;
+    let minutes = measure(RUNS, async || store::totals(&client, minute, 60).await.unwrap()).await;
+    let groups = measure(RUNS, async || parked.groups_up_to(1_000).await.unwrap()).await;
+    let others = measure(RUNS, async || {
         store::registered_gateways(&client).await.unwrap();
         StoppedEndpoints::new(client.clone()).all().await.unwrap();
         OperatorActions::new(client.clone()).under_way(50).await.unwrap();
-        ends.push(("others", begun.elapsed()));
-        let mut last = Duration::ZERO;
-        for (place, (name, end)) in ends.into_iter().enumerate() {
-            if parts.len() == place {
-                parts.push((name, Vec::new()));
-            }
-            parts[place].1.push(end - last);
-            last = end;
-        }
+    })
+    .await;
+
+    let mut total_ms = 0.0;
+    for (name, latency) in [
+        ("overview", overview),
+        ("processes", processes),
+        ("minutes", minutes),
+        ("groups", groups),
+        ("others", others),
+    ] {
+        println!("snapshot: {name:<12} {:>6.2} ms", latency.median_ms);
+        total_ms += latency.median_ms;
     }
-    let mut total = Duration::ZERO;
-    for (name, mut took) in parts {
-        took.sort();
-        total += took[10];
-        println!("snapshot: {name:<12} {:>6.2} ms", ms(took[10]));
-    }
-    println!(
-        "snapshot: all          {:>6.2} ms, every two seconds while somebody looks",
-        ms(total)
-    );
+    println!("snapshot: all          {total_ms:>6.2} ms, every two seconds while a page is open");
 }
 
-fn ms(duration: Duration) -> f64 {
-    duration.as_secs_f64() * 1_000.0
+struct Latency {
+    median_ms: f64,
+    max_ms: f64,
+}
+
+async fn measure<T>(runs: usize, operation: impl AsyncFn() -> T) -> Latency {
+    let mut times_ms = Vec::new();
+    for _ in 0..runs {
+        let started_at = Instant::now();
+        operation().await;
+        times_ms.push(started_at.elapsed().as_secs_f64() * 1_000.0);
+    }
+
+    times_ms.sort_by(f64::total_cmp);
+    Latency {
+        median_ms: times_ms[runs / 2],
+        max_ms: times_ms[runs - 1],
+    }
 }
