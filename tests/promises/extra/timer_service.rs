@@ -1,4 +1,4 @@
-//! Timers for services in any language: over HTTP, over RabbitMQ, from a shell; swept, shown, and deleted in the end.
+//! Overdue as a timer service: timers managed from the command line, over RabbitMQ and over HTTP.
 
 use std::io::Write as _;
 use std::time::Duration;
@@ -10,114 +10,144 @@ use order::TimerState;
 use outbox::{TimerDue, arm_timer};
 use reqwest::Method;
 use serde_json::{Value, json};
-use tests::{World, eventually, wait_for_zero};
+use tests::{AmqpClient, World, eventually, wait_for_zero};
 use worker::OutcomeKind;
 
 use crate::api::Server;
 use crate::events::{assert_message, document};
 use crate::timer_service::{AT, becomes, look};
 
+const SUCCESS: i32 = 0;
+const FAILURE: i32 = 1;
+const USAGE_ERROR: i32 = 2;
+
+/// Runs `overdue timer` with space-separated arguments, asserts its exit code, and returns all that it printed.
+async fn timer_cli(world: &World, arguments: &str, exit_code: i32) -> String {
+    let mut command = vec!["timer"];
+    command.extend(arguments.split(' '));
+    let output = world.run_cli(&command).await;
+
+    let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    assert_eq!(output.status.code(), Some(exit_code), "{arguments}: {printed}");
+    printed
+}
+
+async fn publish_gzipped(amqp: &AmqpClient, commands: &Value) {
+    let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
+    encoder.write_all(commands.to_string().as_bytes()).unwrap();
+    let body = encoder.finish().unwrap();
+
+    let properties = BasicProperties::default().with_content_encoding("gzip".into());
+    amqp.publish("overdue.commands", "", &body, properties).await;
+}
+
+/// Checks the commands against the documented schema, and publishes them.
+async fn publish_valid(amqp: &AmqpClient, commands: &Value) {
+    assert_message(&document(), "TimerCommands", "payload", commands);
+    publish_gzipped(amqp, commands).await;
+}
+
+async fn publish_arm_sms(amqp: &AmqpClient, subject: &str) {
+    let body = json!({ "v": 1, "arm": [{ "kind": "sms", "subject": subject, "due": AT }] }).to_string();
+    amqp.publish("overdue.commands", "", body.as_bytes(), BasicProperties::default())
+        .await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn timers_are_armed_and_cancelled_from_a_shell() {
+async fn cli_arms_lists_and_cancels_timers() {
     let world = World::new().await;
-    let run = async |arguments: &[&str], code: i32| {
-        let output = world.run_cli(&[&["timer"], arguments].concat()).await;
-        let said = |bytes: Vec<u8>| String::from_utf8(bytes).unwrap();
-        let text = said(output.stdout) + &said(output.stderr);
-        assert_eq!(output.status.code(), Some(code), "{arguments:?}: {text}");
-        text
-    };
-    run(&["arm", "receipt", "842317", "--due-at", AT, "--data", r#"{"a":1}"#], 0).await;
-    run(&["arm", "sms", "842317", "--after", "10m"], 0).await;
-    let shown = run(&["show", "receipt", "842317"], 0).await;
-    assert!(shown.contains("armed") && shown.contains(r#"{"a":1}"#), "{shown}");
-    let list: Value = serde_json::from_str(&run(&["list", "--subject", "842317", "--json"], 0).await).unwrap();
-    let kinds: Vec<&Value> = list.as_array().unwrap().iter().map(|timer| &timer["kind"]).collect();
-    assert_eq!(kinds, ["sms", "receipt"], "those that are due first first");
-    assert!(run(&["list", "--limit", "1"], 0).await.contains("more than 1"));
-    run(&["cancel", "sms", "842317"], 0).await;
-    assert!(
-        run(&["cancel", "sms", "1"], 1)
-            .await
-            .contains("timer sms:1 does not exist")
-    );
-    assert!(!run(&["list"], 0).await.contains("sms"), "those that are armed");
-    assert!(
-        run(&["list", "--subject", "842317"], 0).await.contains("sms"),
-        "all of a subject"
-    );
-    for (arguments, words) in [
-        (&["arm", "Receipt", "1", "--after", "1s"][..], "a letter first"),
-        (&["arm", "receipt", "a\tb", "--after", "1s"], "not allowed"),
-        (&["arm", "receipt", "1"], "--after"),
-        (
-            &["arm", "receipt", "1", "--due-at", "9999-01-01T00:00:00Z"],
-            "cannot be due at",
-        ),
-        (&["list", "--subject", "a\tb"], "not allowed"),
-        (&["arm", "receipt", "1", "--after", "1s", "--data", "{"], "not JSON"),
-    ] {
-        assert!(run(arguments, 2).await.contains(words), "{arguments:?}");
-    }
-    let worker = [world.start_relay(), world.start_worker()];
-    run(&["arm", "sms", "842317", "--after", "0s"], 0).await;
+    let arm_receipt = ["arm receipt 842317 --due-at", AT, r#"--data {"a":1}"#].join(" ");
+    timer_cli(&world, &arm_receipt, SUCCESS).await;
+    timer_cli(&world, "arm sms 842317 --after 10m", SUCCESS).await;
+
+    let output = timer_cli(&world, "show receipt 842317", SUCCESS).await;
+    assert!(output.contains("armed") && output.contains(r#"{"a":1}"#), "{output}");
+
+    let output = timer_cli(&world, "list --subject 842317 --json", SUCCESS).await;
+    let timers: Vec<Value> = serde_json::from_str(&output).unwrap();
+    let kinds: Vec<&Value> = timers.iter().map(|timer| &timer["kind"]).collect();
+    assert_eq!(kinds, ["sms", "receipt"], "sorted by due time");
+    let output = timer_cli(&world, "list --limit 1", SUCCESS).await;
+    assert!(output.contains("more than 1"));
+
+    timer_cli(&world, "cancel sms 842317", SUCCESS).await;
+    let output = timer_cli(&world, "cancel sms 1", FAILURE).await;
+    assert!(output.contains("timer sms:1 does not exist"));
+
+    // A cancelled timer is listed only under its subject.
+    let output = timer_cli(&world, "list", SUCCESS).await;
+    assert!(!output.contains("sms"));
+    let output = timer_cli(&world, "list --subject 842317", SUCCESS).await;
+    assert!(output.contains("sms"));
+
+    // The timer can be armed again, but not cancelled once it has fired.
+    let relay = world.start_relay();
+    let worker = world.start_worker();
+    timer_cli(&world, "arm sms 842317 --after 0s", SUCCESS).await;
     becomes(&world, "sms:842317", TimerState::Fired).await;
-    assert!(
-        run(&["cancel", "sms", "842317"], 1)
-            .await
-            .contains("has already fired at")
-    );
-    for roles in worker {
-        roles.stop().await;
-    }
+    let output = timer_cli(&world, "cancel sms 842317", FAILURE).await;
+    assert!(output.contains("has already fired at"));
+
+    relay.stop().await;
+    worker.stop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn commands_arm_and_cancel_and_bad_ones_are_parked_alone() {
+async fn cli_rejects_invalid_timer_arguments() {
     let world = World::new().await;
-    let foreign = world.amqp_client().await;
+
+    for (arguments, expected_error) in [
+        ("arm Receipt 1 --after 1s", "a letter first"),
+        ("arm receipt a\tb --after 1s", "not allowed"),
+        ("arm receipt 1", "--after"),
+        ("arm receipt 1 --due-at 9999-01-01T00:00:00Z", "cannot be due at"),
+        ("list --subject a\tb", "not allowed"),
+        ("arm receipt 1 --after 1s --data {", "not JSON"),
+    ] {
+        let output = timer_cli(&world, arguments, USAGE_ERROR).await;
+        assert!(output.contains(expected_error), "{arguments}: {output}");
+    }
+
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn valid_commands_are_applied_and_invalid_ones_are_parked_individually() {
+    let world = World::new().await;
+    let amqp = world.amqp_client().await;
     let mut command = world.command(&["run", "--only", "worker"]);
     command.env("OVERDUE_TIMER_KINDS", "receipt,sms");
     let worker = world.start_command(command);
-    let send = async |body: Value| {
-        // But for the first, which has bad ones.
-        if body["cancel"][1].is_null() {
-            assert_message(&document(), "TimerCommands", "payload", &body);
-        }
-        let mut compressed = GzEncoder::new(Vec::new(), Compression::default());
-        compressed.write_all(body.to_string().as_bytes()).unwrap();
-        let properties = BasicProperties::default().with_content_encoding("gzip".into());
-        foreign
-            .publish("overdue.commands", "", &compressed.finish().unwrap(), properties)
-            .await;
-    };
-    send(json!({ "v": 1, "arm": [
+
+    // Three commands are invalid: the kind "recipt", the due time "soon", and the cancel without a subject.
+    let partly_invalid = json!({ "v": 1, "arm": [
         { "kind": "receipt", "subject": "1", "due": AT, "data": { "n": 2 }, "version": 2 },
         { "kind": "recipt", "subject": "1", "due": AT },
         { "kind": "receipt", "subject": "2", "due": "soon" },
         { "kind": "sms", "subject": "1", "due": AT },
-    ], "cancel": [{ "kind": "receipt", "subject": "3", "version": 9 }, { "kind": "receipt" }] }))
-    .await;
+    ], "cancel": [{ "kind": "receipt", "subject": "3", "version": 9 }, { "kind": "receipt" }] });
+    publish_gzipped(&amqp, &partly_invalid).await;
     becomes(&world, "receipt:3", TimerState::Cancelled).await;
-    // What overtook them counts.
-    send(json!({ "v": 1, "arm": [
+
+    // Commands with a lower version than the timer's are ignored. The cancel after them shows when they are processed.
+    let outdated = json!({ "v": 1, "arm": [
         { "kind": "receipt", "subject": "1", "due": "2200-01-01T00:00:00Z", "version": 1 },
         { "kind": "receipt", "subject": "3", "due": AT, "version": 8 },
-    ] }))
-    .await;
-    send(json!({ "v": 1, "cancel": [{ "kind": "sms", "subject": "1" }] })).await;
+    ] });
+    publish_valid(&amqp, &outdated).await;
+    publish_valid(&amqp, &json!({ "v": 1, "cancel": [{ "kind": "sms", "subject": "1" }] })).await;
     becomes(&world, "sms:1", TimerState::Cancelled).await;
+
     let armed = look(&world, "receipt:1").await.unwrap();
-    assert_eq!(
-        (armed.state, armed.revision, armed.data.as_deref()),
-        (TimerState::Armed, 1, Some(r#"{"n":2}"#))
-    );
+    assert_eq!(armed.state, TimerState::Armed);
+    assert_eq!(armed.revision, 1);
+    assert_eq!(armed.data.as_deref(), Some(r#"{"n":2}"#));
     assert_eq!(look(&world, "receipt:3").await.unwrap().state, TimerState::Cancelled);
-    foreign
-        .publish("overdue.commands", "x", b"nonsense", BasicProperties::default())
+
+    amqp.publish("overdue.commands", "x", b"nonsense", BasicProperties::default())
         .await;
-    eventually("the bad ones are parked", async || {
+    eventually("the invalid commands are parked", async || {
         world.query_i64("select count(*) from parked").await == 4
     })
     .await;
@@ -125,157 +155,149 @@ async fn commands_arm_and_cancel_and_bad_ones_are_parked_alone() {
     let reasons: String = sqlx::query_scalar(reasons).fetch_one(&world.pool).await.unwrap();
     assert_eq!(reasons, "illegal_command illegal_command not_json unexpected_timer");
 
-    // Sent in again they are commands still, and as bad.
-    let requeued = world.run_cli(&["parked", "requeue", "--all"]).await;
-    assert!(requeued.status.success(), "{requeued:?}");
-    let held = "select count(*) from parked where state = 'held'";
-    eventually("they are parked again", async || world.query_i64(held).await == 4).await;
+    // Requeued messages are processed as commands again, and are still invalid.
+    let output = world.run_cli(&["parked", "requeue", "--all"]).await;
+    assert!(output.status.success(), "{output:?}");
+    let parked = "select count(*) from parked where state = 'held'";
+    eventually("the commands are parked again", async || {
+        world.query_i64(parked).await == 4
+    })
+    .await;
+
     worker.kill().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn commands_that_no_queue_takes_and_commands_that_all_fail_alike_are_not_lost() {
+async fn commands_survive_a_missing_binding_and_a_database_that_rejects_them_all() {
     let world = World::new().await;
-    let foreign = world.amqp_client().await;
-    let (queue, nothing) = ("overdue.v1.commands", lapin::types::FieldTable::default());
-    foreign
-        .channel
-        .queue_unbind(queue.into(), "overdue.commands".into(), "".into(), nothing)
+    let amqp = world.amqp_client().await;
+
+    // Without the queue's binding, a command is parked until an operator requeues it.
+    let queue = "overdue.v1.commands";
+    let no_arguments = lapin::types::FieldTable::default();
+    amqp.channel
+        .queue_unbind(queue.into(), "overdue.commands".into(), "".into(), no_arguments)
         .await
         .unwrap();
-    let arm = |subject: &str| json!({ "v": 1, "arm": [{ "kind": "sms", "subject": subject, "due": AT }] }).to_string();
-    foreign
-        .publish("overdue.commands", "", arm("1").as_bytes(), BasicProperties::default())
-        .await;
+    publish_arm_sms(&amqp, "1").await;
     let worker = world.start(&["run", "--only", "worker"]);
-    let held = "select count(*) from parked where state = 'held' and reason = 'unroutable'";
-    eventually("it is parked", async || world.query_i64(held).await == 1).await;
+    let parked = "select count(*) from parked where state = 'held' and reason = 'unroutable'";
+    eventually("the message is parked", async || world.query_i64(parked).await == 1).await;
+
     broker::declare(&broker::Topology::new(&world.lanes), &world.broker())
         .await
         .unwrap();
     assert!(world.run_cli(&["parked", "requeue", "--all"]).await.status.success());
     becomes(&world, "sms:1", TimerState::Armed).await;
 
-    // A rule that is wrong for all parks none.
+    // If a constraint rejects all commands, the database is the problem, so they are retried instead of parked.
     world
         .execute("alter table timers add constraint wrong check (subject not like 'x%') not valid")
         .await;
     for number in 0..20 {
-        foreign
-            .publish(
-                "overdue.commands",
-                "",
-                arm(&format!("x-{number}")).as_bytes(),
-                BasicProperties::default(),
-            )
-            .await;
+        publish_arm_sms(&amqp, &format!("x-{number}")).await;
     }
     worker.wait_for_log("every order or timer fails").await;
-    assert_eq!(
-        world
-            .query_i64("select count(*) from parked where state = 'held'")
-            .await,
-        0
-    );
+    let parked = "select count(*) from parked where state = 'held'";
+    assert_eq!(world.query_i64(parked).await, 0);
+
     world.execute("alter table timers drop constraint wrong").await;
     eventually("all are armed", async || {
         world.query_i64("select count(*) from timers").await == 21
     })
     .await;
+
     worker.kill().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_hundred_thousand_timers_of_one_instant_fire_once_each() {
+async fn a_hundred_thousand_simultaneous_timers_fire_once_each() {
     let world = World::new().await;
-    let all = "select count(*) from (select overdue_arm('flash', 's-' || n, now() + interval '1 second')
-               from generate_series(1, 100000) n) armed";
-    let roles = [world.start_relay(), world.start_worker()];
-    assert_eq!(world.query_i64(all).await, 100_000);
+    let relay = world.start_relay();
+    let worker = world.start_worker();
+
+    let arm_all = "select count(*) from (select overdue_arm('flash', 's-' || n, now() + interval '1 second')
+                                         from generate_series(1, 100000) n) armed";
+    assert_eq!(world.query_i64(arm_all).await, 100_000);
+
     let fired = "select count(*) from timers where state = 'fired'";
     wait_for_zero("all have fired", async || {
         (100_000 - world.query_i64(fired).await).unsigned_abs()
     })
     .await;
     let unsent = "select count(*) from outbox";
-    wait_for_zero("all is sent", async || world.query_i64(unsent).await.unsigned_abs()).await;
-    eventually("each counts once", async || {
-        roles[1].timers(OutcomeKind::Fired) == 100_000
+    wait_for_zero("the outbox is empty", async || {
+        world.query_i64(unsent).await.unsigned_abs()
     })
     .await;
-    assert_eq!(
-        world
-            .query_i64("select count(*) from timers where fired_at < due_at")
-            .await,
-        0
-    );
+
+    eventually("each counts once", async || {
+        worker.timers(OutcomeKind::Fired) == 100_000
+    })
+    .await;
+    let fired_early = "select count(*) from timers where fired_at < due_at";
+    assert_eq!(world.query_i64(fired_early).await, 0);
     assert_eq!(world.query_i64("select count(*) from parked").await, 0);
-    for roles in roles {
-        roles.stop().await;
-    }
+
+    relay.stop().await;
+    worker.stop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_order_tells_of_its_timers_and_the_books_of_those_that_are_late() {
+async fn order_timeline_includes_its_timers() {
     let world = World::new().await;
     world.add_stock("tea", 5).await;
     let order = world.create_order("tea", Duration::from_secs(1800)).await;
     let server = Server::start(&world, &[]).await;
-    let remind = json!({ "after_s": 60, "data": null });
-    server
-        .send(Method::PUT, &format!("/timers/remind/{}", order.id), &[], Some(remind))
-        .await;
-    server
-        .send(Method::POST, &format!("/timers/remind/{}/fire", order.id), &[], None)
-        .await;
-    server
-        .send(
-            Method::PUT,
-            &format!("/timers/sms/{}", order.id),
-            &[],
-            Some(json!({ "due_at": AT })),
-        )
-        .await;
+
+    let reminder = format!("/timers/remind/{}", order.id);
+    let in_a_minute = json!({ "after_s": 60, "data": null });
+    server.send(Method::PUT, &reminder, &[], Some(in_a_minute)).await;
+    server.send(Method::POST, &format!("{reminder}/fire"), &[], None).await;
+    let sms = format!("/timers/sms/{}", order.id);
+    server.send(Method::PUT, &sms, &[], Some(json!({ "due_at": AT }))).await;
+
     let (_, timeline) = server.get(&format!("/orders/{}/timeline", order.id)).await;
-    let told: Vec<(&str, bool)> = timeline["entries"]
-        .as_array()
-        .unwrap()
-        .iter()
-        .map(|entry| {
-            (
-                entry["what"].as_str().unwrap(),
-                entry["detail"].as_str().unwrap().contains(AT),
-            )
-        })
-        .collect();
-    assert_eq!(
-        told,
-        [("created", false), ("timer fired", false), ("timer armed", true)]
-    );
+    let entries = timeline["entries"].as_array().unwrap();
+    let steps: Vec<&Value> = entries.iter().map(|entry| &entry["what"]).collect();
+    assert_eq!(steps, ["created", "timer fired", "timer armed"]);
+    for entry in entries {
+        let shows_due_time = entry["detail"].as_str().unwrap().contains(AT);
+        assert_eq!(shows_due_time, entry["what"] == "timer armed", "{entry}");
+    }
+
     world.assert_audit_clean().await;
-    world
-        .execute(
-            "insert into timers (kind, subject, due_at, changed_at) values ('late', '1', now() - interval '1 day', now() - interval '1 day');
-             insert into timers (kind, subject, due_at, state, fired_at) values ('early', '1', now() + interval '1 day', 'fired', now())",
-        )
-        .await;
-    let audit = world.audit_report().await;
-    let broken: Vec<(&str, &str)> = audit
-        .checks
-        .iter()
-        .filter(|check| check.violations > 0)
-        .map(|check| (check.name, check.examples[0].as_str()))
-        .collect();
-    assert_eq!(broken, [("overdue_timers", "late:1"), ("timers_on_time", "early:1")]);
     server.process.kill().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_parked_timer_is_sent_in_again_or_dropped_once_it_has_fired() {
+async fn audit_reports_timers_that_are_overdue_or_fired_early() {
+    let world = World::new().await;
+    let insert_timers = "
+        insert into timers (kind, subject, due_at, changed_at)
+        values ('late', '1', now() - interval '1 day', now() - interval '1 day');
+        insert into timers (kind, subject, due_at, state, fired_at)
+        values ('early', '1', now() + interval '1 day', 'fired', now())";
+    world.execute(insert_timers).await;
+
+    let audit = world.audit_report().await;
+    let failures: Vec<(&str, &str)> = audit
+        .checks
+        .iter()
+        .filter(|check| check.violations > 0)
+        .map(|check| (check.name, check.examples[0].as_str()))
+        .collect();
+    assert_eq!(failures, [("overdue_timers", "late:1"), ("timers_on_time", "early:1")]);
+
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn parked_timer_can_be_requeued_and_is_dropped_once_it_has_fired() {
     let world = World::new().await;
     let due = TimerDue::After(Duration::ZERO);
     for name in ["recipt:1", "recipt:2"] {
@@ -283,36 +305,37 @@ async fn a_parked_timer_is_sent_in_again_or_dropped_once_it_has_fired() {
             .await
             .unwrap();
     }
+
+    // This worker does not accept the kind "recipt".
     let relay = world.start_relay();
     let mut command = world.command(&["run", "--only", "worker"]);
     command.env("OVERDUE_TIMER_KINDS", "receipt");
     let worker = world.start_command(command);
-    let held = "select count(*) from parked where state = 'held' and reason = 'unexpected_timer'";
-    eventually("they are parked", async || world.query_i64(held).await >= 1).await;
+    let parked = "select count(*) from parked where state = 'held' and reason = 'unexpected_timer'";
+    eventually("the timers are parked", async || world.query_i64(parked).await >= 1).await;
     worker.kill().await;
     assert_eq!(look(&world, "recipt:1").await.unwrap().state, TimerState::Armed);
-    // The kind was right after all.
+
+    // This worker accepts every kind.
     let worker = world.start(&["run", "--only", "worker"]);
-    let requeued = world.run_cli(&["parked", "requeue", "--all"]).await;
-    assert!(requeued.status.success(), "{requeued:?}");
+    let output = world.run_cli(&["parked", "requeue", "--all"]).await;
+    assert!(output.status.success(), "{output:?}");
     becomes(&world, "recipt:1", TimerState::Fired).await;
     becomes(&world, "recipt:2", TimerState::Fired).await;
-    // One that was parked and has fired in another way needs no person.
-    world
-        .execute(
-            "insert into parked (reason, orders, routing_key, body, fingerprint, first_at, last_at)
-             values ('refused_by_database', '{recipt:1}', '1s.timer', 'recipt:1', 'a', now() - interval '1 hour', now() - interval '1 hour'),
-                    ('unknown_timer', '{recipt:3}', '1s.timer', 'recipt:3', 'b', now(), now())",
-        )
-        .await;
+
+    // The parked message of a timer that has fired since is dropped automatically. That of an unknown timer stays.
+    let insert_parked = "
+        insert into parked (reason, orders, routing_key, body, fingerprint, first_at, last_at)
+        values ('refused_by_database', '{recipt:1}', '1s.timer', 'recipt:1', 'a',
+                now() - interval '1 hour', now() - interval '1 hour'),
+               ('unknown_timer', '{recipt:3}', '1s.timer', 'recipt:3', 'b', now(), now())";
+    world.execute(insert_parked).await;
+
     let dropped = "select count(*) from parked where state = 'dropped' and changed_by = 'overdue'";
-    eventually("it is dropped", async || world.query_i64(dropped).await == 1).await;
-    assert_eq!(
-        world
-            .query_i64("select count(*) from parked where state = 'held'")
-            .await,
-        1
-    );
+    eventually("one message is dropped", async || world.query_i64(dropped).await == 1).await;
+    let still_parked = "select count(*) from parked where state = 'held'";
+    assert_eq!(world.query_i64(still_parked).await, 1);
+
     worker.kill().await;
     relay.stop().await;
     world.close().await;

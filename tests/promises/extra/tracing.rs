@@ -1,77 +1,70 @@
-//! An order's way can be followed from its creation to its close: one trace, handed on in the outbox and in messages.
+//! OpenTelemetry export: one trace follows an order from its creation to its close, through the outbox and RabbitMQ.
 
-use std::sync::{Arc, Mutex};
-
-use serde_json::Value;
+use serde_json::{Value, json};
 use tests::{Receiver, World, eventually};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpListener;
 
-/// A collector of traces that keeps what it gets.
-async fn collector() -> (String, Arc<Mutex<Vec<Value>>>) {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let url = format!("http://{}/v1/traces", listener.local_addr().unwrap());
-    let spans = Arc::<Mutex<Vec<Value>>>::default();
-    let kept = Arc::clone(&spans);
-    tokio::spawn(async move {
-        while let Ok((mut stream, _)) = listener.accept().await {
-            let kept = Arc::clone(&kept);
-            tokio::spawn(async move {
-                let mut bytes = Vec::new();
-                let mut buffer = vec![0; 64 * 1024];
-                while let Ok(read @ 1..) = stream.read(&mut buffer).await {
-                    bytes.extend_from_slice(&buffer[..read]);
-                    let Some(head) = bytes.windows(4).position(|window| window == b"\r\n\r\n") else {
-                        continue;
-                    };
-                    let text = String::from_utf8_lossy(&bytes[..head]).to_lowercase();
-                    let length = text
-                        .lines()
-                        .find_map(|line| line.strip_prefix("content-length: ")?.trim().parse().ok());
-                    let length: usize = length.unwrap_or(0);
-                    if bytes.len() < head + 4 + length {
-                        continue;
-                    }
-                    let body: Value = serde_json::from_slice(&bytes[head + 4..head + 4 + length]).unwrap_or_default();
-                    bytes.drain(..head + 4 + length);
-                    for resource in body["resourceSpans"].as_array().into_iter().flatten() {
-                        for scope in resource["scopeSpans"].as_array().into_iter().flatten() {
-                            kept.lock()
-                                .unwrap()
-                                .extend(scope["spans"].as_array().into_iter().flatten().cloned());
-                        }
-                    }
-                    let answer = b"HTTP/1.1 200 OK\r\ncontent-type: application/json\r\ncontent-length: 2\r\n\r\n{}";
-                    stream.write_all(answer).await.ok();
-                }
-            });
+// The trace context that the shop sends with its request.
+const TRACE_ID: &str = "4bf92f3577b34da6a3ce929d0e0e4736";
+const SHOP_SPAN_ID: &str = "00f067aa0ba902b7";
+
+/// Returns the spans of all OTLP/JSON exports that the collector has received.
+fn exported_spans(collector: &Receiver) -> Vec<Value> {
+    let mut spans = Vec::new();
+
+    for request in collector.received() {
+        let export: Value = serde_json::from_slice(&request.body).unwrap_or_default();
+        for resource in elements(&export["resourceSpans"]) {
+            for scope in elements(&resource["scopeSpans"]) {
+                spans.extend(elements(&scope["spans"]).cloned());
+            }
         }
-    });
-    (url, spans)
+    }
+
+    spans
 }
 
-fn named(spans: &[Value], name: &str) -> Vec<Value> {
-    spans.iter().filter(|span| span["name"] == name).cloned().collect()
+fn elements(array: &Value) -> impl Iterator<Item = &Value> {
+    array.as_array().into_iter().flatten()
+}
+
+/// Waits until the shop's trace has a span with this name, and returns the span.
+async fn wait_for_span(collector: &Receiver, name: &str) -> Value {
+    let find = || {
+        exported_spans(collector)
+            .into_iter()
+            .find(|span| span["name"] == name && span["traceId"] == TRACE_ID)
+    };
+
+    eventually(&format!("the trace has the span {name:?}"), async || find().is_some()).await;
+    find().unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_trace_leads_from_the_request_to_the_close() {
     let world = World::with_timeouts(&["2s"]).await;
     world.add_stock("tea", 5).await;
-    let (collector, spans) = collector().await;
-    let mut command = world.command(&["run", "--listen", "127.0.0.1:0", "--otlp-endpoint", &collector]);
+    let collector = Receiver::start().await;
+    let collector_url = collector.url_of("/v1/traces");
+
+    let mut command = world.command(&["run", "--listen", "127.0.0.1:0", "--otlp-endpoint", &collector_url]);
     command.env("OTEL_BSP_SCHEDULE_DELAY", "200");
     let process = world.start_command(command);
     process.wait_for_log("running").await;
     let log = process.log_text();
     assert!(!log.contains("--otlp-endpoint"), "{log}");
     let base = process.http_base().await;
-    // The shop's own trace.
-    let trace = "4bf92f3577b34da6a3ce929d0e0e4736";
-    let order = serde_json::json!({ "id": "T-1", "items": [{ "sku": "tea", "quantity": 1 }], "amount_minor": 1, "currency": "CNY", "payment_timeout_s": 2 });
-    let request = reqwest::Client::new().post(format!("{base}/orders")).json(&order);
-    let response = request
-        .header("traceparent", format!("00-{trace}-00f067aa0ba902b7-01"))
+
+    let order = json!({
+        "id": "T-1",
+        "items": [{ "sku": "tea", "quantity": 1 }],
+        "amount_minor": 1,
+        "currency": "CNY",
+        "payment_timeout_s": 2,
+    });
+    let response = reqwest::Client::new()
+        .post(format!("{base}/orders"))
+        .json(&order)
+        .header("traceparent", format!("00-{TRACE_ID}-{SHOP_SPAN_ID}-01"))
         .send()
         .await
         .unwrap();
@@ -79,25 +72,14 @@ async fn one_trace_leads_from_the_request_to_the_close() {
     world
         .wait_for_status(&order::OrderId::new("T-1").unwrap(), "closed")
         .await;
-    for name in ["request", "send timeout", "settle batch"] {
-        eventually(&format!("the trace has the span {name:?}"), async || {
-            named(&spans.lock().unwrap(), name)
-                .iter()
-                .any(|span| span["traceId"] == trace)
-        })
-        .await;
-    }
-    // Each is a child of the one before.
-    let all = spans.lock().unwrap().clone();
-    let of = |name: &str| {
-        named(&all, name)
-            .into_iter()
-            .find(|span| span["traceId"] == trace)
-            .unwrap()
-    };
-    assert_eq!(of("request")["parentSpanId"], "00f067aa0ba902b7");
-    assert_eq!(of("send timeout")["parentSpanId"], of("request")["spanId"]);
-    assert_eq!(of("settle batch")["parentSpanId"], of("send timeout")["spanId"]);
+
+    let request = wait_for_span(&collector, "request").await;
+    let send = wait_for_span(&collector, "send timeout").await;
+    let settle = wait_for_span(&collector, "settle batch").await;
+    assert_eq!(request["parentSpanId"], SHOP_SPAN_ID);
+    assert_eq!(send["parentSpanId"], request["spanId"]);
+    assert_eq!(settle["parentSpanId"], send["spanId"]);
+
     process.kill().await;
     world.close().await;
 }

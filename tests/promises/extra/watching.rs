@@ -1,19 +1,20 @@
-//! What is shipped for watching Overdue goes together with what it tells: alert rules, dashboard, metrics.
+//! The shipped Prometheus alerts and Grafana dashboard are valid, and match the metrics that Overdue exports.
 
 use std::collections::BTreeSet;
+use std::io::Write as _;
 use std::process::{Command, Output, Stdio};
 
 use serde_json::Value;
 use tests::{EndpointFile, World, endpoint, env, eventually, read, repository};
 
-/// Prometheus' own tool; fetched where it is missing.
+/// Returns a command for Prometheus' `promtool`, which is downloaded if it is missing.
 fn promtool() -> Command {
-    let found = Command::new(repository("scripts/unpacked"))
+    let output = Command::new(repository("scripts/unpacked"))
         .args(["prometheus", "/usr/bin/promtool"])
         .output()
         .unwrap();
-    assert!(found.status.success(), "{}", String::from_utf8_lossy(&found.stderr));
-    Command::new(String::from_utf8(found.stdout).unwrap().trim())
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    Command::new(String::from_utf8(output.stdout).unwrap().trim())
 }
 
 #[track_caller]
@@ -22,69 +23,75 @@ fn assert_success(output: &Output) {
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&text));
 }
 
-fn alerts(text: &str, mark: &str) -> BTreeSet<String> {
-    let names = text.lines().filter_map(|line| line.trim_start().strip_prefix(mark));
-    names
+/// Returns the names that follow `prefix` at the start of a line.
+fn alert_names(text: &str, prefix: &str) -> BTreeSet<String> {
+    text.lines()
+        .filter_map(|line| line.trim_start().strip_prefix(prefix))
         .map(|name| name.split([' ', ',']).next().unwrap_or_default().to_owned())
         .collect()
 }
 
 #[test]
-fn every_alert_fires_on_what_it_is_for() {
+fn every_alert_has_a_passing_rule_test() {
     let directory = repository("deploy/prometheus");
     for arguments in [["check", "rules", "alerts.yml"], ["test", "rules", "alerts.test.yml"]] {
         assert_success(&promtool().args(arguments).current_dir(&directory).output().unwrap());
     }
-    let (rules, tests) = (
-        read("deploy/prometheus/alerts.yml"),
-        read("deploy/prometheus/alerts.test.yml"),
-    );
-    let rules = alerts(&rules, "- alert: ");
-    assert!(rules.len() > 10);
-    assert_eq!(rules, alerts(&tests, "alertname: "), "each is fired");
+
+    let defined = alert_names(&read("deploy/prometheus/alerts.yml"), "- alert: ");
+    let tested = alert_names(&read("deploy/prometheus/alerts.test.yml"), "alertname: ");
+    assert!(defined.len() > 10);
+    assert_eq!(defined, tested);
 }
 
-/// The names of our metrics in a text.
-fn metrics(text: &str) -> BTreeSet<String> {
-    let word = |c: char| !(c.is_ascii_alphanumeric() || c == '_');
-    text.split(word)
+/// Returns the names of Overdue's metrics that occur in `text`.
+fn metric_names(text: &str) -> BTreeSet<String> {
+    let is_separator = |c: char| !(c.is_ascii_alphanumeric() || c == '_');
+    text.split(is_separator)
         .filter(|name| name.starts_with("overdue_"))
         .map(str::to_owned)
         .collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn alerts_and_dashboard_name_metrics_that_there_are() {
+async fn alerts_and_dashboard_use_only_exported_metrics() {
     let world = World::new().await;
     let file = EndpointFile::create(&world, &[endpoint("shop", "https://127.0.0.1:9/", "")]);
     let webhooks = ["--webhooks", file.path()];
     assert_success(&world.run_cli(&[&["topology", "declare"], &webhooks[..]].concat()).await);
+
     let mut command = world.command(&[&["run", "--listen", "127.0.0.1:0"], &webhooks[..]].concat());
     command.env("OVERDUE_MANAGEMENT_URL", env("OVERDUE_MANAGEMENT_URL"));
     let process = world.start_command(command);
     let url = format!("{}/metrics", process.http_base().await);
-    let page = async || reqwest::get(&url).await.unwrap().text().await.unwrap();
-    // What is counted by kind is shown once there is one.
+    let scrape = async || reqwest::get(&url).await.unwrap().text().await.unwrap();
+
+    // The metrics per kind of timer appear only with the first timer.
     world.execute("select overdue_arm('sms', '1', now())").await;
-    let mut text = String::new();
+    let mut metrics = String::new();
     eventually("queues and timers are counted", async || {
-        text = page().await;
-        text.contains("overdue_queue_messages") && text.contains("overdue_timer_lateness_seconds_bucket")
+        metrics = scrape().await;
+        metrics.contains("overdue_queue_messages") && metrics.contains("overdue_timer_lateness_seconds_bucket")
     })
     .await;
-    let there = metrics(&text);
+
+    let exported = metric_names(&metrics);
     let dashboard: Value = serde_json::from_str(&read("deploy/grafana/overdue.json")).unwrap();
     for (file, text) in [
         ("alerts", read("deploy/prometheus/alerts.yml")),
         ("dashboard", dashboard.to_string()),
     ] {
-        let missing: Vec<String> = metrics(&text).difference(&there).cloned().collect();
-        assert!(
-            missing.is_empty(),
-            "the {file} look at metrics that there are not: {missing:?}"
-        );
+        let missing: Vec<String> = metric_names(&text).difference(&exported).cloned().collect();
+        assert!(missing.is_empty(), "unknown metrics in the {file}: {missing:?}");
     }
-    // Names and units by Prometheus' conventions.
+
+    assert_follows_naming_conventions(&metrics);
+
+    process.kill().await;
+    world.close().await;
+}
+
+fn assert_follows_naming_conventions(metrics: &str) {
     let mut linter = promtool()
         .args(["check", "metrics"])
         .stdin(Stdio::piped())
@@ -92,20 +99,28 @@ async fn alerts_and_dashboard_name_metrics_that_there_are() {
         .stderr(Stdio::piped())
         .spawn()
         .unwrap();
-    use std::io::Write as _;
-    // It reads the older text form, in which a counter's type names the counter with its suffix.
-    let page: String = text
-        .lines()
-        .filter(|line| *line != "# EOF")
-        .map(|line| match line.split(' ').collect::<Vec<_>>()[..] {
-            ["#", kind @ ("TYPE" | "HELP"), name, ..] if text.contains(&format!("# TYPE {name} counter")) => {
-                line.replacen(&format!("# {kind} {name} "), &format!("# {kind} {name}_total "), 1) + "\n"
-            }
-            _ => format!("{line}\n"),
-        })
-        .collect();
-    linter.stdin.take().unwrap().write_all(page.as_bytes()).unwrap();
+
+    let input = to_prometheus_format(metrics);
+    linter.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
     assert_success(&linter.wait_with_output().unwrap());
-    process.kill().await;
-    world.close().await;
+}
+
+/// Converts OpenMetrics to the older format that `promtool` reads. There, the `TYPE` and `HELP` lines of a counter
+/// include the suffix `_total`.
+fn to_prometheus_format(metrics: &str) -> String {
+    let mut converted = String::new();
+
+    for line in metrics.lines().filter(|line| *line != "# EOF") {
+        let words: Vec<&str> = line.split(' ').collect();
+        if let ["#", "TYPE" | "HELP", name, ..] = words[..]
+            && metrics.contains(&format!("# TYPE {name} counter"))
+        {
+            converted.push_str(&line.replacen(&format!(" {name} "), &format!(" {name}_total "), 1));
+        } else {
+            converted.push_str(line);
+        }
+        converted.push('\n');
+    }
+
+    converted
 }

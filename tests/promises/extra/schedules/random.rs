@@ -1,7 +1,7 @@
-//! Random numbers for the schedules.
+//! Seeded random numbers for randomized tests.
 
-/// A small generator of random numbers (SplitMix64), so that a seed means the same on every machine.
-pub(super) struct Random(pub(super) u64);
+/// A SplitMix64 generator, so that a seed produces the same sequence on every machine.
+pub(crate) struct Random(pub(crate) u64);
 
 impl Random {
     fn next(&mut self) -> u64 {
@@ -12,15 +12,27 @@ impl Random {
         z ^ (z >> 31)
     }
 
-    pub(super) fn below(&mut self, bound: u64) -> u64 {
+    pub(crate) fn below(&mut self, bound: u64) -> u64 {
         self.next() % bound
     }
 
-    pub(super) fn in_hundred(&mut self, chance: u64) -> bool {
-        self.below(100) < chance
+    /// Returns true with a probability of `percent` in 100.
+    pub(crate) fn percent_chance(&mut self, percent: u64) -> bool {
+        self.below(100) < percent
     }
 
-    pub(super) fn pick<T: Clone>(&mut self, of: &[T]) -> T {
-        of[usize::try_from(self.below(of.len() as u64)).unwrap()].clone()
+    /// Returns an index into a slice of this length.
+    pub(crate) fn index(&mut self, length: usize) -> usize {
+        usize::try_from(self.below(length as u64)).unwrap()
+    }
+
+    pub(crate) fn pick<T: Clone>(&mut self, choices: &[T]) -> T {
+        choices[self.index(choices.len())].clone()
+    }
+
+    pub(crate) fn shuffle<T>(&mut self, items: &mut [T]) {
+        for last in (1..items.len()).rev() {
+            items.swap(last, self.index(last + 1));
+        }
     }
 }

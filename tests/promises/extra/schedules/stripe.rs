@@ -1,4 +1,5 @@
-//! Stripe's part of the schedules: sessions, payments under way, and holds.
+//! Stripe's part of the schedules: Checkout Sessions, and payments that are in progress at the deadline (bank debits,
+//! vouchers and card authorizations).
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -18,31 +19,36 @@ pub(super) struct Checkout {
     order_id: String,
     /// Step that the customer takes before the deadline.
     stage: StripeStage,
-    /// True if a debit, voucher or hold ends with a payment.
+    /// True if a debit, voucher or authorization ends with a payment.
     succeeds: bool,
 }
 
 impl Checkout {
-    /// Draws the checkout for an order's attempt number `place`, and adapts the attempt's mishaps to Stripe.
-    pub(super) fn draw(random: &mut Random, order_id: &str, place: usize, plan: &mut Vec<(Call, Mishap)>) -> Self {
-        for (_, mishap) in plan
-            .iter_mut()
-            .filter(|(_, mishap)| matches!(mishap, Mishap::Error(202, _)))
-        {
-            *mishap = Mishap::Error(429, "lock_timeout".to_owned());
+    /// Draws the checkout for an order's attempt number `index`, and adapts the attempt's faults to Stripe.
+    pub(super) fn draw(random: &mut Random, order_id: &str, index: usize, plan: &mut Vec<(Call, Mishap)>) -> Self {
+        for (_, fault) in plan.iter_mut() {
+            if matches!(fault, Mishap::Error(202, _)) {
+                *fault = Mishap::Error(429, "lock_timeout".to_owned());
+            }
         }
 
-        // A trade that Stripe denies repeatedly is parked, and so would not end by itself.
-        let mut is_denied = false;
-        plan.retain(|(_, mishap)| *mishap != Mishap::NotExist || !std::mem::replace(&mut is_denied, true));
+        // Keep only the first "not found". A trade that is missing repeatedly is parked, and would never settle.
+        let mut not_found_count = 0;
+        plan.retain(|(_, fault)| {
+            if *fault != Mishap::NotExist {
+                return true;
+            }
+            not_found_count += 1;
+            not_found_count == 1
+        });
 
-        if random.in_hundred(20) {
+        if random.percent_chance(20) {
             plan.push((
                 random.pick(&[Query(2), Close(1), Close(1), Close(2)]),
                 Mishap::AuthorizeBefore,
             ));
         }
-        if random.in_hundred(50) {
+        if random.percent_chance(50) {
             plan.push((Call::Refund(2), Mishap::ForgetRefund));
         }
 
@@ -53,25 +59,25 @@ impl Checkout {
             38..50 => StripeStage::Hold,
             _ => StripeStage::New,
         };
-        let is_session = random.in_hundred(50);
+        let is_session = random.percent_chance(50);
         let trade_no = format!(
-            "{}_{}_{place}",
+            "{}_{}_{index}",
             if is_session { "cs" } else { "pi" },
             order_id.replace('-', "_")
         );
-        let has_both_ids = is_session && stage != StripeStage::New && random.in_hundred(50);
+        let has_both_ids = is_session && stage != StripeStage::New && random.percent_chance(50);
 
         Self {
             second_id: has_both_ids.then(|| stripe_intent_id(&trade_no)),
             trade_no,
             order_id: order_id.to_owned(),
             stage,
-            succeeds: random.in_hundred(50),
+            succeeds: random.percent_chance(50),
         }
     }
 
     /// Takes the customer's step at the open trade.
-    pub(super) fn begin(&self, ledger: &Ledger) {
+    pub(super) fn start(&self, ledger: &Ledger) {
         match self.stage {
             StripeStage::CardDeclined => assert!(ledger.decline(&self.trade_no)),
             StripeStage::Debit => assert!(ledger.begin_debit(&self.trade_no)),
@@ -82,23 +88,20 @@ impl Checkout {
     }
 }
 
-/// Ends debits, vouchers and holds some time after their first query, and checks that their orders have not closed
-/// meanwhile. The holds of cancelled orders are left for Overdue to release.
+/// Ends the payments in progress some time after their first query, and asserts that their orders have not closed
+/// before. The authorizations of cancelled orders are left for Overdue to release.
 pub(super) async fn finish_payments(world: &World, ledger: &Ledger, checkouts: &[&Checkout], stop: &AtomicBool) {
     while !stop.load(Ordering::Relaxed) {
-        let is_queried = |checkout: &&&Checkout| ledger.trade(&checkout.trade_no).unwrap().calls[0] > 0;
-        let queried: Vec<_> = checkouts.iter().filter(is_queried).collect();
+        let queried: Vec<_> = checkouts
+            .iter()
+            .filter(|checkout| was_queried(&ledger.trade(&checkout.trade_no).unwrap()))
+            .collect();
         tokio::time::sleep(Duration::from_secs(1)).await;
         let statuses = statuses(world).await;
 
-        for Checkout {
-            trade_no,
-            order_id,
-            succeeds,
-            ..
-        } in queried
-        {
-            let Some(trade) = ledger.trade(trade_no).filter(is_under_way) else {
+        for checkout in queried {
+            let Checkout { trade_no, order_id, .. } = checkout;
+            let Some(trade) = ledger.trade(trade_no).filter(is_in_progress) else {
                 continue;
             };
             let status = statuses.get(order_id).map(String::as_str);
@@ -108,31 +111,32 @@ pub(super) async fn finish_payments(world: &World, ledger: &Ledger, checkouts: &
                 "{order_id} has closed during its payment: {trade:?}"
             );
 
-            match trade.stripe.stage {
-                StripeStage::Hold if status == Some("cancelled") => {}
-                _ if *succeeds => drop(ledger.pay(trade_no)),
-                StripeStage::Hold => drop(ledger.close(trade_no)),
-                _ => drop(ledger.decline(trade_no)),
+            let is_authorization = trade.stripe.stage == StripeStage::Hold;
+            if is_authorization && status == Some("cancelled") {
+                continue;
+            }
+
+            if checkout.succeeds {
+                ledger.pay(trade_no);
+            } else if is_authorization {
+                ledger.close(trade_no);
+            } else {
+                ledger.decline(trade_no);
             }
         }
     }
 }
 
-/// Checks that Overdue has cancelled the hold of a closed order only in a race, and has reported each such race.
-pub(super) async fn check_holds(world: &World, ledger: &Ledger, checkouts: &[&Checkout]) {
+/// Asserts that Overdue has cancelled a closed order's authorization only in a race, and has reported each such race.
+pub(super) async fn assert_cancelled_authorizations(world: &World, ledger: &Ledger, checkouts: &[&Checkout]) {
     let statuses = statuses(world).await;
-    let notices = sqlx::query_scalar("select order_id from refunds where cause = 'authorization_cancelled'");
-    let notices: Vec<String> = notices.fetch_all(&world.pool).await.unwrap();
+    let query = "select order_id from refunds where cause = 'authorization_cancelled'";
+    let notices: Vec<String> = sqlx::query_scalar(query).fetch_all(&world.pool).await.unwrap();
 
-    let mut ended = Vec::new();
-    for Checkout {
-        trade_no,
-        order_id,
-        stage,
-        ..
-    } in checkouts
-    {
-        let Some(trade) = ledger.trade(trade_no).filter(is_ended_hold) else {
+    let mut cancelled = Vec::new();
+    for checkout in checkouts {
+        let Checkout { trade_no, order_id, .. } = checkout;
+        let Some(trade) = ledger.trade(trade_no).filter(is_cancelled_authorization) else {
             continue;
         };
         let has_lapsed = trade.stripe.cancellation_reason.as_deref() == Some("automatic");
@@ -140,31 +144,31 @@ pub(super) async fn check_holds(world: &World, ledger: &Ledger, checkouts: &[&Ch
             continue;
         }
 
-        ended.push(order_id);
+        cancelled.push(order_id);
         if statuses.get(order_id).is_some_and(|status| status == "closed") {
             assert_ne!(
-                *stage,
+                checkout.stage,
                 StripeStage::Hold,
-                "the hold of pending order {order_id} was cancelled: {trade:?}"
+                "the authorization of pending order {order_id} was cancelled: {trade:?}"
             );
             assert!(
                 notices.contains(order_id),
-                "{order_id} has no notice of its cancelled hold: {trade:?}"
+                "{order_id} has no notice of its cancelled authorization: {trade:?}"
             );
         }
     }
 
     println!(
-        "Stripe: {} trades, {} holds cancelled, {} notices",
+        "Stripe: {} trades, {} authorizations cancelled, {} notices",
         checkouts.len(),
-        ended.len(),
+        cancelled.len(),
         notices.len()
     );
 
     for order_id in &notices {
         assert!(
-            ended.contains(&order_id),
-            "{order_id} has a notice, but none of its holds was cancelled"
+            cancelled.contains(&order_id),
+            "{order_id} has a notice, but none of its authorizations was cancelled"
         );
     }
 }
@@ -176,7 +180,12 @@ async fn statuses(world: &World) -> HashMap<String, String> {
     orders.unwrap().into_iter().collect()
 }
 
-fn is_under_way(trade: &TradeEntry) -> bool {
+pub(super) fn was_queried(trade: &TradeEntry) -> bool {
+    let [queries, ..] = trade.calls;
+    queries > 0
+}
+
+fn is_in_progress(trade: &TradeEntry) -> bool {
     trade.state == State::NotPaid
         && matches!(
             trade.stripe.stage,
@@ -184,6 +193,6 @@ fn is_under_way(trade: &TradeEntry) -> bool {
         )
 }
 
-fn is_ended_hold(trade: &TradeEntry) -> bool {
+fn is_cancelled_authorization(trade: &TradeEntry) -> bool {
     trade.state == State::Closed && trade.stripe.stage == StripeStage::Hold
 }

@@ -1,0 +1,161 @@
+//! Compares the gateways' ledgers with the shop's books (its orders, payments and refunds in the database).
+
+use gateway_sim::{State, TradeEntry};
+use tests::{Stock, World};
+
+use super::schedule::{Schedule, ShopAction};
+use super::simulators::Simulators;
+use crate::schedules::{Books, books};
+
+/// A run with this many schedules must contain both revived and refunded late orders.
+const SCHEDULES_FOR_BOTH_OUTCOMES: usize = 2_000;
+
+/// Checks the stock of cups, and that late payments have revived their orders unless a cup was missing.
+pub(super) async fn assert_revivals(world: &World, schedules: &[Schedule], cups_sold: i64) {
+    let books = books(world).await;
+    let is_paid = |schedule: &&Schedule| books[&schedule.id].status.as_deref() == Some("paid");
+    let (revived, refunded): (Vec<&Schedule>, Vec<&Schedule>) = schedules
+        .iter()
+        .filter(|schedule| schedule.late.is_some())
+        .partition(is_paid);
+
+    let revived_total = shop::revived(&mut *world.connection().await, "").await.unwrap();
+    println!(
+        "{revived_total} orders were revived; {} late ones were not, because their cup was sold",
+        refunded.len()
+    );
+
+    assert!(refunded.iter().all(|schedule| schedule.has_cup()));
+    let cups_left = i64::try_from(refunded.len()).unwrap() - cups_sold;
+    assert_eq!(world.stock_levels("cup").await, Stock::available(cups_left));
+
+    if schedules.len() >= SCHEDULES_FOR_BOTH_OUTCOMES {
+        assert!(!revived.is_empty());
+        assert!(!refunded.is_empty());
+    }
+}
+
+/// Describes each mismatch: an order that is still pending or keeps two payments, a trade that the books do not
+/// account for, or a refund without a trade.
+pub(super) async fn find_mismatches(world: &World, simulators: &Simulators, schedules: &[Schedule]) -> Vec<String> {
+    let orders = books(world).await;
+    let no_records = Books::default();
+
+    schedules
+        .iter()
+        .flat_map(|schedule| {
+            let order = orders.get(&schedule.id).unwrap_or(&no_records);
+            order_mismatches(simulators, schedule, order)
+        })
+        .collect()
+}
+
+fn order_mismatches(simulators: &Simulators, schedule: &Schedule, order: &Books) -> Vec<String> {
+    let id = &schedule.id;
+    let status = order.status.as_deref();
+    let has_ended = match schedule.shop_action {
+        ShopAction::Deleted => status.is_none(),
+        _ => status.is_some_and(|status| status != "pending"),
+    };
+
+    let mut mismatches = Vec::new();
+    let mut unmatched_refunds = order.refunds.len();
+    for attempt in &schedule.attempts {
+        let Some(trade) = simulators.trade(attempt) else {
+            if !has_ended {
+                mismatches.push(format!("{id} is {status:?}, and its code was never scanned"));
+            }
+            continue;
+        };
+
+        let transaction = trade.transaction_id.clone().unwrap_or_default();
+        let refund = order.refunds.get(&transaction).map(String::as_str);
+        if refund.is_some() {
+            unmatched_refunds -= 1;
+        }
+
+        let is_consistent = has_ended && order.kept.len() <= 1 && is_accounted_for(&trade, order, refund);
+        if !is_consistent {
+            mismatches.push(format!(
+                "{id} is {status:?} here (refund {refund:?}, kept {:?}) and {:?} at {}, plan {:?}",
+                order.kept, trade.state, attempt.gateway, trade.plan
+            ));
+        }
+    }
+
+    if unmatched_refunds > 0 {
+        mismatches.push(format!("{id} has a refund without a trade: {:?}", order.refunds));
+    }
+    mismatches
+}
+
+/// Returns true if the trade is closed, pays the order, is refunded, or waits for an operator, and the books agree.
+fn is_accounted_for(trade: &TradeEntry, order: &Books, refund_state: Option<&str>) -> bool {
+    let transaction = trade.transaction_id.clone().unwrap_or_default();
+    let is_named_by_order = order.transaction_id.as_ref() == Some(&transaction);
+    // An order that the shop has only marked as paid names no transaction.
+    let pays_order = (is_named_by_order || order.transaction_id.is_none()) && order.kept.contains(&transaction);
+
+    match (&trade.state, refund_state) {
+        (State::Closed, None) | (State::Paid, Some("needs_person")) => true,
+        (State::Paid, None | Some("accepted")) => pays_order && order.status.as_deref() == Some("paid"),
+        (State::Refunded, Some("succeeded")) => !is_named_by_order,
+        _ => false,
+    }
+}
+
+/// All that customers have paid, in minor units, by outcome.
+#[derive(Debug, Default, PartialEq)]
+pub(super) struct Totals {
+    kept: i64,
+    refunded: i64,
+}
+
+pub(super) fn totals_at_gateways(simulators: &Simulators, schedules: &[Schedule]) -> Totals {
+    let mut totals = Totals::default();
+
+    for attempt in schedules.iter().flat_map(|schedule| &schedule.attempts) {
+        let Some(trade) = simulators.trade(attempt) else {
+            continue;
+        };
+
+        // WeChat Pay does not report how much was returned.
+        let returned = if matches!(attempt.gateway, "http" | "stripe") {
+            trade.returned_minor
+        } else {
+            0
+        };
+        match trade.state {
+            State::Paid => totals.kept += trade.amount_minor - returned,
+            State::Refunded => totals.refunded += trade.amount_minor,
+            State::NotPaid | State::Closed => {}
+        }
+    }
+
+    totals
+}
+
+pub(super) async fn totals_in_books(world: &World) -> Totals {
+    let is_accepted = "coalesce(problem, '') like '%accepted by hand%'";
+    let is_returned_manually = "coalesce(problem, '') like '%returned by hand%'";
+    let needs_operator = "state = 'needs_person' and cause is distinct from 'authorization_cancelled'";
+
+    // A payment with a row in `refunds` counts with the amount in that row, which can differ from the order's.
+    let is_paid_normally = "
+        status = 'paid' and exists (
+            select from payments p
+            where p.order_id = orders.id and p.state = 'paid' and not exists (
+                select from refunds r where r.order_id = p.order_id and r.transaction_id = p.transaction_id))";
+    let is_kept = format!("{needs_operator} or {is_accepted}");
+    let is_refunded = format!("state = 'succeeded' and not {is_accepted} and not {is_returned_manually}");
+
+    Totals {
+        kept: sum_amounts(world, "orders", is_paid_normally).await + sum_amounts(world, "refunds", &is_kept).await,
+        refunded: sum_amounts(world, "refunds", &is_refunded).await,
+    }
+}
+
+async fn sum_amounts(world: &World, table: &str, condition: &str) -> i64 {
+    let query = format!("select coalesce(sum(amount_minor), 0)::bigint from {table} where {condition}");
+    world.query_i64(&query).await
+}
