@@ -1,14 +1,17 @@
-//! `payment_outcomes.sql`: the decision table for all combinations of its inputs.
+//! `payment_outcomes.sql`: the table that decides the outcome of a payment, for all combinations of its inputs.
+//! `docs/payments.md` explains the inputs.
 
 use std::collections::BTreeSet;
 
+use sqlx::Row as _;
+use sqlx::postgres::PgRow;
 use store::OperatorReason;
 use tests::{World, read};
 
-use crate::rows::texts;
+use crate::rows::{assert_rows, query_strings};
 
 const ALL_DECISIONS: &str = "
-    select concat_ws(' ', history, report, state, recorded, timing, outcome, reason)
+    select history, report, state, recorded, timing, outcome, reason
     from unnest('{new, settled, released}'::text[]) history,
          unnest('{valid, joint, wrong_amount, invalid, shared, refunded, returned, outdated}'::text[]) report,
          unnest('{pending, missed, paid, paid_late, ended, revivable, unknown}'::text[]) state,
@@ -16,71 +19,121 @@ const ALL_DECISIONS: &str = "
          unnest('{current, older, before_start, unclear}'::text[]) timing,
          overdue_decide_payment(history, report, state, recorded, timing)";
 
-#[tokio::test]
-async fn every_combination_has_one_outcome_and_only_certain_ones_move_money() {
-    let world = World::without_broker().await;
-    let decisions = texts(&world, ALL_DECISIONS).await;
-    assert_eq!(decisions.len(), 3 * 8 * 7 * 5 * 4);
+/// Product of the numbers of values that `ALL_DECISIONS` lists for each input.
+const COMBINATIONS: usize = 3 * 8 * 7 * 5 * 4;
 
-    let (mut refunds, mut reasons) = (Vec::new(), BTreeSet::new());
-    for decision in &decisions {
-        let [history, report, order, recorded, timing, outcome, reason] = decision.split(' ').collect::<Vec<_>>()[..]
-        else {
-            panic!("{decision}")
-        };
-        reasons.insert(reason);
+/// One combination of inputs, with the outcome and reason that the table returns for it.
+#[derive(Debug)]
+struct Decision {
+    history: String,
+    report: String,
+    state: String,
+    recorded: String,
+    timing: String,
+    outcome: String,
+    reason: String,
+}
 
-        let expected = match (history, report, order, recorded, timing) {
-            ("settled", ..) => "unchanged",
-            (_, "returned" | "outdated", ..) => "left_to_shop",
-            (_, "shared", ..) => "operator",
-            (_, "valid" | "joint", "pending", ..) | ("new", "valid", "revivable", "none", "current") => "applied",
-            (_, _, "paid", "this", _) if report != "wrong_amount" => "applied",
-            ("released", ..) | (_, "valid" | "joint", "ended" | "revivable", "this", _) => "left_to_shop",
-            _ if outcome == "refunded" => {
-                refunds.push(decision);
-                continue;
-            }
-            _ => "operator",
-        };
-        assert_eq!(outcome, expected, "{decision}");
-        assert_eq!(
-            reason.parse::<OperatorReason>().is_ok(),
-            outcome == "operator",
-            "{decision}"
-        );
+impl Decision {
+    fn from_row(row: &PgRow) -> Self {
+        Self {
+            history: row.get("history"),
+            report: row.get("report"),
+            state: row.get("state"),
+            recorded: row.get("recorded"),
+            timing: row.get("timing"),
+            outcome: row.get("outcome"),
+            reason: row.get("reason"),
+        }
     }
 
-    assert_eq!(
-        refunds,
-        [
-            "new valid ended none current refunded late",
-            "new valid paid other current refunded second_payment"
-        ]
-    );
-    let rules = texts(&world, "select reason from overdue_payment_rules()").await;
-    assert_eq!(Vec::from_iter(reasons), rules, "every rule is reachable");
+    /// Restates the rules independently of the SQL. The first matching arm applies.
+    fn expected_outcome(&self) -> &'static str {
+        let inputs = [&self.history, &self.report, &self.state, &self.recorded, &self.timing];
+
+        match inputs.map(String::as_str) {
+            ["settled", ..] => "unchanged",
+            [_, "returned" | "outdated", ..] => "left_to_shop",
+            [_, "shared", ..] => "operator",
+            [_, "valid" | "joint", "pending", ..] => "applied",
+            ["new", "valid", "revivable", "none", "current"] => "applied",
+            [_, report, "paid", "this", _] if report != "wrong_amount" => "applied",
+            ["released", ..] => "left_to_shop",
+            [_, "valid" | "joint", "ended" | "revivable", "this", _] => "left_to_shop",
+            ["new", "valid", "ended", "none", "current"] => "refunded",
+            ["new", "valid", "paid", "other", "current"] => "refunded",
+            _ => "operator",
+        }
+    }
+}
+
+async fn all_decisions(world: &World) -> Vec<Decision> {
+    let rows = sqlx::query(ALL_DECISIONS).fetch_all(&world.pool).await.unwrap();
+    rows.iter().map(Decision::from_row).collect()
+}
+
+#[tokio::test]
+async fn every_combination_of_inputs_has_the_expected_outcome() {
+    let world = World::without_broker().await;
+
+    let decisions = all_decisions(&world).await;
+
+    assert_eq!(decisions.len(), COMBINATIONS);
+
+    for decision in &decisions {
+        assert_eq!(decision.outcome, decision.expected_outcome(), "{decision:?}");
+
+        let has_operator_reason = decision.reason.parse::<OperatorReason>().is_ok();
+        assert_eq!(has_operator_reason, decision.outcome == "operator", "{decision:?}");
+    }
+
+    let refund_reasons = format!("select state || ' ' || reason from ({ALL_DECISIONS}) d where outcome = 'refunded'");
+    assert_rows(&world, &refund_reasons, &["ended late", "paid second_payment"]).await;
     world.close().await;
 }
 
 #[tokio::test]
-async fn the_manual_has_the_same_table_and_advice() {
+async fn every_rule_is_reachable() {
     let world = World::without_broker().await;
-    let table = "select string_agg(format('| %s | %s | %s | %s | %s | %s | %s |', history, array_to_string(reports, ', '),
-                                          array_to_string(orders, ', '), recorded, timing, outcome, reason), e'\\n' order by place)
-                 from overdue_payment_rules()";
-    let table = texts(&world, table).await.remove(0).replace("  ", " ");
-    assert!(
-        read("docs/payments.md").contains(&format!("--- |\n{table}\n\n")),
-        "{table}"
-    );
 
+    let rules = query_strings(&world, "select reason from overdue_payment_rules()").await;
+
+    let decisions = all_decisions(&world).await;
+
+    let reached: BTreeSet<_> = decisions.into_iter().map(|decision| decision.reason).collect();
+    assert_eq!(Vec::from_iter(reached), rules);
+    world.close().await;
+}
+
+#[tokio::test]
+async fn manual_lists_the_same_rules() {
+    let world = World::without_broker().await;
+
+    let rules_as_markdown = r"
+        select string_agg(
+            format('| %s | %s | %s | %s | %s | %s | %s |',
+                   history, array_to_string(reports, ', '), array_to_string(orders, ', '),
+                   recorded, timing, outcome, reason),
+            e'\n' order by place)
+        from overdue_payment_rules()";
+
+    let table = query_strings(&world, rules_as_markdown)
+        .await
+        .remove(0)
+        .replace("  ", " ");
+
+    let manual = read("docs/payments.md");
+    assert!(manual.contains(&format!("--- |\n{table}\n\n")), "{table}");
+    world.close().await;
+}
+
+#[test]
+fn runbook_has_the_advice_for_every_operator_reason() {
     let runbook = read("docs/runbook.md");
+
     for reason in OperatorReason::ALL {
-        let row = runbook
-            .lines()
-            .find(|line| line.starts_with(&format!("| {} |", reason.code())));
+        let first_cell = format!("| {} |", reason.code());
+        let row = runbook.lines().find(|line| line.starts_with(&first_cell));
         assert!(row.is_some_and(|row| row.contains(reason.advice())), "{reason:?}");
     }
-    world.close().await;
 }

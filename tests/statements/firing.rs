@@ -6,7 +6,7 @@ use store::{FireRequest, ItemReply, TimerCommand, Timers};
 use tests::{World, read_by};
 use time::OffsetDateTime;
 
-use crate::rows::{arrange, texts};
+use crate::rows::{arrange, assert_rows};
 
 /// Due time of the timers, in seconds since 1970.
 const DUE: i64 = 1_700_000_000;
@@ -20,16 +20,21 @@ fn sms(subject: &str) -> TimerId {
 }
 
 #[tokio::test]
-async fn only_a_timer_that_is_named_and_as_it_was_loaded_fires() {
+async fn only_requested_timers_that_are_unchanged_since_loading_fire() {
     let world = World::without_broker().await;
     let timers = format!(
         "insert into timers (kind, subject, state, revision, due_at)
-         select column1, column2, column3, column4, to_timestamp({DUE} + column5) from (values
-             ('sms', 'unchanged', 'armed', 1, 0), ('mail', 'unchanged', 'armed', 1, 0), ('sms', 'not-named', 'armed', 1, 0),
-             ('sms', 'cancelled', 'cancelled', 1, 0), ('sms', 'armed-again', 'armed', 2, 0),
-             ('sms', 'deleted-and-armed-again', 'armed', 1, 60)) cases"
+         select kind, subject, state, revision, to_timestamp({DUE} + later_s) from (values
+             ('sms', 'unchanged', 'armed', 1, 0),
+             ('mail', 'unchanged', 'armed', 1, 0),
+             ('sms', 'not-requested', 'armed', 1, 0),
+             ('sms', 'cancelled', 'cancelled', 1, 0),
+             ('sms', 'armed-again', 'armed', 2, 0),
+             ('sms', 'deleted-and-armed-again', 'armed', 1, 60)
+         ) cases (kind, subject, state, revision, later_s)"
     );
     arrange(&world, &timers).await;
+
     let subjects = ["unchanged", "cancelled", "armed-again", "deleted-and-armed-again"];
     let requests = subjects.map(|subject| FireRequest {
         id: sms(subject),
@@ -40,32 +45,27 @@ async fn only_a_timer_that_is_named_and_as_it_was_loaded_fires() {
         .fire(&requests, None)
         .await
         .unwrap();
-    assert!(
-        subjects[1..]
-            .iter()
-            .all(|subject| reply.items[&sms(subject)] == ItemReply::Changed),
-        "{reply:?}"
-    );
-    assert_eq!(
-        texts(
-            &world,
-            "select kind || ':' || subject from timers where state = 'fired'"
-        )
-        .await,
-        ["sms:unchanged"]
-    );
+
+    for changed in ["cancelled", "armed-again", "deleted-and-armed-again"] {
+        assert_eq!(reply.items[&sms(changed)], ItemReply::Changed, "{changed}");
+    }
+
+    let query = "select kind || ':' || subject from timers where state = 'fired'";
+    assert_rows(&world, query, &["sms:unchanged"]).await;
     world.close().await;
 }
 
 #[tokio::test]
-async fn a_load_and_a_command_read_no_other_timer_of_their_kind() {
+async fn loading_and_changing_a_timer_does_not_scan_other_timers() {
     let world = World::without_broker().await;
     let timers = "insert into timers (kind, subject, due_at) select 'sms', n, now() from generate_series(1, 2000) n";
     arrange(&world, &format!("{timers}; analyze timers")).await;
+
     let client = world.client(1, Purpose::Settle);
     let timers = Timers::new(client.clone());
     let work = async {
         timers.load(&[sms("7")]).await.unwrap();
+
         let command = TimerCommand {
             id: sms("7"),
             due: Some(due()),
@@ -75,6 +75,7 @@ async fn a_load_and_a_command_read_no_other_timer_of_their_kind() {
         timers.command(&[command], None).await.unwrap();
     };
     let (rows, entries) = read_by(&client, "timers", work).await;
-    assert!(rows + entries < 100, "{rows} rows and {entries} entries of indexes");
+
+    assert!(rows + entries < 100, "read {rows} rows and {entries} index entries");
     world.close().await;
 }

@@ -1,17 +1,19 @@
-//! Undecided payments, and refunds whose order the shop may still mark as paid.
+//! Follow-up checks of undecided payments, and of refunds whose order the shop may still mark as paid.
 
 use database::Purpose;
 use store::{FollowUps, Refunds};
 use tests::World;
 
-use crate::rows::{arrange, orders, texts};
+use crate::rows::{arrange, assert_rows, insert_orders};
 
-/// Arranges paid orders, each with a late payment that is refunded. All numbers are the order's ID.
-async fn refunded(world: &World, ids: &str) -> FollowUps {
-    orders(world, ids, "paid", "-1 minute").await;
+/// Inserts paid orders, each with a late payment being refunded. Trade, transaction and refund use the order's ID.
+async fn insert_refunded_orders(world: &World, ids: &str) -> FollowUps {
+    insert_orders(world, ids, "paid", "-1 minute").await;
     let rows = "
-        insert into payments (order_id, gateway, trade_no, state, transaction_id) select id, 'wechat', id, 'paid', id from orders;
-        insert into refunds (refund_no, order_id, trade_no, transaction_id, gateway, amount_minor, currency, reason, kind, cause,
+        insert into payments (order_id, gateway, trade_no, state, transaction_id)
+        select id, 'wechat', id, 'paid', id from orders;
+        insert into refunds (refund_no, order_id, trade_no, transaction_id, gateway,
+                             amount_minor, currency, reason, kind, cause,
                              state, recheck_at)
         select id, id, id, id, 'wechat', 1999, 'CNY', 'late', 'refund', 'late', 'processing', now() from orders";
     arrange(world, rows).await;
@@ -22,45 +24,50 @@ async fn refunded(world: &World, ids: &str) -> FollowUps {
 #[tokio::test]
 async fn a_refund_is_rechecked_and_kept_for_four_days() {
     let world = World::without_broker().await;
-    let follow_ups = refunded(&world, "3 5").await;
-    let ages = "update orders set payment_deadline = now() - interval '6 days';
-                update refunds set created_at = now() - order_id::int * interval '1 day', state = 'succeeded', succeeded_at = now()";
+    // Each ID is the age of the order's refund in days.
+    let follow_ups = insert_refunded_orders(&world, "3 5").await;
+    let ages = "
+        update orders set payment_deadline = now() - interval '6 days';
+        update refunds
+        set created_at = now() - order_id::int * interval '1 day', state = 'succeeded', succeeded_at = now()";
     arrange(&world, ages).await;
-    assert_eq!(
-        texts(&world, "select unnest(overdue_prunable('{3, 5}', now()))").await,
-        ["5"]
-    );
+
+    assert_rows(&world, "select unnest(overdue_prunable('{3, 5}', now()))", &["5"]).await;
 
     assert_eq!(follow_ups.claim_rechecks(10).await.unwrap().len(), 2);
     assert_eq!(follow_ups.claim_rechecks(10).await.unwrap(), []);
-    assert_eq!(
-        texts(&world, "select order_id from refunds where recheck_at is not null").await,
-        ["3"]
-    );
+
+    let query = "select order_id from refunds where recheck_at is not null";
+    assert_rows(&world, query, &["3"]).await;
     world.close().await;
 }
 
 #[tokio::test]
-async fn a_paid_order_is_reported_once_unless_it_has_other_money() {
+async fn paid_order_with_a_refund_is_reported_once_unless_it_has_another_payment() {
     let world = World::without_broker().await;
     let ids = "named open-trade unnamed cash other-payment requested resolved";
-    let follow_ups = refunded(&world, ids).await;
+    let follow_ups = insert_refunded_orders(&world, ids).await;
+
     let differences = "
         update orders set transaction_id = case id when 'named' then id when 'cash' then 'till-1' end;
         update refunds set state = 'requested' where order_id = 'requested';
-        update refunds set state = 'succeeded', succeeded_at = now(), resolution = 'resolved' where order_id = 'resolved';
-        insert into payments (order_id, gateway, trade_no, state, transaction_id)
-        values ('other-payment', 'wechat', 'second', 'paid', 'second'), ('open-trade', 'wechat', 'third', 'open', null);
+        update refunds set state = 'succeeded', succeeded_at = now(), resolution = 'resolved'
+        where order_id = 'resolved';
+        insert into payments (order_id, gateway, trade_no, state, transaction_id) values
+            ('other-payment', 'wechat', 'second', 'paid', 'second'),
+            ('open-trade', 'wechat', 'third', 'open', null);
         insert into refunds (refund_no, order_id, gateway, trade_no, transaction_id, reason, state)
         values ('disputed-1', 'other-payment', 'wechat', 'second', 'second', 'x', 'needs_person')";
     arrange(&world, differences).await;
 
+    // Tries every order twice.
     let mut reported = Vec::new();
     for order in ids.split(' ').chain(ids.split(' ')) {
         if follow_ups.report_paid_order(order).await.unwrap() {
             reported.push(order);
         }
     }
+
     assert_eq!(reported, ["named", "open-trade", "unnamed"]);
     world.close().await;
 }
@@ -68,13 +75,9 @@ async fn a_paid_order_is_reported_once_unless_it_has_other_money() {
 #[tokio::test]
 async fn a_trade_is_queried_before_its_undecided_payment_goes_to_an_operator() {
     let world = World::without_broker().await;
-    orders(
-        &world,
-        "undecided decided expected-later escalated closed-trade",
-        "pending",
-        "1 hour",
-    )
-    .await;
+    let ids = "undecided decided expected-later escalated closed-trade";
+    insert_orders(&world, ids, "pending", "1 hour").await;
+
     let rows = "
         insert into payments (order_id, gateway, trade_no, state, ask_at)
         select id, 'stripe', id, case id when 'closed-trade' then 'closed' else 'open' end, payment_deadline
@@ -90,6 +93,6 @@ async fn a_trade_is_queried_before_its_undecided_payment_goes_to_an_operator() {
     follow_ups.query_undecided_soon().await.unwrap();
 
     let queried_soon = "select order_id from payments where ask_at < now() + interval '1 minute'";
-    assert_eq!(texts(&world, queried_soon).await, ["undecided"]);
+    assert_rows(&world, queried_soon, &["undecided"]).await;
     world.close().await;
 }

@@ -1,5 +1,7 @@
-//! The statements and SQL functions, case by case, on a real PostgreSQL. Each test has a database of its own and no
-//! broker. Most have one case that acts, and others that differ from it in one thing.
+//! Tests of SQL statements and functions on a real PostgreSQL. Each test has its own database and no broker.
+//!
+//! Most tests insert one row that the statement must affect, and others that each differ from it in one condition.
+//! The ID of a row names its case.
 
 mod accounts;
 mod closing;
@@ -20,6 +22,7 @@ mod parked;
 mod paying;
 mod payment_entries;
 mod payment_facts;
+mod payment_helpers;
 mod payment_triggers;
 mod pruning;
 mod refunding;

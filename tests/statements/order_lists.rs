@@ -5,7 +5,7 @@ use order::OrderStatus;
 use store::{ListRequest, OrderFilter, PARKED_ORDERS_MAX, list_orders};
 use tests::{World, read_by};
 
-use crate::rows::{arrange, orders};
+use crate::rows::{arrange, insert_orders};
 
 /// Returns the IDs on the first page of a list, by ascending deadline.
 async fn first_page(client: &Client, filter: OrderFilter, orders_max: usize) -> Vec<String> {
@@ -15,6 +15,7 @@ async fn first_page(client: &Client, filter: OrderFilter, orders_max: usize) -> 
         after: None,
         orders_max,
     };
+
     list_orders(client, &request)
         .await
         .unwrap()
@@ -34,17 +35,21 @@ async fn park(world: &World, reason: &str, orders: &str) {
 }
 
 #[tokio::test]
-async fn a_list_has_each_order_of_its_filter_once_whatever_statuses_the_shop_uses() {
+async fn list_returns_each_matching_order_once_including_custom_statuses() {
     let world = World::without_broker().await;
+
     world
         .execute("alter table orders drop constraint orders_status_check")
         .await;
+
     let statuses = ["shipped", "closed", "pending", "paid", "returned", "cancelled"];
     for (hours, status) in statuses.into_iter().enumerate() {
-        orders(&world, status, status, &format!("{hours} hours")).await;
+        insert_orders(&world, status, status, &format!("{hours} hours")).await;
     }
+
     let client = world.client(1, Purpose::Shop);
     assert_eq!(first_page(&client, OrderFilter::All, 20).await, statuses);
+
     for status in [OrderStatus::Pending, OrderStatus::Paid] {
         assert_eq!(
             first_page(&client, OrderFilter::Status(status), 20).await,
@@ -55,26 +60,27 @@ async fn a_list_has_each_order_of_its_filter_once_whatever_statuses_the_shop_use
 }
 
 #[tokio::test]
-async fn a_list_skips_the_pending_orders_in_a_shops_own_index_when_it_searches_for_statuses() {
+async fn search_for_distinct_statuses_skips_pending_orders_in_a_custom_index() {
     let world = World::without_broker().await;
-    arrange(
-        &world,
-        "alter table orders drop constraint orders_status_check, set (autovacuum_enabled = false);
-         drop index orders_ended_by_deadline, orders_pending_by_deadline;
-         create index on orders (status, payment_deadline, id);
-         insert into orders (id, status, amount_minor, currency, payment_deadline)
-         select status || n, status, 1999, 'CNY', now() + n * interval '1 second'
-         from unnest(array['pending', 'shipped']) status, generate_series(1, 1500) n;
-         analyze orders",
-    )
-    .await;
+    let rows = "
+        alter table orders drop constraint orders_status_check, set (autovacuum_enabled = false);
+        drop index orders_ended_by_deadline, orders_pending_by_deadline;
+        create index on orders (status, payment_deadline, id);
+        insert into orders (id, status, amount_minor, currency, payment_deadline)
+        select status || n, status, 1999, 'CNY', now() + n * interval '1 second'
+        from unnest(array['pending', 'shipped']) status, generate_series(1, 1500) n;
+        analyze orders";
+    arrange(&world, rows).await;
+
     let client = world.client(1, Purpose::Shop);
     let (scanned, by_index) = read_by(&client, "orders", first_page(&client, OrderFilter::All, 5)).await;
+
     assert!(
         scanned + by_index < 500,
         "without a status before pending: {scanned} rows, {by_index} entries"
     );
-    orders(&world, "cancelled", "cancelled", "1 hour").await;
+
+    insert_orders(&world, "cancelled", "cancelled", "1 hour").await;
     let (scanned, by_index) = read_by(&client, "orders", first_page(&client, OrderFilter::All, 5)).await;
     assert!(
         scanned + by_index < 500,
@@ -84,11 +90,13 @@ async fn a_list_skips_the_pending_orders_in_a_shops_own_index_when_it_searches_f
 }
 
 #[tokio::test]
-async fn many_parked_orders_of_one_reason_hide_none_of_another() {
+async fn many_orders_parked_for_one_reason_do_not_hide_other_reasons() {
     let world = World::without_broker().await;
+
     park(&world, "refused", "array['early']").await;
     let many = format!("array(select 'late-' || n from generate_series(1, {PARKED_ORDERS_MAX}) n)");
     park(&world, "failed", &many).await;
+
     assert_eq!(
         first_page(&world.client(1, Purpose::Shop), OrderFilter::Parked, 2).await,
         ["early", "late-1"]
@@ -97,14 +105,13 @@ async fn many_parked_orders_of_one_reason_hide_none_of_another() {
 }
 
 #[tokio::test]
-async fn the_list_of_parked_orders_leaves_out_timers() {
+async fn list_of_parked_orders_excludes_timers() {
     let world = World::without_broker().await;
-    arrange(
-        &world,
-        "insert into timers (kind, subject, due_at) values ('trial', 'a', now())",
-    )
-    .await;
+    let rows = "insert into timers (kind, subject, due_at) values ('trial', 'a', now())";
+    arrange(&world, rows).await;
+
     park(&world, "failed", "array['trial:a', 'trial:b', 'coupon:a']").await;
+
     assert_eq!(
         first_page(&world.client(1, Purpose::Shop), OrderFilter::Parked, 20).await,
         ["coupon:a", "trial:b"]

@@ -1,22 +1,22 @@
-//! `record_payments.sql`: what becomes of a payment that a gateway has confirmed.
+//! `record_payments.sql`: the outcome of a payment that a gateway has confirmed.
+//!
+//! The prefix of a number in `refunds` gives the row's kind. `overdue-` is a refund. The others wait for an operator:
+//! `unplaced-` is an unmatched payment, `disputed-` a possible duplicate, and `shared-` another order's transaction.
 
-use order::{Money, Receipt};
+use order::Receipt;
 use store::PaymentOutcome::{self, AlreadyRecorded, Disputed, Duplicate, Late, Paid, PartlyReturned};
 use store::PaymentOutcome::{Revived, Shared, Unchanged};
 use store::{Actor, ItemReply, Payment};
 use tests::World;
 use time::OffsetDateTime;
 
-use crate::rows::{HOUR, arrange, id, orders, texts};
+use crate::rows::{HOUR, arrange, assert_rows, cny, id, insert_orders};
 
-const PAYMENTS: &str = "insert into payments (order_id, gateway, trade_no, state, transaction_id, combined) values";
+const INSERT_PAYMENTS: &str = "
+    insert into payments (order_id, gateway, trade_no, state, transaction_id, combined) values";
 
 /// Returns a payment at WeChat Pay, made now, whose trade is `new` and whose transaction is named after its order.
 fn payment(order: &str) -> Payment {
-    let amount = Money {
-        minor: 1999,
-        currency: "CNY".to_owned(),
-    };
     let paid_at = Some(OffsetDateTime::now_utc());
     Payment {
         id: id(order),
@@ -25,7 +25,7 @@ fn payment(order: &str) -> Payment {
         receipt: Receipt {
             transaction_id: order.to_owned(),
             paid_at,
-            amount,
+            amount: cny(1999),
             combined: false,
         },
         refund_no: format!("overdue-{order}"),
@@ -39,30 +39,33 @@ async fn record(world: &World, payment: Payment) -> PaymentOutcome {
         .pay(&[payment], &Actor::on_timeout("worker"), None)
         .await
         .unwrap();
+
     match reply.items.remove(&order) {
         Some(ItemReply::Done(outcome)) => outcome,
         other => panic!("{order} is {other:?}"),
     }
 }
 
+/// Records a payment for each order, and asserts its outcome.
 async fn assert_outcomes(world: &World, cases: &[(&str, PaymentOutcome)]) {
     for (order, outcome) in cases {
         assert_eq!(record(world, payment(order)).await, *outcome, "{order}");
     }
 }
 
-/// Arranges refunds from rows of order, number, gateway, trade, transaction and state.
-async fn refunds(world: &World, rows: &str) {
+/// Inserts one refund per SQL row `(order, refund number, gateway, trade, transaction, state)`.
+async fn insert_refunds(world: &World, rows: &str) {
     let insert = format!(
-        "insert into refunds (order_id, refund_no, gateway, trade_no, transaction_id, state, succeeded_at, amount_minor, currency,
-             reason, problem)
-         select *, case when column6 = 'succeeded' then now() end, 1999, 'CNY', 'a reason', 'a problem' from (values {rows}) cases"
+        "insert into refunds (order_id, refund_no, gateway, trade_no, transaction_id, state,
+                              succeeded_at, amount_minor, currency, reason, problem)
+         select *, case when state = 'succeeded' then now() end, 1999, 'CNY', 'a reason', 'a problem'
+         from (values {rows}) cases (order_id, refund_no, gateway, trade_no, transaction_id, state)"
     );
     arrange(world, &insert).await;
 }
 
 #[tokio::test]
-async fn a_second_payment_is_refunded_only_if_the_order_keeps_another_that_a_gateway_has_confirmed() {
+async fn second_payment_is_refunded_only_if_the_order_keeps_a_confirmed_payment() {
     let world = World::without_broker().await;
     let cases = [
         ("kept", Duplicate),
@@ -75,71 +78,73 @@ async fn a_second_payment_is_refunded_only_if_the_order_keeps_another_that_a_gat
         ("refund-unplaced", Duplicate),
         ("refund-shared", Duplicate),
     ];
-    orders(&world, &cases.map(|(order, _)| order).join(" "), "paid", "1 hour").await;
+    insert_orders(&world, &cases.map(|(order, _)| order).join(" "), "paid", "1 hour").await;
+
     let rows = format!(
-        "update orders set paid_at = now() - interval '1 hour', transaction_id = case id when 'paid-in-cash' then 'cash' end;
-         {PAYMENTS} ('open-trade-before', 'wechat', 'abandoned', 'open', null, false);
+        "update orders
+         set paid_at = now() - interval '1 hour', transaction_id = case id when 'paid-in-cash' then 'cash' end;
+         {INSERT_PAYMENTS} ('open-trade-before', 'wechat', 'abandoned', 'open', null, false);
          insert into payments (order_id, gateway, trade_no, state, transaction_id)
-         select id, 'wechat', case id when 'same-trade' then 'new' else 'first' end, 'paid', 'first-' || id from orders"
+         select id, 'wechat', case id when 'same-trade' then 'new' else 'first' end, 'paid', 'first-' || id
+         from orders"
     );
     arrange(&world, &rows).await;
-    refunds(
-        &world,
-        "('refunded', 'overdue-1', 'wechat', 'first', 'first-refunded', 'requested'),
-         ('refund-at-other-gateway', 'overdue-2', 'alipay', 'first', 'first-refund-at-other-gateway', 'requested'),
-         ('refund-of-other-transaction', 'overdue-3', 'wechat', 'third', 'third', 'requested'),
-         ('refund-unplaced', 'unplaced-4', 'wechat', 'first', 'first-refund-unplaced', 'needs_person'),
-         ('refund-shared', 'shared-5', 'wechat', 'first', 'first-refund-shared', 'needs_person')",
-    )
-    .await;
+
+    let values = "
+        ('refunded', 'overdue-1', 'wechat', 'first', 'first-refunded', 'requested'),
+        ('refund-at-other-gateway', 'overdue-2', 'alipay', 'first', 'first-refund-at-other-gateway', 'requested'),
+        ('refund-of-other-transaction', 'overdue-3', 'wechat', 'third', 'third', 'requested'),
+        ('refund-unplaced', 'unplaced-4', 'wechat', 'first', 'first-refund-unplaced', 'needs_person'),
+        ('refund-shared', 'shared-5', 'wechat', 'first', 'first-refund-shared', 'needs_person')";
+    insert_refunds(&world, values).await;
+
     assert_outcomes(&world, &cases).await;
     world.close().await;
 }
 
 #[tokio::test]
-async fn an_order_that_was_marked_as_paid_without_a_transaction_was_paid_by_the_first_payment_before() {
+async fn order_marked_paid_without_a_transaction_is_matched_to_the_first_earlier_payment() {
     let world = World::without_broker().await;
-    orders(&world, "before after second", "paid", "1 hour").await;
-    arrange(
-        &world,
-        &format!("{PAYMENTS} ('second', 'wechat', 'first', 'paid', 'first', false)"),
-    )
-    .await;
+    insert_orders(&world, "before after second", "paid", "1 hour").await;
+    let rows = format!("{INSERT_PAYMENTS} ('second', 'wechat', 'first', 'paid', 'first', false)");
+    arrange(&world, &rows).await;
+
     for (order, paid_at, outcome) in [
         ("before", OffsetDateTime::now_utc() - HOUR, AlreadyRecorded),
         ("after", OffsetDateTime::now_utc() + HOUR, Disputed),
         ("second", OffsetDateTime::now_utc() - HOUR, Disputed),
     ] {
         let mut payment = payment(order);
+        payment.receipt.paid_at = Some(paid_at);
         // A transaction for several orders is never refunded as a second payment.
-        (payment.receipt.paid_at, payment.receipt.combined) = (Some(paid_at), true);
+        payment.receipt.combined = true;
+
         assert_eq!(record(&world, payment).await, outcome, "{order}");
     }
     world.close().await;
 }
 
 #[tokio::test]
-async fn a_payment_is_known_by_gateway_trade_and_transaction() {
+async fn payment_is_identified_by_gateway_trade_and_transaction() {
     let world = World::without_broker().await;
-    orders(
-        &world,
-        "known other-gateway other-trade other-transaction rest-accepted part-returned",
-        "cancelled",
-        "1 hour",
-    )
-    .await;
+    let ids = "known other-gateway other-trade other-transaction rest-accepted part-returned";
+    insert_orders(&world, ids, "cancelled", "1 hour").await;
+
     let rows = format!(
-        "{PAYMENTS} ('known', 'wechat', 'new', 'paid', 'known', false),
+        "{INSERT_PAYMENTS}
+             ('known', 'wechat', 'new', 'paid', 'known', false),
              ('other-gateway', 'alipay', 'new', 'paid', 'other-gateway', false),
              ('other-trade', 'wechat', 'first', 'paid', 'other-trade', false),
              ('other-transaction', 'wechat', 'new', 'paid', 'first', false),
              ('rest-accepted', 'wechat', 'new', 'paid', 'rest-accepted', false)"
     );
     arrange(&world, &rows).await;
-    let returned = "('rest-accepted', 'unplaced-1', 'wechat', 'new', 'rest-accepted', 'succeeded'),
-                    ('part-returned', 'unplaced-2', 'wechat', 'new', 'part-returned', 'needs_person')";
-    refunds(&world, returned).await;
+    let returned = "
+        ('rest-accepted', 'unplaced-1', 'wechat', 'new', 'rest-accepted', 'succeeded'),
+        ('part-returned', 'unplaced-2', 'wechat', 'new', 'part-returned', 'needs_person')";
+    insert_refunds(&world, returned).await;
     arrange(&world, "update refunds set went_back = true").await;
+
     let cases = [
         ("known", AlreadyRecorded),
         ("other-gateway", Late),
@@ -153,34 +158,39 @@ async fn a_payment_is_known_by_gateway_trade_and_transaction() {
 }
 
 #[tokio::test]
-async fn only_a_closed_order_is_revived_and_only_by_money_that_is_new() {
+async fn only_a_closed_order_is_revived_and_only_by_a_new_transaction() {
     let world = World::without_broker().await;
-    orders(&world, "closed counted", "closed", "-1 minute").await;
-    orders(&world, "cancelled", "cancelled", "-1 minute").await;
+    insert_orders(&world, "closed counted", "closed", "-1 minute").await;
+    insert_orders(&world, "cancelled", "cancelled", "-1 minute").await;
+
     let rows = format!(
         "insert into order_policy (late_payments) values ('accept');
          insert into order_log (order_id, from_status, to_status, reason, actor, idempotency_key)
          select id, 'pending', 'closed', 'payment timeout', 'worker', 'payment-timeout:' || id from orders;
-         {PAYMENTS} ('counted', 'wechat', 'first', 'paid', 'counted', false)"
+         {INSERT_PAYMENTS} ('counted', 'wechat', 'first', 'paid', 'counted', false)"
     );
     arrange(&world, &rows).await;
+
     assert_outcomes(&world, &[("closed", Revived), ("counted", Late), ("cancelled", Late)]).await;
-    assert_eq!(
-        texts(&world, "select id from orders where status = 'paid'").await,
-        ["closed"]
-    );
+    assert_rows(&world, "select id from orders where status = 'paid'", &["closed"]).await;
     world.close().await;
 }
 
 #[tokio::test]
-async fn a_remote_order_counts_as_revived_only_if_it_had_closed_at_its_present_deadline() {
+async fn remote_order_counts_as_revived_only_if_it_closed_at_its_current_deadline() {
     let world = World::without_broker().await;
-    orders(&world, "here closed never-closed opened-again", "pending", "-1 minute").await;
-    let log = "insert into order_log (order_id, from_status, to_status, at, reason, actor)
-        select *, 'a reason', 'worker' from (values ('here', 'pending', 'closed', now()), ('closed', 'pending', 'closed', now()),
-            ('never-closed', 'pending', 'pending', now()), ('opened-again', 'pending', 'closed', now() - interval '1 hour')) cases";
+    insert_orders(&world, "here closed never-closed opened-again", "pending", "-1 minute").await;
+    let log = "
+        insert into order_log (order_id, from_status, to_status, at, reason, actor)
+        select *, 'a reason', 'worker' from (values
+            ('here', 'pending', 'closed', now()),
+            ('closed', 'pending', 'closed', now()),
+            ('never-closed', 'pending', 'pending', now()),
+            ('opened-again', 'pending', 'closed', now() - interval '1 hour')) cases";
     arrange(&world, log).await;
+
     assert_outcomes(&world, &[("here", Paid)]).await;
+
     arrange(&world, "insert into order_book (is_elsewhere) values (true)").await;
     assert_outcomes(
         &world,
@@ -195,23 +205,25 @@ async fn a_disputed_payment_is_refunded_once_the_gateway_confirms_the_one_that_p
     let world = World::without_broker().await;
     let decided = "confirmed combined-at-other-gateway other-trade-combined";
     let undecided = "first-refunded paid-in-cash resolved unplaced same-transaction older combined";
-    orders(&world, &format!("{decided} {undecided} unconfirmed"), "paid", "1 hour").await;
-    orders(&world, "cancelled", "cancelled", "1 hour").await;
-    refunds(
-        &world,
-        "('first-refunded', 'overdue-1', 'wechat', 'new', 'first-refunded', 'requested')",
-    )
-    .await;
+    insert_orders(&world, &format!("{decided} {undecided} unconfirmed"), "paid", "1 hour").await;
+    insert_orders(&world, "cancelled", "cancelled", "1 hour").await;
+    let values = "('first-refunded', 'overdue-1', 'wechat', 'new', 'first-refunded', 'requested')";
+    insert_refunds(&world, values).await;
+
+    // Every order has a disputed second payment. The other statements make each case differ as its ID describes.
     let rows = format!(
         "update orders set transaction_id = case id when 'paid-in-cash' then 'cash' else id end where status = 'paid';
          insert into payments (order_id, gateway, trade_no, state, transaction_id, combined)
          select id, 'wechat', 'second', 'paid', 'second-' || id, id = 'combined' from orders;
-         {PAYMENTS} ('paid-in-cash', 'wechat', 'new', 'paid', 'paid-in-cash', false),
+         {INSERT_PAYMENTS}
+             ('paid-in-cash', 'wechat', 'new', 'paid', 'paid-in-cash', false),
              ('cancelled', 'wechat', 'new', 'paid', 'cancelled', false),
              ('combined-at-other-gateway', 'alipay', 'second', 'closed', null, true),
              ('other-trade-combined', 'wechat', 'third', 'closed', null, true);
-         insert into refunds (order_id, refund_no, gateway, trade_no, transaction_id, state, amount_minor, currency, reason, problem)
-         select id, 'disputed-overdue-' || id, 'wechat', 'second', 'second-' || id, 'needs_person', 1999, 'CNY', 'disputed', 'another'
+         insert into refunds (order_id, refund_no, gateway, trade_no, transaction_id, state,
+                              amount_minor, currency, reason, problem)
+         select id, 'disputed-overdue-' || id, 'wechat', 'second', 'second-' || id, 'needs_person', 1999, 'CNY',
+             'disputed', 'another'
          from orders;
          update refunds set state = 'succeeded', succeeded_at = now() where order_id = 'resolved';
          update refunds set refund_no = 'unplaced-overdue-1' where order_id = 'unplaced';
@@ -219,99 +231,92 @@ async fn a_disputed_payment_is_refunded_once_the_gateway_confirms_the_one_that_p
          update refunds set kind = null, problem = 'it was made before the order was created' where order_id = 'older'"
     );
     arrange(&world, &rows).await;
+
     for order in format!("{decided} {undecided} cancelled").split(' ') {
         assert_eq!(record(&world, payment(order)).await, AlreadyRecorded, "{order}");
     }
-    let requested = texts(
-        &world,
-        "select refund_no from refunds where state = 'requested' and trade_no = 'second'",
-    )
-    .await;
-    assert_eq!(
-        requested,
-        [
-            "overdue-combined-at-other-gateway",
-            "overdue-confirmed",
-            "overdue-other-trade-combined"
-        ]
-    );
+
+    let requested = "select refund_no from refunds where state = 'requested' and trade_no = 'second'";
+    let expected = [
+        "overdue-combined-at-other-gateway",
+        "overdue-confirmed",
+        "overdue-other-trade-combined",
+    ];
+    assert_rows(&world, requested, &expected).await;
     world.close().await;
 }
 
 #[tokio::test]
-async fn a_payment_whose_order_did_not_change_stays_open_to_be_found_again() {
+async fn trade_stays_open_for_a_retry_if_a_trigger_discards_the_order_update() {
     let world = World::without_broker().await;
-    orders(&world, "frozen", "pending", "1 hour").await;
-    let freeze = "create function freeze_order() returns trigger language plpgsql as $$ begin return null; end $$;
-                  create trigger frozen before update on orders for each row execute function freeze_order()";
-    arrange(
-        &world,
-        &format!("{PAYMENTS} ('frozen', 'wechat', 'new', 'open', null, false); {freeze}"),
-    )
-    .await;
+    insert_orders(&world, "frozen", "pending", "1 hour").await;
+    let freeze = "
+        create function freeze_order() returns trigger language plpgsql as $$ begin return null; end $$;
+        create trigger frozen before update on orders for each row execute function freeze_order()";
+    let open_trade = format!("{INSERT_PAYMENTS} ('frozen', 'wechat', 'new', 'open', null, false)");
+    arrange(&world, &format!("{open_trade}; {freeze}")).await;
+
     assert_outcomes(&world, &[("frozen", Unchanged)]).await;
-    assert_eq!(texts(&world, "select state from payments").await, ["open"]);
+    assert_rows(&world, "select state from payments", &["open"]).await;
     world.close().await;
 }
 
 #[tokio::test]
-async fn a_trade_that_was_paid_with_money_of_another_is_closed_once_its_order_has_ended() {
+async fn trade_with_an_already_used_transaction_is_closed_once_its_order_has_ended() {
     let world = World::without_broker().await;
-    orders(&world, "ended paid-before counted late", "cancelled", "1 hour").await;
-    orders(&world, "pending", "pending", "1 hour").await;
+    insert_orders(&world, "ended paid-before counted late", "cancelled", "1 hour").await;
+    insert_orders(&world, "pending", "pending", "1 hour").await;
+
     let rows = format!(
         "insert into payments (order_id, gateway, trade_no, state, transaction_id)
          select 'other', 'wechat', id, 'paid', id from orders where id not in ('counted', 'late');
-         {PAYMENTS} ('ended', 'wechat', 'new', 'open', null, false), ('ended', 'alipay', 'new', 'open', null, false),
-             ('ended', 'wechat', 'second', 'open', null, false), ('pending', 'wechat', 'new', 'open', null, false),
+         {INSERT_PAYMENTS}
+             ('ended', 'wechat', 'new', 'open', null, false),
+             ('ended', 'alipay', 'new', 'open', null, false),
+             ('ended', 'wechat', 'second', 'open', null, false),
+             ('pending', 'wechat', 'new', 'open', null, false),
              ('paid-before', 'wechat', 'new', 'paid', 'first', false),
-             ('counted', 'wechat', 'first', 'paid', 'counted', false), ('counted', 'wechat', 'new', 'open', null, false),
+             ('counted', 'wechat', 'first', 'paid', 'counted', false),
+             ('counted', 'wechat', 'new', 'open', null, false),
              ('late', 'wechat', 'new', 'open', null, false)"
     );
     arrange(&world, &rows).await;
-    assert_outcomes(
-        &world,
-        &[
-            ("ended", Shared),
-            ("paid-before", Shared),
-            ("pending", Shared),
-            ("counted", Late),
-        ],
-    )
-    .await;
-    assert_outcomes(&world, &[("late", Late)]).await;
+
+    let cases = [
+        ("ended", Shared),
+        ("paid-before", Shared),
+        ("pending", Shared),
+        ("counted", Late),
+        ("late", Late),
+    ];
+    assert_outcomes(&world, &cases).await;
+
     let closed = "select concat_ws(' ', order_id, gateway, trade_no) from payments where state = 'closed'";
-    assert_eq!(texts(&world, closed).await, ["counted wechat new", "ended wechat new"]);
+    assert_rows(&world, closed, &["counted wechat new", "ended wechat new"]).await;
     world.close().await;
 }
 
 #[tokio::test]
-async fn money_that_could_not_be_placed_is_resolved_by_the_payment_of_its_trade() {
+async fn unmatched_entry_is_resolved_when_the_payment_of_its_trade_is_recorded() {
     let world = World::without_broker().await;
-    orders(&world, "paid shared", "pending", "1 hour").await;
-    arrange(
-        &world,
-        &format!("{PAYMENTS} ('other', 'wechat', 'first', 'paid', 'shared', false)"),
-    )
-    .await;
-    refunds(
-        &world,
-        "('paid', 'unplaced-same', 'wechat', 'new', 'paid', 'needs_person'),
-         ('paid', 'unplaced-without-transaction', 'wechat', 'new', null, 'needs_person'),
-         ('paid', 'unplaced-other-gateway', 'alipay', 'new', null, 'needs_person'),
-         ('paid', 'unplaced-other-trade', 'wechat', 'first', null, 'needs_person'),
-         ('paid', 'unplaced-other-transaction', 'wechat', 'new', 'first', 'needs_person'),
-         ('paid', 'unplaced-resolved-before', 'wechat', 'new', null, 'succeeded'),
-         ('paid', 'shared-1', 'wechat', 'new', null, 'needs_person'),
-         ('shared', 'unplaced-shared', 'wechat', 'new', null, 'needs_person')",
-    )
-    .await;
+    insert_orders(&world, "paid shared", "pending", "1 hour").await;
+    let rows = format!("{INSERT_PAYMENTS} ('other', 'wechat', 'first', 'paid', 'shared', false)");
+    arrange(&world, &rows).await;
+
+    let values = "
+        ('paid', 'unplaced-same', 'wechat', 'new', 'paid', 'needs_person'),
+        ('paid', 'unplaced-without-transaction', 'wechat', 'new', null, 'needs_person'),
+        ('paid', 'unplaced-other-gateway', 'alipay', 'new', null, 'needs_person'),
+        ('paid', 'unplaced-other-trade', 'wechat', 'first', null, 'needs_person'),
+        ('paid', 'unplaced-other-transaction', 'wechat', 'new', 'first', 'needs_person'),
+        ('paid', 'unplaced-resolved-before', 'wechat', 'new', null, 'succeeded'),
+        ('paid', 'shared-1', 'wechat', 'new', null, 'needs_person'),
+        ('shared', 'unplaced-shared', 'wechat', 'new', null, 'needs_person')";
+    insert_refunds(&world, values).await;
+
     assert_outcomes(&world, &[("paid", Paid), ("shared", Shared)]).await;
-    let resolved = texts(
-        &world,
-        "select refund_no from refunds where problem like '%is on record'",
-    )
-    .await;
-    assert_eq!(resolved, ["unplaced-same", "unplaced-without-transaction"]);
+
+    let resolved = "select refund_no from refunds where problem like '%is on record'";
+    assert_rows(&world, resolved, &["unplaced-same", "unplaced-without-transaction"]).await;
     world.close().await;
 }

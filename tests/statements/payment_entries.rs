@@ -1,4 +1,5 @@
-//! The effect of an operator's entries on later decisions about the same order.
+//! How entries affect later decisions about the same order. An entry is a row in `refunds` for a payment that an
+//! operator must accept or return.
 
 use database::Purpose;
 use order::OrderStatus::{Cancelled, Paid, Pending};
@@ -6,38 +7,45 @@ use store::ShopRecord::{self, Accepted, Failed, Other, This, Unknown, Unsupporte
 use store::{Actor, ItemReply, Payment, PaymentOutcome, RefundProgress, Refunds, RemoteOrderTable, ShopView};
 use tests::{World, eventually};
 
-use crate::payment_facts::{ended, payment, reasons, record, return_payment};
-use crate::rows::{arrange, id, orders, texts};
+use crate::payment_helpers::{
+    insert_aged_order, joint_payment, payment, reasons, record_local, record_remote, return_payment,
+};
+use crate::rows::{arrange, assert_rows, id, insert_orders};
 
 const ACCEPT_ALL: &str = "update refunds set state = 'succeeded', succeeded_at = now(), resolution = 'accepted'";
 
-/// Records payments in one statement, and waits until the first has this outcome.
+/// Records payments in one statement, retrying on errors, and asserts the outcome of the first.
 async fn record_together(world: &World, payments: &[(&Payment, ShopView)], expected: PaymentOutcome) {
     let table = RemoteOrderTable::new(world.client(1, Purpose::Settle));
+    let actor = Actor::on_timeout("worker");
+    let (first, _) = &payments[0];
 
     eventually("the payments are recorded", async || {
-        let reply = table
-            .record_payments(payments, &Actor::on_timeout("worker"), None)
-            .await;
-        reply
-            .map(|reply| assert_eq!(reply.items[&payments[0].0.id], ItemReply::Done(expected)))
-            .is_ok()
+        let Ok(reply) = table.record_payments(payments, &actor, None).await else {
+            return false;
+        };
+
+        assert_eq!(reply.items[&first.id], ItemReply::Done(expected));
+        true
     })
     .await;
 }
 
 #[tokio::test]
-async fn accepted_payments_are_the_orders_own() {
+async fn payments_accepted_by_an_operator_count_as_paying_the_order() {
     let world = World::without_broker().await;
-    ended(&world, "a", Paid).await;
+    insert_aged_order(&world, "a", Paid).await;
+
     for minutes_ago in [41, 40] {
-        record(&world, &payment("a", minutes_ago), None).await;
+        record_local(&world, &payment("a", minutes_ago)).await;
     }
+
     world.execute(ACCEPT_ALL).await;
 
-    record(&world, &payment("a", 20), None).await;
+    record_local(&world, &payment("a", 20)).await;
     assert!(reasons(&world, "a").await.ends_with("second_payment"));
 
+    // The accepted payments also prevent a close after the shop resets the order.
     arrange(&world, "update orders set status = 'pending', paid_at = null").await;
     world
         .store()
@@ -49,18 +57,21 @@ async fn accepted_payments_are_the_orders_own() {
 }
 
 #[tokio::test]
-async fn a_waiting_entry_is_replaced_by_a_refund_which_an_operator_can_end_for_good() {
+async fn waiting_entry_becomes_a_refund_that_an_operator_can_resolve_permanently() {
     let world = World::without_broker().await;
-    orders(&world, "a", "pending", "-1 minute").await;
+    insert_orders(&world, "a", "pending", "-1 minute").await;
+
     let failed = ShopView {
         status: Pending,
         record: Failed("no such column".into()),
     };
     record_together(&world, &[(&payment("a", 2), failed)], PaymentOutcome::Missed).await;
 
-    record(&world, &payment("a", 2), Some((Cancelled, ShopRecord::None))).await;
+    record_remote(&world, &payment("a", 2), Cancelled, ShopRecord::None).await;
+
     assert_eq!(reasons(&world, "a").await, "late");
 
+    // A reversal is recorded until an operator has resolved the refund, and ignored afterwards.
     let refunds = Refunds::new(world.client(1, Purpose::Settle));
     assert!(refunds.record("overdue-a/2", &RefundProgress::Reversed).await.unwrap());
     assert!(refunds.resolve("overdue-a/2", "paid in cash").await.unwrap());
@@ -69,42 +80,42 @@ async fn a_waiting_entry_is_replaced_by_a_refund_which_an_operator_can_end_for_g
 }
 
 #[tokio::test]
-async fn a_disputed_payment_stays_so_if_its_order_is_cancelled_or_it_has_no_refund_number() {
+async fn payment_stays_disputed_if_its_order_is_cancelled_or_it_has_no_refund_number() {
     let world = World::without_broker().await;
 
-    for (order, view) in [("cancelled", (Cancelled, Accepted)), ("by-sql", (Paid, This))] {
-        ended(&world, order, Paid).await;
-        record(&world, &payment(order, 40), Some((Paid, Other(None)))).await;
+    for (order, status, shop_record) in [("cancelled", Cancelled, Accepted), ("by-sql", Paid, This)] {
+        insert_aged_order(&world, order, Paid).await;
+        record_remote(&world, &payment(order, 40), Paid, Other(None)).await;
         world
             .execute("update refunds set refund_as = null where order_id = 'by-sql'")
             .await;
 
-        record(&world, &payment(order, 41), Some(view)).await;
+        record_remote(&world, &payment(order, 41), status, shop_record).await;
     }
 
-    assert_eq!(texts(&world, "select kind from refunds").await, ["disputed"; 2]);
+    assert_rows(&world, "select kind from refunds", &["disputed"; 2]).await;
     world.close().await;
 }
 
 #[tokio::test]
 async fn a_refunded_transaction_gets_no_second_entry_and_pays_only_if_it_is_recorded() {
     let world = World::without_broker().await;
-    orders(&world, "new recorded shared", "pending", "-1 minute").await;
-    let rows = "insert into refunds (refund_no, order_id, gateway, trade_no, transaction_id, reason, state, went_back)
-        select case id when 'shared' then 'overdue-' else 'unplaced-' end || id, id, 'wechat', id || '/1', id || '/1', 'x',
+    insert_orders(&world, "new recorded shared", "pending", "-1 minute").await;
+    let rows = "
+        insert into refunds (refund_no, order_id, gateway, trade_no, transaction_id, reason, state, went_back)
+        select case id when 'shared' then 'overdue-' else 'unplaced-' end || id, id, 'wechat', id || '/1', id || '/1',
+            'x',
                'needs_person', true from orders;
-        insert into payments (order_id, gateway, trade_no, state, transaction_id)
-        values ('recorded', 'wechat', 'recorded/1', 'paid', 'recorded/1'), ('other', 'wechat', 'other', 'paid', 'shared/1')";
+        insert into payments (order_id, gateway, trade_no, state, transaction_id) values
+            ('recorded', 'wechat', 'recorded/1', 'paid', 'recorded/1'),
+            ('other', 'wechat', 'other', 'paid', 'shared/1')";
     arrange(&world, rows).await;
 
     for order in ["new", "recorded", "shared"] {
-        record(&world, &payment(order, 1), None).await;
+        record_local(&world, &payment(order, 1)).await;
     }
 
-    assert_eq!(
-        texts(&world, "select id from orders where status = 'paid'").await,
-        ["recorded"]
-    );
+    assert_rows(&world, "select id from orders where status = 'paid'", &["recorded"]).await;
     assert_eq!(world.query_i64("select count(*) from refunds").await, 3);
     world.close().await;
 }
@@ -112,50 +123,41 @@ async fn a_refunded_transaction_gets_no_second_entry_and_pays_only_if_it_is_reco
 #[tokio::test]
 async fn the_entry_of_a_missed_joint_payment_covers_all_its_orders() {
     let world = World::without_broker().await;
-    orders(&world, "half-1 half-2 back-1 back-2", "pending", "-1 minute").await;
+    insert_orders(&world, "half-1 half-2 back-1 back-2", "pending", "-1 minute").await;
     let trades =
         "insert into payments (order_id, gateway, trade_no) select id, 'wechat', left(id, 4) || '/2' from orders";
     arrange(&world, trades).await;
-    let joint = |order: &str| {
-        let mut joint = Payment {
-            id: id(order),
-            ..payment(&order[..4], 2)
-        };
-        joint.receipt.amount.minor *= 2;
-        joint
-    };
+
     for order in ["half-1", "back-1"] {
-        record(&world, &joint(order), Some((Pending, Unsupported))).await;
+        record_remote(&world, &joint_payment(order, 2), Pending, Unsupported).await;
     }
 
-    let (missed, paid) = (
-        ShopView {
-            status: Pending,
-            record: Unsupported,
-        },
-        ShopView {
-            status: Paid,
-            record: Unknown,
-        },
-    );
-    record_together(
-        &world,
-        &[(&joint("half-1"), missed), (&joint("half-2"), paid)],
-        PaymentOutcome::Missed,
-    )
-    .await;
+    // The entry keeps waiting while the shop has marked only one of the two orders as paid.
+    let missed = ShopView {
+        status: Pending,
+        record: Unsupported,
+    };
+    let paid = ShopView {
+        status: Paid,
+        record: Unknown,
+    };
+    let payments = [
+        (&joint_payment("half-1", 2), missed),
+        (&joint_payment("half-2", 2), paid),
+    ];
+    record_together(&world, &payments, PaymentOutcome::Missed).await;
+
     assert_eq!(reasons(&world, "half-1").await, "missed_by_shop");
 
+    // Returning the payment through one order lets both orders close.
     return_payment(&world, "back-1", "back/2").await.unwrap();
-    record(&world, &joint("back-2"), None).await;
+    record_local(&world, &joint_payment("back-2", 2)).await;
     world
         .store()
         .close_due(&[id("back-1"), id("back-2")], &Actor::on_timeout("worker"), None)
         .await
         .unwrap();
-    assert_eq!(
-        texts(&world, "select id from orders where status = 'closed'").await,
-        ["back-1", "back-2"]
-    );
+    let query = "select id from orders where status = 'closed'";
+    assert_rows(&world, query, &["back-1", "back-2"]).await;
     world.close().await;
 }

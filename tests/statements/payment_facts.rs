@@ -1,97 +1,22 @@
-//! `record_payments.sql` and `balance.sql`: the facts that decide a payment, and the outcome that it then has.
+//! `record_payments.sql` and `balance.sql`: how the timing of a payment and the shop's records decide its outcome.
+//! `docs/payments.md` lists the reasons that these tests expect.
 
-use database::Purpose;
-use order::OrderStatus::{self, Cancelled, Closed, Paid, Pending};
-use order::{Money, Receipt};
-use shop::{OrderError, PaymentDecision};
+use order::OrderStatus::{Cancelled, Closed, Paid, Pending};
+use shop::OrderError;
+use store::Actor;
 use store::ShopRecord::{self, Accepted, Internal, Other, This, Unknown, Unsupported};
-use store::{Actor, ItemReply, OrderStore as _, Payment, RemoteOrderTable, ShopView};
-use tests::{World, eventually};
-use time::{Duration, OffsetDateTime};
+use tests::World;
 
-use crate::rows::{arrange, id, orders, texts};
+use crate::payment_helpers::{
+    insert_aged_order, joint_payment, payment, reasons, record_local, record_remote, return_payment,
+};
+use crate::rows::{arrange, assert_rows, insert_orders, query_strings};
 
-/// Returns a payment of 19.99 CNY that was made so many minutes ago. Trade and transaction are named `ORDER/MINUTES`.
-pub(crate) fn payment(order: &str, minutes_ago: i64) -> Payment {
-    let number = format!("{order}/{minutes_ago}");
-    let paid_at = Some(OffsetDateTime::now_utc() - Duration::minutes(minutes_ago));
-    let amount = Money {
-        minor: 1999,
-        currency: "CNY".into(),
-    };
-    let receipt = Receipt {
-        transaction_id: number.clone(),
-        paid_at,
-        amount,
-        combined: false,
-    };
-    Payment {
-        id: id(order),
-        gateway: "wechat".into(),
-        refund_no: format!("overdue-{number}"),
-        trade_no: number,
-        receipt,
-    }
-}
-
-/// Records a payment twice, because a repeated report must change nothing.
-pub(crate) async fn record(world: &World, payment: &Payment, shop: Option<(OrderStatus, ShopRecord)>) {
-    let (table, by) = (
-        RemoteOrderTable::new(world.client(1, Purpose::Settle)),
-        Actor::on_timeout("worker"),
-    );
-    let attempt = async || {
-        let reply = match shop.clone() {
-            Some((status, record)) => {
-                table
-                    .record_payments(&[(payment, ShopView { status, record })], &by, None)
-                    .await
-            }
-            None => table.store().pay(std::slice::from_ref(payment), &by, None).await,
-        };
-        assert!(!matches!(reply, Err(store::StoreError::Refused(_))), "{reply:?}");
-        reply.is_ok_and(|reply| matches!(reply.items[&payment.id], ItemReply::Done(_)))
-    };
-
-    eventually("the payment is recorded", &attempt).await;
-    eventually("it is recorded again", &attempt).await;
-}
-
-/// Returns the reasons of an order's payments, in the order of their arrival.
-pub(crate) async fn reasons(world: &World, order: &str) -> String {
-    let payments = store::payments_of_order(&world.client(1, Purpose::Shop), &id(order))
-        .await
-        .unwrap();
-    payments
-        .into_iter()
-        .map(|payment| payment.reason.unwrap_or_default())
-        .collect::<Vec<_>>()
-        .join(" ")
-}
-
-/// Arranges an order that got its status half an hour ago.
-pub(crate) async fn ended(world: &World, order: &str, status: OrderStatus) {
-    orders(world, order, status.as_str(), "-1 minute").await;
-    let log = format!(
-        "update orders set paid_at = paid_at - interval '30 minutes' where id = '{order}';
-         insert into order_log (order_id, from_status, to_status, reason, actor, at)
-         values ('{order}', 'pending', '{status}', 'reported', 'shop', now() - interval '30 minutes')"
-    );
-    arrange(world, &log).await;
-}
-
-pub(crate) async fn return_payment(world: &World, order: &str, payment: &str) -> Result<(), OrderError> {
-    let decision = PaymentDecision {
-        payment: Some(payment.into()),
-        reason: "surplus".into(),
-        operator: None,
-    };
-    shop::return_payment(&mut world.pool.acquire().await.unwrap(), &id(order), &decision).await
-}
-
+/// Asserts that the audit finds no violation of its rules about payments.
 async fn assert_balanced(world: &World) {
     let audit = world.audit_report().await;
     let money_rules = ["payments_balance", "paid_once", "one_payment_kept", "no_refund_of_paid"];
+
     for check in audit.checks.iter().filter(|check| money_rules.contains(&check.name)) {
         assert_eq!(check.violations, 0, "{check:?}");
     }
@@ -100,12 +25,15 @@ async fn assert_balanced(world: &World) {
 #[tokio::test]
 async fn a_payment_of_a_remote_order_is_refunded_only_if_it_is_certainly_surplus() {
     let world = World::without_broker().await;
-    let book = "insert into order_book (is_elsewhere, registered_at, payments_stored_since)
-                values (true, now() - interval '3 hours', now() - interval '1 hour')";
+    let book = "
+        insert into order_book (is_elsewhere, registered_at, payments_stored_since)
+        values (true, now() - interval '3 hours', now() - interval '1 hour')";
     arrange(&world, book).await;
+
     let named = |number: &str| Other(Some(number.into()));
 
-    // Order, status of its copy, status at the shop, payments by age in minutes, and their reasons.
+    // Timeline in minutes ago: first start 180, payments stored since 60, last status change of each order 30.
+    // Columns: order, status of Overdue's copy, status at the shop, (minutes ago, shop's record) per payment, reasons.
     #[rustfmt::skip]
     let cases = [
         ("after-cancel", Cancelled, Closed, vec![(20, Unknown)], "late"),
@@ -134,30 +62,28 @@ async fn a_payment_of_a_remote_order_is_refunded_only_if_it_is_certainly_surplus
         ("overwritten", Paid, Paid, vec![(40, This), (20, This)], "unclear_surplus unclear_surplus"),
         ("wallet", Paid, Paid, vec![(40, Internal("W1".into()))], "second_payment"),
     ];
+
     for (order, copy, at_shop, payments, expected) in cases {
-        ended(&world, order, copy).await;
+        insert_aged_order(&world, order, copy).await;
         // An abandoned trade and an early query change nothing.
         let trades = format!(
             "insert into payments (order_id, gateway, trade_no, seen_at)
-             select '{order}', 'wechat', '{order}/' || n, now() - interval '5 hours' from unnest('{{0, 40}}'::text[]) n"
+             select '{order}', 'wechat', '{order}/' || n, now() - interval '5 hours'
+             from unnest('{{0, 40}}'::text[]) n"
         );
         arrange(&world, &trades).await;
         for (minutes_ago, shop_record) in payments {
-            record(&world, &payment(order, minutes_ago), Some((at_shop, shop_record))).await;
+            record_remote(&world, &payment(order, minutes_ago), at_shop, shop_record).await;
         }
         assert_eq!(reasons(&world, order).await, expected, "{order}");
     }
 
-    assert_eq!(
-        texts(&world, "select to_status from order_log where order_id = 'only'").await,
-        ["paid"]
-    );
-    assert_eq!(
-        world
-            .query_i64("select count(*) from outbox where order_id = 'only' and event is not null")
-            .await,
-        1
-    );
+    // Confirming a payment that the shop has recorded adds one event, and no second log entry.
+    let query = "select to_status from order_log where order_id = 'only'";
+    assert_rows(&world, query, &["paid"]).await;
+
+    let count = "select count(*) from outbox where order_id = 'only' and event is not null";
+    assert_eq!(world.query_i64(count).await, 1);
     assert_balanced(&world).await;
     world.close().await;
 }
@@ -165,46 +91,47 @@ async fn a_payment_of_a_remote_order_is_refunded_only_if_it_is_certainly_surplus
 #[tokio::test]
 async fn a_missed_payment_needs_an_operator_only_after_a_minute_and_until_the_shop_records_it() {
     let world = World::without_broker().await;
-    orders(&world, "fresh old resolved", "pending", "-1 minute").await;
+    insert_orders(&world, "fresh old resolved", "pending", "-1 minute").await;
+
     for (order, minutes_ago) in [("fresh", 0), ("old", 2), ("resolved", 2)] {
-        record(&world, &payment(order, minutes_ago), Some((Pending, Unsupported))).await;
+        record_remote(&world, &payment(order, minutes_ago), Pending, Unsupported).await;
     }
-    assert_eq!(texts(&world, "select order_id from refunds").await, ["old", "resolved"]);
+
+    assert_rows(&world, "select order_id from refunds", &["old", "resolved"]).await;
 
     world
         .execute("update refunds set state = 'succeeded', succeeded_at = now() where order_id = 'resolved'")
         .await;
-    record(&world, &payment("resolved", 2), Some((Cancelled, ShopRecord::None))).await;
-    record(&world, &payment("old", 2), Some((Paid, Unknown))).await;
-    // A slower process has read the shop's tables before that.
-    record(&world, &payment("old", 2), Some((Pending, Unsupported))).await;
+    record_remote(&world, &payment("resolved", 2), Cancelled, ShopRecord::None).await;
+    record_remote(&world, &payment("old", 2), Paid, Unknown).await;
+    // A slower process reports a stale view of the shop's tables.
+    record_remote(&world, &payment("old", 2), Pending, Unsupported).await;
 
-    let entries = texts(&world, "select concat_ws(' ', order_id, resolution) from refunds").await;
-    assert_eq!(entries, ["old matched", "resolved resolved"]);
+    let entries = "select concat_ws(' ', order_id, resolution) from refunds";
+    assert_rows(&world, entries, &["old matched", "resolved resolved"]).await;
     assert_balanced(&world).await;
     world.close().await;
 }
 
 #[tokio::test]
-async fn payments_of_a_watch_and_of_orders_that_were_paid_before_their_cancellation_are_not_refunded() {
+async fn payments_made_during_a_watch_or_before_a_cancellation_are_not_refunded() {
     let world = World::without_broker().await;
-    orders(
-        &world,
-        "seen-paid seen unseen afterwards logged dated named",
-        "cancelled",
-        "-1 minute",
-    )
-    .await;
-    orders(&world, "undated", "paid", "-1 minute").await;
+    let ids = "seen-paid seen unseen afterwards logged dated named";
+    insert_orders(&world, ids, "cancelled", "-1 minute").await;
+    insert_orders(&world, "undated", "paid", "-1 minute").await;
+
     // Views have no such constraints.
-    let rows = "alter table orders drop constraint orders_check, drop constraint orders_check2;
+    let rows = "
+        alter table orders drop constraint orders_check, drop constraint orders_check2;
         insert into order_book (is_elsewhere, registered_at, switched_at)
         values (false, now() - interval '30 minutes', now() - interval '30 minutes');
         insert into watched_orders (order_id, status, was_paid, transaction_id)
         values ('seen-paid', 'cancelled', true, 'seen-paid/40'), ('seen', 'cancelled', false, 'seen/20'),
                ('afterwards', 'cancelled', true, 'other');
-        insert into order_log (order_id, from_status, to_status, reason, actor) values ('logged', 'pending', 'paid', 'x', 'x');
-        update orders set paid_at = case id when 'dated' then now() end, transaction_id = case id when 'named' then 'named/20' end";
+        insert into order_log (order_id, from_status, to_status, reason, actor)
+        values ('logged', 'pending', 'paid', 'x', 'x');
+        update orders
+        set paid_at = case id when 'dated' then now() end, transaction_id = case id when 'named' then 'named/20' end";
     arrange(&world, rows).await;
 
     for (order, minutes_ago, expected) in [
@@ -217,9 +144,10 @@ async fn payments_of_a_watch_and_of_orders_that_were_paid_before_their_cancellat
         ("named", 20, "cancelled_after_payment"),
         ("undated", 20, "recorded_by_shop"),
     ] {
-        record(&world, &payment(order, minutes_ago), None).await;
+        record_local(&world, &payment(order, minutes_ago)).await;
         assert_eq!(reasons(&world, order).await, expected, "{order}");
     }
+
     assert_balanced(&world).await;
     world.close().await;
 }
@@ -227,23 +155,24 @@ async fn payments_of_a_watch_and_of_orders_that_were_paid_before_their_cancellat
 #[tokio::test]
 async fn an_operator_can_return_any_of_several_payments_but_not_the_last() {
     let world = World::without_broker().await;
-    ended(&world, "a", Paid).await;
+    insert_aged_order(&world, "a", Paid).await;
+
     for minutes_ago in [42, 41, 40] {
-        record(&world, &payment("a", minutes_ago), Some((Paid, Unknown))).await;
+        record_remote(&world, &payment("a", minutes_ago), Paid, Unknown).await;
     }
 
     return_payment(&world, "a", "a/42").await.unwrap();
     return_payment(&world, "a", "a/40").await.unwrap();
+
     assert!(matches!(
         return_payment(&world, "a", "a/41").await,
         Err(OrderError::NoWaitingPayment(_))
     ));
 
-    assert_eq!(texts(&world, "select transaction_id from orders").await, ["a/41"]);
-    assert_eq!(
-        texts(&world, "select trade_no from refunds where state <> 'succeeded'").await,
-        ["a/40", "a/42"]
-    );
+    assert_rows(&world, "select transaction_id from orders", &["a/41"]).await;
+
+    let query = "select trade_no from refunds where state <> 'succeeded'";
+    assert_rows(&world, query, &["a/40", "a/42"]).await;
     assert_balanced(&world).await;
     world.close().await;
 }
@@ -251,44 +180,36 @@ async fn an_operator_can_return_any_of_several_payments_but_not_the_last() {
 #[tokio::test]
 async fn a_joint_payment_counts_once_and_is_returned_only_if_it_pays_no_order() {
     let world = World::without_broker().await;
-    orders(&world, "both-1 both-2 half-1", "pending", "1 hour").await;
-    orders(&world, "half-2 none-1 none-2", "closed", "-1 minute").await;
-    arrange(
-        &world,
-        "insert into payments (order_id, gateway, trade_no) select id, 'wechat', left(id, 4) || '/1' from orders",
-    )
-    .await;
+    insert_orders(&world, "both-1 both-2 half-1", "pending", "1 hour").await;
+    insert_orders(&world, "half-2 none-1 none-2", "closed", "-1 minute").await;
+    let rows =
+        "insert into payments (order_id, gateway, trade_no) select id, 'wechat', left(id, 4) || '/1' from orders";
+    arrange(&world, rows).await;
 
-    for order in texts(&world, "select id from orders").await {
-        let mut joint = Payment {
-            id: id(&order),
-            ..payment(&order[..4], 1)
-        };
-        joint.receipt.amount.minor *= 2;
-        record(&world, &joint, None).await;
+    for order in query_strings(&world, "select id from orders").await {
+        record_local(&world, &joint_payment(&order, 1)).await;
     }
 
-    assert_eq!(
-        texts(&world, "select id from orders where status = 'paid'").await,
-        ["both-1", "both-2", "half-1"]
-    );
-    assert_eq!(texts(&world, "select distinct state from payments").await, ["paid"]);
-    let entries = texts(&world, "select order_id || ' ' || cause from refunds").await;
-    assert_eq!(entries, ["half-2 joint_payment", "none-1 joint_payment"]);
+    let query = "select id from orders where status = 'paid'";
+    assert_rows(&world, query, &["both-1", "both-2", "half-1"]).await;
+    assert_rows(&world, "select distinct state from payments", &["paid"]).await;
+
+    let entries = "select order_id || ' ' || cause from refunds";
+    assert_rows(&world, entries, &["half-2 joint_payment", "none-1 joint_payment"]).await;
+
     assert!(matches!(
         return_payment(&world, "half-2", "half/1").await,
         Err(OrderError::IncompletePayment { .. })
     ));
+
     return_payment(&world, "none-1", "none/1").await.unwrap();
 
     let balance = world.audit_report().await.balances.remove(0);
-    let sums = [
-        balance.received_minor,
-        balance.applied_minor,
-        balance.refunding_minor,
-        balance.operator_minor,
-    ];
-    assert_eq!(sums, [3 * 3998, 3998, 3998, 3998]);
+    let joint_minor = 2 * 1999;
+    assert_eq!(balance.received_minor, 3 * joint_minor);
+    assert_eq!(balance.applied_minor, joint_minor);
+    assert_eq!(balance.refunding_minor, joint_minor);
+    assert_eq!(balance.operator_minor, joint_minor);
     assert_balanced(&world).await;
     world.close().await;
 }
@@ -296,39 +217,49 @@ async fn a_joint_payment_counts_once_and_is_returned_only_if_it_pays_no_order() 
 #[tokio::test]
 async fn the_balance_has_a_remainder_if_a_refund_is_missing_or_too_small() {
     let world = World::without_broker().await;
-    orders(&world, "missing released small", "closed", "-1 minute").await;
+    insert_orders(&world, "missing released small", "closed", "-1 minute").await;
+
     for order in ["missing", "released", "small"] {
-        record(&world, &payment(order, 0), None).await;
+        record_local(&world, &payment(order, 0)).await;
     }
 
-    let damage = "delete from refunds where order_id = 'missing';
-                  delete from received_payments where order_id = 'released';
-                  update refunds set amount_minor = 1990 where order_id = 'small'";
+    let damage = "
+        delete from refunds where order_id = 'missing';
+        delete from received_payments where order_id = 'released';
+        update refunds set amount_minor = 1990 where order_id = 'small'";
     world.execute(damage).await;
 
     let balance = world.audit_report().await.balances.remove(0);
-    assert_eq!((balance.received_minor, balance.remainder_minor), (3 * 1999, 1999 + 9));
+    assert_eq!(balance.received_minor, 3 * 1999);
+    assert_eq!(
+        balance.remainder_minor,
+        1999 + 9,
+        "one refund is missing, one is 9 short"
+    );
     assert_eq!(balance.examples, ["missing", "small"]);
+
     let audit = world.run_cli(&["audit"]).await;
+    assert!(!audit.status.success(), "{audit:?}");
     assert!(
-        !audit.status.success() && String::from_utf8_lossy(&audit.stdout).contains("20.08 CNY"),
+        String::from_utf8_lossy(&audit.stdout).contains("20.08 CNY"),
         "{audit:?}"
     );
     world.close().await;
 }
 
 #[tokio::test]
-async fn without_a_transaction_id_a_payment_is_surplus_only_if_it_follows_the_marking_and_the_other_payment() {
+async fn without_a_transaction_id_only_a_clearly_later_payment_is_surplus() {
     let world = World::without_broker().await;
 
+    // Each order was marked as paid 30 minutes ago. A surplus payment must follow both that and the other payment.
     for (order, ages, expected) in [
         ("in-turn", [28, 26], "recorded_by_shop second_payment"),
         ("reversed", [26, 28], "unclear_surplus unclear_surplus"),
         ("both-before", [32, 31], "unclear_surplus unclear_surplus"),
     ] {
-        ended(&world, order, Paid).await;
+        insert_aged_order(&world, order, Paid).await;
         for minutes_ago in ages {
-            record(&world, &payment(order, minutes_ago), None).await;
+            record_local(&world, &payment(order, minutes_ago)).await;
         }
         assert_eq!(reasons(&world, order).await, expected, "{order}");
     }
@@ -338,21 +269,23 @@ async fn without_a_transaction_id_a_payment_is_surplus_only_if_it_follows_the_ma
 #[tokio::test]
 async fn a_combined_payment_is_not_refunded_because_of_a_wallet_payment() {
     let world = World::without_broker().await;
-    ended(&world, "a", Paid).await;
+    insert_aged_order(&world, "a", Paid).await;
+
     let mut combined = payment("a", 40);
     combined.receipt.combined = true;
 
-    record(&world, &combined, Some((Paid, Internal("W1".into())))).await;
+    record_remote(&world, &combined, Paid, Internal("W1".into())).await;
 
     assert_eq!(reasons(&world, "a").await, "other_payment");
     world.close().await;
 }
 
 #[tokio::test]
-async fn a_payment_for_an_operator_takes_no_stock_from_one_that_revives_its_order() {
+async fn payment_that_needs_an_operator_does_not_take_the_stock_of_a_revival() {
     let world = World::without_broker().await;
-    orders(&world, "older late", "closed", "-1 minute").await;
-    let rows = "insert into order_policy (late_payments) values ('accept');
+    insert_orders(&world, "older late", "closed", "-1 minute").await;
+    let rows = "
+        insert into order_policy (late_payments) values ('accept');
         insert into inventory (sku_id, available, reserved) values ('tea', 1, 0);
         insert into order_items (order_id, sku_id, quantity) select id, 'tea', 1 from orders;
         insert into order_log (order_id, from_status, to_status, reason, actor, idempotency_key)
@@ -366,9 +299,7 @@ async fn a_payment_for_an_operator_takes_no_stock_from_one_that_revives_its_orde
         .await
         .unwrap();
 
-    assert_eq!(
-        [reasons(&world, "older").await, reasons(&world, "late").await],
-        ["older_than_order", "revived"]
-    );
+    assert_eq!(reasons(&world, "older").await, "older_than_order");
+    assert_eq!(reasons(&world, "late").await, "revived");
     world.close().await;
 }

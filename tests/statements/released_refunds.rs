@@ -1,71 +1,183 @@
-//! `compatibility.sql`: the types of rows that released programs write into `refunds`.
+//! `compatibility.sql`: released versions write `refunds` without the columns `kind`, `cause` and `resolution`, so the
+//! database derives these from the refund number and the free-text columns.
 
 use tests::{World, read};
 
-use crate::rows::texts;
+use crate::rows::assert_rows;
 
-/// Number, reason and problem of a row, and its expected types. A row with three types has ended.
-#[rustfmt::skip]
-const ROWS: [(&str, &str, &str, &str); 13] = [
-    ("overdue-1", "the order was closed before the payment arrived", "", "refund late"),
-    ("overdue-2", "the order was paid before by 42", "", "refund second_payment"),
-    ("overdue-3", "returned: the order was closed before the payment arrived", "", "refund returned_by_operator"),
-    ("overdue-4", "returned: x", "gone; resolved by hand: x; accepted by hand", "refund returned_by_operator resolved"),
-    ("disputed-overdue-5", "x", "the other payment is cash", "disputed other_payment"),
-    ("disputed-overdue-6", "x", "it was made before the order was created", "disputed older_than_order"),
-    ("shared-7", "x", "", "shared shared_transaction"),
-    ("unplaced-8", "x", "1 CNY was paid instead of 2 CNY; accepted by hand: x", "unmatched wrong_amount accepted"),
-    ("unplaced-9", "x", "the order that it pays does not exist; returned by hand as x", "unmatched unknown_order returned"),
-    ("unplaced-10", "x", "no amount; resolved: the payment 42 is on record", "unmatched invalid_report matched"),
-    ("unplaced-11", "x", "x; resolved: the order was marked as paid with it", "unmatched invalid_report accepted"),
-    ("unplaced-12", "x", "the payment is older than the order, so", "unmatched older_than_order"),
-    ("unplaced-13", "x", "ended by SQL", "unmatched invalid_report resolved"),
+/// A refund as a released version writes it.
+struct LegacyRefund {
+    number: &'static str,
+    reason: &'static str,
+    problem: &'static str,
+    is_finished: bool,
+    /// Expected kind, cause and, if the refund is finished, resolution.
+    expected: &'static str,
+}
+
+const REFUNDS: &[LegacyRefund] = &[
+    LegacyRefund {
+        number: "overdue-1",
+        reason: "the order was closed before the payment arrived",
+        problem: "",
+        is_finished: false,
+        expected: "refund late",
+    },
+    LegacyRefund {
+        number: "overdue-2",
+        reason: "the order was paid before by 42",
+        problem: "",
+        is_finished: false,
+        expected: "refund second_payment",
+    },
+    LegacyRefund {
+        number: "overdue-3",
+        reason: "returned: the order was closed before the payment arrived",
+        problem: "",
+        is_finished: false,
+        expected: "refund returned_by_operator",
+    },
+    LegacyRefund {
+        number: "overdue-4",
+        reason: "returned: x",
+        problem: "gone; resolved by hand: x; accepted by hand",
+        is_finished: true,
+        expected: "refund returned_by_operator resolved",
+    },
+    LegacyRefund {
+        number: "disputed-overdue-5",
+        reason: "x",
+        problem: "the other payment is cash",
+        is_finished: false,
+        expected: "disputed other_payment",
+    },
+    LegacyRefund {
+        number: "disputed-overdue-6",
+        reason: "x",
+        problem: "it was made before the order was created",
+        is_finished: false,
+        expected: "disputed older_than_order",
+    },
+    LegacyRefund {
+        number: "shared-7",
+        reason: "x",
+        problem: "",
+        is_finished: false,
+        expected: "shared shared_transaction",
+    },
+    LegacyRefund {
+        number: "unplaced-8",
+        reason: "x",
+        problem: "1 CNY was paid instead of 2 CNY; accepted by hand: x",
+        is_finished: true,
+        expected: "unmatched wrong_amount accepted",
+    },
+    LegacyRefund {
+        number: "unplaced-9",
+        reason: "x",
+        problem: "the order that it pays does not exist; returned by hand as x",
+        is_finished: true,
+        expected: "unmatched unknown_order returned",
+    },
+    LegacyRefund {
+        number: "unplaced-10",
+        reason: "x",
+        problem: "no amount; resolved: the payment 42 is on record",
+        is_finished: true,
+        expected: "unmatched invalid_report matched",
+    },
+    LegacyRefund {
+        number: "unplaced-11",
+        reason: "x",
+        problem: "x; resolved: the order was marked as paid with it",
+        is_finished: true,
+        expected: "unmatched invalid_report accepted",
+    },
+    LegacyRefund {
+        number: "unplaced-12",
+        reason: "x",
+        problem: "the payment is older than the order, so",
+        is_finished: false,
+        expected: "unmatched older_than_order",
+    },
+    LegacyRefund {
+        number: "unplaced-13",
+        reason: "x",
+        problem: "ended by SQL",
+        is_finished: true,
+        expected: "unmatched invalid_report resolved",
+    },
 ];
 
-async fn types(world: &World, number: &str) -> String {
+async fn insert_legacy_refunds(world: &World) {
+    let insert = "
+        insert into refunds (refund_no, order_id, gateway, trade_no, reason, problem, state, succeeded_at)
+        values ($1, 'a', 'wechat', 'a', $2, $3,
+                case when $4 then 'succeeded' else 'needs_person' end, case when $4 then now() end)";
+
+    for refund in REFUNDS {
+        sqlx::query(insert)
+            .bind(refund.number)
+            .bind(refund.reason)
+            .bind(refund.problem)
+            .bind(refund.is_finished)
+            .execute(&world.pool)
+            .await
+            .unwrap();
+    }
+}
+
+async fn assert_classified_as(world: &World, number: &str, expected: &str) {
     let query = format!("select concat_ws(' ', kind, cause, resolution) from refunds where refund_no = '{number}'");
-    texts(world, &query).await.remove(0)
+    assert_rows(world, &query, &[expected]).await;
+}
+
+async fn assert_all_classified(world: &World) {
+    for refund in REFUNDS {
+        assert_classified_as(world, refund.number, refund.expected).await;
+    }
+
+    let rechecked = "select refund_no from refunds where recheck_at is not null";
+    assert_rows(world, rechecked, &["overdue-1"]).await;
 }
 
 #[tokio::test]
-async fn rows_from_before_and_during_an_upgrade_get_the_same_types() {
+async fn migration_classifies_refunds_written_before_the_upgrade() {
     let world = World::without_broker().await;
 
-    for trigger in ["disable", "enable"] {
-        world
-            .execute(&format!(
-                "delete from refunds; alter table refunds {trigger} trigger refund_written"
-            ))
-            .await;
-        for (number, reason, problem, expected) in ROWS {
-            let state = if expected.split(' ').count() == 3 {
-                "'succeeded', now()"
-            } else {
-                "'needs_person', null"
-            };
-            let insert = format!(
-                "insert into refunds (refund_no, order_id, gateway, trade_no, reason, problem, state, succeeded_at)
-                 values ('{number}', 'a', 'wechat', 'a', '{reason}', '{problem}', {state})"
-            );
-            world.execute(&insert).await;
-        }
-        if trigger == "disable" {
-            world.execute("alter table refunds enable trigger refund_written").await;
-            world.execute(&read("migrations/functions/payment_refunds.sql")).await;
-        }
+    world
+        .execute("alter table refunds disable trigger refund_written")
+        .await;
+    insert_legacy_refunds(&world).await;
 
-        for (number, .., expected) in ROWS {
-            assert_eq!(types(&world, number).await, expected, "{number}");
-        }
-        assert_eq!(
-            texts(&world, "select refund_no from refunds where recheck_at is not null").await,
-            ["overdue-1"]
-        );
-    }
+    world.execute("alter table refunds enable trigger refund_written").await;
 
-    let decide = "update refunds set refund_no = refund_as, reason = 'the order was paid before by 42'
-                  where refund_no = 'disputed-overdue-5'";
+    world.execute(&read("migrations/functions/payment_refunds.sql")).await;
+
+    assert_all_classified(&world).await;
+    world.close().await;
+}
+
+#[tokio::test]
+async fn trigger_classifies_refunds_written_during_the_upgrade() {
+    let world = World::without_broker().await;
+
+    insert_legacy_refunds(&world).await;
+
+    assert_all_classified(&world).await;
+    world.close().await;
+}
+
+#[tokio::test]
+async fn trigger_reclassifies_a_disputed_payment_that_becomes_a_refund() {
+    let world = World::without_broker().await;
+    insert_legacy_refunds(&world).await;
+
+    let decide = "
+        update refunds set refund_no = refund_as, reason = 'the order was paid before by 42'
+        where refund_no = 'disputed-overdue-5'";
     world.execute(decide).await;
-    assert_eq!(types(&world, "overdue-5").await, "refund second_payment");
+
+    assert_classified_as(&world, "overdue-5", "refund second_payment").await;
     world.close().await;
 }

@@ -1,4 +1,6 @@
-//! `upsert_orders.sql`: the rows that follow a shop's reports about its orders and their payments.
+//! `upsert_orders.sql`: updating Overdue's copies of remote orders and their payments from the shop's reports.
+//!
+//! A row's `xmin` changes with every write, so the tests use it to detect unnecessary writes.
 
 use database::Purpose;
 use order::{Deadline, Money, OrderStatus, Prepay};
@@ -6,26 +8,22 @@ use store::{RemoteOrder, RemoteOrderTable, RemotePayment};
 use tests::World;
 use time::OffsetDateTime;
 
-use crate::rows::{HOUR, arrange, id, orders, texts};
+use crate::rows::{HOUR, arrange, assert_rows, cny, deadline_of, id, insert_orders, query_strings};
 
-/// Returns the report of a pending order that agrees with its row.
+/// Returns the shop's report of a pending order, with the same amount and deadline as Overdue's copy.
 async fn report(world: &World, order: &str, payments: &[RemotePayment]) -> RemoteOrder {
-    let deadline = sqlx::query_scalar("select payment_deadline from orders where id = $1").bind(order);
     RemoteOrder {
         id: id(order),
         status: OrderStatus::Pending,
-        deadline: Deadline::at(deadline.fetch_one(&world.pool).await.unwrap()),
-        amount: Money {
-            minor: 1999,
-            currency: "CNY".into(),
-        },
+        deadline: deadline_of(world, order).await,
+        amount: cny(1999),
         created_at: None,
         payments: payments.to_vec(),
     }
 }
 
 /// Returns a payment that has the order's ID as its trade number.
-fn at(gateway: &str) -> RemotePayment {
+fn payment_at(gateway: &str) -> RemotePayment {
     RemotePayment {
         gateway: gateway.into(),
         trade_no: None,
@@ -34,14 +32,14 @@ fn at(gateway: &str) -> RemotePayment {
     }
 }
 
-fn begun_hours_ago(hours: u32) -> RemotePayment {
+fn started_hours_ago(hours: u32) -> RemotePayment {
     RemotePayment {
         begun_at: Some(OffsetDateTime::now_utc() - hours * HOUR),
-        ..at("wechat")
+        ..payment_at("wechat")
     }
 }
 
-fn extended(order: RemoteOrder) -> RemoteOrder {
+fn with_later_deadline(order: RemoteOrder) -> RemoteOrder {
     RemoteOrder {
         deadline: Deadline::at(order.deadline.instant() + HOUR),
         ..order
@@ -58,15 +56,15 @@ async fn upsert(world: &World, reports: &[RemoteOrder]) {
 #[tokio::test]
 async fn a_row_is_written_only_if_its_amount_currency_or_deadline_has_changed() {
     let world = World::without_broker().await;
-    orders(&world, "same amount currency deadline", "pending", "1 hour").await;
-    let version = texts(&world, "select distinct xmin::text from orders").await.remove(0);
+    insert_orders(&world, "same amount currency deadline", "pending", "1 hour").await;
+
+    let version = query_strings(&world, "select distinct xmin::text from orders")
+        .await
+        .remove(0);
     let reports = [
         report(&world, "same", &[]).await,
         RemoteOrder {
-            amount: Money {
-                minor: 5,
-                currency: "CNY".into(),
-            },
+            amount: cny(5),
             ..report(&world, "amount", &[]).await
         },
         RemoteOrder {
@@ -76,25 +74,27 @@ async fn a_row_is_written_only_if_its_amount_currency_or_deadline_has_changed() 
             },
             ..report(&world, "currency", &[]).await
         },
-        extended(report(&world, "deadline", &[]).await),
+        with_later_deadline(report(&world, "deadline", &[]).await),
     ];
     upsert(&world, &reports).await;
+
     let written = format!("select id from orders where xmin::text <> '{version}'");
-    assert_eq!(texts(&world, &written).await, ["amount", "currency", "deadline"]);
+    assert_rows(&world, &written, &["amount", "currency", "deadline"]).await;
     world.close().await;
 }
 
 #[tokio::test]
 async fn a_payment_at_the_default_gateway_gets_a_row_only_if_it_cannot_be_assumed() {
     let world = World::without_broker().await;
-    orders(&world, "plain begun ended not.accepted", "pending", "1 hour").await;
-    arrange(
-        &world,
-        "insert into gateways (name, trade_nos, is_default, default_since)
-         values ('wechat', '^[a-z]+$', true, now()), ('alipay', null, false, null);
-         insert into payments (order_id, gateway, trade_no) values ('begun', 'alipay', 'begun'), ('ended', 'alipay', 'ended')",
-    )
-    .await;
+    insert_orders(&world, "plain begun ended not.accepted", "pending", "1 hour").await;
+    let rows = "
+        insert into gateways (name, trade_nos, is_default, default_since)
+        values ('wechat', '^[a-z]+$', true, now()), ('alipay', null, false, null);
+        insert into payments (order_id, gateway, trade_no) values
+            ('begun', 'alipay', 'begun'),
+            ('ended', 'alipay', 'ended')";
+    arrange(&world, rows).await;
+
     let reports = [
         report(&world, "plain", &[]).await,
         report(&world, "begun", &[]).await,
@@ -105,109 +105,96 @@ async fn a_payment_at_the_default_gateway_gets_a_row_only_if_it_cannot_be_assume
         report(&world, "not.accepted", &[]).await,
     ];
     upsert(&world, &reports).await;
+
     let added = "select order_id || ' ' || gateway from payments where gateway <> 'alipay'";
-    assert_eq!(texts(&world, added).await, ["begun wechat", "not.accepted none"]);
+    assert_rows(&world, added, &["begun wechat", "not.accepted none"]).await;
     world.close().await;
 }
 
 #[tokio::test]
 async fn an_open_payment_at_an_unknown_gateway_is_closed_when_the_shop_stops_reporting_it() {
     let world = World::without_broker().await;
-    orders(
-        &world,
-        "dropped corrected repeated paid no-gateway known",
-        "pending",
-        "1 hour",
-    )
-    .await;
-    arrange(
-        &world,
-        "insert into gateways (name) values ('wechat');
-         insert into payments (order_id, gateway, trade_no)
-         select id, case id when 'no-gateway' then 'none' when 'known' then 'wechat' else 'wehcat' end, id from orders;
-         update payments set state = 'paid', transaction_id = 't-1' where order_id = 'paid'",
-    )
-    .await;
+    let ids = "dropped corrected repeated paid no-gateway known";
+    insert_orders(&world, ids, "pending", "1 hour").await;
+
+    // The misspelled `wehcat` is the unknown gateway.
+    let rows = "
+        insert into gateways (name) values ('wechat');
+        insert into payments (order_id, gateway, trade_no)
+        select id, case id when 'no-gateway' then 'none' when 'known' then 'wechat' else 'wehcat' end, id from orders;
+        update payments set state = 'paid', transaction_id = 't-1' where order_id = 'paid'";
+    arrange(&world, rows).await;
+
     let mut reports = vec![
-        report(&world, "corrected", &[at("wechat")]).await,
-        report(&world, "repeated", &[at("wehcat")]).await,
+        report(&world, "corrected", &[payment_at("wechat")]).await,
+        report(&world, "repeated", &[payment_at("wehcat")]).await,
     ];
+
     for order in ["dropped", "paid", "no-gateway", "known"] {
         reports.push(report(&world, order, &[]).await);
     }
+
     upsert(&world, &reports).await;
-    assert_eq!(
-        texts(&world, "select order_id from payments where state = 'closed'").await,
-        ["corrected", "dropped"]
-    );
+
+    let query = "select order_id from payments where state = 'closed'";
+    assert_rows(&world, query, &["corrected", "dropped"]).await;
     world.close().await;
 }
 
 #[tokio::test]
-async fn a_replaced_account_is_queried_for_payments_that_may_have_begun_at_it() {
+async fn replaced_account_is_queried_for_payments_that_may_have_started_there() {
     let world = World::without_broker().await;
-    orders(&world, "before since unknown not-begun", "pending", "1 hour").await;
+    insert_orders(&world, "before since unknown not-begun", "pending", "1 hour").await;
     let gateways =
         "insert into gateways (name, replaced_at) values ('wechat', null), ('wechat@1', now() - interval '2 hours')";
     arrange(&world, gateways).await;
+
+    let not_started = RemotePayment {
+        prepay: Prepay::None,
+        ..started_hours_ago(3)
+    };
     let reports = [
-        report(&world, "before", &[begun_hours_ago(3)]).await,
-        report(&world, "since", &[begun_hours_ago(1)]).await,
-        report(&world, "unknown", &[at("wechat")]).await,
-        report(
-            &world,
-            "not-begun",
-            &[RemotePayment {
-                prepay: Prepay::None,
-                ..begun_hours_ago(3)
-            }],
-        )
-        .await,
+        report(&world, "before", &[started_hours_ago(3)]).await,
+        report(&world, "since", &[started_hours_ago(1)]).await,
+        report(&world, "unknown", &[payment_at("wechat")]).await,
+        report(&world, "not-begun", &[not_started]).await,
     ];
     upsert(&world, &reports).await;
-    assert_eq!(
-        texts(&world, "select order_id from payments where gateway = 'wechat@1'").await,
-        ["before", "unknown"]
-    );
+
+    let query = "select order_id from payments where gateway = 'wechat@1'";
+    assert_rows(&world, query, &["before", "unknown"]).await;
     world.close().await;
 }
 
 #[tokio::test]
-async fn a_payment_is_written_only_if_it_is_new_or_may_have_begun_again() {
+async fn payment_is_written_only_if_it_is_new_or_may_have_restarted() {
     let world = World::without_broker().await;
-    orders(
-        &world,
-        "same other-gateway other-trade begun-again extended no-gateway",
-        "pending",
-        "1 hour",
-    )
-    .await;
-    arrange(
-        &world,
-        "insert into payments (order_id, gateway, trade_no, state, created_at)
-         select id, case id when 'no-gateway' then 'none' else 'wechat' end, id, 'closed', now() - interval '2 hours' from orders",
-    )
-    .await;
-    let version = texts(&world, "select distinct xmin::text from payments")
+    let ids = "same other-gateway other-trade begun-again extended no-gateway";
+    insert_orders(&world, ids, "pending", "1 hour").await;
+    let rows = "
+        insert into payments (order_id, gateway, trade_no, state, created_at)
+        select id, case id when 'no-gateway' then 'none' else 'wechat' end, id, 'closed', now() - interval '2 hours'
+        from orders";
+    arrange(&world, rows).await;
+
+    let version = query_strings(&world, "select distinct xmin::text from payments")
         .await
         .remove(0);
+
+    let second_trade = RemotePayment {
+        trade_no: Some("second".into()),
+        ..payment_at("wechat")
+    };
     let reports = [
-        report(&world, "same", &[begun_hours_ago(3)]).await,
-        report(&world, "other-gateway", &[at("alipay")]).await,
-        report(
-            &world,
-            "other-trade",
-            &[RemotePayment {
-                trade_no: Some("second".into()),
-                ..at("wechat")
-            }],
-        )
-        .await,
-        report(&world, "begun-again", &[begun_hours_ago(1)]).await,
-        extended(report(&world, "extended", &[at("wechat")]).await),
-        extended(report(&world, "no-gateway", &[at("none")]).await),
+        report(&world, "same", &[started_hours_ago(3)]).await,
+        report(&world, "other-gateway", &[payment_at("alipay")]).await,
+        report(&world, "other-trade", &[second_trade]).await,
+        report(&world, "begun-again", &[started_hours_ago(1)]).await,
+        with_later_deadline(report(&world, "extended", &[payment_at("wechat")]).await),
+        with_later_deadline(report(&world, "no-gateway", &[payment_at("none")]).await),
     ];
     upsert(&world, &reports).await;
+
     let written =
         format!("select concat_ws(' ', gateway, trade_no, state) from payments where xmin::text <> '{version}'");
     let expected = [
@@ -216,6 +203,6 @@ async fn a_payment_is_written_only_if_it_is_new_or_may_have_begun_again() {
         "wechat extended open",
         "wechat second open",
     ];
-    assert_eq!(texts(&world, &written).await, expected);
+    assert_rows(&world, &written, &expected).await;
     world.close().await;
 }

@@ -1,17 +1,18 @@
-//! `set_statuses.sql` and `record_payments.sql`: the statuses that a shop reports for its orders.
+//! `set_statuses.sql` and `record_payments.sql`: applying a shop's order statuses to Overdue's copies.
 
 use database::Purpose;
 use order::OrderStatus::{self, Cancelled, Closed, Paid, Pending};
-use order::{Money, Receipt};
+use order::Receipt;
 use store::{Actor, ItemReply, Payment, RemoteOrderTable, ShopRecord, ShopView};
 use tests::{World, eventually};
 
-use crate::rows::{arrange, id, orders, texts};
+use crate::rows::{arrange, assert_rows, cny, id, insert_orders};
 
 const ORDERS: &str = "select concat_ws(' ', id, status, transaction_id) from orders";
 
-const TIMEOUTS: &str = "select o.id from outbox t join orders o on o.id = t.order_id
-                        where t.event is null and t.due_at = o.payment_deadline";
+const TIMEOUTS: &str = "
+    select o.id from outbox t join orders o on o.id = t.order_id
+    where t.event is null and t.due_at = o.payment_deadline";
 
 fn table(world: &World) -> RemoteOrderTable {
     RemoteOrderTable::new(world.client(1, Purpose::Settle))
@@ -19,17 +20,14 @@ fn table(world: &World) -> RemoteOrderTable {
 
 /// Returns the payment of an order by the transaction `t-ORDER`.
 fn payment(order: &str) -> Payment {
-    let amount = Money {
-        minor: 1999,
-        currency: "CNY".into(),
-    };
     let receipt = Receipt {
         transaction_id: format!("t-{order}"),
         paid_at: None,
-        amount,
+        amount: cny(1999),
         combined: false,
     };
     let refund_no = format!("overdue-{order}");
+
     Payment {
         id: id(order),
         gateway: "wechat".into(),
@@ -41,23 +39,16 @@ fn payment(order: &str) -> Payment {
 
 /// Records a payment for each of these orders, with the shop's view of it.
 async fn record_payments(world: &World, ids: &str, status: OrderStatus, record: ShopRecord) {
-    let (table, actor) = (table(world), Actor::on_timeout("worker"));
+    let table = table(world);
+    let actor = Actor::on_timeout("worker");
+    let shop_view = ShopView { status, record };
+
     for payment in ids.split(' ').map(payment) {
-        // The table gives up on a call that a busy machine has made too slow.
+        let batch = [(&payment, shop_view.clone())];
+
+        // Retries, because the call can time out on a busy machine.
         eventually(&format!("the payment of {} is recorded", payment.id), async || {
-            let reply = table
-                .record_payments(
-                    &[(
-                        &payment,
-                        ShopView {
-                            status,
-                            record: record.clone(),
-                        },
-                    )],
-                    &actor,
-                    None,
-                )
-                .await;
+            let reply = table.record_payments(&batch, &actor, None).await;
             reply.is_ok_and(|reply| matches!(reply.items.get(&payment.id), Some(ItemReply::Done(_))))
         })
         .await;
@@ -65,10 +56,12 @@ async fn record_payments(world: &World, ids: &str, status: OrderStatus, record: 
 }
 
 #[tokio::test]
-async fn a_row_takes_a_new_status_only_if_it_still_has_the_expected_one() {
+async fn status_changes_only_if_the_copy_still_has_the_expected_status() {
     let world = World::without_broker().await;
-    orders(&world, "paid same", "pending", "1 hour").await;
-    orders(&world, "reopened overtaken", "closed", "1 hour").await;
+    insert_orders(&world, "paid same", "pending", "1 hour").await;
+    insert_orders(&world, "reopened overtaken", "closed", "1 hour").await;
+
+    // Order, expected status, new status.
     let changes = [
         (id("paid"), Pending, Paid),
         (id("same"), Pending, Pending),
@@ -76,52 +69,45 @@ async fn a_row_takes_a_new_status_only_if_it_still_has_the_expected_one() {
         (id("overtaken"), Pending, Cancelled),
     ];
     table(&world).set_statuses(&changes, "reported").await.unwrap();
-    assert_eq!(
-        texts(&world, ORDERS).await,
-        ["overtaken closed", "paid paid", "reopened pending", "same pending"]
-    );
-    assert_eq!(texts(&world, TIMEOUTS).await, ["reopened"]);
+
+    let expected = ["overtaken closed", "paid paid", "reopened pending", "same pending"];
+    assert_rows(&world, ORDERS, &expected).await;
+    assert_rows(&world, TIMEOUTS, &["reopened"]).await;
     world.close().await;
 }
 
 #[tokio::test]
-async fn a_payment_that_the_shop_has_accepted_pays_the_row_unless_it_was_announced_before() {
+async fn payment_accepted_by_the_shop_marks_the_copy_as_paid_without_a_duplicate_event() {
     let world = World::without_broker().await;
-    orders(&world, "marked recorded", "paid", "-1 minute").await;
-    orders(&world, "pruned", "paid", "-2 hours").await;
-    orders(&world, "closed", "closed", "-2 hours").await;
-    arrange(
-        &world,
-        "update orders set transaction_id = 't-recorded' where id = 'recorded';
-         insert into order_policy (pruned_before) values (now() - interval '1 hour')",
-    )
-    .await;
+    insert_orders(&world, "marked recorded", "paid", "-1 minute").await;
+    insert_orders(&world, "pruned", "paid", "-2 hours").await;
+    insert_orders(&world, "closed", "closed", "-2 hours").await;
+    let rows = "
+        update orders set transaction_id = 't-recorded' where id = 'recorded';
+        insert into order_policy (pruned_before) values (now() - interval '1 hour')";
+    arrange(&world, rows).await;
+
     record_payments(&world, "marked recorded pruned closed", Paid, ShopRecord::Accepted).await;
-    let log = texts(
-        &world,
-        "select concat_ws(' ', order_id, from_status, to_status) from order_log",
-    )
-    .await;
-    assert_eq!(log, ["closed closed paid"]);
-    assert_eq!(
-        texts(&world, "select order_id from outbox where event is not null").await,
-        ["closed", "marked"]
-    );
-    assert_eq!(texts(&world, "select distinct status from orders").await, ["paid"]);
-    assert_eq!(texts(&world, TIMEOUTS).await, [""; 0]);
+
+    let log = "select concat_ws(' ', order_id, from_status, to_status) from order_log";
+    assert_rows(&world, log, &["closed closed paid"]).await;
+
+    let query = "select order_id from outbox where event is not null";
+    assert_rows(&world, query, &["closed", "marked"]).await;
+    assert_rows(&world, "select distinct status from orders", &["paid"]).await;
+    assert_rows(&world, TIMEOUTS, &[]).await;
     world.close().await;
 }
 
 #[tokio::test]
-async fn a_second_payment_leaves_the_transaction_of_the_first_on_the_row() {
+async fn second_payment_does_not_overwrite_the_transaction_id() {
     let world = World::without_broker().await;
-    orders(&world, "known unknown", "paid", "-1 minute").await;
-    arrange(
-        &world,
-        "update orders set transaction_id = 't-first' where id = 'known'",
-    )
-    .await;
+    insert_orders(&world, "known unknown", "paid", "-1 minute").await;
+    let update = "update orders set transaction_id = 't-first' where id = 'known'";
+    arrange(&world, update).await;
+
     record_payments(&world, "known unknown", Paid, ShopRecord::Other(None)).await;
-    assert_eq!(texts(&world, ORDERS).await, ["known paid t-first", "unknown paid"]);
+
+    assert_rows(&world, ORDERS, &["known paid t-first", "unknown paid"]).await;
     world.close().await;
 }

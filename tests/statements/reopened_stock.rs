@@ -1,17 +1,20 @@
-//! `reopened_stock.sql`: the stock of orders that had ended, and that a shop has set to pending or paid.
+//! `reopened_stock.sql`: how the sweep corrects stock after a shop changes the status of an order that had ended.
 
 use tests::World;
 
-use crate::rows::{arrange, orders, texts};
+use crate::rows::{arrange, assert_rows, insert_orders};
 
-/// Arranges orders that wait for the sweep, from rows of ID, status, `was_sold`, available and reserved stock. Each has
-/// two pieces of a SKU with the order's ID. As in a shop's own table, further lines may repeat a SKU and be negative.
-async fn reopened(world: &World, rows: &str) {
+/// Inserts orders whose stock the sweep has yet to correct, one per SQL row `(id, status, was_sold, available,
+/// reserved)`. Each orders two units of a SKU that is named after the order.
+///
+/// Drops two constraints, because lines in a shop's own table may repeat a SKU or have a negative quantity.
+async fn insert_reopened_orders(world: &World, rows: &str) {
     let statements = format!(
         "alter table order_items drop constraint order_items_pkey, drop constraint order_items_quantity_check;
          create temporary table cases (id, status, was_sold, available, reserved) on commit drop as values {rows};
          insert into orders (id, status, amount_minor, currency, payment_deadline, paid_at)
-         select id, status, 1999, 'CNY', now() + interval '1 hour', case when status = 'paid' then now() end from cases;
+         select id, status, 1999, 'CNY', now() + interval '1 hour', case when status = 'paid' then now() end
+         from cases;
          insert into inventory select id, available, reserved from cases;
          insert into order_items select id, id, 2 from cases;
          insert into unreserved_orders (order_id, was_sold) select id, was_sold from cases"
@@ -27,89 +30,85 @@ const UNRESERVED: &str = "select order_id from unreserved_orders";
 #[tokio::test]
 async fn the_sweep_skips_an_order_only_if_the_shop_has_marked_it_as_paid_and_moved_its_stock() {
     let world = World::without_broker().await;
-    orders(&world, "paid stock-untouched pending", "cancelled", "1 hour").await;
-    arrange(
-        &world,
-        "insert into order_book (is_elsewhere) values (false);
-         insert into inventory select id, 5, 0 from orders;
-         insert into order_items select id, id, 2 from orders",
-    )
-    .await;
-    world
-        .execute(
-            "begin;
-             update orders set status = 'paid', paid_at = now() where id <> 'pending';
-             update orders set status = 'pending' where id = 'pending';
-             update inventory set available = 3 where sku_id <> 'stock-untouched';
-             commit",
-        )
-        .await;
-    assert_eq!(texts(&world, UNRESERVED).await, ["pending", "stock-untouched"]);
+    insert_orders(&world, "paid stock-untouched pending", "cancelled", "1 hour").await;
+    let rows = "
+        insert into order_book (is_elsewhere) values (false);
+        insert into inventory select id, 5, 0 from orders;
+        insert into order_items select id, id, 2 from orders";
+    arrange(&world, rows).await;
+
+    let statements = "
+        begin;
+        update orders set status = 'paid', paid_at = now() where id <> 'pending';
+        update orders set status = 'pending' where id = 'pending';
+        update inventory set available = 3 where sku_id <> 'stock-untouched';
+        commit";
+    world.execute(statements).await;
+
+    assert_rows(&world, UNRESERVED, &["pending", "stock-untouched"]).await;
     world.close().await;
 }
 
 #[tokio::test]
 async fn a_reopened_order_reserves_its_stock_unless_the_shop_has_done_so_or_too_little_is_left() {
     let world = World::without_broker().await;
-    reopened(
-        &world,
-        "('in-stock', 'pending', false, 2, 0), ('too-little', 'pending', false, 1, 0), ('by-shop', 'pending', false, 2, 2),
-         ('last-by-shop', 'pending', false, 0, 2)",
-    )
-    .await;
+    let values = "
+        ('in-stock', 'pending', false, 2, 0),
+        ('too-little', 'pending', false, 1, 0),
+        ('by-shop', 'pending', false, 2, 2),
+        ('last-by-shop', 'pending', false, 0, 2)";
+    insert_reopened_orders(&world, values).await;
+
     world.execute(SETTLE).await;
-    assert_eq!(
-        texts(&world, STOCK).await,
-        ["by-shop 2 2", "in-stock 0 2", "last-by-shop 0 2", "too-little 1 0"]
-    );
-    assert_eq!(texts(&world, UNRESERVED).await, ["too-little"]);
+
+    let expected = ["by-shop 2 2", "in-stock 0 2", "last-by-shop 0 2", "too-little 1 0"];
+    assert_rows(&world, STOCK, &expected).await;
+    assert_rows(&world, UNRESERVED, &["too-little"]).await;
     world.close().await;
 }
 
 #[tokio::test]
 async fn an_order_that_is_marked_as_paid_sells_its_stock_once() {
     let world = World::without_broker().await;
-    reopened(
-        &world,
-        "('in-stock', 'paid', false, 5, 0), ('too-little', 'paid', false, 1, 0), ('sold-before', 'paid', true, 5, 0),
-         ('missing-before', 'paid', true, 5, 0)",
-    )
-    .await;
-    arrange(
-        &world,
-        "insert into missing_stock values ('missing-before', 'missing-before', 1)",
-    )
-    .await;
+    let values = "
+        ('in-stock', 'paid', false, 5, 0),
+        ('too-little', 'paid', false, 1, 0),
+        ('sold-before', 'paid', true, 5, 0),
+        ('missing-before', 'paid', true, 5, 0)";
+    insert_reopened_orders(&world, values).await;
+    let rows = "insert into missing_stock values ('missing-before', 'missing-before', 1)";
+    arrange(&world, rows).await;
+
     world.execute(SETTLE).await;
-    assert_eq!(
-        texts(&world, STOCK).await,
-        [
-            "in-stock 3 0",
-            "missing-before 5 0",
-            "sold-before 5 0",
-            "too-little 0 0"
-        ]
-    );
-    assert_eq!(texts(&world, MISSING).await, ["missing-before 1", "too-little 1"]);
+
+    let expected = [
+        "in-stock 3 0",
+        "missing-before 5 0",
+        "sold-before 5 0",
+        "too-little 0 0",
+    ];
+    assert_rows(&world, STOCK, &expected).await;
+    assert_rows(&world, MISSING, &["missing-before 1", "too-little 1"]).await;
     world.close().await;
 }
 
 #[tokio::test]
-async fn an_order_that_was_paid_gives_back_the_pieces_that_it_had_taken() {
+async fn order_that_is_no_longer_paid_returns_only_the_units_that_it_took() {
     let world = World::without_broker().await;
-    reopened(
-        &world,
-        "('cancelled', 'cancelled', true, 5, 0), ('one-missing', 'cancelled', true, 5, 0), ('unknown-sku', 'cancelled', true, 5, 0),
-         ('pending', 'pending', true, 5, 0), ('negative-line', 'pending', true, 5, 0)",
-    )
-    .await;
-    arrange(
-        &world,
-        "insert into order_items values ('unknown-sku', 'discontinued', 1), ('negative-line', 'negative-line', -1);
-         insert into missing_stock values ('one-missing', 'one-missing', 1), ('unknown-sku', 'discontinued', 1)",
-    )
-    .await;
+    let values = "
+        ('cancelled', 'cancelled', true, 5, 0),
+        ('one-missing', 'cancelled', true, 5, 0),
+        ('unknown-sku', 'cancelled', true, 5, 0),
+        ('pending', 'pending', true, 5, 0),
+        ('negative-line', 'pending', true, 5, 0)";
+    insert_reopened_orders(&world, values).await;
+    let rows = "
+        insert into order_items values ('unknown-sku', 'discontinued', 1), ('negative-line', 'negative-line', -1);
+        insert into missing_stock values ('one-missing', 'one-missing', 1), ('unknown-sku', 'discontinued', 1)";
+    arrange(&world, rows).await;
+
     world.execute(SETTLE).await;
+
     let expected = [
         "cancelled 7 0",
         "negative-line 5 2",
@@ -117,7 +116,7 @@ async fn an_order_that_was_paid_gives_back_the_pieces_that_it_had_taken() {
         "pending 5 2",
         "unknown-sku 7 0",
     ];
-    assert_eq!(texts(&world, STOCK).await, expected);
+    assert_rows(&world, STOCK, &expected).await;
     assert_eq!(world.query_i64("select count(*) from missing_stock").await, 0);
     world.close().await;
 }
@@ -125,32 +124,32 @@ async fn an_order_that_was_paid_gives_back_the_pieces_that_it_had_taken() {
 #[tokio::test]
 async fn the_sweep_does_not_write_stock_that_stays_the_same() {
     let world = World::without_broker().await;
-    reopened(
-        &world,
-        "('in-stock', 'pending', false, 2, 0), ('by-shop', 'pending', false, 2, 2)",
-    )
-    .await;
+    let values = "('in-stock', 'pending', false, 2, 0), ('by-shop', 'pending', false, 2, 2)";
+    insert_reopened_orders(&world, values).await;
+
     world.execute(SETTLE).await;
+
+    // A stock row that was not written still has the `xmin` of the transaction that inserted the orders.
     let written = "select sku_id from inventory s join orders o on o.id = s.sku_id where not s.xmin = o.xmin";
-    assert_eq!(texts(&world, written).await, ["in-stock"]);
+    assert_rows(&world, written, &["in-stock"]).await;
     world.close().await;
 }
 
 #[tokio::test]
 async fn deleting_an_order_that_was_paid_returns_its_items_except_the_missing_ones() {
     let world = World::without_broker().await;
-    reopened(&world, "('sold', 'cancelled', true, 5, 0)").await;
-    arrange(
-        &world,
-        "insert into inventory values ('one-missing', 5, 0), ('negative-line', 5, 0);
-         insert into order_items values ('sold', 'one-missing', 2), ('sold', 'negative-line', 2), ('sold', 'negative-line', -1);
-         insert into missing_stock values ('sold', 'one-missing', 1)",
-    )
-    .await;
+    insert_reopened_orders(&world, "('sold', 'cancelled', true, 5, 0)").await;
+    let rows = "
+        insert into inventory values ('one-missing', 5, 0), ('negative-line', 5, 0);
+        insert into order_items values
+            ('sold', 'one-missing', 2),
+            ('sold', 'negative-line', 2),
+            ('sold', 'negative-line', -1);
+        insert into missing_stock values ('sold', 'one-missing', 1)";
+    arrange(&world, rows).await;
+
     world.execute("delete from orders").await;
-    assert_eq!(
-        texts(&world, STOCK).await,
-        ["negative-line 7 0", "one-missing 6 0", "sold 7 0"]
-    );
+
+    assert_rows(&world, STOCK, &["negative-line 7 0", "one-missing 6 0", "sold 7 0"]).await;
     world.close().await;
 }

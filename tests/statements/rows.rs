@@ -1,33 +1,39 @@
-//! Arranges and reads the rows that a test is about.
+//! Helpers that insert test rows and assert query results.
 
 use std::time::Duration;
 
-use order::OrderId;
+use order::{Deadline, Money, OrderId};
 use sqlx::AssertSqlSafe;
 use tests::World;
 
+/// Longer than any test runs.
+pub const HOUR: Duration = Duration::from_hours(1);
+
 /// Runs statements in one transaction without triggers and foreign keys, so that the rows are exactly as written.
 pub async fn arrange(world: &World, statements: &str) {
-    world
-        .execute(&format!(
-            "begin; set local session_replication_role = replica; {statements}; commit"
-        ))
-        .await;
+    let statements = format!("begin; set local session_replication_role = replica; {statements}; commit");
+    world.execute(&statements).await;
 }
 
-/// Returns the first column of a query as texts, sorted. A null is the text `null`.
-pub async fn texts(world: &World, query: &str) -> Vec<String> {
+/// Returns the first column of a query as sorted strings. SQL nulls become `"null"`.
+pub async fn query_strings(world: &World, query: &str) -> Vec<String> {
     let as_text = format!("select coalesce(value::text, 'null') from ({query}) rows (value)");
-    let mut texts: Vec<String> = sqlx::query_scalar(AssertSqlSafe(as_text))
+    let mut values: Vec<String> = sqlx::query_scalar(AssertSqlSafe(as_text))
         .fetch_all(&world.pool)
         .await
         .expect(query);
-    texts.sort();
-    texts
+
+    values.sort();
+    values
 }
 
-/// Arranges orders of 19.99 CNY without items, which were created a day ago. IDs are separated by spaces.
-pub async fn orders(world: &World, ids: &str, status: &str, due_in: &str) {
+/// Asserts that the first column of a query, sorted, equals `expected`.
+pub async fn assert_rows(world: &World, query: &str, expected: &[&str]) {
+    assert_eq!(query_strings(world, query).await, expected, "{query}");
+}
+
+/// Inserts orders of 19.99 CNY without items, which were created a day ago. IDs are separated by spaces.
+pub async fn insert_orders(world: &World, ids: &str, status: &str, due_in: &str) {
     let insert = format!(
         "insert into orders (id, status, amount_minor, currency, created_at, payment_deadline, paid_at, closed_at)
          select id, '{status}', 1999, 'CNY', now() - interval '1 day', now() + interval '{due_in}',
@@ -37,10 +43,50 @@ pub async fn orders(world: &World, ids: &str, status: &str, due_in: &str) {
     arrange(world, &insert).await;
 }
 
-/// Returns the ID with this text.
-pub fn id(text: &str) -> OrderId {
-    OrderId::new(text).unwrap()
+/// Gives every order a paid trade, and inserts rows in `refunds` for the orders named below. Only the row of `refunded`
+/// is a refund in progress for the order's own transaction.
+pub async fn insert_paid_trades_with_refunds(world: &World) {
+    let rows = "
+        insert into payments (order_id, gateway, trade_no, state, transaction_id)
+        select id, 'wechat', id, 'paid', id from orders;
+        insert into refunds (order_id, refund_no, gateway, transaction_id, state,
+                             trade_no, amount_minor, currency, reason)
+        select *, column1, 1999, 'CNY', 'late' from (values
+            ('refunded', 'overdue-1', 'wechat', 'refunded', 'requested'),
+            ('other-gateway', 'overdue-2', 'alipay', 'other-gateway', 'requested'),
+            ('other-transaction', 'overdue-3', 'wechat', 't-2', 'requested'),
+            ('for-an-operator', 'overdue-4', 'wechat', 'for-an-operator', 'needs_person'),
+            ('unplaced', 'unplaced-5', 'wechat', 'unplaced', 'requested'),
+            ('shared', 'shared-6', 'wechat', 'shared', 'requested')) cases";
+    arrange(world, rows).await;
 }
 
-/// A time that no test lasts.
-pub const HOUR: Duration = Duration::from_secs(3600);
+/// Whether orders are stored in Overdue's database or at the shop.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub enum OrderLocation {
+    Local,
+    Remote,
+}
+
+pub async fn set_order_location(world: &World, location: OrderLocation) {
+    let is_remote = location == OrderLocation::Remote;
+    let replace = format!("delete from order_book; insert into order_book (is_elsewhere) values ({is_remote})");
+    arrange(world, &replace).await;
+}
+
+pub async fn deadline_of(world: &World, order: &str) -> Deadline {
+    let query = sqlx::query_scalar("select payment_deadline from orders where id = $1").bind(order);
+    Deadline::at(query.fetch_one(&world.pool).await.unwrap())
+}
+
+pub fn id(value: &str) -> OrderId {
+    OrderId::new(value).unwrap()
+}
+
+/// Returns an amount in yuan, given in minor units.
+pub fn cny(minor: i64) -> Money {
+    Money {
+        minor,
+        currency: "CNY".to_owned(),
+    }
+}

@@ -2,28 +2,34 @@
 
 use tests::World;
 
-use crate::rows::texts;
+use crate::rows::assert_rows;
 
 #[tokio::test]
-async fn only_functions_of_overdue_that_need_a_search_path_and_lack_it_are_changed() {
+async fn search_path_is_repaired_only_for_overdue_functions_that_need_it() {
     let world = World::without_broker().await;
-    world
-        .execute(
-            "alter function overdue_arm reset search_path;
-             alter function overdue_cancel set search_path = renamed;
-             create function shops_own() returns int language sql as 'select 1'",
-        )
-        .await;
-    assert_eq!(world.query_i64("select overdue_find_tables()").await, 2);
-    let with_path = "select proname from pg_proc where 'search_path=public, pg_temp' = any(proconfig)
-                     and proname in ('overdue_arm', 'overdue_cancel', 'overdue_is_id', 'shops_own')";
-    assert_eq!(texts(&world, with_path).await, ["overdue_arm", "overdue_cancel"]);
+
+    let statements = "
+        alter function overdue_arm reset search_path;
+        alter function overdue_cancel set search_path = renamed;
+        create function shops_own() returns int language sql as 'select 1'";
+    world.execute(statements).await;
+
+    let repaired_count = world.query_i64("select overdue_find_tables()").await;
+
+    assert_eq!(repaired_count, 2);
+
+    let with_path = "
+        select proname from pg_proc where 'search_path=public, pg_temp' = any(proconfig)
+            and proname in ('overdue_arm', 'overdue_cancel', 'overdue_is_id', 'shops_own')";
+    assert_rows(&world, with_path, &["overdue_arm", "overdue_cancel"]).await;
     world.close().await;
 }
 
 #[tokio::test]
-async fn a_timer_gets_its_timeout_unless_the_session_has_both_settings_of_a_dump() {
+async fn inserted_timer_gets_a_timeout_unless_a_dump_is_being_restored() {
     let world = World::without_broker().await;
+
+    // A restore is recognized by the two settings that `pg_dump` turns off.
     for (subject, checks, security) in [
         ("dump", "off", "off"),
         ("unchecked", "off", "on"),
@@ -35,19 +41,21 @@ async fn a_timer_gets_its_timeout_unless_the_session_has_both_settings_of_a_dump
         );
         world.execute(&arm).await;
     }
-    assert_eq!(
-        texts(&world, "select order_id from outbox").await,
-        ["trial:all-rows", "trial:unchecked"]
-    );
+
+    let query = "select order_id from outbox";
+    assert_rows(&world, query, &["trial:all-rows", "trial:unchecked"]).await;
     world.close().await;
 }
 
 #[tokio::test]
 async fn an_id_is_one_short_line_without_a_space_at_either_end() {
     let world = World::without_broker().await;
-    let (longest, too_long) = ("a".repeat(128), "a".repeat(129));
+
+    let longest = "a".repeat(128);
+    let too_long = "a".repeat(129);
     let valid = ["o-1", "订单 1", &longest];
     let invalid = ["", &too_long, "o\n1", " o-1", "o-1 ", "\u{3000}订单", "订单\u{a0}"];
+
     for id in valid.into_iter().chain(invalid) {
         let is_id: bool = sqlx::query_scalar("select overdue_is_id($1)")
             .bind(id)

@@ -1,111 +1,106 @@
-//! `overdue_transaction_use`: the other trades and the refunds for which a gateway's transaction is recorded.
+//! `overdue_transaction_use(order, gateway, trade, transaction, is_combined)` reports whether a gateway transaction is
+//! already recorded for another trade, another order or a refund. `wechat@a` is a replaced account of `wechat`.
 
 use tests::{World, scanned_by};
 
-use crate::rows::{arrange, texts};
+use crate::rows::{arrange, assert_rows};
 
 #[tokio::test]
-async fn a_transaction_is_counted_if_another_trade_of_the_order_has_it_at_any_account_of_the_gateway() {
+async fn transaction_is_counted_if_another_trade_of_the_order_has_it_at_the_same_gateway() {
     let world = World::without_broker().await;
-    arrange(
-        &world,
-        "insert into payments (order_id, gateway, trade_no, transaction_id, state) select *, 'paid' from (values
-             ('other-trade', 'wechat', 'first', 'other-trade'),
-             ('replaced-account', 'wechat@a', 'second', 'replaced-account'),
-             ('same-trade', 'wechat', 'second', 'same-trade'),
-             ('other-gateway', 'alipay', 'first', 'other-gateway'),
-             ('other-transaction', 'wechat', 'first', 't-2')) cases",
-    )
-    .await;
-    let counted =
-        "select order_id from payments, overdue_transaction_use(order_id, 'wechat', 'second', order_id, false)
-                   where is_counted";
-    assert_eq!(texts(&world, counted).await, ["other-trade", "replaced-account"]);
+    let rows = "
+        insert into payments (order_id, gateway, trade_no, transaction_id, state) select *, 'paid' from (values
+            ('other-trade', 'wechat', 'first', 'other-trade'),
+            ('replaced-account', 'wechat@a', 'second', 'replaced-account'),
+            ('same-trade', 'wechat', 'second', 'same-trade'),
+            ('other-gateway', 'alipay', 'first', 'other-gateway'),
+            ('other-transaction', 'wechat', 'first', 't-2')) cases";
+    arrange(&world, rows).await;
+
+    let counted = "
+        select order_id from payments, overdue_transaction_use(order_id, 'wechat', 'second', order_id, false)
+        where is_counted";
+    assert_rows(&world, counted, &["other-trade", "replaced-account"]).await;
     world.close().await;
 }
 
 #[tokio::test]
-async fn a_transaction_belongs_to_another_order_at_the_same_gateway_unless_both_are_parts_of_a_combined_payment() {
+async fn transaction_conflicts_with_another_order_unless_both_payments_are_combined() {
     let world = World::without_broker().await;
-    arrange(
-        &world,
-        "insert into payments (transaction_id, order_id, gateway, combined, trade_no, state) select *, 'trade', 'paid' from (values
-             ('single', 'o-1', 'wechat', false),
-             ('single-at-other-gateway', 'o-2', 'alipay', false),
-             ('single-of-own-order', 'own-1', 'wechat', false),
-             ('combined', 'o-3', 'wechat', true),
-             ('combined-at-other-gateway', 'o-4', 'alipay', true),
-             ('combined-of-own-order', 'own-2', 'wechat', true)) cases",
-    )
-    .await;
-    let taken = async |is_combined: bool| {
-        let query = format!(
-            "select transaction_id || ' ' || other_order from payments, overdue_transaction_use(
-                 case when order_id like 'own-%' then order_id else 'new' end, 'wechat', 'trade', transaction_id, {is_combined})
+    let rows = "
+        insert into payments (transaction_id, order_id, gateway, combined, trade_no, state)
+        select *, 'trade', 'paid' from (values
+            ('single', 'o-1', 'wechat', false),
+            ('single-at-other-gateway', 'o-2', 'alipay', false),
+            ('single-of-own-order', 'own-1', 'wechat', false),
+            ('combined', 'o-3', 'wechat', true),
+            ('combined-at-other-gateway', 'o-4', 'alipay', true),
+            ('combined-of-own-order', 'own-2', 'wechat', true)) cases";
+    arrange(&world, rows).await;
+
+    for (is_combined, expected) in [(false, vec!["combined o-3", "single o-1"]), (true, vec!["single o-1"])] {
+        let conflicts = format!(
+            "select transaction_id || ' ' || other_order
+             from payments, overdue_transaction_use(
+                 case when order_id like 'own-%' then order_id else 'new' end,
+                 'wechat', 'trade', transaction_id, {is_combined})
              where other_order is not null"
         );
-        texts(&world, &query).await
-    };
-    assert_eq!(taken(false).await, ["combined o-3", "single o-1"]);
-    assert_eq!(taken(true).await, ["single o-1"]);
+        assert_rows(&world, &conflicts, &expected).await;
+    }
     world.close().await;
 }
 
 #[tokio::test]
 async fn a_transaction_is_refunded_or_partly_returned_only_by_its_own_refunds() {
     let world = World::without_broker().await;
-    arrange(
-        &world,
-        "insert into refunds (order_id, refund_no, gateway, transaction_id, went_back, trade_no, reason, state)
-         select *, column1, 'late', 'needs_person' from (values
-             ('refunded', 'overdue-1', 'wechat', 't-1', true),
-             ('refunded-at-replaced-account', 'overdue-2', 'wechat@a', 't-1', false),
-             ('refunded-at-other-gateway', 'overdue-3', 'alipay', 't-1', false),
-             ('refunded-other-transaction', 'overdue-4', 'wechat', 't-2', false),
-             ('shared', 'shared-5', 'wechat', 't-1', false),
-             ('returned', 'unplaced-6', 'wechat', 't-1', true),
-             ('returned-at-replaced-account', 'unplaced-7', 'wechat@a', 't-1', true),
-             ('returned-at-other-gateway', 'unplaced-8', 'alipay', 't-1', true),
-             ('returned-other-transaction', 'unplaced-9', 'wechat', 't-2', true),
-             ('not-returned', 'unplaced-10', 'wechat', 't-1', false)) cases",
-    )
-    .await;
+    let rows = "
+        insert into refunds (order_id, refund_no, gateway, transaction_id, went_back, trade_no, reason, state)
+        select *, column1, 'late', 'needs_person' from (values
+            ('refunded', 'overdue-1', 'wechat', 't-1', true),
+            ('refunded-at-replaced-account', 'overdue-2', 'wechat@a', 't-1', false),
+            ('refunded-at-other-gateway', 'overdue-3', 'alipay', 't-1', false),
+            ('refunded-other-transaction', 'overdue-4', 'wechat', 't-2', false),
+            ('shared', 'shared-5', 'wechat', 't-1', false),
+            ('returned', 'unplaced-6', 'wechat', 't-1', true),
+            ('returned-at-replaced-account', 'unplaced-7', 'wechat@a', 't-1', true),
+            ('returned-at-other-gateway', 'unplaced-8', 'alipay', 't-1', true),
+            ('returned-other-transaction', 'unplaced-9', 'wechat', 't-2', true),
+            ('not-returned', 'unplaced-10', 'wechat', 't-1', false)) cases";
+    arrange(&world, rows).await;
+
+    let of_joint_order = "
+        select trade_no from refunds, overdue_transaction_use('other', 'wechat', trade_no, 't-1', true)
+        where is_refunded";
+    assert_rows(&world, of_joint_order, &["refunded", "refunded-at-replaced-account"]).await;
+
     let uses = "select order_id from refunds, overdue_transaction_use(order_id, 'wechat', 'trade', 't-1', false)";
-    let of_joint_order =
-        "select trade_no from refunds, overdue_transaction_use('other', 'wechat', trade_no, 't-1', true)
-                          where is_refunded";
-    assert_eq!(
-        texts(&world, of_joint_order).await,
-        ["refunded", "refunded-at-replaced-account"]
-    );
-    assert_eq!(
-        texts(&world, &format!("{uses} where is_refunded")).await,
-        ["refunded", "refunded-at-replaced-account"]
-    );
-    assert_eq!(
-        texts(&world, &format!("{uses} where is_partly_returned")).await,
-        ["returned", "returned-at-replaced-account"]
-    );
+    let refunded = format!("{uses} where is_refunded");
+    assert_rows(&world, &refunded, &["refunded", "refunded-at-replaced-account"]).await;
+
+    let partly_returned = format!("{uses} where is_partly_returned");
+    assert_rows(&world, &partly_returned, &["returned", "returned-at-replaced-account"]).await;
     world.close().await;
 }
 
 #[tokio::test]
 async fn a_new_transaction_is_checked_without_reading_all_payments() {
     let world = World::without_broker().await;
-    arrange(
-        &world,
-        "insert into payments (order_id, gateway, trade_no, state, transaction_id, combined)
-         select 'o-' || n, 'wechat', 'o-' || n, 'paid', 't-' || n, n % 2 = 0 from generate_series(1, 3000) n;
-         analyze payments",
-    )
-    .await;
+    let rows = "
+        insert into payments (order_id, gateway, trade_no, state, transaction_id, combined)
+        select 'o-' || n, 'wechat', 'o-' || n, 'paid', 't-' || n, n % 2 = 0 from generate_series(1, 3000) n;
+        analyze payments";
+    arrange(&world, rows).await;
+
     let mut transaction = world.pool.begin().await.unwrap();
+
     let scanned = scanned_by(&mut transaction, "payments", async |connection| {
         let check = "select * from overdue_transaction_use('new', 'wechat', 'new', 't-new', false)";
         sqlx::query(check).execute(connection).await.unwrap();
     })
     .await;
     assert_eq!(scanned, 0);
+
     transaction.rollback().await.unwrap();
     world.close().await;
 }

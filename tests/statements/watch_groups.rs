@@ -1,4 +1,4 @@
-//! `watch/groups.sql`: the orders that each group of the report of a watch lists.
+//! `watch/groups.sql`: how the watch report groups orders, by comparing Overdue's decisions with the shop's own job.
 
 use database::Purpose;
 use store::{Comparison, OrderGroup, WatchRecords};
@@ -6,25 +6,28 @@ use tests::World;
 
 use crate::rows::arrange;
 
-/// Returns the report of a watch that has lasted two hours and ends at `now()`, so that its clock stands still. Each
-/// case is an ID and assignments to the order's row, which are applied after those in `common`.
-async fn report(world: &World, common: &str, cases: &[(&str, &str)]) -> Comparison {
+/// Returns the report of a two-hour watch that has just ended, so that the result does not depend on the clock.
+///
+/// Each case is an order ID and SQL assignments. Its row starts as pending and 30 minutes overdue, and is then updated
+/// with the `common` assignments and with its own.
+async fn build_report(world: &World, common: &str, cases: &[(&str, &str)]) -> Comparison {
     let mut statements = "delete from watched_orders; delete from watch_mode;
         insert into watch_mode (begun_at, ended_at, is_first) values (now() - interval '2 hours', now(), true)"
         .to_owned();
+
     for (id, difference) in cases {
         statements += &format!(
             "; insert into watched_orders (order_id, status, payment_deadline, seen_at)
                values ('{id}', 'pending', now() - interval '30 minutes', now() - interval '2 hours')"
         );
-        for assignments in [common, difference]
-            .into_iter()
-            .filter(|assignments| !assignments.is_empty())
-        {
-            statements += &format!("; update watched_orders set {assignments} where order_id = '{id}'");
+        for assignments in [common, difference] {
+            if !assignments.is_empty() {
+                statements += &format!("; update watched_orders set {assignments} where order_id = '{id}'");
+            }
         }
     }
     arrange(world, &statements).await;
+
     store::compare(&world.client(1, Purpose::Shop), WatchRecords::Latest, None, 100)
         .await
         .unwrap()
@@ -37,8 +40,9 @@ fn ids(group: &OrderGroup) -> Vec<&str> {
 }
 
 #[tokio::test]
-async fn the_report_sorts_decided_orders_by_their_fate_in_the_shop() {
+async fn decided_orders_are_grouped_by_their_status_in_the_shop() {
     let world = World::without_broker().await;
+
     let cases = [
         ("pending", ""),
         ("closed", "status = 'closed'"),
@@ -53,7 +57,9 @@ async fn the_report_sorts_decided_orders_by_their_fate_in_the_shop() {
             "decision = 'pay', transaction_id = 't', status = 'paid'",
         ),
     ];
-    let report = report(&world, "decision = 'close', gateway = 'wechat'", &cases).await;
+
+    let report = build_report(&world, "decision = 'close', gateway = 'wechat'", &cases).await;
+
     assert_eq!(
         ids(&report.also_closed),
         ["cancelled", "closed", "closed-with-money", "deleted"]
@@ -69,8 +75,9 @@ async fn the_report_sorts_decided_orders_by_their_fate_in_the_shop() {
 }
 
 #[tokio::test]
-async fn an_order_counts_as_never_closed_only_after_the_longest_delay_of_the_shops_job_during_the_watch() {
+async fn order_counts_as_never_closed_only_after_the_longest_observed_job_delay() {
     let world = World::without_broker().await;
+
     let cases = [
         (
             "closed-after-10-minutes",
@@ -87,16 +94,17 @@ async fn an_order_counts_as_never_closed_only_after_the_longest_delay_of_the_sho
         ("due-for-30-minutes", ""),
         ("due-for-5-minutes", "payment_deadline = now() - interval '5 minutes'"),
     ];
-    assert_eq!(
-        ids(&report(&world, "decision = 'close'", &cases).await.never_closed),
-        ["due-for-30-minutes"]
-    );
+
+    let report = build_report(&world, "decision = 'close'", &cases).await;
+
+    assert_eq!(ids(&report.never_closed), ["due-for-30-minutes"]);
     world.close().await;
 }
 
 #[tokio::test]
-async fn the_shop_was_first_if_it_closed_an_overdue_unpaid_order_that_overdue_could_have_closed() {
+async fn closed_first_lists_unpaid_due_orders_that_the_shop_closed_before_a_decision() {
     let world = World::without_broker().await;
+
     let cases = [
         ("first", ""),
         ("decided", "decision = 'close'"),
@@ -105,18 +113,17 @@ async fn the_shop_was_first_if_it_closed_an_overdue_unpaid_order_that_overdue_co
         ("paid-at-gateway", "transaction_id = 't'"),
         ("with-a-problem", "problem_kind = 'order'"),
     ];
-    assert_eq!(
-        ids(&report(&world, "status = 'closed', was_due = true", &cases)
-            .await
-            .closed_first),
-        ["first"]
-    );
+
+    let report = build_report(&world, "status = 'closed', was_due = true", &cases).await;
+
+    assert_eq!(ids(&report.closed_first), ["first"]);
     world.close().await;
 }
 
 #[tokio::test]
-async fn a_timeout_is_missing_if_the_order_came_due_during_the_watch_and_the_message_had_time_to_arrive() {
+async fn timeout_counts_as_missing_only_if_it_had_time_to_arrive_during_the_watch() {
     let world = World::without_broker().await;
+
     let cases = [
         ("missing", ""),
         ("never-due", "was_due = false"),
@@ -128,60 +135,67 @@ async fn a_timeout_is_missing_if_the_order_came_due_during_the_watch_and_the_mes
             "payment_deadline = now() - interval '5 seconds', decision = 'close'",
         ),
     ];
-    let report = report(&world, "was_due = true", &cases).await;
+
+    let report = build_report(&world, "was_due = true", &cases).await;
+
     assert_eq!(ids(&report.without_timeout), ["just-due-and-decided", "missing"]);
     world.close().await;
 }
 
 #[tokio::test]
-async fn an_order_that_is_not_queried_again_counts_as_unanswered_only_until_a_gateway_answers() {
+async fn order_that_is_not_queried_again_is_unanswered_only_until_a_gateway_responds() {
     let world = World::without_broker().await;
-    let answer =
+    let response =
         "insert into watched_trades (order_id, gateway, trade_no, is_seen) values ('other', 'wechat', 'other', true)";
-    arrange(&world, answer).await;
+    arrange(&world, response).await;
+
     let cases = [
         ("pending", ""),
-        ("at-fault-itself", "problem_kind = 'order'"),
+        ("order-problem", "problem_kind = 'order'"),
         ("decided", "decision = 'close'"),
         ("ended", "status = 'closed'"),
         ("ended-with-a-planned-query", "status = 'closed', next_query_at = now()"),
         (
-            "ended-since-the-answer",
+            "ended-since-the-response",
             "status = 'closed', problem_at = now() + interval '1 minute'",
         ),
     ];
-    let report = report(
-        &world,
-        "problem_kind = 'gateway', problem_at = now() - interval '1 hour'",
-        &cases,
-    )
-    .await;
+
+    let gateway_failed = "problem_kind = 'gateway', problem_at = now() - interval '1 hour'";
+    let report = build_report(&world, gateway_failed, &cases).await;
+
     assert_eq!(
         ids(&report.unanswered),
-        ["ended-since-the-answer", "ended-with-a-planned-query", "pending"]
+        ["ended-since-the-response", "ended-with-a-planned-query", "pending"]
     );
     world.close().await;
 }
 
 #[tokio::test]
-async fn an_order_is_undecided_if_overdue_had_ten_minutes_for_it_and_nothing_explains_the_delay() {
+async fn order_counts_as_undecided_after_ten_minutes_of_unexplained_delay() {
     let world = World::without_broker().await;
+
     let cases = [
         ("undecided", ""),
         ("ended", "status = 'paid'"),
         ("decided", "decision = 'close'"),
         ("with-a-problem", "problem_kind = 'gateway'"),
-        ("held", "payment_deadline = now() - interval '4 hours'"),
+        ("on-hold", "payment_deadline = now() - interval '4 hours'"),
         ("just-due", "payment_deadline = now() - interval '9 minutes'"),
         ("just-seen", "seen_at = now() - interval '9 minutes'"),
     ];
-    assert_eq!(ids(&report(&world, "", &cases).await.undecided), ["undecided"]);
+
+    let report = build_report(&world, "", &cases).await;
+
+    assert_eq!(ids(&report.undecided), ["undecided"]);
     world.close().await;
 }
 
 #[tokio::test]
 async fn the_job_is_blamed_only_for_overdue_orders_that_were_paid_before_their_close() {
     let world = World::without_broker().await;
+
+    // `pending_at` is when the order was last seen pending, so the shop closed it between then and `ended_at`.
     let closed = "status = 'closed', transaction_id = 't', was_due = true, paid_at = payment_deadline + '1 minute',
                   pending_at = payment_deadline + '5 minutes', ended_at = payment_deadline + '6 minutes'";
     let cases = [
@@ -205,7 +219,7 @@ async fn the_job_is_blamed_only_for_overdue_orders_that_were_paid_before_their_c
         ("pending", "status = 'pending'"),
     ];
 
-    let report = report(&world, closed, &cases).await;
+    let report = build_report(&world, closed, &cases).await;
     assert_eq!(
         ids(&report.closed_although_paid),
         ["found-while-pending", "paid-first", "with-a-stored-close"]
@@ -217,14 +231,10 @@ async fn the_job_is_blamed_only_for_overdue_orders_that_were_paid_before_their_c
         ["between-readings", "read-after-an-outage", "same-second"]
     );
 
-    arrange(
-        &world,
-        "insert into order_book (is_elsewhere, place) values (true, 'shop.orders')",
-    )
-    .await;
-    assert_eq!(
-        ids(&self::report(&world, closed, &cases).await.cancelled_with_payment),
-        ["cancelled"]
-    );
+    // A shop file has one status for all ended orders, so `cancelled` does not show who ended an order.
+    let remote_tables = "insert into order_book (is_elsewhere, place) values (true, 'shop.orders')";
+    arrange(&world, remote_tables).await;
+    let report = build_report(&world, closed, &cases).await;
+    assert_eq!(ids(&report.cancelled_with_payment), ["cancelled"]);
     world.close().await;
 }

@@ -1,42 +1,40 @@
-//! `watch/record_*.sql`: the records that a watch keeps of found orders, readings, answers and payments.
+//! `watch/record_*.sql`: the records that a watch keeps of orders, gateway responses and payments. A reading is one
+//! observation of an order's status and deadline.
 
 use database::Purpose;
-use order::{Deadline, Money, OrderStatus, Receipt};
+use order::{Deadline, OrderStatus, Receipt};
 use store::{OrderReading, Payment, PendingOrder, TradeFinding, TradeNote, WatchLog};
 use tests::World;
+use time::macros::datetime;
 use time::{Duration, OffsetDateTime};
 
-use crate::rows::{arrange, id, orders, texts};
+use crate::rows::{OrderLocation, arrange, assert_rows, cny, id, insert_orders, query_strings, set_order_location};
 
-/// Returns the time so many minutes after 2024-01-01 12:00 UTC, which is the present of the order store in these tests.
-fn at(minutes: i64) -> OffsetDateTime {
-    OffsetDateTime::from_unix_timestamp(1_704_110_400).unwrap() + Duration::minutes(minutes)
+/// Returns a time relative to 2024-01-01 12:00 UTC, which these tests use as the order store's current time.
+fn at_minute(minutes: i64) -> OffsetDateTime {
+    datetime!(2024-01-01 12:00 UTC) + Duration::minutes(minutes)
 }
 
-fn log(world: &World) -> WatchLog {
+fn watch_log(world: &World) -> WatchLog {
     WatchLog::new(world.client(1, Purpose::Shop))
 }
 
 /// Returns the watched orders that meet the condition.
-async fn watched(world: &World, condition: &str) -> Vec<String> {
-    texts(world, &format!("select order_id from watched_orders where {condition}")).await
+async fn watched_where(world: &World, condition: &str) -> Vec<String> {
+    query_strings(world, &format!("select order_id from watched_orders where {condition}")).await
 }
 
-/// Returns the reading of an order with an open trade, which is due so many minutes from the present.
+/// Returns the reading of an order with an open trade.
 fn reading(order: &str, status: OrderStatus, due_in_minutes: i64) -> OrderReading {
     OrderReading {
         id: id(order),
-        state: Some((status, Deadline::at(at(due_in_minutes)))),
+        state: Some((status, Deadline::at(at_minute(due_in_minutes)))),
         has_trades: true,
     }
 }
 
 /// Returns a payment with the transaction `t`.
 fn payment(order: &str, paid_at: Option<OffsetDateTime>) -> Payment {
-    let amount = Money {
-        minor: 1999,
-        currency: "CNY".to_owned(),
-    };
     Payment {
         id: id(order),
         gateway: "wechat".to_owned(),
@@ -44,7 +42,7 @@ fn payment(order: &str, paid_at: Option<OffsetDateTime>) -> Payment {
         receipt: Receipt {
             transaction_id: "t".to_owned(),
             paid_at,
-            amount,
+            amount: cny(1999),
             combined: false,
         },
         refund_no: "overdue-1".to_owned(),
@@ -54,45 +52,46 @@ fn payment(order: &str, paid_at: Option<OffsetDateTime>) -> Payment {
 #[tokio::test]
 async fn a_found_order_is_read_and_armed_unless_its_record_is_up_to_date() {
     let world = World::without_broker().await;
-    arrange(
-        &world,
-        "insert into watched_orders (order_id, status, payment_deadline, has_timeout, decision, problem_kind) values
-             ('unchanged', 'pending', '2024-01-01 12:30Z', true, null, null),
-             ('reopened', 'closed', '2024-01-01 12:30Z', true, null, null),
-             ('without-timeout', 'pending', '2024-01-01 12:30Z', false, null, null),
-             ('moved', 'pending', '2024-01-01 11:00Z', true, null, null),
-             ('moved-after-decision', 'pending', '2024-01-01 11:00Z', true, 'close', null),
-             ('moved-while-parked', 'pending', '2024-01-01 11:00Z', true, null, 'order'),
-             ('too-old-for-timeout', 'pending', '2024-01-01 11:00Z', false, null, null),
-             ('ended', 'paid', '2024-01-01 12:30Z', true, null, null)",
-    )
-    .await;
+    let rows = "
+        insert into watched_orders (order_id, status, payment_deadline, has_timeout, decision, problem_kind) values
+            ('unchanged', 'pending', '2024-01-01 12:30Z', true, null, null),
+            ('reopened', 'closed', '2024-01-01 12:30Z', true, null, null),
+            ('without-timeout', 'pending', '2024-01-01 12:30Z', false, null, null),
+            ('moved', 'pending', '2024-01-01 11:00Z', true, null, null),
+            ('moved-after-decision', 'pending', '2024-01-01 11:00Z', true, 'close', null),
+            ('moved-while-parked', 'pending', '2024-01-01 11:00Z', true, null, 'order'),
+            ('too-old-for-timeout', 'pending', '2024-01-01 11:00Z', false, null, null),
+            ('ended', 'paid', '2024-01-01 12:30Z', true, null, null)";
+    arrange(&world, rows).await;
+
     let found = |order, deadline| PendingOrder {
         id: id(order),
         deadline: Deadline::at(deadline),
     };
     let ids = "new unchanged reopened without-timeout moved moved-after-decision moved-while-parked";
-    let mut pending: Vec<_> = ids.split(' ').map(|order| found(order, at(30))).collect();
+    let mut pending: Vec<_> = ids.split(' ').map(|order| found(order, at_minute(30))).collect();
     pending.extend([
-        found("too-old-for-timeout", at(-60)),
-        found("never-due", at(0).replace_year(9999).unwrap()),
+        found("too-old-for-timeout", at_minute(-60)),
+        found("never-due", at_minute(0).replace_year(9999).unwrap()),
     ]);
-    log(&world)
-        .record_found(&pending, &[id("ended")], Some(at(0)))
+
+    watch_log(&world)
+        .record_found(&pending, &[id("ended")], Some(at_minute(0)))
         .await
         .unwrap();
-    let to_read = watched(&world, "next_read_at is not null").await;
+    let to_read = watched_where(&world, "next_read_at is not null").await;
+
     assert_eq!(to_read, ["moved", "never-due", "new", "reopened", "without-timeout"]);
-    assert_eq!(
-        texts(&world, "select order_id from outbox").await,
-        ["moved", "new", "reopened", "without-timeout"]
-    );
+
+    let query = "select order_id from outbox";
+    assert_rows(&world, query, &["moved", "new", "reopened", "without-timeout"]).await;
     world.close().await;
 }
 
 #[tokio::test]
 async fn the_first_reading_shows_whether_an_order_was_due_and_whether_its_trades_need_a_query() {
     let world = World::without_broker().await;
+
     let readings = [
         reading("overdue", OrderStatus::Pending, -1),
         reading("not-due", OrderStatus::Pending, 1),
@@ -102,25 +101,29 @@ async fn the_first_reading_shows_whether_an_order_was_due_and_whether_its_trades
             ..reading("closed-without-trades", OrderStatus::Closed, -1)
         },
     ];
-    log(&world).record_readings(&readings, at(0), false).await.unwrap();
-    assert_eq!(watched(&world, "was_due").await, ["overdue"]);
-    assert_eq!(watched(&world, "next_query_at is not null").await, ["closed"]);
+
+    watch_log(&world)
+        .record_readings(&readings, at_minute(0), false)
+        .await
+        .unwrap();
+
+    assert_eq!(watched_where(&world, "was_due").await, ["overdue"]);
+    assert_eq!(watched_where(&world, "next_query_at is not null").await, ["closed"]);
     world.close().await;
 }
 
 #[tokio::test]
 async fn an_order_loses_its_decision_only_if_the_shop_opens_it_again_with_another_deadline() {
     let world = World::without_broker().await;
-    arrange(
-        &world,
-        "insert into watched_orders (order_id, status, decision, payment_deadline, was_due)
-         select *, timestamptz '2024-01-01 11:00Z', true from (values
-             ('reopened', 'closed', 'close'),
-             ('same-deadline', 'closed', 'close'),
-             ('extended', 'pending', 'close'),
-             ('extended-undecided', 'pending', null)) cases",
-    )
-    .await;
+    let rows = "
+        insert into watched_orders (order_id, status, decision, payment_deadline, was_due)
+        select *, timestamptz '2024-01-01 11:00Z', true from (values
+            ('reopened', 'closed', 'close'),
+            ('same-deadline', 'closed', 'close'),
+            ('extended', 'pending', 'close'),
+            ('extended-undecided', 'pending', null)) cases";
+    arrange(&world, rows).await;
+
     let cases = [
         ("reopened", 30),
         ("same-deadline", -60),
@@ -128,27 +131,38 @@ async fn an_order_loses_its_decision_only_if_the_shop_opens_it_again_with_anothe
         ("extended-undecided", 30),
     ];
     let readings = cases.map(|(order, due_in)| reading(order, OrderStatus::Pending, due_in));
-    log(&world).record_readings(&readings, at(0), false).await.unwrap();
+    watch_log(&world)
+        .record_readings(&readings, at_minute(0), false)
+        .await
+        .unwrap();
+
     for kept in [
         "decision = 'close'",
         "was_due",
         "payment_deadline = '2024-01-01 11:00Z'",
     ] {
-        assert_eq!(watched(&world, kept).await, ["extended", "same-deadline"], "{kept}");
+        assert_eq!(
+            watched_where(&world, kept).await,
+            ["extended", "same-deadline"],
+            "{kept}"
+        );
     }
     world.close().await;
 }
 
 #[tokio::test]
-async fn an_order_ends_once_and_the_message_about_its_late_end_is_not_its_timeout() {
+async fn order_ends_once_and_a_message_after_a_late_end_does_not_count_as_its_timeout() {
     let world = World::without_broker().await;
-    arrange(
-        &world,
-        "insert into watched_orders (order_id, status, was_due) values
-             ('ends-late', 'pending', true), ('ends-early', 'pending', false), ('ended-before', 'closed', true),
-             ('stays-pending', 'pending', true), ('vanishes', 'pending', true), ('never-existed', 'unknown', false)",
-    )
-    .await;
+    let rows = "
+        insert into watched_orders (order_id, status, was_due) values
+            ('ends-late', 'pending', true),
+            ('ends-early', 'pending', false),
+            ('ended-before', 'closed', true),
+            ('stays-pending', 'pending', true),
+            ('vanishes', 'pending', true),
+            ('never-existed', 'unknown', false)";
+    arrange(&world, rows).await;
+
     let absent = |order| OrderReading {
         id: id(order),
         state: None,
@@ -162,52 +176,57 @@ async fn an_order_ends_once_and_the_message_about_its_late_end_is_not_its_timeou
         absent("vanishes"),
         absent("never-existed"),
     ];
-    log(&world).record_readings(&readings, at(0), true).await.unwrap();
+    let is_from_message = true;
+    watch_log(&world)
+        .record_readings(&readings, at_minute(0), is_from_message)
+        .await
+        .unwrap();
+
     assert_eq!(
-        watched(&world, "next_query_at is not null").await,
+        watched_where(&world, "next_query_at is not null").await,
         ["ends-early", "ends-late"]
     );
     assert_eq!(
-        watched(&world, "has_timeout").await,
+        watched_where(&world, "has_timeout").await,
         ["ends-early", "never-existed", "stays-pending"]
     );
-    assert_eq!(watched(&world, "status = 'deleted'").await, ["vanishes"]);
+    assert_eq!(watched_where(&world, "status = 'deleted'").await, ["vanishes"]);
     world.close().await;
 }
 
 #[tokio::test]
-async fn an_order_ends_at_its_stored_time_unless_the_shops_service_keeps_it() {
+async fn end_time_is_the_stored_time_for_local_orders_and_the_reading_time_for_remote_ones() {
     let world = World::without_broker().await;
-    orders(&world, "local remote", "closed", "-1 minute").await;
+    insert_orders(&world, "local remote", "closed", "-1 minute").await;
     arrange(&world, "update orders set closed_at = '2024-01-01 11:30Z'").await;
-    for (order, is_remote) in [("local", false), ("remote", true)] {
-        arrange(
-            &world,
-            &format!("delete from order_book; insert into order_book (is_elsewhere) values ({is_remote})"),
-        )
-        .await;
-        log(&world)
-            .record_readings(&[reading(order, OrderStatus::Closed, -60)], at(0), false)
+
+    for (order, location) in [("local", OrderLocation::Local), ("remote", OrderLocation::Remote)] {
+        set_order_location(&world, location).await;
+        watch_log(&world)
+            .record_readings(&[reading(order, OrderStatus::Closed, -60)], at_minute(0), false)
             .await
             .unwrap();
     }
-    assert_eq!(watched(&world, "ended_at = '2024-01-01 11:30Z'").await, ["local"]);
-    assert_eq!(watched(&world, "ended_at = '2024-01-01 12:00Z'").await, ["remote"]);
+
+    assert_eq!(watched_where(&world, "ended_at = '2024-01-01 11:30Z'").await, ["local"]);
+    assert_eq!(
+        watched_where(&world, "ended_at = '2024-01-01 12:00Z'").await,
+        ["remote"]
+    );
     world.close().await;
 }
 
 #[tokio::test]
-async fn an_unpaid_trade_is_queried_once_more_a_quarter_of_an_hour_after_its_order_has_ended() {
+async fn unpaid_trade_is_queried_again_15_minutes_after_its_order_has_ended() {
     let world = World::without_broker().await;
-    arrange(
-        &world,
-        "insert into watched_orders (order_id, status, ended_at, decision, decided_at, problem_kind) values
-             ('just-closed', 'closed', '2024-01-01 11:55Z', null, null, 'gateway'),
-             ('closed-long-ago', 'closed', '2024-01-01 11:40Z', null, null, 'gateway'),
-             ('just-decided', 'pending', null, 'close', '2024-01-01 11:55Z', 'gateway'),
-             ('undecided', 'pending', null, null, null, 'gateway')",
-    )
-    .await;
+    let rows = "
+        insert into watched_orders (order_id, status, ended_at, decision, decided_at, problem_kind) values
+            ('just-closed', 'closed', '2024-01-01 11:55Z', null, null, 'gateway'),
+            ('closed-long-ago', 'closed', '2024-01-01 11:40Z', null, null, 'gateway'),
+            ('just-decided', 'pending', null, 'close', '2024-01-01 11:55Z', 'gateway'),
+            ('undecided', 'pending', null, null, null, 'gateway')";
+    arrange(&world, rows).await;
+
     let notes = ["just-closed", "closed-long-ago", "just-decided", "undecided"].map(|order| TradeNote {
         id: id(order),
         gateway: "wechat".to_owned(),
@@ -216,68 +235,67 @@ async fn an_unpaid_trade_is_queried_once_more_a_quarter_of_an_hour_after_its_ord
         exists: false,
         next_query: None,
     });
-    log(&world).record_notes(&notes, at(0)).await.unwrap();
+    watch_log(&world).record_notes(&notes, at_minute(0)).await.unwrap();
+
     assert_eq!(
-        watched(&world, "next_query_at is not null").await,
+        watched_where(&world, "next_query_at is not null").await,
         ["just-closed", "just-decided"]
     );
-    // An undecided order keeps its obstacle until the decision.
-    assert_eq!(watched(&world, "problem_kind is not null").await, ["undecided"]);
+    // An undecided order keeps its blocker until the decision.
+    assert_eq!(watched_where(&world, "problem_kind is not null").await, ["undecided"]);
     world.close().await;
 }
 
 #[tokio::test]
-async fn a_missed_payment_counts_once_and_needs_an_operator_if_neither_overdue_nor_the_shop_records_it() {
+async fn missed_payment_counts_once_and_needs_an_operator_if_it_cannot_be_recorded() {
     let world = World::without_broker().await;
     let ids = "unnest('{recordable, unrecordable, recorded-by-shop}'::text[])";
-    arrange(
-        &world,
-        &format!("insert into watched_orders (order_id, status) select {ids}, 'pending'"),
-    )
-    .await;
-    let log = log(&world);
+    let rows = format!("insert into watched_orders (order_id, status) select {ids}, 'pending'");
+    arrange(&world, &rows).await;
+
+    let log = watch_log(&world);
     for (order, is_recordable) in [
         ("recordable", true),
         ("unrecordable", false),
         ("recorded-by-shop", false),
     ] {
-        assert!(
-            log.record_payment(&payment(order, None), at(0), is_recordable)
-                .await
-                .unwrap(),
-            "{order}"
-        );
+        let payment = payment(order, None);
+        let is_counted = log.record_payment(&payment, at_minute(0), is_recordable).await.unwrap();
+        assert!(is_counted, "{order}");
     }
-    log.record_readings(&[reading("recorded-by-shop", OrderStatus::Paid, -1)], at(1), false)
-        .await
-        .unwrap();
-    assert!(
-        !log.record_payment(&payment("recorded-by-shop", None), at(2), false)
-            .await
-            .unwrap()
-    );
-    assert_eq!(watched(&world, "problem_kind = 'order'").await, ["unrecordable"]);
+
+    log.record_readings(
+        &[reading("recorded-by-shop", OrderStatus::Paid, -1)],
+        at_minute(1),
+        false,
+    )
+    .await
+    .unwrap();
+    let repeated = payment("recorded-by-shop", None);
+    let is_counted_again = log.record_payment(&repeated, at_minute(2), false).await.unwrap();
+
+    assert!(!is_counted_again);
+    assert_eq!(watched_where(&world, "problem_kind = 'order'").await, ["unrecordable"]);
     world.close().await;
 }
 
 #[tokio::test]
-async fn the_payment_of_an_ended_order_needs_an_operator_if_overdue_could_neither_refund_nor_match_it() {
+async fn payment_of_an_ended_order_needs_an_operator_if_it_cannot_be_refunded_or_matched() {
     let world = World::without_broker().await;
-    orders(
-        &world,
-        "same-transaction other-transaction marked-in-time marked-earlier time-unknown",
-        "paid",
-        "1 hour",
-    )
-    .await;
-    arrange(
-        &world,
-        "update orders set paid_at = case id when 'marked-in-time' then timestamptz '2024-01-01 11:56Z' else '2024-01-01 11:00Z' end,
-                           transaction_id = case id when 'same-transaction' then 't' when 'other-transaction' then 'other' end;
-         insert into watched_orders (order_id, status, was_due)
-         select id, 'paid', false from orders union all values ('closed-early', 'closed', false), ('closed-when-due', 'closed', true)",
-    )
-    .await;
+    let ids = "same-transaction other-transaction marked-in-time marked-earlier time-unknown";
+    insert_orders(&world, ids, "paid", "1 hour").await;
+
+    let rows = "
+        update orders set
+            paid_at = case id when 'marked-in-time' then timestamptz '2024-01-01 11:56Z' else '2024-01-01 11:00Z' end,
+            transaction_id = case id when 'same-transaction' then 't' when 'other-transaction' then 'other' end;
+        insert into watched_orders (order_id, status, was_due)
+        select id, 'paid', false from orders union all values
+            ('closed-early', 'closed', false),
+            ('closed-when-due', 'closed', true)";
+    arrange(&world, rows).await;
+
+    // Values of `order_book (is_elsewhere, place)`, and the orders that then need an operator.
     let books: [(&str, &[&str]); 3] = [
         ("false, null", &["marked-earlier", "other-transaction"]),
         (
@@ -286,21 +304,20 @@ async fn the_payment_of_an_ended_order_needs_an_operator_if_overdue_could_neithe
         ),
         ("true, null", &[]),
     ];
-    let log = log(&world);
+    let log = watch_log(&world);
     for (book, expected) in books {
-        arrange(
-            &world,
-            &format!("delete from order_book; insert into order_book (is_elsewhere, place) values ({book})"),
-        )
-        .await;
-        for order in watched(&world, "true").await {
-            let paid_at = (order != "time-unknown").then(|| at(0));
-            log.record_payment(&payment(&order, paid_at), at(1), true)
+        let rows = format!("delete from order_book; insert into order_book (is_elsewhere, place) values ({book})");
+        arrange(&world, &rows).await;
+
+        for order in watched_where(&world, "true").await {
+            let paid_at = (order != "time-unknown").then(|| at_minute(0));
+            log.record_payment(&payment(&order, paid_at), at_minute(1), true)
                 .await
                 .unwrap();
         }
+
         assert_eq!(
-            watched(&world, "problem_kind = 'order'").await,
+            watched_where(&world, "problem_kind = 'order'").await,
             expected,
             "is_elsewhere, place: {book}"
         );
