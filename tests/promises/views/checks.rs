@@ -1,4 +1,4 @@
-//! Findings of `overdue doctor` and the watch about views.
+//! The checks of views and their triggers in `overdue doctor` and the watch report.
 
 use database::Purpose;
 use tests::{WatchReport, World};
@@ -15,7 +15,8 @@ async fn report(world: &World) -> WatchReport {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_watch_finds_a_failing_trigger_of_the_shop_and_changes_nothing() {
     let world = shop_with_views().await;
-    let trigger = "create table shop.history (sku text);
+    let trigger = "
+        create table shop.history (sku text);
         create function shop.record() returns trigger language plpgsql as $$ begin
             insert into history values (new.sku_id); return null; end $$;
         create constraint trigger record after update on shop.inventory initially deferred
@@ -24,42 +25,37 @@ async fn the_watch_finds_a_failing_trigger_of_the_shop_and_changes_nothing() {
     assert!(world.run_cli(&["watch", "start"]).await.status.success());
     let before = world.table_digests().await;
 
-    let obstacles = report(&world).await.blockers();
-    assert!(
-        obstacles.contains("shop.record()") && obstacles.contains("search_path"),
-        "{obstacles}"
-    );
+    let blockers = report(&world).await.blockers();
+    assert!(blockers.contains("shop.record()"), "{blockers}");
+    assert!(blockers.contains("search_path"), "{blockers}");
 
     world
         .execute("alter function shop.record() set search_path = shop, pg_temp")
         .await;
     let report = report(&world).await;
+    let verified = report.0["verified"].to_string();
+    let not_verified = report.0["not_verified"].to_string();
     assert!(
-        report.0["verified"]
-            .to_string()
-            .contains("ended the order A and moved its items"),
+        verified.contains("ended the order A and moved its items"),
         "{report:#?}"
     );
-    assert!(
-        report.0["not_verified"].to_string().contains("stock on hand"),
-        "{report:#?}"
-    );
+    assert!(not_verified.contains("stock on hand"), "{report:#?}");
     assert_eq!(world.table_digests().await, before);
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_trial_close_reads_back_what_the_triggers_have_stored() {
+async fn trial_close_detects_triggers_that_discard_changes() {
     let world = shop_with_views().await;
     let client = world.client(1, Purpose::Shop);
-    let problem = async || store::try_closing(&client).await.unwrap().failed.remove(0).problem;
+    let first_problem = async || store::try_closing(&client).await.unwrap().failed.remove(0).problem;
 
     set_trigger(&world, "orders", "status = old.status").await;
-    assert!(problem().await.contains("discards the change"));
+    assert!(first_problem().await.contains("discards the change"));
 
     set_trigger(&world, "orders", ASSIGN_ORDER).await;
     set_trigger(&world, "inventory", "reserved = new.reserved").await;
-    assert!(problem().await.contains("did not move its quantity of \"tea\""));
+    assert!(first_problem().await.contains("did not move its quantity of \"tea\""));
     world.close().await;
 }
 
@@ -72,10 +68,8 @@ async fn a_close_that_cannot_be_tried_is_not_verified() {
     let roles = DatabaseRoles::create(&world).await;
     let assert_not_verified = async |role: &str, reason: &str| {
         let evidence = store::try_closing(&roles.client(role, Purpose::Shop)).await.unwrap();
-        assert!(
-            evidence.failed.is_empty() && format!("{:?}", evidence.not_verified).contains(reason),
-            "{evidence:?}"
-        );
+        assert!(evidence.failed.is_empty(), "{evidence:?}");
+        assert!(format!("{:?}", evidence.not_verified).contains(reason), "{evidence:?}");
     };
 
     assert_not_verified("operator", "cannot update").await;
@@ -100,11 +94,12 @@ async fn a_close_that_cannot_be_tried_is_not_verified() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn shops_with_another_stock_model_are_sent_to_the_shop_file() {
+async fn incompatible_stock_model_gets_the_advice_to_use_a_shop_file() {
     let world = shop_with_views().await;
     let client = world.client(1, Purpose::Shop);
     assert_eq!(store::view_assumptions(&client).await.unwrap().failed, []);
 
+    // The order is paid, but its stock stays reserved.
     world.execute("update shop.orders set status = 'paid'").await;
     let evidence = store::view_assumptions(&client).await.unwrap();
     assert!(evidence.failed[0].advice.contains("docs/shop-file.md"), "{evidence:?}");
@@ -116,13 +111,12 @@ async fn shops_with_another_stock_model_are_sent_to_the_shop_file() {
         "{evidence:?}"
     );
 
-    let computed = "drop view inventory;
+    let computed = "
+        drop view inventory;
         create view inventory as select sku_id, available - reserved as available, reserved from shop.inventory";
     world.execute(computed).await;
     let advice = store::view_findings(&client).await.unwrap().remove(0).advice;
-    assert!(
-        advice.contains("docs/shop-file.md") && !advice.contains("plain column"),
-        "{advice}"
-    );
+    assert!(advice.contains("docs/shop-file.md"), "{advice}");
+    assert!(!advice.contains("plain column"), "{advice}");
     world.close().await;
 }

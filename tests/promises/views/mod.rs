@@ -11,22 +11,24 @@ use store::{Actor, ItemReply, Payment, PaymentOutcome, StoreError};
 use tests::{World, eventually};
 use time::OffsetDateTime;
 
-/// Assignments of a stock trigger that overwrites whatever the row has.
+/// Assignments for a stock trigger that overwrites the row with the new values.
 const ASSIGN_STOCK: &str = "available = new.available, reserved = new.reserved where sku_id = old.sku_id";
 
-/// The same for orders.
+/// Assignments for an order trigger that overwrites the row with the new values.
 const ASSIGN_ORDER: &str = "status = new.status, payment_deadline = new.payment_deadline where id = old.id";
 
-/// Returns a world whose shop has the pending order `A` for two of its hundred teas, and stores no details of payments.
+/// Returns a world whose shop has the pending order `A` for 2 of its 100 teas, and stores no payment details.
 async fn shop_with_views() -> World {
     let world = World::without_broker().await;
-    let tables = "drop table order_items, orders, inventory cascade;
+    let tables = "
+        drop table order_items, orders, inventory cascade;
         create schema shop;
         create table shop.orders (id text primary key, status text, payment_deadline timestamptz(0));
         create table shop.inventory (sku_id text primary key, available bigint, reserved bigint);
         create table order_items (order_id text, sku_id text, quantity bigint);
         create view inventory as table shop.inventory;
-        create view orders as select *, 1999 as amount_minor, 'CNY' as currency, now() - interval '1 day' as created_at,
+        create view orders as
+        select *, 1999 as amount_minor, 'CNY' as currency, now() - interval '1 day' as created_at,
             null::timestamptz as paid_at, null::timestamptz as closed_at, null as transaction_id from shop.orders;
         insert into shop.orders values ('A', 'pending', now() + interval '1 hour');
         insert into shop.inventory values ('tea', 98, 2);
@@ -50,12 +52,12 @@ async fn set_trigger(world: &World, view: &str, assignments: &str) {
     world.execute(&trigger).await;
 }
 
-fn order() -> OrderId {
+fn order_id() -> OrderId {
     OrderId::new("A").unwrap()
 }
 
-/// Runs `change` while another transaction has made `update`, and commits that as soon as `change` waits for it.
-async fn racing<T>(world: &World, update: &str, change: impl Future<Output = T>) -> T {
+/// Runs `update` in another transaction, starts `change`, and commits the update once `change` is blocked by it.
+async fn race_with_update<T>(world: &World, update: &str, change: impl Future<Output = T>) -> T {
     let mut other = world.pool.begin().await.unwrap();
     sqlx::raw_sql(AssertSqlSafe(update)).execute(&mut *other).await.unwrap();
 
@@ -68,7 +70,9 @@ async fn racing<T>(world: &World, update: &str, change: impl Future<Output = T>)
         .await;
         other.commit().await.unwrap();
     };
-    tokio::join!(change, commit).0
+
+    let (result, ()) = tokio::join!(change, commit);
+    result
 }
 
 /// Makes the order due and closes it. Like a worker, it retries after a lock or statement timeout.
@@ -80,16 +84,16 @@ async fn close(world: &World) -> Result<(), StoreError> {
     loop {
         let reply = world
             .store()
-            .close_due(&[order()], &Actor::on_timeout("worker"), None)
+            .close_due(&[order_id()], &Actor::on_timeout("worker"), None)
             .await;
-        match reply.map(|mut reply| reply.items.remove(&order())) {
+        match reply.map(|mut reply| reply.items.remove(&order_id())) {
             Ok(Some(ItemReply::Locked(_))) | Err(StoreError::Slow(_)) => {}
             result => return result.map(drop),
         }
     }
 }
 
-/// Records a payment of the order that a gateway has confirmed, with the same retries.
+/// Records a confirmed payment of the order, with the same retries as `close`.
 async fn record_payment(world: &World, trade: &str) -> Result<PaymentOutcome, StoreError> {
     let amount = Money {
         minor: 1999,
@@ -97,7 +101,7 @@ async fn record_payment(world: &World, trade: &str) -> Result<PaymentOutcome, St
     };
     let paid_at = Some(OffsetDateTime::now_utc());
     let payments = [Payment {
-        id: order(),
+        id: order_id(),
         gateway: "wechat".to_owned(),
         trade_no: trade.to_owned(),
         receipt: Receipt {
@@ -111,7 +115,7 @@ async fn record_payment(world: &World, trade: &str) -> Result<PaymentOutcome, St
 
     loop {
         let reply = world.store().pay(&payments, &Actor::on_timeout("worker"), None).await;
-        match reply.map(|mut reply| reply.items.remove(&order())) {
+        match reply.map(|mut reply| reply.items.remove(&order_id())) {
             Ok(Some(ItemReply::Done(outcome))) => return Ok(outcome),
             Ok(Some(ItemReply::Locked(_))) | Err(StoreError::Slow(_)) => {}
             other => panic!("unexpected reply: {:?}", other?),

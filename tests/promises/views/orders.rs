@@ -1,32 +1,34 @@
-//! Statuses, deadlines and payments of orders that a trigger writes.
+//! Order statuses, deadlines and payments when orders are written through a view's trigger.
 
 use std::time::Duration;
-use tests::Stock;
 
 use order::Deadline;
 use shop::OrderError::{DeadlineComputed, NotClosed, NotPending};
 use store::PaymentOutcome;
+use tests::Stock;
 use time::OffsetDateTime;
 
-use super::{close, order, racing, record_payment, set_trigger, shop_with_views};
+use super::{close, order_id, race_with_update, record_payment, set_trigger, shop_with_views};
 
+const AUTOMATIC_REFUNDS: &str = "select count(*) from refunds where state <> 'needs_person'";
 const DAY: Duration = Duration::from_hours(24);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_concurrent_change_of_the_status_wins() {
-    let (world, id) = (shop_with_views().await, order());
-    let set = |status| format!("update shop.orders set status = '{status}'");
+    let world = shop_with_views().await;
+    let id = order_id();
+    let set_status = |status| format!("update shop.orders set status = '{status}'");
 
-    let cancelled = racing(&world, &set("paid"), world.cancel(&id)).await;
+    let cancelled = race_with_update(&world, &set_status("paid"), world.cancel(&id)).await;
     assert!(matches!(cancelled, Err(NotPending { .. })), "{cancelled:?}");
 
-    world.execute(&set("pending")).await;
-    let paid = racing(&world, &set("closed"), world.pay(&id, None)).await;
+    world.execute(&set_status("pending")).await;
+    let paid = race_with_update(&world, &set_status("closed"), world.pay(&id, None)).await;
     assert!(matches!(paid, Err(NotPending { .. })), "{paid:?}");
 
-    let reopened = racing(
+    let reopened = race_with_update(
         &world,
-        &set("paid"),
+        &set_status("paid"),
         shop::reopen(&mut *world.connection().await, &id, DAY, "test", None),
     )
     .await;
@@ -37,15 +39,19 @@ async fn a_concurrent_change_of_the_status_wins() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_deadline_is_confirmed_only_as_it_was_stored() {
-    let (world, id) = (shop_with_views().await, order());
+async fn deadline_change_succeeds_only_if_the_trigger_stores_it() {
+    let world = shop_with_views().await;
+    let id = order_id();
     let tomorrow = OffsetDateTime::now_utc().replace_nanosecond(0).unwrap() + DAY;
     let with_fraction = Deadline::at(tomorrow + Duration::from_millis(300));
+
+    // The shop's column has whole seconds, and the result is the deadline as stored.
     let rounded = shop::extend(&mut *world.connection().await, &id, with_fraction, "test", None)
         .await
         .unwrap();
     assert_eq!(rounded.instant(), tomorrow);
 
+    // This trigger discards deadlines, so every operation that sets one must fail.
     set_trigger(&world, "orders", "status = new.status where id = old.id").await;
     let before = world.table_digests().await;
     for to in [with_fraction, Deadline::at(tomorrow + DAY)] {
@@ -60,7 +66,9 @@ async fn a_deadline_is_confirmed_only_as_it_was_stored() {
     let reopened = shop::reopen(&mut *world.connection().await, &id, DAY, "test", None).await;
     assert!(matches!(reopened, Err(DeadlineComputed)), "{reopened:?}");
 
-    let insert = "create function add_order() returns trigger language plpgsql as $$ begin
+    // So must creating an order through a trigger that computes its own deadline.
+    let insert = "
+        create function add_order() returns trigger language plpgsql as $$ begin
             insert into shop.orders values (new.id, 'pending', now() + interval '30 minutes'); return new; end $$;
         create trigger add_order instead of insert on orders for each row execute function add_order()";
     world.execute(insert).await;
@@ -82,37 +90,35 @@ async fn without_payment_details_the_only_payment_is_accepted_and_a_second_needs
     assert_eq!(world.query_i64("select count(*) from refunds").await, 0);
 
     assert_eq!(record_payment(&world, "second").await, Ok(PaymentOutcome::Disputed));
-    assert_eq!(
-        world
-            .query_i64("select count(*) from refunds where state <> 'needs_person'")
-            .await,
-        0
-    );
+    assert_eq!(world.query_i64(AUTOMATIC_REFUNDS).await, 0);
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_a_time_of_payment_only_an_order_that_overdue_has_closed_is_refunded() {
-    for (ended_by_shop, refunds) in [(Some("cancelled"), 0), (Some("closed"), 0), (None, 1)] {
+async fn payment_of_an_order_closed_by_overdue_is_refunded() {
+    let world = shop_with_views().await;
+    close(&world).await.unwrap();
+
+    record_payment(&world, "first").await.unwrap();
+
+    assert_eq!(world.query_i64("select count(*) from refunds").await, 1);
+    assert_eq!(world.query_i64(AUTOMATIC_REFUNDS).await, 1);
+    world.close().await;
+}
+
+/// The view has no payment time, so the order may have been paid before the shop ended it.
+#[tokio::test(flavor = "multi_thread")]
+async fn payment_of_an_order_ended_by_the_shop_needs_an_operator() {
+    for status in ["cancelled", "closed"] {
         let world = shop_with_views().await;
-        match ended_by_shop {
-            Some(status) => {
-                world
-                    .execute(&format!("update shop.orders set status = '{status}'"))
-                    .await
-            }
-            None => close(&world).await.unwrap(),
-        }
+        world
+            .execute(&format!("update shop.orders set status = '{status}'"))
+            .await;
 
         record_payment(&world, "first").await.unwrap();
 
         assert_eq!(world.query_i64("select count(*) from refunds").await, 1);
-        assert_eq!(
-            world
-                .query_i64("select count(*) from refunds where state <> 'needs_person'")
-                .await,
-            refunds
-        );
+        assert_eq!(world.query_i64(AUTOMATIC_REFUNDS).await, 0);
         world.close().await;
     }
 }

@@ -1,4 +1,4 @@
-//! Every way in which Overdue changes stock, through a trigger that skips the row and one that assigns new values.
+//! Every operation that changes stock through a view detects a skipped write, and does not lose a concurrent update.
 
 use std::fmt::Debug;
 use std::time::Duration;
@@ -6,32 +6,32 @@ use std::time::Duration;
 use shop::PaymentDecision;
 use tests::{Stock, World};
 
-use super::{ASSIGN_STOCK, close, order, racing, record_payment, set_trigger, shop_with_views};
+use super::{ASSIGN_STOCK, close, order_id, race_with_update, record_payment, set_trigger, shop_with_views};
 
-/// Checks that `change` fails as a whole if the stock is not written. Then runs it beside a checkout of five teas, and
-/// checks that it adds `difference` to the available and reserved stock, and that the checkout stays.
-async fn assert_stock_is_safe<T: Debug, E: Debug>(
-    world: &World,
-    difference: (i64, i64),
-    change: impl AsyncFn() -> Result<T, E>,
-) {
-    let status = world.status(&order()).await;
+// Expected changes to the stock levels, for the order's two teas.
+const RELEASED: Stock = Stock::available(2).reserved(-2);
+const RESERVED: Stock = Stock::available(-2).reserved(2);
+const SOLD_FROM_RESERVED: Stock = Stock::available(0).reserved(-2);
+const SOLD_FROM_AVAILABLE: Stock = Stock::available(-2);
+
+/// Runs `change` twice. With a trigger that skips the write, it must fail and leave the order unchanged. With a working
+/// trigger, it must add `delta` to the stock without overwriting a concurrent checkout of five teas.
+async fn assert_stock_is_safe<T: Debug, E: Debug>(world: &World, delta: Stock, change: impl AsyncFn() -> Result<T, E>) {
+    let status = world.status(&order_id()).await;
     let Stock { available, reserved } = world.stock_levels("tea").await;
 
     set_trigger(world, "inventory", "reserved = 0 where false").await;
     let error = format!("{:?}", change().await.unwrap_err());
-    assert!(
-        error.contains("OV008") && error.contains("did not write the stock of tea"),
-        "{error}"
-    );
-    assert_eq!(world.status(&order()).await, status);
+    assert!(error.contains("OV008"), "{error}");
+    assert!(error.contains("did not write the stock of tea"), "{error}");
+    assert_eq!(world.status(&order_id()).await, status);
 
     set_trigger(world, "inventory", ASSIGN_STOCK).await;
     let checkout = "update shop.inventory set available = available - 5, reserved = reserved + 5";
-    racing(world, checkout, change()).await.unwrap();
+    race_with_update(world, checkout, change()).await.unwrap();
     assert_eq!(
         world.stock_levels("tea").await,
-        Stock::available(available - 5 + difference.0).reserved(reserved + 5 + difference.1)
+        Stock::available(available - 5 + delta.available).reserved(reserved + 5 + delta.reserved)
     );
 }
 
@@ -39,19 +39,16 @@ async fn assert_stock_is_safe<T: Debug, E: Debug>(
 async fn closing_reopening_and_paying_lose_no_stock() {
     let world = shop_with_views().await;
     let reopen = async || {
-        shop::reopen(
-            &mut *world.connection().await,
-            &order(),
-            Duration::from_hours(1),
-            "test",
-            None,
-        )
-        .await
+        let mut connection = world.connection().await;
+        shop::reopen(&mut connection, &order_id(), Duration::from_hours(1), "test", None).await
     };
 
-    assert_stock_is_safe(&world, (2, -2), async || close(&world).await).await;
-    assert_stock_is_safe(&world, (-2, 2), reopen).await;
-    assert_stock_is_safe(&world, (0, -2), async || record_payment(&world, "first").await).await;
+    assert_stock_is_safe(&world, RELEASED, async || close(&world).await).await;
+    assert_stock_is_safe(&world, RESERVED, reopen).await;
+    assert_stock_is_safe(&world, SOLD_FROM_RESERVED, async || {
+        record_payment(&world, "first").await
+    })
+    .await;
     world.close().await;
 }
 
@@ -63,7 +60,10 @@ async fn a_revival_loses_no_stock() {
         .await;
     close(&world).await.unwrap();
 
-    assert_stock_is_safe(&world, (-2, 0), async || record_payment(&world, "late").await).await;
+    assert_stock_is_safe(&world, SOLD_FROM_AVAILABLE, async || {
+        record_payment(&world, "late").await
+    })
+    .await;
     world.close().await;
 }
 
@@ -71,26 +71,26 @@ async fn a_revival_loses_no_stock() {
 async fn the_order_service_loses_no_stock() {
     let world = shop_with_views().await;
     let reset = "update shop.orders set status = 'pending'";
-    assert_stock_is_safe(&world, (2, -2), async || world.cancel(&order()).await).await;
+    assert_stock_is_safe(&world, RELEASED, async || world.cancel(&order_id()).await).await;
 
     world.execute(reset).await;
-    assert_stock_is_safe(&world, (0, -2), async || world.pay(&order(), None).await).await;
+    assert_stock_is_safe(&world, SOLD_FROM_RESERVED, async || world.pay(&order_id(), None).await).await;
 
-    let entry = "insert into refunds (refund_no, order_id, gateway, trade_no, transaction_id, reason, state)
-                 values ('unplaced-1', 'A', 'wechat', 'A', 't', 'test', 'needs_person')";
+    let entry = "
+        insert into refunds (refund_no, order_id, gateway, trade_no, transaction_id, reason, state)
+        values ('unplaced-1', 'A', 'wechat', 'A', 't', 'test', 'needs_person')";
     world.execute(&format!("{reset}; {entry}")).await;
     let decision = PaymentDecision {
         payment: None,
         reason: "test".to_owned(),
         operator: None,
     };
-    let accept = async || shop::accept_payment(&mut *world.connection().await, &order(), &decision).await;
-    assert_stock_is_safe(&world, (0, -2), accept).await;
+    let accept = async || shop::accept_payment(&mut *world.connection().await, &order_id(), &decision).await;
+    assert_stock_is_safe(&world, SOLD_FROM_RESERVED, accept).await;
 
-    assert_stock_is_safe(&world, (7, 0), async || {
-        shop::add_stock(&mut *world.connection().await, "tea", 7).await
-    })
-    .await;
+    let restock = async || shop::add_stock(&mut *world.connection().await, "tea", 7).await;
+    assert_stock_is_safe(&world, Stock::available(7), restock).await;
+
     world.add_stock("coffee", 3).await;
     assert_eq!(world.stock_levels("coffee").await, Stock::available(3));
     world.close().await;
@@ -104,16 +104,18 @@ async fn corrections_lose_no_stock() {
     world
         .execute("update shop.inventory set reserved = 0; insert into unreserved_orders (order_id) values ('A')")
         .await;
-    assert_stock_is_safe(&world, (-2, 2), async || run("select overdue_settle_revived(10)").await).await;
+    assert_stock_is_safe(&world, RESERVED, async || {
+        run("select overdue_settle_revived(10)").await
+    })
+    .await;
 
     world
         .execute("insert into freed_stock (order_id, sku_id, quantity) values ('deleted', 'tea', 3)")
         .await;
-    assert_stock_is_safe(&world, (3, -3), async || {
-        run("select overdue_return_freed_stock()").await
-    })
-    .await;
+    let return_freed = async || run("select overdue_return_freed_stock()").await;
+    assert_stock_is_safe(&world, Stock::available(3).reserved(-3), return_freed).await;
 
-    assert_stock_is_safe(&world, (2, 0), async || run("select overdue_return_sold('A')").await).await;
+    let return_sold = async || run("select overdue_return_sold('A')").await;
+    assert_stock_is_safe(&world, Stock::available(2), return_sold).await;
     world.close().await;
 }

@@ -3,78 +3,72 @@
 use std::time::Duration;
 
 use gateway_sim::State;
-use tests::{Process, Stock, WatchReport, World, eventually, fast_gateway_command, simulator};
+use tests::{Stock, WatchReport, World, fast_gateway_command, simulator};
 
-use super::{NOT_SWEEPING, SWEEPING, has_listed, has_recorded, insert_order, report, watching};
+use super::{
+    NOT_SWEEPING, SWEEPING, insert_order, report, start_overdue, start_watching, wait_for_heartbeats,
+    wait_for_initial_listing, wait_for_watched_orders,
+};
 use crate::rights::DatabaseRoles;
 
-/// Runs a command that must exit with `code`, and returns its output.
-async fn run(world: &World, arguments: &[&str], code: i32) -> String {
+/// Runs a command that must succeed, and returns its output.
+async fn run_ok(world: &World, arguments: &[&str]) -> String {
+    run_expecting(world, arguments, 0).await
+}
+
+/// Runs a command that must exit with code 1, and returns its output.
+async fn run_failing(world: &World, arguments: &[&str]) -> String {
+    run_expecting(world, arguments, 1).await
+}
+
+async fn run_expecting(world: &World, arguments: &[&str], exit_code: i32) -> String {
     let output = world.run_cli(arguments).await;
     let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-    assert_eq!(output.status.code(), Some(code), "{text}");
+
+    assert_eq!(output.status.code(), Some(exit_code), "{text}");
     text
 }
 
-async fn start(world: &World, settings: &[&str]) -> Process {
-    let process = world.start(&[&["run"], settings].concat());
-    process.wait_for_log("running").await;
-    process
-}
-
 async fn is_watching(world: &World) -> bool {
-    world
-        .query_i64("select count(*) from watch_mode where ended_at is null")
-        .await
-        == 1
-}
-
-async fn wait_for_heartbeats(world: &World, count: i64) {
-    eventually("heartbeats", async || {
-        world.query_i64("select count(*) from processes").await == count
-    })
-    .await;
+    let active_watches = "select count(*) from watch_mode where ended_at is null";
+    world.query_i64(active_watches).await == 1
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_go_live_ends_a_stored_watch_and_running_processes_then_close() {
     let world = World::new().await;
     world.add_stock("tea", 10).await;
-    assert!(run(&world, &["watch", "start"], 0).await.contains("Timers still fire"));
+    assert!(run_ok(&world, &["watch", "start"]).await.contains("Timers still fire"));
     insert_order(&world, "due", "-10 minutes").await;
-    start(&world, &["--watch=false"]).await.stop().await;
 
-    let sweep = start(&world, &[&["--only", "sweep,relay"][..], &NOT_SWEEPING].concat()).await;
-    let worker = start(&world, &["--only", "worker", "--listen", "127.0.0.1:0"]).await;
-    let metrics = format!("{}/metrics", worker.http_base().await);
-    has_listed(&world).await;
-    has_recorded(&world, 1, "decision = 'close'").await;
+    // A flag cannot end a stored watch.
+    start_overdue(&world, &["--watch=false"]).await.stop().await;
+
+    let sweep = start_overdue(&world, &[&["--only", "sweep,relay"][..], &NOT_SWEEPING].concat()).await;
+    let worker = start_overdue(&world, &["--only", "worker", "--listen", "127.0.0.1:0"]).await;
+    let metrics_url = format!("{}/metrics", worker.http_base().await);
+    wait_for_initial_listing(&world).await;
+    wait_for_watched_orders(&world, 1, "decision = 'close'").await;
     assert_eq!(world.stock_levels("tea").await, Stock::available(9).reserved(1));
 
     wait_for_heartbeats(&world, 2).await;
-    let text = run(&world, &["go-live"], 0).await;
+    let text = run_ok(&world, &["go-live"]).await;
     assert!(
         text.contains("1 order that came due in the last hour would close at once\n    due\n"),
         "{text}"
     );
     world.wait_for_status(&"due".parse().unwrap(), "closed").await;
-    assert!(
-        reqwest::get(&metrics)
-            .await
-            .unwrap()
-            .text()
-            .await
-            .unwrap()
-            .contains("overdue_watching 0")
-    );
-    assert!(run(&world, &["go-live"], 0).await.contains("live already"));
+
+    let metrics = reqwest::get(&metrics_url).await.unwrap().text().await.unwrap();
+    assert!(metrics.contains("overdue_watching 0"));
+    assert!(run_ok(&world, &["go-live"]).await.contains("live already"));
 
     tokio::join!(sweep.stop(), worker.stop());
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_running_process_follows_into_a_watch_and_out_of_it() {
+async fn running_process_follows_the_start_and_the_end_of_a_watch() {
     let world = World::new().await;
     world.add_stock("tea", 10).await;
     let simulator = simulator().await;
@@ -82,47 +76,42 @@ async fn a_running_process_follows_into_a_watch_and_out_of_it() {
     process.wait_for_log("running").await;
 
     // The order is due before the process has noticed the watch.
-    run(&world, &["watch", "start"], 0).await;
+    run_ok(&world, &["watch", "start"]).await;
     let id = world.order_at_gateway(&simulator, &[]).await.id;
     world.amqp_client().await.publish_due(id.as_str().as_bytes()).await;
-    has_recorded(&world, 1, "decision = 'close'").await;
+    wait_for_watched_orders(&world, 1, "decision = 'close'").await;
     assert_eq!(world.status(&id).await, "pending");
     assert_eq!(simulator.ledger().trade(id.as_str()).unwrap().state, State::NotPaid);
 
-    run(&world, &["go-live", "--force"], 0).await;
+    run_ok(&world, &["go-live", "--force"]).await;
     world.wait_for_status(&id, "closed").await;
     assert_eq!(simulator.ledger().trade(id.as_str()).unwrap().state, State::Closed);
+
     process.stop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn blockers_keep_the_watch_unless_an_operator_forces_its_end() {
+async fn blockers_prevent_go_live_unless_an_operator_forces_it() {
     let world = World::new().await;
     world.add_stock("tea", 10).await;
     let roles = DatabaseRoles::create(&world).await;
-    let as_role = async |role: &str, arguments: &[&str]| {
-        world
-            .command(arguments)
-            .env("OVERDUE_DATABASE_URL", roles.url(role))
-            .output()
-            .await
-            .unwrap()
-            .status
-            .code()
+    let exit_code_as = async |role: &str, arguments: &[&str]| {
+        let mut command = world.command(arguments);
+        command.env("OVERDUE_DATABASE_URL", roles.url(role));
+        command.output().await.unwrap().status.code()
     };
-    assert_eq!(as_role("relay", &["watch", "start"]).await, Some(3));
-    assert_eq!(as_role("operator", &["watch", "start"]).await, Some(0));
 
-    assert!(
-        run(&world, &["go-live"], 1)
-            .await
-            .contains("has not seen an order that it would close")
-    );
+    assert_eq!(exit_code_as("relay", &["watch", "start"]).await, Some(3));
+    assert_eq!(exit_code_as("operator", &["watch", "start"]).await, Some(0));
+
+    let output = run_failing(&world, &["go-live"]).await;
+    assert!(output.contains("has not seen an order that it would close"));
     assert!(is_watching(&world).await);
 
-    assert_eq!(as_role("operator", &["go-live", "--force"]).await, Some(0));
+    assert_eq!(exit_code_as("operator", &["go-live", "--force"]).await, Some(0));
     assert!(!is_watching(&world).await);
+
     roles.drop().await;
     world.close().await;
 }
@@ -132,12 +121,12 @@ async fn a_process_with_the_watch_flag_exits_instead_of_going_live() {
     let world = World::new().await;
     world.add_stock("tea", 10).await;
     let order = world.create_order("tea", Duration::from_hours(1)).await;
-    let mut process = watching(&world, &SWEEPING).await;
+    let mut process = start_watching(&world, &SWEEPING).await;
     world.set_deadline(&order.id, -600.0).await;
     wait_for_heartbeats(&world, 1).await;
 
-    assert!(run(&world, &["go-live"], 1).await.contains("has --watch"));
-    run(&world, &["go-live", "--force"], 0).await;
+    assert!(run_failing(&world, &["go-live"]).await.contains("has --watch"));
+    run_ok(&world, &["go-live", "--force"]).await;
 
     assert_eq!(process.wait_for_exit().await.code(), Some(2));
     assert_eq!(world.status(&order.id).await, "pending");
@@ -148,13 +137,13 @@ async fn a_process_with_the_watch_flag_exits_instead_of_going_live() {
 async fn a_process_that_settles_no_orders_neither_ends_a_watch_nor_prevents_its_end() {
     let world = World::new().await;
     world.add_stock("tea", 10).await;
-    watching(&world, &[]).await.stop().await;
+    start_watching(&world, &[]).await.stop().await;
 
-    let relay = start(&world, &["--only", "relay,console", "--listen", "127.0.0.1:0"]).await;
+    let relay = start_overdue(&world, &["--only", "relay,console", "--listen", "127.0.0.1:0"]).await;
     wait_for_heartbeats(&world, 1).await;
     assert!(is_watching(&world).await);
 
-    let worker = start(&world, &["--only", "worker"]).await;
+    let worker = start_overdue(&world, &["--only", "worker"]).await;
     assert!(!is_watching(&world).await);
     relay.wait_for_log("running in the new mode").await;
 
@@ -167,21 +156,25 @@ async fn the_report_of_an_earlier_watch_stays_available() {
     let world = World::new().await;
     world.add_stock("tea", 10).await;
     insert_order(&world, "due", "-10 minutes").await;
-    let process = watching(&world, &SWEEPING).await;
-    has_recorded(&world, 1, "decision = 'close'").await;
+    let process = start_watching(&world, &SWEEPING).await;
+    wait_for_watched_orders(&world, 1, "decision = 'close'").await;
     process.stop().await;
 
-    run(&world, &["watch", "start"], 0).await;
-    run(&world, &["go-live", "--force"], 0).await;
+    run_ok(&world, &["watch", "start"]).await;
+    run_ok(&world, &["go-live", "--force"]).await;
     let first = report(&world).await;
     assert!(first.has("would_close", &["due"]));
 
-    run(&world, &["watch", "start"], 0).await;
+    run_ok(&world, &["watch", "start"]).await;
     assert!(report(&world).await.has("would_close", &[]));
     assert_eq!(
         WatchReport::of(world.command(&["watch", "--number", "1"])).await.0,
         first.0
     );
-    assert!(run(&world, &["watch", "--number", "3"], 1).await.contains("no watch 3"));
+    assert!(
+        run_failing(&world, &["watch", "--number", "3"])
+            .await
+            .contains("no watch 3")
+    );
     world.close().await;
 }
