@@ -1,4 +1,4 @@
-//! The facts in which the applications differ.
+//! Per-application settings for the shared test scenarios.
 
 use tokio::process::Command;
 use tokio::sync::OnceCell;

@@ -7,10 +7,10 @@ use tokio::process::Command;
 use tokio::time::timeout;
 
 /// Time limit of a command or request. Installing a shop takes minutes on a busy machine.
-pub(crate) const LIMIT: Duration = Duration::from_mins(10);
+pub(crate) const TIME_LIMIT: Duration = Duration::from_mins(10);
 
 /// Runs a command that must succeed, and returns its standard output.
-pub(crate) async fn succeed(command: Command) -> String {
+pub(crate) async fn run_ok(command: Command) -> String {
     let output = output_of(command).await;
     let text = String::from_utf8(output.stdout).unwrap();
 
@@ -24,8 +24,8 @@ pub(crate) async fn succeed(command: Command) -> String {
 }
 
 pub(crate) async fn output_of(mut command: Command) -> Output {
-    timeout(LIMIT, command.kill_on_drop(true).output())
+    timeout(TIME_LIMIT, command.kill_on_drop(true).output())
         .await
-        .expect("the command ends")
+        .expect("the command exits within the time limit")
         .unwrap()
 }

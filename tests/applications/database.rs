@@ -6,7 +6,7 @@ use sqlx::{AssertSqlSafe, Connection as _, PgConnection};
 use tests::{World, env};
 use url::Url;
 
-/// Database on the test server. It is named like that of a world, so that the next run deletes it if it is left over.
+/// Database on the test server. Its name follows the pattern of `World`, so that the next run deletes any leftover.
 pub(crate) struct Database {
     pub(crate) name: String,
     pub(crate) url: Url,
@@ -24,7 +24,7 @@ impl Database {
     }
 
     async fn from_template(template: &str) -> Self {
-        // Worlds count from 1.
+        // Starts high to avoid the numbers of worlds, which count from 1.
         static NUMBER: AtomicU32 = AtomicU32::new(1_000_000);
         let name = format!("t{}_{}", std::process::id(), NUMBER.fetch_add(1, Ordering::Relaxed));
         execute_on_server(&format!("create database {name} template {template}")).await;
@@ -54,7 +54,7 @@ impl Database {
     }
 
     /// Returns the first column of a query.
-    pub(crate) async fn texts(&self, query: &str) -> Vec<String> {
+    pub(crate) async fn query_strings(&self, query: &str) -> Vec<String> {
         let mut connection = PgConnection::connect(self.url.as_str()).await.unwrap();
         sqlx::query_scalar(AssertSqlSafe(query))
             .fetch_all(&mut connection)

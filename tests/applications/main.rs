@@ -1,7 +1,7 @@
 //! Overdue next to real shop applications on PostgreSQL, with the files and code of `examples/shops`.
 //!
-//! `scripts/applications` installs the applications, and the folders `oscar` and `vendure` each make a small shop of one.
-//! The tests in `scenarios` run for both.
+//! `scripts/applications` installs the applications. The folders `oscar` and `vendure` each build a small shop on one
+//! of them, and the tests in `scenarios` run for both.
 
 mod application;
 mod command;

@@ -8,10 +8,10 @@ use tests::{EndpointFile, Process, World, endpoint, eventually, shop_file_text};
 use tokio::process::Command;
 use url::Url;
 
-use crate::command::{output_of, succeed};
+use crate::command::{output_of, run_ok};
 use crate::shop::Shop;
 
-/// Time to pay, which is the only change to the shipped file.
+/// Payment timeout, which is the only change to the example shop file.
 pub(crate) const PAYMENT_TIMEOUT: Duration = Duration::from_millis(1500);
 
 /// Configuration of Overdue for one shop.
@@ -25,20 +25,10 @@ pub(crate) struct Overdue<'a> {
 impl<'a> Overdue<'a> {
     /// Writes the files, and creates a database user that has only the privileges that `shop check` prints.
     pub(crate) async fn configure(world: &'a World, shop: &Shop) -> Self {
-        let file = NamedTempFile::new().unwrap();
-        let text = shop_file_text(shop.application.name);
-        let minutes = format!("minutes = {}", PAYMENT_TIMEOUT.as_secs_f64() / 60.0);
-        std::fs::write(
-            &file,
-            &*Regex::new("(?m)^minutes = .*").unwrap().replace(&text, minutes),
-        )
-        .unwrap();
-
-        let endpoints = EndpointFile::with(world, &[endpoint("shop", &shop.url("overdue"), "")]);
         let overdue = Self {
             world,
-            file,
-            endpoints,
+            file: write_shop_file(shop.application.name),
+            endpoints: EndpointFile::create(world, &[endpoint("shop", &shop.url("overdue"), "")]),
             shop_url: shop.database.create_user().await,
         };
 
@@ -49,7 +39,8 @@ impl<'a> Overdue<'a> {
             .map(str::trim)
             .filter(|line| line.starts_with("grant "))
             .collect();
-        assert!(!check.status.success() && !grants.is_empty(), "{check:?}");
+        assert!(!check.status.success(), "{check:?}");
+        assert!(!grants.is_empty(), "{check:?}");
         shop.database.execute(&grants.join("\n")).await;
 
         overdue
@@ -60,9 +51,9 @@ impl<'a> Overdue<'a> {
         self.command(&["shop", name, self.file.path().to_str().unwrap()])
     }
 
-    /// Runs `shop check`, which must pass and find so many waiting orders.
+    /// Asserts that `shop check` passes and finds this number of waiting orders.
     pub(crate) async fn check(&self, waiting_orders: usize) {
-        let report = succeed(self.shop_command("check")).await;
+        let report = run_ok(self.shop_command("check")).await;
         assert!(
             report.contains(&format!("(orders tried: {waiting_orders})")),
             "{report}"
@@ -71,10 +62,10 @@ impl<'a> Overdue<'a> {
 
     /// Starts `overdue run`, and lets it also close the orders that are already overdue.
     pub(crate) async fn run(&self) -> Process {
-        succeed(self.command(&["topology", "declare"])).await;
+        run_ok(self.command(&["topology", "declare"])).await;
 
         let process = self.world.start_command(self.command(&["run"]));
-        process.says("running").await;
+        process.wait_for_log("running").await;
 
         // The command fails until the process has read all orders.
         let close_old = async || output_of(self.command(&["order", "close-old"])).await.status.success();
@@ -90,4 +81,15 @@ impl<'a> Overdue<'a> {
         command.env("OVERDUE_WEBHOOKS", self.endpoints.path());
         command
     }
+}
+
+/// Copies an application's example shop file, with `PAYMENT_TIMEOUT` as its timeout.
+fn write_shop_file(application: &str) -> NamedTempFile {
+    let example = shop_file_text(application);
+    let minutes = format!("minutes = {}", PAYMENT_TIMEOUT.as_secs_f64() / 60.0);
+    let contents = Regex::new("(?m)^minutes = .*").unwrap().replace(&example, minutes);
+
+    let file = NamedTempFile::new().unwrap();
+    std::fs::write(&file, contents.as_bytes()).unwrap();
+    file
 }

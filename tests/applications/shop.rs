@@ -9,7 +9,7 @@ use tokio::net::TcpStream;
 use tokio::process::Command;
 
 use crate::application::Application;
-use crate::command::{LIMIT, succeed};
+use crate::command::{TIME_LIMIT, run_ok};
 use crate::database::Database;
 
 /// Shop with its own process and database.
@@ -20,7 +20,7 @@ pub(crate) struct Shop {
     process: Process,
 }
 
-/// Presence of the order lock from `examples/shops` in a shop.
+/// Whether the shop runs with the order-locking code from `examples/shops`.
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum OrderLock {
     Installed,
@@ -36,7 +36,7 @@ impl Shop {
     pub(crate) async fn open_with(world: &World, application: &'static Application, lock: OrderLock) -> Self {
         let install = async || {
             let database = Database::empty(world).await;
-            succeed(command(application, "install", &database, free_port())).await;
+            run_ok(command(application, "install", &database, free_port())).await;
             database
         };
         let template = application.template.get_or_init(install).await;
@@ -60,10 +60,10 @@ impl Shop {
         let mut process = Process::spawn(command, application.name);
 
         let listens = async || {
-            assert!(!process.has_ended(), "the shop has exited");
+            assert!(!process.has_exited(), "the shop has exited");
             TcpStream::connect(("127.0.0.1", port)).await.is_ok()
         };
-        eventually_within(LIMIT, "the shop listens", listens).await;
+        eventually_within(TIME_LIMIT, "the shop listens", listens).await;
 
         Self {
             application,
@@ -113,7 +113,7 @@ impl Shop {
     pub(crate) fn post(&self, path: &str) -> reqwest::RequestBuilder {
         reqwest::Client::builder()
             .no_proxy()
-            .timeout(LIMIT)
+            .timeout(TIME_LIMIT)
             .build()
             .unwrap()
             .post(self.url(path))
@@ -124,18 +124,15 @@ impl Shop {
     }
 
     pub(crate) async fn migrate(&self) {
-        succeed(command(self.application, "migrate", &self.database, self.port)).await;
+        run_ok(command(self.application, "migrate", &self.database, self.port)).await;
     }
 
     pub(crate) async fn is_cancelled(&self, id: &str) -> bool {
-        self.database
-            .texts(self.application.cancelled_orders)
-            .await
-            .iter()
-            .any(|cancelled| cancelled == id)
+        let cancelled_ids = self.database.query_strings(self.application.cancelled_orders).await;
+        cancelled_ids.iter().any(|cancelled| cancelled == id)
     }
 
-    pub(crate) async fn until_cancelled(&self, id: &str) {
+    pub(crate) async fn wait_until_cancelled(&self, id: &str) {
         eventually(&format!("order {id} is cancelled"), async || {
             self.is_cancelled(id).await
         })
@@ -144,12 +141,12 @@ impl Shop {
 
     /// Returns true while the shop presents the product of `last-piece` as sold out.
     pub(crate) async fn is_sold_out(&self) -> bool {
-        !self.database.texts(self.application.sold_out).await.is_empty()
+        !self.database.query_strings(self.application.sold_out).await.is_empty()
     }
 
     /// Checks the stock of a shop that has only `plain` orders.
     pub(crate) async fn assert_stock_matches_orders(&self) {
-        let wrong = self.database.texts(self.application.wrong_stock).await;
+        let wrong = self.database.query_strings(self.application.wrong_stock).await;
         assert!(wrong.is_empty(), "{wrong:#?}");
     }
 

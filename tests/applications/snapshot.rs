@@ -1,4 +1,4 @@
-//! Compares whole databases, without any code of `overdue shop compare`.
+//! Database snapshots, for comparing two databases independently of `overdue shop compare`.
 
 use std::collections::BTreeSet;
 
@@ -14,22 +14,18 @@ pub(crate) struct Snapshot(Vec<(String, Row)>);
 
 impl Snapshot {
     pub(crate) async fn take(database: &Database) -> Self {
-        let queries = "select format('select json_build_array(%L, t)::text from %I t', tablename, tablename)
-                       from pg_tables where schemaname = 'public'";
-        let all_rows = database.texts(queries).await.join(" union all ");
+        // Generates one query per table, each of which returns `[table, row]` as JSON.
+        let queries = "
+            select format('select json_build_array(%L, t)::text from %I t', tablename, tablename)
+            from pg_tables where schemaname = 'public'";
+        let all_rows = database.query_strings(queries).await.join(" union all ");
 
-        Self(
-            database
-                .texts(&all_rows)
-                .await
-                .iter()
-                .map(|row| serde_json::from_str(row).unwrap())
-                .collect(),
-        )
+        let rows = database.query_strings(&all_rows).await;
+        Self(rows.iter().map(|row| serde_json::from_str(row).unwrap()).collect())
     }
 
-    /// Returns one line per row, without the `ignored` columns. IDs and times are masked if they are new since `before`,
-    /// because they depend on when and in which sequence the orders end.
+    /// Returns one line per row, without the `ignored` columns. IDs and times are masked if they are new since
+    /// `before`, because they depend on when and in which sequence the orders end.
     pub(crate) fn lines(&self, before: &Self, ignored: &[&str]) -> BTreeSet<String> {
         let time = Regex::new(r"^\d{4}-\d\d-\d\dT").unwrap();
         let mut lines = BTreeSet::new();

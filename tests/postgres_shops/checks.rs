@@ -2,10 +2,10 @@
 
 use connector::ErrorKind;
 
-use crate::shop::{Shop, faults, findings, id};
+use crate::shop::{Shop, close, findings, id, problems};
 
 #[tokio::test]
-async fn the_check_shows_each_changed_row_and_keeps_none() {
+async fn check_reports_each_changed_row_and_rolls_back() {
     let shop = Shop::open().await;
     shop.execute(
         r#"create table events (id uuid primary key default gen_random_uuid(), n int);
@@ -24,14 +24,14 @@ async fn the_check_shows_each_changed_row_and_keeps_none() {
 
     let report = shop.connector().check(&[id("1")], &[]).await.unwrap();
 
-    assert_eq!(faults(&report), "");
-    let rows = report.trials[0].changes.iter();
-    let changes = rows.flat_map(|row| {
-        row.columns
-            .iter()
-            .map(|it| format!("{} {}", row.table, row.describe(it)))
-    });
-    let changes: Vec<_> = changes.collect();
+    assert_eq!(problems(&report), "");
+
+    let mut changes = Vec::new();
+    for row in &report.trials[0].changes {
+        for column in &row.columns {
+            changes.push(format!("{} {}", row.table, row.describe(column)));
+        }
+    }
     for expected in [
         "Shop.Order UNPAID -> EXPIRED",
         "Shop.order_log it's :late; 1",
@@ -45,7 +45,7 @@ async fn the_check_shows_each_changed_row_and_keeps_none() {
             "{expected}: {changes:#?}"
         );
     }
-    assert_eq!(shop.state().await, "UNPAID UNPAID UNPAID 94");
+    assert_eq!(shop.state().await, "UNPAID UNPAID UNPAID, stock 94");
     shop.finish().await;
 }
 
@@ -54,13 +54,19 @@ async fn the_printed_grants_suffice_and_statements_are_batched() {
     let mut shop = Shop::open().await;
     shop.use_new_user().await;
 
-    let missing = faults(&shop.check().await);
-    shop.execute(&missing.lines().filter(|line| line.ends_with(';')).collect::<String>())
-        .await;
+    let missing = problems(&shop.check().await);
+    let grants: String = missing.lines().filter(|line| line.ends_with(';')).collect();
+    shop.execute(&grants).await;
 
     let report = shop.check().await;
-    assert_eq!(faults(&report), "", "{missing}");
-    let is_batched: Vec<_> = report.plan.iter().map(|it| it.unbatched_because.is_none()).collect();
+    assert_eq!(problems(&report), "", "{missing}");
+
+    // Only the file's last statement, the insert into `order_log`, runs once per order.
+    let is_batched: Vec<_> = report
+        .plan
+        .iter()
+        .map(|step| step.unbatched_because.is_none())
+        .collect();
     assert_eq!(is_batched, [true, true, true, false], "{:?}", report.plan);
     shop.finish().await;
 }
@@ -71,34 +77,32 @@ async fn row_security_is_reported_and_never_hides_a_row() {
     shop.use_new_user().await;
     shop.grant_all_tables().await;
     let connector = shop.connector();
-    crate::shop::close(&*connector, &["1"]).await.unwrap();
+    close(&*connector, &["1"]).await.unwrap();
 
     shop.execute(r#"alter table "OrderLine" enable row level security"#)
         .await;
 
-    let error = crate::shop::close(&*connector, &["2"]).await.unwrap_err();
-    assert!(
-        error.kind == ErrorKind::Misconfigured && error.text.contains("row-level security"),
-        "{error}"
-    );
-    assert_eq!(shop.state().await, "EXPIRED UNPAID UNPAID 96");
+    let error = close(&*connector, &["2"]).await.unwrap_err();
+    assert_eq!(error.kind, ErrorKind::Misconfigured, "{error}");
+    assert!(error.text.contains("row-level security"), "{error}");
+    assert_eq!(shop.state().await, "EXPIRED UNPAID UNPAID, stock 96");
 
-    let problems = connector.examine().await.unwrap();
-    assert_eq!(problems.len(), 1, "{problems:?}");
-    shop.execute(&problems[0].advice).await;
-    assert_eq!(faults(&shop.check().await), "");
+    let found = connector.examine().await.unwrap();
+    assert_eq!(found.len(), 1, "{found:?}");
+    shop.execute(&found[0].advice).await;
+    assert_eq!(problems(&shop.check().await), "");
     shop.finish().await;
 }
 
 #[tokio::test]
-async fn missing_indexes_get_their_statements() {
+async fn check_suggests_a_statement_for_each_missing_index() {
     let shop = Shop::open().await;
     shop.add_change(r#"update order_log set note = '' where "orderId" = :order_id"#);
     shop.execute(r#"drop index by_order, by_time; insert into "Order" values (4, default, 'CART', null)"#)
         .await;
 
     let report = shop.check().await;
-    assert_eq!(faults(&report), "");
+    assert_eq!(problems(&report), "");
     let notes = findings(&report);
     let indexes: Vec<_> = notes.lines().filter(|line| line.contains("create index")).collect();
     assert_eq!(indexes.len(), 3, "{notes}");
@@ -123,16 +127,16 @@ async fn mistakes_are_reported_with_their_line() {
         ("Shop.Order", "Order", "search_path"),
     ] {
         shop.write_file(include_str!("shop.toml"));
-        shop.edit(from, to);
+        shop.edit_file(from, to);
 
-        let found = faults(&shop.check().await);
+        let found = problems(&shop.check().await);
         assert!(found.contains(expected), "{found}");
     }
     shop.finish().await;
 }
 
 #[tokio::test]
-async fn a_draft_quotes_names_and_leaves_out_the_tables_of_overdue() {
+async fn draft_quotes_names_and_omits_overdues_own_tables() {
     let shop = Shop::open().await;
 
     let draft = postgres::draft_file(shop.parsed_url(), None).await.unwrap();
@@ -150,7 +154,7 @@ async fn a_draft_quotes_names_and_leaves_out_the_tables_of_overdue() {
 }
 
 #[tokio::test]
-async fn a_waiting_order_without_a_time_is_reported_and_a_cart_is_not() {
+async fn missing_creation_time_is_reported_for_a_waiting_order_but_not_for_a_cart() {
     for column in ["id", "token"] {
         let shop = Shop::open().await;
         if column == "token" {
@@ -161,16 +165,19 @@ async fn a_waiting_order_without_a_time_is_reported_and_a_cart_is_not() {
         shop.execute(r#"update "Order" set "orderStatus" = 'CART' where id = 2"#)
             .await;
 
-        let faults = faults(&shop.check().await);
+        let problems = problems(&shop.check().await);
 
         let ids = shop
-            .texts(&format!(r#"select {column} from "Order" where id <= 2 order by id"#))
+            .query_strings(&format!(r#"select {column} from "Order" where id <= 2 order by id"#))
             .await;
         assert!(
-            faults.contains(&format!("order {} cannot be closed", ids[0])),
-            "{column}: {faults}"
+            problems.contains(&format!("order {} cannot be closed", ids[0])),
+            "{column}: {problems}"
         );
-        assert!(!faults.contains(&format!("order {} ", ids[1])), "{column}: {faults}");
+        assert!(
+            !problems.contains(&format!("order {} ", ids[1])),
+            "{column}: {problems}"
+        );
         shop.finish().await;
     }
 }

@@ -1,8 +1,8 @@
-//! Statements, types and failures of closes.
+//! Closing orders: PostgreSQL syntax, parameter types, and failures of single orders.
 
 use connector::Outcome;
 
-use crate::shop::{Shop, faults, hook, id, load};
+use crate::shop::{Shop, id, load, problems, trigger_function};
 
 #[tokio::test]
 async fn orders_close_with_quoted_names_casts_json_operators_and_dollar_quotes() {
@@ -14,9 +14,9 @@ async fn orders_close_with_quoted_names_casts_json_operators_and_dollar_quotes()
         [Outcome::Done(None), Outcome::Done(None)]
     );
 
-    assert_eq!(shop.state().await, "EXPIRED EXPIRED UNPAID 98");
+    assert_eq!(shop.state().await, "EXPIRED EXPIRED UNPAID, stock 98");
     assert_eq!(
-        shop.texts("select note from order_log order by id").await,
+        shop.query_strings("select note from order_log order by id").await,
         ["it's :late; 1", "it's :late; 2"]
     );
     shop.finish().await;
@@ -33,77 +33,88 @@ async fn a_parameter_has_the_value_and_type_of_its_column() {
     )
     .await;
 
-    let is_equal = ('a'..='r').map(|c| format!("{c}::text = :{c}::text and pg_typeof({c}) = pg_typeof(:{c})"));
-    let condition = is_equal.collect::<Vec<_>>().join(" and ");
-    shop.append(&format!(
+    // The update matches only if each of the parameters `:a` to `:r` has the value and type of its column.
+    let comparisons: Vec<_> = ('a'..='r')
+        .map(|name| format!("{name}::text = :{name}::text and pg_typeof({name}) = pg_typeof(:{name})"))
+        .collect();
+    let condition = comparisons.join(" and ");
+    shop.append_to_file(&format!(
         r#"[[close.step]]
            rows = 'select id as order_id, samples.* from "Order", samples where id in (:orders)'
            must_change = ['update samples set b = :a / 4 where s = :s and {condition}']"#
     ));
 
-    assert_eq!(faults(&shop.connector().check(&[id("1")], &[]).await.unwrap()), "");
+    assert_eq!(problems(&shop.connector().check(&[id("1")], &[]).await.unwrap()), "");
     shop.close(&["1"]).await;
-    assert_eq!(shop.texts("select b::real from samples").await, ["2.5"]);
+    assert_eq!(shop.query_strings("select b::real from samples").await, ["2.5"]);
     shop.finish().await;
 }
 
 #[tokio::test]
-async fn a_uuid_can_be_the_id_and_other_texts_find_no_order() {
+async fn uuids_work_as_order_ids_and_other_strings_match_no_order() {
     let shop = Shop::open().await;
     shop.use_uuids();
-    let token = shop.texts(r#"select token from "Order" where id = 2"#).await.remove(0);
+    let token = shop
+        .query_strings(r#"select token from "Order" where id = 2"#)
+        .await
+        .remove(0);
 
-    assert_eq!(faults(&shop.check().await), "");
+    assert_eq!(problems(&shop.check().await), "");
     let (_, found) = shop.connector().load(&[id("17"), id(&token)]).await.unwrap();
     assert_eq!(found.into_keys().collect::<Vec<_>>(), [id(&token)]);
 
     shop.close(&[&token]).await;
-    assert_eq!(shop.state().await, "UNPAID EXPIRED UNPAID 96");
+    assert_eq!(shop.state().await, "UNPAID EXPIRED UNPAID, stock 96");
     shop.finish().await;
 }
 
 #[tokio::test]
 async fn an_order_that_fails_in_a_statement_trigger_or_commit_does_not_stop_the_others() {
-    let broken_trigger = hook("if new.\"orderId\" = 2 then delete from missing; end if")
+    let broken_trigger = trigger_function("if new.\"orderId\" = 2 then delete from missing; end if")
         + "create trigger hook after insert on order_log for each row execute function hook()";
 
-    for obstacle in [
+    for break_order_2 in [
         r#"alter table order_log add check ("orderId" <> 2)"#,
-        r#"insert into order_log ("orderId") values (2); alter table order_log add unique ("orderId") initially deferred"#,
+        r#"insert into order_log ("orderId") values (2);
+           alter table order_log add unique ("orderId") initially deferred"#,
         &broken_trigger,
     ] {
         let shop = Shop::open().await;
-        shop.execute(obstacle).await;
+        shop.execute(break_order_2).await;
         assert!(
-            faults(&shop.check().await).contains("order 2 cannot be closed"),
-            "{obstacle}"
+            problems(&shop.check().await).contains("order 2 cannot be closed"),
+            "{break_order_2}"
         );
 
         let outcomes = shop.close(&["1", "2", "3"]).await;
 
-        assert!(matches!(outcomes[1], Outcome::Refused(_)), "{obstacle}: {outcomes:?}");
-        assert_eq!(shop.state().await, "EXPIRED UNPAID EXPIRED 98");
+        assert!(
+            matches!(outcomes[1], Outcome::Refused(_)),
+            "{break_order_2}: {outcomes:?}"
+        );
+        assert_eq!(shop.state().await, "EXPIRED UNPAID EXPIRED, stock 98");
         shop.finish().await;
     }
 }
 
 #[tokio::test]
-async fn a_deferred_trigger_sees_each_close_by_itself() {
+async fn deferred_trigger_runs_after_each_close_separately() {
     let shop = Shop::open().await;
-    shop.execute(&hook(
+    shop.execute(&trigger_function(
         r#"insert into levels select stock from inventory where "skuId" = 1"#,
     ))
     .await;
     shop.execute(
         r#"create table levels (stock int);
-           create constraint trigger hook after update on "Order" initially deferred for each row execute function hook()"#,
+           create constraint trigger hook after update on "Order" initially deferred
+               for each row execute function hook()"#,
     )
     .await;
 
     shop.close(&["1", "2", "3"]).await;
 
     assert_eq!(
-        shop.texts("select stock from levels order by 1").await,
+        shop.query_strings("select stock from levels order by 1").await,
         ["96", "98", "100"]
     );
     shop.finish().await;
@@ -117,11 +128,12 @@ async fn a_change_may_start_with_a_common_table_expression() {
            update inventory set stock = stock + gone.quantity from gone where "skuId" = 2"#,
     );
 
-    assert_eq!(faults(&shop.check().await), "");
+    assert_eq!(problems(&shop.check().await), "");
     shop.close(&["1", "2"]).await;
 
     assert_eq!(
-        shop.texts(r#"select stock from inventory where "skuId" = 2"#).await,
+        shop.query_strings(r#"select stock from inventory where "skuId" = 2"#)
+            .await,
         ["104"]
     );
     shop.finish().await;

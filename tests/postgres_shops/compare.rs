@@ -1,20 +1,23 @@
-//! `overdue shop compare`. The tests play the shop's timeout with SQL of their own.
+//! `overdue shop compare`, which compares the shop file's close with the shop's own. SQL simulates the latter.
 
 use std::time::Duration;
 
 use connector::{Agreement, CloseComparison, CompareRequest};
 use tokio::sync::Notify;
 
-use crate::shop::{Shop, hook, id};
+use crate::shop::{Shop, id, trigger_function};
 
+/// The shop's own close of order 1, with the same effect as the shop file.
 const OWN_CLOSE: &str = r#"
     update "Order" set "orderStatus" = 'EXPIRED' where id = 1;
     update inventory set stock = stock + 2 where "skuId" = 1;
     insert into order_log ("orderId", note) values (1, 'it''s :late; 1');"#;
 
-/// Compares order 1, and runs `own_close` as soon as the comparison waits. It receives a signal for each further poll.
+/// Compares order 1, and runs `own_close` once the comparison is waiting. Its argument is notified on each later poll.
 async fn compare_with(shop: &Shop, own_close: impl AsyncFnOnce(&Notify)) -> CloseComparison {
-    let (connector, polled, ids) = (shop.connector(), Notify::new(), [id("1")]);
+    let connector = shop.connector();
+    let polled = Notify::new();
+    let ids = [id("1")];
     let on_wait = |_: &[_], _| polled.notify_one();
     let request = CompareRequest {
         ids: &ids,
@@ -26,6 +29,7 @@ async fn compare_with(shop: &Shop, own_close: impl AsyncFnOnce(&Notify)) -> Clos
     let closing = async {
         polled.notified().await;
         own_close(&polled).await;
+        // Never completes, so that `select!` returns the comparison.
         std::future::pending().await
     };
     tokio::select! {
@@ -35,17 +39,22 @@ async fn compare_with(shop: &Shop, own_close: impl AsyncFnOnce(&Notify)) -> Clos
 }
 
 async fn compare(shop: &Shop, statements: &str) -> CloseComparison {
-    compare_with(shop, async |_| drop(shop.execute(statements).await)).await
+    compare_with(shop, async |_| {
+        shop.execute(statements).await;
+    })
+    .await
 }
 
 #[tokio::test]
-async fn deferred_triggers_count_for_the_file_and_tables_of_overdue_do_not_count() {
+async fn comparison_includes_deferred_triggers_and_ignores_overdues_own_tables() {
     let shop = Shop::open().await;
-    shop.execute(&hook("insert into audit.trail default values")).await;
+    shop.execute(&trigger_function("insert into audit.trail default values"))
+        .await;
     shop.execute(
         r#"create schema audit;
            create table audit.trail (id uuid primary key default gen_random_uuid(), at timestamp default now());
-           create constraint trigger hook after update on "Order" initially deferred for each row execute function hook()"#,
+           create constraint trigger hook after update on "Order" initially deferred
+               for each row execute function hook()"#,
     )
     .await;
 
@@ -55,13 +64,8 @@ async fn deferred_triggers_count_for_the_file_and_tables_of_overdue_do_not_count
 
     assert_eq!(comparison.result, Agreement::Same, "{comparison:#?}");
     assert!(comparison.diff.both.iter().any(|row| row.table == "audit.trail"));
-    assert!(
-        comparison
-            .evidence
-            .not_verified
-            .iter()
-            .all(|finding| finding.object != "audit.trail.id")
-    );
+    let not_verified = &comparison.evidence.not_verified;
+    assert!(not_verified.iter().all(|finding| finding.object != "audit.trail.id"));
     shop.finish().await;
 }
 
@@ -95,24 +99,23 @@ async fn a_table_with_hidden_rows_is_not_verified_and_the_others_are_compared() 
 
     let comparison = compare(&shop, OWN_CLOSE).await;
 
-    assert_eq!(
-        (comparison.result, comparison.diff.both.len()),
-        (Agreement::NotVerified, 3),
-        "{comparison:#?}"
-    );
+    assert_eq!(comparison.result, Agreement::NotVerified, "{comparison:#?}");
+    assert_eq!(comparison.diff.both.len(), 3, "{comparison:#?}");
     assert_eq!(comparison.evidence.not_verified[0].object, "table accounts");
     shop.finish().await;
 }
 
 #[tokio::test]
-async fn a_table_that_changes_during_the_wait_does_not_count_against_the_file() {
+async fn unrelated_change_during_the_wait_is_reported_as_not_verified() {
     let shop = Shop::open().await;
     shop.execute("create table visits (id int)").await;
 
     let comparison = compare_with(&shop, async |polled| {
         shop.execute("insert into visits values (1)").await;
-        shop.until_exists("pg_stat_user_tables where relname = 'visits' and n_tup_ins = 1")
+        shop.wait_for_row("pg_stat_user_tables where relname = 'visits' and n_tup_ins = 1")
             .await;
+
+        // Gives the comparison a few polls to notice the insert before the order closes.
         for _ in 0..4 {
             polled.notified().await;
         }
@@ -124,9 +127,13 @@ async fn a_table_that_changes_during_the_wait_does_not_count_against_the_file() 
     shop.finish().await;
 }
 
+/// The shop file's close writes a reference to order 2 through a trigger, and the shop's own close one to order 1. The
+/// comparison must not dismiss that difference as a generated value just because the column has a default.
 #[tokio::test]
 async fn a_default_does_not_hide_a_wrong_reference_or_a_wrong_update() {
-    let (insert, update) = ("insert into notes select", "update notes set target = ");
+    let insert = "insert into notes select";
+    let update = "update notes set target = ";
+
     for (definition, statement, column) in [
         (
             r#"uuid primary key default gen_random_uuid() references "Order" (token)"#,
@@ -140,7 +147,7 @@ async fn a_default_does_not_hide_a_wrong_reference_or_a_wrong_update() {
     ] {
         let shop = Shop::open().await;
         let refer_to = |order: u8| format!(r#"{statement} (select {column} from "Order" where id = {order})"#);
-        shop.execute(&hook(&refer_to(2))).await;
+        shop.execute(&trigger_function(&refer_to(2))).await;
         shop.execute(&format!(
             r#"create table notes (target {definition});
                insert into notes select {column} from "Order" where id = 3;
@@ -148,6 +155,7 @@ async fn a_default_does_not_hide_a_wrong_reference_or_a_wrong_update() {
         ))
         .await;
 
+        // The replica role turns the trigger off.
         let own_close = format!(
             "set local session_replication_role = replica; {OWN_CLOSE} {}",
             refer_to(1)

@@ -3,18 +3,19 @@
 use sqlx::{Connection as _, PgConnection};
 use tests::PgBouncer;
 
-use crate::shop::{Shop, faults, run};
+use crate::shop::{Shop, problems, run};
 
 #[tokio::test]
-async fn a_transaction_pooler_works_and_the_shop_inherits_no_setting() {
+async fn transaction_pooler_works_and_no_setting_leaks_to_other_clients() {
     let mut shop = Shop::open().await;
     let pooler = PgBouncer::start(&shop.world, "transaction").await;
     shop.url = pooler.url.clone();
 
-    assert_eq!(faults(&shop.check().await), "");
+    assert_eq!(problems(&shop.check().await), "");
     shop.close(&["1", "2"]).await;
-    assert_eq!(shop.state().await, "EXPIRED EXPIRED UNPAID 98");
+    assert_eq!(shop.state().await, "EXPIRED EXPIRED UNPAID, stock 98");
 
+    // Another client of the same pool must see the default settings.
     let options = shop
         .url
         .parse::<sqlx::postgres::PgConnectOptions>()
@@ -25,6 +26,7 @@ async fn a_transaction_pooler_works_and_the_shop_inherits_no_setting() {
         run(&mut customer, "show row_security; show lock_timeout").await,
         ["on", "0"]
     );
+
     drop(pooler);
     shop.finish().await;
 }

@@ -1,11 +1,11 @@
-//! Closes that meet the transactions of customers.
+//! Closes that run concurrently with customers' transactions.
 
 use connector::{ErrorKind, Outcome};
 use tests::eventually;
 
 use crate::shop::{Shop, close, id, load, run};
 
-const WAITING: &str = "pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'";
+const LOCK_WAITERS: &str = "pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'";
 
 #[tokio::test]
 async fn a_payment_that_commits_while_the_close_waits_wins() {
@@ -16,7 +16,9 @@ async fn a_payment_that_commits_while_the_close_waits_wins() {
         r#"alter database "{name}" set default_transaction_isolation = 'repeatable read'"#
     ))
     .await;
-    shop.edit(
+
+    // In this shop, an order is paid when it has a receipt.
+    shop.edit_file(
         "not details ? 'invoice'",
         r#"not exists (select from receipts r where r.id = "Order".id)"#,
     );
@@ -27,6 +29,7 @@ async fn a_payment_that_commits_while_the_close_waits_wins() {
     let due = [(id("1"), load(&*connector, "1").await.revision)];
     let mut customer = shop.execute("begin; insert into receipts values (1)").await;
 
+    // Retries after lock timeouts, like a worker.
     let closing = async {
         loop {
             match connector.close(&due).await {
@@ -36,28 +39,29 @@ async fn a_payment_that_commits_while_the_close_waits_wins() {
         }
     };
     let (verdicts, ()) = tokio::join!(closing, async {
-        shop.until_exists(WAITING).await;
+        shop.wait_for_row(LOCK_WAITERS).await;
         run(&mut customer, "commit").await;
     });
 
     assert_eq!(verdicts[&id("1")], Ok(Outcome::Changed));
-    assert_eq!(shop.state().await, "UNPAID UNPAID UNPAID 94");
+    assert_eq!(shop.state().await, "UNPAID UNPAID UNPAID, stock 94");
     shop.finish().await;
 }
 
 #[tokio::test]
-async fn a_close_holds_no_other_stock_while_it_waits_for_a_customer() {
+async fn close_locks_no_other_stock_while_it_waits_for_a_customer() {
     let shop = Shop::open().await;
     shop.execute(r#"insert into "OrderLine" values (1, 2, 1)"#).await;
     let mut customer = shop
         .execute(r#"begin; update inventory set stock = stock - 5 where "skuId" = 2"#)
         .await;
 
+    // The customer locks SKU 2 and then SKU 1, which would deadlock if the waiting close had locked SKU 1.
     let closing = eventually("the order closes", async || {
         close(&*shop.connector(), &["1"]).await.is_ok()
     });
     tokio::join!(closing, async {
-        shop.until_exists(&format!("{WAITING} and query like '%for no key update%'"))
+        shop.wait_for_row(&format!("{LOCK_WAITERS} and query like '%for no key update%'"))
             .await;
         run(
             &mut customer,
@@ -67,7 +71,8 @@ async fn a_close_holds_no_other_stock_while_it_waits_for_a_customer() {
     });
 
     assert_eq!(
-        shop.texts(r#"select stock from inventory order by "skuId""#).await,
+        shop.query_strings(r#"select stock from inventory order by "skuId""#)
+            .await,
         ["91", "96"]
     );
     shop.finish().await;
@@ -84,7 +89,8 @@ async fn a_locked_row_delays_only_the_orders_that_need_it() {
     let outcomes = shop.close(&["1", "2", "3"]).await;
 
     assert!(matches!(outcomes[1], Outcome::Locked(_)), "{outcomes:?}");
-    assert_eq!(shop.state().await, "EXPIRED UNPAID EXPIRED 98");
+    assert_eq!(shop.state().await, "EXPIRED UNPAID EXPIRED, stock 98");
+
     drop(customer);
     shop.finish().await;
 }

@@ -1,4 +1,4 @@
-//! Whole processes that share a database with the shop.
+//! End-to-end tests with an `overdue` process that shares its database with the shop.
 
 use gateway_sim::State;
 use tests::{WatchReport, World, simulator, wechat_environment};
@@ -6,20 +6,23 @@ use tests::{WatchReport, World, simulator, wechat_environment};
 use crate::shop::{Shop, run};
 
 /// Opens a shop whose customers have about a second to pay.
-async fn quick_shop() -> Shop {
+async fn shop_with_short_timeout() -> Shop {
     let shop = Shop::empty(World::new().await).await;
-    shop.edit("minutes = 30", "minutes = 0.02");
+    shop.edit_file("minutes = 30", "minutes = 0.02");
     shop
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_unpaid_trade_is_closed_and_a_missed_payment_is_recorded() {
-    let (shop, simulator) = (quick_shop().await, simulator().await);
-    shop.edit(
+    let shop = shop_with_short_timeout().await;
+    let simulator = simulator().await;
+    shop.edit_file(
         "[close]",
-        r#"trades = '''select id as order_id, 'wechat' as gateway, 'trade-' || id as trade_no from "Order" where id in (:orders)'''
+        r#"trades = '''select id as order_id, 'wechat' as gateway, 'trade-' || id as trade_no
+                       from "Order" where id in (:orders)'''
            [payment]
-           set = '''"orderStatus" = 'PAID', "paidAt" = :paid_at, details = jsonb_build_object('id', :transaction_id)'''
+           set = '''"orderStatus" = 'PAID', "paidAt" = :paid_at,
+                    details = jsonb_build_object('id', :transaction_id)'''
            [close]"#,
     );
     simulator.ledger().open("trade-1", 1999, "CNY");
@@ -30,40 +33,36 @@ async fn an_unpaid_trade_is_closed_and_a_missed_payment_is_recorded() {
     shop.place(1).await;
     shop.place(2).await;
 
-    shop.until_state("EXPIRED PAID 98").await;
+    shop.wait_for_state("EXPIRED PAID, stock 98").await;
     assert_eq!(simulator.ledger().trade("trade-1").unwrap().state, State::Closed);
     let recorded = shop
-        .texts(r#"select details ->> 'id' from "Order" where "paidAt" is not null"#)
+        .query_strings(r#"select details ->> 'id' from "Order" where "paidAt" is not null"#)
         .await
         .pop();
     assert_eq!(recorded, simulator.ledger().trade("trade-2").unwrap().transaction_id);
+
     process.stop().await;
     shop.finish().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_watch_changes_nothing_until_overdue_goes_live() {
-    let shop = quick_shop().await;
-    assert!(
-        shop.command(&["watch", "start"])
-            .output()
-            .await
-            .unwrap()
-            .status
-            .success()
-    );
+    let shop = shop_with_short_timeout().await;
+    let output = shop.command(&["watch", "start"]).output().await.unwrap();
+    assert!(output.status.success(), "{output:?}");
     let process = shop.start(Vec::new()).await;
 
     shop.place(1).await;
-    shop.until_exists("watched_orders where decision = 'close'").await;
+    shop.wait_for_row("watched_orders where decision = 'close'").await;
 
     let report = WatchReport::of(shop.command(&["watch"])).await;
     assert!(report.has("would_close", &["1"]), "{report:#?}");
-    assert_eq!(shop.state().await, "UNPAID 98");
+    assert_eq!(shop.state().await, "UNPAID, stock 98");
 
     let switch = shop.command(&["go-live", "--force"]).output().await.unwrap();
     assert!(switch.status.success(), "{switch:?}");
-    shop.until_state("EXPIRED 100").await;
+    shop.wait_for_state("EXPIRED, stock 100").await;
+
     process.stop().await;
     shop.finish().await;
 }
@@ -71,20 +70,22 @@ async fn a_watch_changes_nothing_until_overdue_goes_live() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_waiting_order_gets_its_reminder() {
     let shop = Shop::empty(World::new().await).await;
-    let foreign = shop.world.amqp_client().await;
-    foreign.subscribe("listener", "order.expiring").await;
+    let amqp = shop.world.amqp_client().await;
+    amqp.subscribe("listener", "order.expiring").await;
+    // The timeout is 30 minutes, so the reminder is due two seconds after the order.
     let process = shop.start(vec![("OVERDUE_REMIND_BEFORE", "1798s".to_owned())]).await;
 
     shop.place(1).await;
 
-    foreign.wait_for_message_count("listener", 1).await;
+    amqp.wait_for_message_count("listener", 1).await;
+
     process.stop().await;
     shop.finish().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn orders_wait_for_a_migration_and_doctor_names_a_column_that_it_removed() {
-    let shop = quick_shop().await;
+async fn closes_wait_for_a_migration_and_doctor_reports_a_dropped_column() {
+    let shop = shop_with_short_timeout().await;
     let process = shop.start(Vec::new()).await;
     let mut migration = shop
         .execute("begin; alter table order_log alter note type varchar(200)")
@@ -97,11 +98,13 @@ async fn orders_wait_for_a_migration_and_doctor_names_a_column_that_it_removed()
         r#"alter table "Order" alter total type numeric(20, 2); commit"#,
     )
     .await;
-    shop.until_state("EXPIRED 100").await;
+    shop.wait_for_state("EXPIRED, stock 100").await;
 
     shop.execute("alter table order_log drop note").await;
     let doctor = String::from_utf8(shop.command(&["doctor"]).output().await.unwrap().stdout).unwrap();
-    assert!(doctor.contains("line 21") && doctor.contains("note"), "{doctor}");
+    assert!(doctor.contains("line 21"), "{doctor}");
+    assert!(doctor.contains("note"), "{doctor}");
+
     process.stop().await;
     shop.finish().await;
 }

@@ -1,11 +1,11 @@
 //! Search paths, and migrations of the shop.
 
-use crate::shop::{Shop, close, hook};
+use crate::shop::{Shop, close, trigger_function};
 
 #[tokio::test]
-async fn triggers_find_the_tables_of_the_shop_and_not_those_of_overdue() {
+async fn triggers_resolve_table_names_with_the_shops_search_path() {
     let mut shop = Shop::open().await;
-    shop.execute(&hook(
+    shop.execute(&trigger_function(
         r#"insert into order_log ("orderId") values (0); insert into trail values (1)"#,
     ))
     .await;
@@ -14,15 +14,17 @@ async fn triggers_find_the_tables_of_the_shop_and_not_those_of_overdue() {
          create trigger hook after update on inventory for each row execute function hook()",
     )
     .await;
-    let error = close(&*shop.connector(), &["1"]).await.unwrap_err();
-    assert!(
-        error.text.contains("\"trail\"") && error.text.contains("search_path"),
-        "{error}"
-    );
 
+    // The trigger cannot find `audit.trail` by default.
+    let error = close(&*shop.connector(), &["1"]).await.unwrap_err();
+    assert!(error.text.contains("\"trail\""), "{error}");
+    assert!(error.text.contains("search_path"), "{error}");
+
+    // The search path can come from the URL.
     shop.url = shop.world.database_url_in("public,audit");
     shop.close(&["1"]).await;
 
+    // It can also come from the owner of the orders table.
     shop.url = shop.world.database_url.clone();
     let owner = shop.user();
     shop.execute(&format!(
@@ -31,7 +33,7 @@ async fn triggers_find_the_tables_of_the_shop_and_not_those_of_overdue() {
     .await;
     shop.close(&["2"]).await;
 
-    assert_eq!(shop.texts("select count(*) from audit.trail").await, ["2"]);
+    assert_eq!(shop.query_strings("select count(*) from audit.trail").await, ["2"]);
     shop.finish().await;
 }
 
@@ -49,12 +51,12 @@ async fn an_open_connection_keeps_working_after_columns_change_their_types() {
     .await;
 
     close(&*connector, &["2", "3"]).await.unwrap();
-    assert_eq!(shop.state().await, "EXPIRED EXPIRED EXPIRED 100");
+    assert_eq!(shop.state().await, "EXPIRED EXPIRED EXPIRED, stock 100");
     shop.finish().await;
 }
 
 #[tokio::test]
-async fn a_migration_of_another_table_stops_nothing() {
+async fn locked_unrelated_table_blocks_neither_polls_nor_closes() {
     let shop = Shop::open().await;
     shop.execute("create table reviews (id serial); analyze").await;
     let migration = shop.execute("begin; lock reviews").await;
@@ -62,7 +64,8 @@ async fn a_migration_of_another_table_stops_nothing() {
     shop.connector().new_orders(None).await.unwrap().poll().await.unwrap();
     shop.close(&["1"]).await;
 
-    assert_eq!(shop.state().await, "EXPIRED UNPAID UNPAID 96");
+    assert_eq!(shop.state().await, "EXPIRED UNPAID UNPAID, stock 96");
+
     drop(migration);
     shop.finish().await;
 }

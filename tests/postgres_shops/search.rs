@@ -1,26 +1,23 @@
-//! Polls for new orders.
+//! Polling the shop's table for new orders.
 
 use connector::OrderFeed;
 
 use crate::shop::Shop;
 
+/// Polls once, and returns the IDs of the waiting orders found.
 async fn poll(feed: &mut dyn OrderFeed) -> Vec<String> {
-    feed.poll()
-        .await
-        .unwrap()
-        .waiting
-        .iter()
-        .map(|order| order.id.to_string())
-        .collect()
+    let found = feed.poll().await.unwrap();
+    found.waiting.iter().map(|order| order.id.to_string()).collect()
 }
 
 #[tokio::test]
-async fn the_next_poll_finds_a_cart_that_has_become_an_order_once() {
+async fn cart_that_becomes_an_order_is_found_once_by_the_next_poll() {
     let shop = Shop::open().await;
     shop.execute(r#"update "Order" set "orderStatus" = 'CART', "placedAt" = null"#)
         .await;
     let mut feed = shop.connector().new_orders(None).await.unwrap();
-    assert!(feed.has_ids() && poll(&mut *feed).await.is_empty());
+    assert!(feed.has_ids());
+    assert!(poll(&mut *feed).await.is_empty());
 
     shop.place(4).await;
     shop.execute(r#"update "Order" set "orderStatus" = 'UNPAID', "placedAt" = now() where id = 2"#)
@@ -32,7 +29,7 @@ async fn the_next_poll_finds_a_cart_that_has_become_an_order_once() {
 }
 
 #[tokio::test]
-async fn without_an_index_carts_are_left_to_the_reading_of_the_table() {
+async fn without_an_index_only_a_full_scan_finds_a_cart_that_becomes_an_order() {
     let shop = Shop::open().await;
     shop.execute(r#"drop index by_time; update "Order" set "orderStatus" = 'CART', "placedAt" = null"#)
         .await;
@@ -43,17 +40,15 @@ async fn without_an_index_carts_are_left_to_the_reading_of_the_table() {
         .await;
 
     assert!(poll(&mut *feed).await.is_empty());
-    assert_eq!(
-        shop.connector().waiting_after(None).await.unwrap().orders.waiting.len(),
-        1
-    );
+    let scan = shop.connector().waiting_after(None).await.unwrap();
+    assert_eq!(scan.orders.waiting.len(), 1);
     shop.finish().await;
 }
 
 #[tokio::test]
 async fn orders_with_uuids_are_found_by_their_time() {
     let shop = Shop::open().await;
-    shop.edit("id = \"id\"", "id = \"token\"");
+    shop.edit_file("id = \"id\"", "id = \"token\"");
     shop.execute(r#"update "Order" set "placedAt" = now() - interval '1 hour'"#)
         .await;
     let mut feed = shop.connector().new_orders(None).await.unwrap();
@@ -62,7 +57,7 @@ async fn orders_with_uuids_are_found_by_their_time() {
 
     assert_eq!(
         poll(&mut *feed).await,
-        shop.texts(r#"select token from "Order" where id = 4"#).await
+        shop.query_strings(r#"select token from "Order" where id = 4"#).await
     );
     shop.finish().await;
 }
@@ -71,7 +66,7 @@ async fn orders_with_uuids_are_found_by_their_time() {
 async fn an_order_whose_checkout_commits_late_is_found_within_ten_polls() {
     for column in ["id", "token"] {
         let shop = Shop::open().await;
-        shop.edit("id = \"id\"", &format!("id = \"{column}\""));
+        shop.edit_file("id = \"id\"", &format!("id = \"{column}\""));
         shop.execute(r#"update "Order" set "orderStatus" = 'CART', "placedAt" = null"#)
             .await;
         let mut feed = shop.connector().new_orders(None).await.unwrap();

@@ -1,4 +1,5 @@
-//! A small shop in the schema `Shop` of Overdue's own database.
+//! Test fixture: a small shop in the schema `Shop` of Overdue's own database, defined by `shop.sql` and `shop.toml`.
+//! SKU 1 starts with a stock of 100, and each order takes two units.
 
 use std::sync::Arc;
 
@@ -35,6 +36,7 @@ impl Shop {
             world,
             file: NamedTempFile::new().unwrap(),
         };
+
         shop.execute(concat!("create schema \"Shop\";", include_str!("shop.sql")))
             .await;
         shop.write_file(include_str!("shop.toml"));
@@ -43,18 +45,16 @@ impl Shop {
 
     pub(crate) async fn finish(self) {
         let user = self.user();
-        if self
-            .world
-            .query_i64(&format!("select count(*) from pg_roles where rolname = '{user}'"))
-            .await
-            > 0
-        {
+        let count_users = format!("select count(*) from pg_roles where rolname = '{user}'");
+        if self.world.query_i64(&count_users).await > 0 {
             self.execute(&format!("drop owned by {user} cascade; drop role {user}"))
                 .await;
         }
+
         self.world.close().await;
     }
 
+    /// Returns a role name that is unique to this test, because roles are shared by all databases.
     pub(crate) fn user(&self) -> String {
         format!("shop_user{}", self.file.path().file_name().unwrap().display())
             .replace('.', "_")
@@ -98,51 +98,55 @@ impl Shop {
         connection
     }
 
-    pub(crate) async fn texts(&self, query: &str) -> Vec<String> {
+    pub(crate) async fn query_strings(&self, query: &str) -> Vec<String> {
         run(&mut self.execute("").await, query).await
     }
 
-    /// Returns the status of each order, and then the stock of SKU 1.
+    /// Returns the status of each order and the stock of SKU 1, such as `EXPIRED UNPAID, stock 98`.
     pub(crate) async fn state(&self) -> String {
-        let queries = r#"select "orderStatus" from "Order" order by id; select stock from inventory where "skuId" = 1"#;
-        self.texts(queries).await.join(" ")
+        let query = r#"
+            select string_agg("orderStatus"::text, ' ' order by id)
+                || ', stock ' || (select stock from inventory where "skuId" = 1)
+            from "Order""#;
+        self.query_strings(query).await.remove(0)
     }
 
-    pub(crate) async fn until_state(&self, expected: &str) {
+    pub(crate) async fn wait_for_state(&self, expected: &str) {
         eventually(expected, async || self.state().await == expected).await;
     }
 
-    /// Waits until `rows`, which is a query after `from`, finds a row among Overdue's tables or in the catalog.
-    pub(crate) async fn until_exists(&self, rows: &str) {
+    /// Waits until `select … from {rows}` finds a row in Overdue's tables or in the catalog.
+    pub(crate) async fn wait_for_row(&self, rows: &str) {
         eventually(rows, async || {
             self.world.query_i64(&format!("select count(*) from {rows}")).await > 0
         })
         .await;
     }
 
-    pub(crate) fn edit(&self, from: &str, to: &str) {
+    /// Replaces a string in the shop file.
+    pub(crate) fn edit_file(&self, from: &str, to: &str) {
         assert!(self.file_text().contains(from), "{from}");
         self.write_file(&self.file_text().replace(from, to));
     }
 
     /// Makes `token` the ID in the file.
     pub(crate) fn use_uuids(&self) {
-        self.edit("id = \"id\"", "id = \"token\"");
-        self.edit(r#"select "orderId""#, "select token");
-        self.edit(
+        self.edit_file("id = \"id\"", "id = \"token\"");
+        self.edit_file(r#"select "orderId""#, "select token");
+        self.edit_file(
             r#"where "orderId" in"#,
             r#"join "Order" o on o.id = "orderId" where token in"#,
         );
-        self.edit("values (:order_id,", "values (0,");
+        self.edit_file("values (:order_id,", "values (0,");
     }
 
-    pub(crate) fn append(&self, text: &str) {
+    pub(crate) fn append_to_file(&self, text: &str) {
         self.write_file(&(self.file_text() + text + "\n"));
     }
 
     /// Adds a step that runs once per order.
     pub(crate) fn add_change(&self, change: &str) {
-        self.append(&format!("[[close.step]]\nmust_change = [{change:?}]"));
+        self.append_to_file(&format!("[[close.step]]\nmust_change = [{change:?}]"));
     }
 
     pub(crate) fn write_file(&self, text: &str) {
@@ -187,7 +191,7 @@ impl Shop {
         command.envs(settings);
 
         let process = self.world.start_command(command);
-        self.until_exists("order_book where searched_to is not null").await;
+        self.wait_for_row("order_book where searched_to is not null").await;
         process
     }
 }
@@ -206,12 +210,15 @@ pub(crate) fn id(text: &str) -> OrderId {
 }
 
 pub(crate) async fn load(connector: &dyn Connector, order: &str) -> TableOrder {
-    match connector.load(&[id(order)]).await.unwrap().1.remove(&id(order)) {
+    let (_, mut found) = connector.load(&[id(order)]).await.unwrap();
+
+    match found.remove(&id(order)) {
         Some(OrderLookup::Order(order)) => order,
         other => panic!("{order}: {other:?}"),
     }
 }
 
+/// Loads and closes orders, and returns their outcomes in the order of `ids`.
 pub(crate) async fn close(connector: &dyn Connector, ids: &[&str]) -> Result<Vec<Outcome>, ConnectorError> {
     let mut orders = Vec::new();
     for order in ids {
@@ -222,11 +229,12 @@ pub(crate) async fn close(connector: &dyn Connector, ids: &[&str]) -> Result<Vec
     Ok(orders.iter().map(|(id, _)| verdicts[id].clone().unwrap()).collect())
 }
 
-pub(crate) fn faults(report: &Report) -> String {
+/// Returns the problems in a report as text, which is empty if the check passed.
+pub(crate) fn problems(report: &Report) -> String {
     report.faults().map(|finding| format!("{finding}\n")).collect()
 }
 
-/// Returns faults and notes.
+/// Returns the problems and notes in a report as text.
 pub(crate) fn findings(report: &Report) -> String {
     report
         .findings
@@ -236,6 +244,6 @@ pub(crate) fn findings(report: &Report) -> String {
 }
 
 /// Returns the statement that creates the trigger function `hook`.
-pub(crate) fn hook(body: &str) -> String {
+pub(crate) fn trigger_function(body: &str) -> String {
     format!("create function hook() returns trigger language plpgsql as $$ begin {body}; return null; end $$;")
 }

@@ -1,11 +1,11 @@
-//! Times with and without a zone.
+//! Reading timestamps with and without a time zone. `placedAt` has a zone, and `paidAt` does not.
 
 use time::macros::datetime;
 
 use crate::shop::{Shop, load};
 
 #[tokio::test]
-async fn a_time_without_a_zone_is_in_that_of_the_file_or_else_of_the_database() {
+async fn timestamp_without_a_zone_uses_the_zone_of_the_file_or_else_the_database() {
     let shop = Shop::open().await;
     shop.execute(&format!(
         r#"alter database "{}" set timezone = 'Asia/Tokyo'"#,
@@ -27,21 +27,22 @@ async fn a_time_without_a_zone_is_in_that_of_the_file_or_else_of_the_database() 
             datetime!(2026-07-01 12:00 UTC)
         );
 
-        shop.edit("placedAt", "paidAt");
+        shop.edit_file("placedAt", "paidAt");
         let times = load(&*shop.connector(), "1").await.times;
-        assert_eq!((times.created_at, times.repeated_at), (expected, None), "{setting}");
+        assert_eq!(times.created_at, expected, "{setting}");
+        assert_eq!(times.repeated_at, None, "{setting}");
     }
 
-    shop.edit("Berlin", "Nowhere");
+    shop.edit_file("Berlin", "Nowhere");
     assert!(shop.connector().ready().await.unwrap_err().text.contains("`time_zone`"));
     shop.finish().await;
 }
 
 #[tokio::test]
-async fn a_local_time_occurs_twice_only_when_clocks_are_put_back() {
+async fn local_time_is_ambiguous_only_when_daylight_saving_time_ends() {
     let shop = Shop::open().await;
-    shop.edit("[orders]", "time_zone = 'America/New_York'\n[orders]");
-    shop.edit("placedAt", "paidAt");
+    shop.edit_file("[orders]", "time_zone = 'America/New_York'\n[orders]");
+    shop.edit_file("placedAt", "paidAt");
 
     for (local, first, second) in [
         (
@@ -56,7 +57,8 @@ async fn a_local_time_occurs_twice_only_when_clocks_are_put_back() {
             .await;
 
         let times = load(&*shop.connector(), "1").await.times;
-        assert_eq!((times.created_at, times.repeated_at), (first, second), "{local}");
+        assert_eq!(times.created_at, first, "{local}");
+        assert_eq!(times.repeated_at, second, "{local}");
     }
     shop.finish().await;
 }

@@ -1,4 +1,4 @@
-//! Kinds of merchant accounts, and the vocabulary of their protocols.
+//! The kinds of merchant accounts under test, and the protocol-specific strings that the tests expect.
 
 /// Credentials that a merchant has.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -1,4 +1,4 @@
-//! The program `overdue-gateway-sim`, controlled over HTTP.
+//! A running `overdue-gateway-sim` process, controlled over HTTP.
 
 use std::collections::HashMap;
 
@@ -30,7 +30,7 @@ impl Gateway {
             .args(account.simulator_arguments());
 
         let process = Process::spawn(command, "gateway-sim");
-        process.says("# serving").await;
+        process.wait_for_log("# serving").await;
 
         let mut settings: HashMap<_, _> = process.log_text().lines().filter_map(parse_export).collect();
         if account == Account::WechatV2Hmac {
@@ -63,14 +63,8 @@ impl Gateway {
     }
 
     pub(crate) async fn get(&self, route: &str) -> Value {
-        self.client
-            .get(self.url(route))
-            .send()
-            .await
-            .unwrap()
-            .json()
-            .await
-            .unwrap()
+        let response = self.client.get(self.url(route)).send().await.unwrap();
+        response.json().await.unwrap()
     }
 
     fn url(&self, route: &str) -> Url {
@@ -88,6 +82,7 @@ pub(crate) fn http_client() -> reqwest::Client {
     reqwest::Client::builder().no_proxy().build().unwrap()
 }
 
+/// Parses a line `export NAME='value'` of the simulator's output.
 fn parse_export(line: &str) -> Option<(String, String)> {
     let (name, value) = line.strip_prefix("export ")?.split_once('=')?;
     Some((name.to_owned(), value.trim_matches('\'').to_owned()))

@@ -1,5 +1,5 @@
-//! Tests the simulator and Overdue against SDKs that shops use, `alipay-sdk`, `wechatpay-axios-plugin` and `stripe`,
-//! so that a mistake that both make is found. `make test-all PARTS=sdks` installs the SDKs and runs the tests.
+//! Tests the simulator and Overdue against real SDKs (`alipay-sdk`, `wechatpay-axios-plugin` and `stripe`), to catch
+//! protocol mistakes that both share. `make test-all PARTS=sdks` installs the SDKs and runs the tests.
 
 mod account;
 mod gateway;

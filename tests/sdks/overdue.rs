@@ -1,4 +1,4 @@
-//! The program `overdue`, with the settings of a simulated gateway.
+//! A running `overdue` process that is configured for a simulated gateway.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -26,21 +26,15 @@ impl Overdue {
 
     pub(crate) async fn with_settings(gateway: &'static str, settings: HashMap<String, String>) -> Self {
         let world = World::new().await;
-        world.stock("tea", 10).await;
+        world.add_stock("tea", 10).await;
 
         Self::run(world, gateway, settings).await
     }
 
     async fn run(world: World, gateway: &'static str, settings: HashMap<String, String>) -> Self {
         let mut command = world.command(&["run", "--listen", "127.0.0.1:0"]);
-        command.args([
-            "--sweep-every",
-            "100ms",
-            "--sweep-grace",
-            "100ms",
-            "--gateway-not-found-gap",
-            "100ms",
-        ]);
+        command.args(["--sweep-every", "100ms", "--sweep-grace", "100ms"]);
+        command.args(["--gateway-not-found-gap", "100ms"]);
         command.args(["--gateway-back-off-initial", "100ms", "--gateway-back-off-max", "500ms"]);
         command.envs(&settings);
 
@@ -56,7 +50,7 @@ impl Overdue {
         }
     }
 
-    /// Ends the program with SIGKILL, and starts it again on another port.
+    /// Kills the process with SIGKILL, and restarts it on another port.
     pub(crate) async fn kill_and_restart(self) -> Self {
         self.process.kill().await;
 
@@ -64,19 +58,16 @@ impl Overdue {
     }
 
     /// Creates an order that is due in an hour, and records a payment attempt under its ID.
-    pub(crate) async fn order(&self, id: &str) -> OrderId {
+    pub(crate) async fn create_order(&self, id: &str) -> OrderId {
         let id = OrderId::new(id).unwrap();
         let gateway = self.gateway;
-        let new = self.world.new_order(&[("tea", 1)], Duration::from_hours(1));
+        let new_order = NewOrder {
+            id: id.clone(),
+            gateway: Some(gateway.to_owned()),
+            ..self.world.new_order(&[("tea", 1)], Duration::from_hours(1))
+        };
 
-        self.world
-            .create(&NewOrder {
-                id: id.clone(),
-                gateway: Some(gateway.to_owned()),
-                ..new
-            })
-            .await
-            .unwrap();
+        self.world.create(&new_order).await.unwrap();
         shop::begin_prepay(&mut *self.world.connection().await, &id, gateway, None)
             .await
             .unwrap();
@@ -85,9 +76,9 @@ impl Overdue {
     }
 
     /// Moves an order's deadline into the past, and waits until the order has the expected status.
-    pub(crate) async fn expire(&self, id: &OrderId, expected: &str) {
+    pub(crate) async fn expire_and_wait_for_status(&self, id: &OrderId, expected: &str) {
         self.world.set_deadline(id, -1.0).await;
-        self.world.becomes(id, expected).await;
+        self.world.wait_for_status(id, expected).await;
     }
 
     /// Posts a notification with `headers` and `body`, and returns `status` and `body` of the response.
@@ -106,9 +97,12 @@ impl Overdue {
     }
 
     /// Waits until a refund has succeeded, and returns its number.
-    pub(crate) async fn completed_refund(&self) -> String {
+    pub(crate) async fn wait_for_refund(&self) -> String {
         let succeeded = "select count(*) from refunds where state = 'succeeded'";
-        eventually("the refund succeeds", async || self.world.number(succeeded).await == 1).await;
+        eventually("the refund succeeds", async || {
+            self.world.query_i64(succeeded).await == 1
+        })
+        .await;
 
         sqlx::query_scalar("select refund_no from refunds")
             .fetch_one(&self.world.pool)
@@ -116,10 +110,10 @@ impl Overdue {
             .unwrap()
     }
 
-    /// Stops the program, and audits orders, stock and payments.
+    /// Stops the process, and audits orders, stock and payments.
     pub(crate) async fn finish(self) {
         self.process.stop().await;
-        self.world.audit().await;
+        self.world.assert_audit_clean().await;
         self.world.close().await;
     }
 }

@@ -14,22 +14,22 @@ async fn only_unpaid_orders_close(account: Account) {
     let mut merchant = Merchant::start(&gateway);
     let overdue = Overdue::start(&gateway).await;
 
-    let unpaid = overdue.order("order_unpaid").await;
+    let unpaid = overdue.create_order("order_unpaid").await;
     merchant.create(unpaid.as_str(), &overdue.notify_url).await;
-    overdue.expire(&unpaid, "closed").await;
+    overdue.expire_and_wait_for_status(&unpaid, "closed").await;
     assert_eq!(merchant.state(unpaid.as_str()).await, account.protocol().closed_state);
 
-    let paid = overdue.order("order_paid").await;
+    let paid = overdue.create_order("order_paid").await;
     merchant.create(paid.as_str(), &overdue.notify_url).await;
     gateway.pay_silently(paid.as_str()).await;
-    overdue.expire(&paid, "paid").await;
+    overdue.expire_and_wait_for_status(&paid, "paid").await;
     assert_eq!(merchant.state(paid.as_str()).await, account.protocol().paid_state);
 
     // This order is not due, so only the simulator's notification can mark it as paid.
-    let notified = overdue.order("order_notified").await;
+    let notified = overdue.create_order("order_notified").await;
     merchant.create(notified.as_str(), &overdue.notify_url).await;
     gateway.post("trades/order_notified/pay", Value::Null).await;
-    overdue.world.becomes(&notified, "paid").await;
+    overdue.world.wait_for_status(&notified, "paid").await;
 
     overdue.finish().await;
 }
@@ -40,22 +40,25 @@ async fn late_payments_are_refunded(account: Account) {
     let overdue = Overdue::start(&gateway).await;
 
     // The trade reaches the gateway after the order has closed, so the customer can still pay it.
-    let order = overdue.order("order_late").await;
-    overdue.expire(&order, "closed").await;
+    let order = overdue.create_order("order_late").await;
+    overdue.expire_and_wait_for_status(&order, "closed").await;
     merchant.create(order.as_str(), &overdue.notify_url).await;
     let transaction_id = gateway.pay_silently(order.as_str()).await;
 
     let mut payment = json!({ "tradeNo": order.as_str(), "transactionId": transaction_id });
     assert_wrong_key_is_rejected(&mut merchant, &overdue, "paymentNotification", payment.clone()).await;
-    assert_eq!(overdue.world.number("select count(*) from received_payments").await, 0);
+    assert_eq!(
+        overdue.world.query_i64("select count(*) from received_payments").await,
+        0
+    );
     assert_acknowledged(&mut merchant, &overdue, "paymentNotification", &payment).await;
 
-    payment["refundNo"] = json!(overdue.completed_refund().await);
+    payment["refundNo"] = json!(overdue.wait_for_refund().await);
     assert_eq!(merchant.call("isRefunded", &payment).await, true);
 
     assert_wrong_key_is_rejected(&mut merchant, &overdue, "refundNotification", payment.clone()).await;
     assert_acknowledged(&mut merchant, &overdue, "refundNotification", &payment).await;
-    assert_eq!(overdue.world.number("select count(*) from refunds").await, 1);
+    assert_eq!(overdue.world.query_i64("select count(*) from refunds").await, 1);
     assert_eq!(overdue.world.status(&order).await, "closed");
 
     overdue.finish().await;
@@ -67,15 +70,17 @@ async fn orders_close_after_alipay_has_renewed_its_certificate() {
     let mut merchant = Merchant::start(&gateway);
     let overdue = Overdue::start(&gateway).await;
 
-    let order = overdue.order("order_unpaid").await;
+    let order = overdue.create_order("order_unpaid").await;
     merchant.create(order.as_str(), &overdue.notify_url).await;
     gateway.post("alipay/renew-certificate", Value::Null).await;
-    overdue.expire(&order, "closed").await;
+    overdue.expire_and_wait_for_status(&order, "closed").await;
 
+    // The SDK still has the old certificate, so it rejects responses until it downloads the new one.
     let trade = json!({ "tradeNo": order.as_str() });
     merchant
         .assert_fails("state", &trade, gateway.account.protocol().signature_error)
         .await;
+
     merchant.call("updateCertificate", &trade).await;
     assert_eq!(merchant.state(order.as_str()).await, "TRADE_CLOSED");
 

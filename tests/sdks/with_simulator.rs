@@ -13,7 +13,8 @@ crate::for_each_account!(the_sdk_verifies_responses, the_sdk_verifies_notificati
 
 async fn the_sdk_verifies_responses(account: Account) {
     let (gateway, mut merchant, _shop) = start_with_trade(account).await;
-    let (protocol, trade) = (account.protocol(), json!({ "tradeNo": TRADE_NO }));
+    let protocol = account.protocol();
+    let trade = json!({ "tradeNo": TRADE_NO });
 
     assert_eq!(merchant.state(TRADE_NO).await, protocol.unpaid_state);
     merchant
@@ -31,21 +32,25 @@ async fn the_sdk_verifies_notifications(account: Account) {
     let (gateway, mut merchant, shop) = start_with_trade(account).await;
 
     gateway.post(&format!("trades/{TRADE_NO}/pay"), Value::Null).await;
-    assert_eq!(notification(&mut merchant, &shop, 0).await["out_trade_no"], TRADE_NO);
+    assert_eq!(
+        wait_for_notification(&mut merchant, &shop, 0).await["out_trade_no"],
+        TRADE_NO
+    );
 
     let refund = json!({ "tradeNo": TRADE_NO, "refundNo": "refund_1", "notifyUrl": shop.url() });
     let (field, value) = account.protocol().refund_field;
     merchant.call("refund", &refund).await;
-    assert_eq!(notification(&mut merchant, &shop, 1).await[field], value);
+    assert_eq!(wait_for_notification(&mut merchant, &shop, 1).await[field], value);
     assert_eq!(merchant.call("isRefunded", &refund).await, true);
 
-    shop.answers(|_| Reply::Body(503, Vec::new(), b"busy".to_vec()));
+    // The simulator resends both notifications on request, and returns the shop's response.
+    shop.respond_with(|_| Reply::Body(503, Vec::new(), b"busy".to_vec()));
     let recipient = json!({ "url": shop.url(), "format": account.notification_format() });
     for (index, subject) in [(2, format!("trades/{TRADE_NO}")), (3, "refunds/refund_1".to_owned())] {
         let response = gateway.post(&format!("{subject}/notify"), recipient.clone()).await;
         assert_eq!(response, json!({ "status": 503, "body": "busy" }));
         assert_eq!(
-            notification(&mut merchant, &shop, index).await["out_trade_no"],
+            wait_for_notification(&mut merchant, &shop, index).await["out_trade_no"],
             TRADE_NO
         );
     }
@@ -108,7 +113,7 @@ async fn start_with_trade(account: Account) -> (Gateway, Merchant, Receiver) {
 }
 
 /// Waits for the notification with this index, and returns the fields that the SDK has verified.
-async fn notification(merchant: &mut Merchant, shop: &Receiver, index: usize) -> Value {
+async fn wait_for_notification(merchant: &mut Merchant, shop: &Receiver, index: usize) -> Value {
     eventually("the shop receives a notification", async || {
         shop.received().len() > index
     })
@@ -116,10 +121,6 @@ async fn notification(merchant: &mut Merchant, shop: &Receiver, index: usize) ->
 
     let request = shop.received().remove(index);
     let body = String::from_utf8(request.body).unwrap();
-    merchant
-        .call(
-            "readNotification",
-            &json!({ "headers": Value::from_iter(request.headers), "body": body }),
-        )
-        .await
+    let notification = json!({ "headers": Value::from_iter(request.headers), "body": body });
+    merchant.call("readNotification", &notification).await
 }

@@ -1,4 +1,4 @@
-//! django-oscar.
+//! Runs the shared scenarios against a django-oscar shop.
 
 use tests::repository;
 use tokio::process::Command;

@@ -10,6 +10,8 @@ use crate::overdue::Overdue;
 use crate::shop::Shop;
 use crate::snapshot::Snapshot;
 
+/// Duplicates a shop, lets the application cancel the orders in one copy and Overdue close them in the other, and
+/// compares the databases.
 pub(crate) async fn a_close_and_its_webhook_leave_the_same_database_as_a_cancel(
     world: &World,
     application: &'static Application,
@@ -25,7 +27,7 @@ pub(crate) async fn a_close_and_its_webhook_leave_the_same_database_as_a_cancel(
     let (shop, reference) = shop.duplicate().await;
 
     reference.cancel_each(&ids).await;
-    eventually("the cancel has announced the last piece", async || {
+    eventually("the cancellation puts the last piece back on sale", async || {
         !reference.is_sold_out().await
     })
     .await;
@@ -36,9 +38,9 @@ pub(crate) async fn a_close_and_its_webhook_leave_the_same_database_as_a_cancel(
 
     let process = overdue.run().await;
     for id in &ids {
-        shop.until_cancelled(id).await;
+        shop.wait_until_cancelled(id).await;
     }
-    eventually("the receiver has announced the last piece", async || {
+    eventually("the webhook puts the last piece back on sale", async || {
         !shop.is_sold_out().await
     })
     .await;

@@ -13,7 +13,7 @@ const PAUSE_PAYMENTS: &str = "select pg_advisory_lock(1)";
 
 const CUSTOMERS: usize = 4;
 
-/// Delay of each payment, as a share of the payment timeout. Most payments race with the close.
+/// Delay of each payment as a fraction of the payment timeout, or `None` for no payment. Most race with the close.
 const PAYMENT_DELAYS: [Option<f64>; 7] = [None, Some(0.0), Some(0.6), None, Some(0.8), Some(0.9), Some(1.0)];
 
 pub(crate) async fn stock_matches_orders_after_concurrent_checkouts_payments_and_closes(
@@ -26,7 +26,7 @@ pub(crate) async fn stock_matches_orders_after_concurrent_checkouts_payments_and
 
     let overdue = Overdue::configure(world, &shop).await;
     let process = overdue.run().await;
-    let orders = join_all((0..CUSTOMERS).map(|number| play_customer(&shop, number)))
+    let orders = join_all((0..CUSTOMERS).map(|number| simulate_customer(&shop, number)))
         .await
         .concat();
     let (paid, unpaid): (Vec<_>, Vec<_>) = orders.into_iter().partition(|(_, is_paid)| *is_paid);
@@ -38,7 +38,7 @@ pub(crate) async fn stock_matches_orders_after_concurrent_checkouts_payments_and
     );
 
     for (id, _) in unpaid {
-        shop.until_cancelled(&id).await;
+        shop.wait_until_cancelled(&id).await;
     }
     process.stop().await;
 
@@ -51,7 +51,7 @@ pub(crate) async fn stock_matches_orders_after_concurrent_checkouts_payments_and
 }
 
 /// Places orders for the same products as all other customers. Returns each ID, and whether the order is paid.
-async fn play_customer(shop: &Shop, number: usize) -> Vec<(String, bool)> {
+async fn simulate_customer(shop: &Shop, number: usize) -> Vec<(String, bool)> {
     let mut delays = PAYMENT_DELAYS;
     delays.rotate_left(number);
 
@@ -77,7 +77,9 @@ pub(crate) async fn the_order_lock_rejects_a_payment_that_a_close_overtakes(
     let shop = Shop::open(world, application).await;
     let id = shop.place("plain").await;
 
-    assert!(!overtake(world, &shop, &id, PAUSE_PAYMENTS, shop.pay(&id)).await);
+    let is_paid = close_during_request(world, &shop, &id, PAUSE_PAYMENTS, shop.pay(&id)).await;
+
+    assert!(!is_paid);
     assert!(shop.is_cancelled(&id).await);
     shop.assert_stock_matches_orders().await;
 
@@ -92,13 +94,15 @@ pub(crate) async fn without_the_order_lock_the_shop_accepts_a_payment_for_a_clos
     let shop = Shop::open_with(world, application, OrderLock::Missing).await;
     let id = shop.place("plain").await;
 
-    assert!(overtake(world, &shop, &id, PAUSE_PAYMENTS, shop.pay(&id)).await);
+    let is_paid = close_during_request(world, &shop, &id, PAUSE_PAYMENTS, shop.pay(&id)).await;
+
+    assert!(is_paid);
 
     shop.close().await;
 }
 
-/// Blocks a request to the shop with the lock that the statement `pause` takes, until Overdue has closed the order.
-pub(crate) async fn overtake<T>(
+/// Sends a request to the shop, and blocks it with the lock that `pause` takes until Overdue has closed the order.
+pub(crate) async fn close_during_request<T>(
     world: &World,
     shop: &Shop,
     id: &str,
@@ -112,12 +116,12 @@ pub(crate) async fn overtake<T>(
         let blocked =
             "select query from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'";
         eventually("the request is blocked", async || {
-            !shop.database.texts(blocked).await.is_empty()
+            !shop.database.query_strings(blocked).await.is_empty()
         })
         .await;
 
         let process = overdue.run().await;
-        shop.until_cancelled(id).await;
+        shop.wait_until_cancelled(id).await;
         process.stop().await;
         drop(lock);
     };
@@ -132,13 +136,13 @@ pub(crate) async fn orders_close_before_and_after_a_migration(world: &World, app
     let process = overdue.run().await;
 
     // The first close makes Overdue read the old column types.
-    shop.until_cancelled(&shop.place("plain").await).await;
+    shop.wait_until_cancelled(&shop.place("plain").await).await;
 
     let waiting = shop.place("plain").await;
     shop.migrate().await;
-    shop.until_cancelled(&waiting).await;
+    shop.wait_until_cancelled(&waiting).await;
 
-    shop.until_cancelled(&shop.place("plain").await).await;
+    shop.wait_until_cancelled(&shop.place("plain").await).await;
     shop.assert_stock_matches_orders().await;
 
     process.stop().await;

@@ -1,9 +1,9 @@
-//! The commands with which an owner sets Overdue up.
+//! The setup commands: `shop init`, `shop check` and `shop compare`.
 
 use tests::{World, shop_file_text};
 
 use crate::application::Application;
-use crate::command::succeed;
+use crate::command::run_ok;
 use crate::overdue::Overdue;
 use crate::shop::Shop;
 
@@ -11,11 +11,9 @@ pub(crate) async fn init_check_and_compare_accept_the_shop(world: &World, applic
     let shop = Shop::open(world, application).await;
     let ids = shop.place_each(application.closed_kinds).await;
 
-    let draft = succeed(world.command(&["shop", "init", shop.database.url.as_str()])).await;
-    for line in shop_file_text(application.name)
-        .lines()
-        .filter(|line| !line.starts_with("url = "))
-    {
+    let draft = run_ok(world.command(&["shop", "init", shop.database.url.as_str()])).await;
+    let example = shop_file_text(application.name);
+    for line in example.lines().filter(|line| !line.starts_with("url = ")) {
         assert!(draft.contains(line), "the draft lacks {line:?}:\n{draft}");
     }
 
@@ -23,19 +21,17 @@ pub(crate) async fn init_check_and_compare_accept_the_shop(world: &World, applic
     overdue.check(ids.len()).await;
 
     // Only the comparison reads all tables.
-    shop.database
-        .execute(&format!(
-            "grant select on all tables in schema public to {}",
-            shop.database.name
-        ))
-        .await;
+    let user = &shop.database.name;
+    let grant = format!("grant select on all tables in schema public to {user}");
+    shop.database.execute(&grant).await;
+
     let mut compare = overdue.shop_command("compare");
     compare.args(&ids);
     let mut comparison = world.start_command(compare);
-    comparison.says("waiting for").await;
+    comparison.wait_for_log("waiting for").await;
 
     shop.cancel_each(&ids).await;
-    assert!(comparison.ended().await.success(), "the comparison has failed");
+    assert!(comparison.wait_for_exit().await.success(), "the comparison has failed");
 
     shop.close().await;
 }

@@ -1,12 +1,12 @@
-//! Vendure.
+//! Runs the shared scenarios against a Vendure shop, and tests that apply only to Vendure.
 
 use tests::{World, repository};
 use tokio::process::Command;
 use tokio::sync::OnceCell;
 
 use crate::application::Application;
-use crate::command::succeed;
-use crate::scenarios::concurrency::overtake;
+use crate::command::run_ok;
+use crate::scenarios::concurrency::close_during_request;
 use crate::scenarios::test_scenarios;
 use crate::shop::{OrderLock, Shop};
 
@@ -52,7 +52,7 @@ static VENDURE: Application = Application {
 test_scenarios!(VENDURE);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cancel_that_a_close_overtakes_releases_stock_twice_unless_the_order_is_locked() {
+async fn cancel_racing_with_a_close_releases_stock_twice_unless_the_order_is_locked() {
     // A cancel reads this table between reading and releasing the allocation of a line.
     let pause = "begin; lock table order_line_reference";
 
@@ -63,9 +63,9 @@ async fn a_cancel_that_a_close_overtakes_releases_stock_twice_unless_the_order_i
         let id = shop.place("plain").await;
 
         let cancel = shop.post(&format!("test/cancel/{id}")).send();
-        overtake(&world, &shop, &id, pause, cancel).await.unwrap();
+        close_during_request(&world, &shop, &id, pause, cancel).await.unwrap();
 
-        let wrong_stock = shop.database.texts(VENDURE.wrong_stock).await;
+        let wrong_stock = shop.database.query_strings(VENDURE.wrong_stock).await;
         assert_eq!(wrong_stock.is_empty(), lock == OrderLock::Installed, "{wrong_stock:?}");
 
         shop.close().await;
@@ -79,7 +79,7 @@ async fn the_example_code_passes_the_type_checker() {
     let mut command = Command::new(repository(MODULES).join(".bin/tsc"));
     command.arg("--project").arg(repository("tests/applications/vendure"));
 
-    succeed(command).await;
+    run_ok(command).await;
 }
 
 fn program() -> Command {

@@ -1,4 +1,5 @@
-//! Runs `main.js`, which calls the simulator through an SDK.
+//! Runs `main.js`, which calls the simulator through an SDK. Each request is a JSON line `[function, arguments]` on its
+//! standard input, and each response a JSON line with `result` or `error`.
 
 use std::process::Stdio;
 use std::time::Duration;
@@ -84,13 +85,8 @@ impl Merchant {
 
     async fn exchange(&mut self, function: &str, arguments: &Value) -> Value {
         let request = format!("{}\n", json!([function, arguments]));
-        self.process
-            .stdin
-            .as_mut()
-            .unwrap()
-            .write_all(request.as_bytes())
-            .await
-            .unwrap();
+        let stdin = self.process.stdin.as_mut().unwrap();
+        stdin.write_all(request.as_bytes()).await.unwrap();
 
         let line = timeout(Duration::from_mins(2), self.output.next_line())
             .await

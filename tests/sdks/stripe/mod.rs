@@ -1,5 +1,5 @@
-//! Tests of Stripe. Its official Python SDK creates the payments through `examples/stripe/payments.py`, at the
-//! simulator or at `localstripe`, an independent imitation that has no Checkout Sessions.
+//! Stripe tests. The official Python SDK creates the payments through `examples/stripe/payments.py`, either at the
+//! simulator or at `localstripe`, an independent fake that does not support Checkout Sessions.
 
 mod python;
 mod shop;

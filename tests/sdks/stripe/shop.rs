@@ -1,4 +1,4 @@
-//! A shop that uses Stripe's SDK and the program `overdue`.
+//! Test fixture: a shop that uses Stripe's SDK, with a running Overdue.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -69,12 +69,12 @@ impl Shop {
     }
 
     /// Creates an order that is due in an hour.
-    pub(super) async fn order(&self) -> OrderId {
-        self.overdue.world.order("tea", Duration::from_hours(1)).await.id
+    pub(super) async fn create_order(&self) -> OrderId {
+        self.overdue.world.create_order("tea", Duration::from_hours(1)).await.id
     }
 
-    /// Begins a payment with the example, and returns the ID that it has recorded.
-    pub(super) async fn begin(&mut self, flow: Flow, order: &OrderId) -> String {
+    /// Starts a payment with the example code, and returns the Stripe ID that it recorded.
+    pub(super) async fn start_payment(&mut self, flow: Flow, order: &OrderId) -> String {
         let url_or_secret = self
             .merchant
             .call("example", &json!([flow.example_function(), order.as_str()]))
@@ -89,12 +89,13 @@ impl Shop {
     }
 
     /// Calls a method of the SDK that must succeed.
-    pub(super) async fn sdk(&mut self, method: &str, arguments: Value) -> Value {
+    pub(super) async fn call_sdk(&mut self, method: &str, arguments: Value) -> Value {
         self.merchant.call("sdk", &json!([method, arguments])).await
     }
 
     pub(super) async fn retrieve(&mut self, flow: Flow, id: &str) -> Value {
-        self.sdk(&format!("{}.retrieve", flow.sdk_service()), json!([id])).await
+        self.call_sdk(&format!("{}.retrieve", flow.sdk_service()), json!([id]))
+            .await
     }
 
     pub(super) async fn intent_status(&mut self, intent: &str) -> Value {
@@ -102,13 +103,15 @@ impl Shop {
     }
 
     pub(super) async fn refunds(&mut self, intent: &str) -> Vec<Value> {
-        let list = self.sdk("refunds.list", json!([{ "payment_intent": intent }])).await;
+        let list = self
+            .call_sdk("refunds.list", json!([{ "payment_intent": intent }]))
+            .await;
         list["data"].as_array().unwrap().clone()
     }
 
     /// Waits until Overdue has completed a refund, which must be the only one of the PaymentIntent.
     pub(super) async fn assert_refunded_once(&mut self, intent: &str) {
-        let refund_no = self.overdue.completed_refund().await;
+        let refund_no = self.overdue.wait_for_refund().await;
         let refunds = self.refunds(intent).await;
 
         assert_eq!(refunds.len(), 1, "{refunds:?}");
@@ -119,33 +122,36 @@ impl Shop {
     /// Waits until an order is paid, which must be by this PaymentIntent.
     pub(super) async fn assert_paid_by(&self, order: &OrderId, intent: &str) {
         let world = &self.overdue.world;
-        world.becomes(order, "paid").await;
+        world.wait_for_status(order, "paid").await;
 
         let query = sqlx::query_scalar("select transaction_id from orders where id = $1").bind(order.as_str());
         let transaction_id: String = query.fetch_one(&world.pool).await.unwrap();
         assert_eq!(transaction_id, intent);
     }
 
-    /// Checks that a hold outlasts the order's deadline, and that `overdue order cancel` releases it.
-    pub(super) async fn assert_held_until_cancelled(&mut self, order: &OrderId, intent: &str) {
+    /// Asserts that an authorization outlasts the order's deadline, and that `overdue order cancel` releases it.
+    pub(super) async fn assert_authorized_until_cancelled(&mut self, order: &OrderId, intent: &str) {
         let world = &self.overdue.world;
-        let marked = format!("select count(under_way_at) from payments where order_id = '{order}'");
+        let authorizations = format!("select count(under_way_at) from payments where order_id = '{order}'");
         world.set_deadline(order, -1.0).await;
-        eventually("Overdue has seen the hold", async || world.number(&marked).await == 1).await;
+        eventually("Overdue has seen the authorization", async || {
+            world.query_i64(&authorizations).await == 1
+        })
+        .await;
 
         assert_eq!(world.status(order).await, "pending");
         assert_eq!(self.intent_status(intent).await, "requires_capture");
 
-        let output = self.overdue.world.overdue(&["order", "cancel", order.as_str()]).await;
+        let output = self.overdue.world.run_cli(&["order", "cancel", order.as_str()]).await;
         assert!(output.status.success(), "{output:?}");
-        eventually("the hold is released", async || {
+        eventually("the authorization is released", async || {
             self.intent_status(intent).await == "canceled"
         })
         .await;
 
         let open = format!("select count(*) from payments where order_id = '{order}' and state = 'open'");
         eventually("the release is recorded", async || {
-            self.overdue.world.number(&open).await == 0
+            self.overdue.world.query_i64(&open).await == 0
         })
         .await;
         self.assert_no_rows(&["refunds"]).await;
@@ -153,14 +159,8 @@ impl Shop {
 
     pub(super) async fn assert_no_rows(&self, tables: &[&str]) {
         for table in tables {
-            assert_eq!(
-                self.overdue
-                    .world
-                    .number(&format!("select count(*) from {table}"))
-                    .await,
-                0,
-                "{table}"
-            );
+            let count = format!("select count(*) from {table}");
+            assert_eq!(self.overdue.world.query_i64(&count).await, 0, "{table}");
         }
     }
 

@@ -13,8 +13,8 @@ async fn only_fresh_webhooks_with_the_right_secret_pay_an_order() {
     let mut shop = Shop::start(stripe.stripe_settings()).await;
 
     for flow in Flow::ALL {
-        let order = shop.order().await;
-        let id = shop.begin(flow, &order).await;
+        let order = shop.create_order().await;
+        let id = shop.start_payment(flow, &order).await;
         assert!(stripe.ledger().pay(&id));
         let event = success_event(&mut shop, flow, &id).await;
 
@@ -35,8 +35,8 @@ async fn only_fresh_webhooks_with_the_right_secret_pay_an_order() {
 async fn events_of_a_session_and_its_payment_intent_count_once() {
     let stripe = simulator().await;
     let mut shop = Shop::start(stripe.stripe_settings()).await;
-    let order = shop.order().await;
-    let session = shop.begin(Flow::Checkout, &order).await;
+    let order = shop.create_order().await;
+    let session = shop.start_payment(Flow::Checkout, &order).await;
     let intent = stripe_intent_id(&session);
     assert!(stripe.ledger().pay(&session));
 
@@ -46,20 +46,15 @@ async fn events_of_a_session_and_its_payment_intent_count_once() {
     }
 
     shop.assert_paid_by(&order, &intent).await;
-    assert_eq!(
-        shop.overdue
-            .world
-            .number("select count(*) from received_payments")
-            .await,
-        1
-    );
+    let received = "select count(*) from received_payments";
+    assert_eq!(shop.overdue.world.query_i64(received).await, 1);
     shop.assert_no_rows(&["refunds"]).await;
 
     shop.finish().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn foreign_payments_are_acknowledged_and_ignored() {
+async fn unrelated_payments_are_acknowledged_and_ignored() {
     let stripe = simulator().await;
     let mut shop = Shop::start(stripe.stripe_settings()).await;
 
@@ -84,8 +79,8 @@ async fn the_sdk_verifies_webhooks_of_the_simulator() {
     let mut shop = Shop::start(stripe.stripe_settings()).await;
 
     for flow in Flow::ALL {
-        let order = shop.order().await;
-        let id = shop.begin(flow, &order).await;
+        let order = shop.create_order().await;
+        let id = shop.start_payment(flow, &order).await;
         assert!(stripe.ledger().pay(&id));
 
         let (headers, body) = stripe.stripe_notification(&id);
@@ -99,12 +94,9 @@ async fn the_sdk_verifies_webhooks_of_the_simulator() {
         assert_eq!(event["type"], success_event_type(flow));
         assert_eq!(event["data"]["object"]["id"], id);
 
+        let with_wrong_secret = json!([body, signature, "whsec_wrong"]);
         shop.merchant
-            .assert_fails(
-                "verify",
-                &json!([body, signature, "whsec_wrong"]),
-                "SignatureVerification",
-            )
+            .assert_fails("verify", &with_wrong_secret, "SignatureVerification")
             .await;
     }
 

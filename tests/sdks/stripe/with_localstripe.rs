@@ -12,48 +12,42 @@ use crate::gateway::http_client;
 async fn only_unpaid_orders_close() {
     let (_localstripe, mut shop) = start(&[]).await;
 
-    let unpaid = shop.order().await;
-    let intent = shop.begin(Flow::PaymentIntent, &unpaid).await;
-    shop.overdue.expire(&unpaid, "closed").await;
+    let unpaid = shop.create_order().await;
+    let intent = shop.start_payment(Flow::PaymentIntent, &unpaid).await;
+    shop.overdue.expire_and_wait_for_status(&unpaid, "closed").await;
     assert_eq!(shop.intent_status(&intent).await, "canceled");
 
-    let paid = shop.order().await;
-    let intent = shop.begin(Flow::PaymentIntent, &paid).await;
+    let paid = shop.create_order().await;
+    let intent = shop.start_payment(Flow::PaymentIntent, &paid).await;
     confirm(&mut shop, &intent).await;
-    shop.overdue.expire(&paid, "paid").await;
+    shop.overdue.expire_and_wait_for_status(&paid, "paid").await;
     shop.assert_paid_by(&paid, &intent).await;
 
     shop.finish().await;
 }
 
-/// localstripe ignores idempotency keys and refunds more than was paid, so a repeated request would refund twice.
+/// localstripe ignores idempotency keys and allows refunds above the paid amount, so a repeated request would refund
+/// twice.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_second_payment_is_refunded_once_although_the_worker_is_killed() {
     let (localstripe, mut shop) = start(&["--withhold-first-refund"]).await;
-    let order = shop.order().await;
-    let first = shop.begin(Flow::PaymentIntent, &order).await;
-    let second = shop.begin(Flow::PaymentIntent, &order).await;
+    let order = shop.create_order().await;
+    let first = shop.start_payment(Flow::PaymentIntent, &order).await;
+    let second = shop.start_payment(Flow::PaymentIntent, &order).await;
 
     confirm(&mut shop, &first).await;
     confirm(&mut shop, &second).await;
     shop.overdue.world.pay(&order, Some(&first)).await.unwrap();
 
-    localstripe.says("withholding the response").await;
+    localstripe.wait_for_log("withholding the response").await;
     assert_eq!(shop.refunds(&second).await.len(), 1);
-    assert_eq!(
-        shop.overdue
-            .world
-            .number("select count(*) from refunds where state <> 'succeeded'")
-            .await,
-        1
-    );
-    shop.overdue = shop.overdue.kill_and_restart().await;
+    let unfinished_refunds = "select count(*) from refunds where state <> 'succeeded'";
+    assert_eq!(shop.overdue.world.query_i64(unfinished_refunds).await, 1);
 
-    // Ends the lease of the killed worker.
-    shop.overdue
-        .world
-        .execute("update refunds set next_attempt_at = now() where state <> 'succeeded'")
-        .await;
+    shop.overdue = shop.overdue.kill_and_restart().await;
+    let expire_lease = "update refunds set next_attempt_at = now() where state <> 'succeeded'";
+    shop.overdue.world.execute(expire_lease).await;
+
     shop.assert_refunded_once(&second).await;
     assert!(shop.refunds(&first).await.is_empty());
 
@@ -61,18 +55,16 @@ async fn a_second_payment_is_refunded_once_although_the_worker_is_killed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_hold_lasts_until_the_order_is_cancelled() {
+async fn authorization_lasts_until_the_order_is_cancelled() {
     let (_localstripe, mut shop) = start(&[]).await;
-    let order = shop.order().await;
-    let intent = shop.begin(Flow::PaymentIntent, &order).await;
+    let order = shop.create_order().await;
+    let intent = shop.start_payment(Flow::PaymentIntent, &order).await;
 
-    shop.sdk(
-        "payment_intents.update",
-        json!([intent, { "capture_method": "manual" }]),
-    )
-    .await;
+    let manual_capture = json!([intent, { "capture_method": "manual" }]);
+    shop.call_sdk("payment_intents.update", manual_capture).await;
     confirm(&mut shop, &intent).await;
-    shop.assert_held_until_cancelled(&order, &intent).await;
+
+    shop.assert_authorized_until_cancelled(&order, &intent).await;
 
     shop.finish().await;
 }
@@ -91,8 +83,8 @@ async fn a_webhook_pays_an_order_before_its_deadline() {
         .error_for_status()
         .unwrap();
 
-    let order = shop.order().await;
-    let intent = shop.begin(Flow::PaymentIntent, &order).await;
+    let order = shop.create_order().await;
+    let intent = shop.start_payment(Flow::PaymentIntent, &order).await;
     confirm(&mut shop, &intent).await;
     shop.assert_paid_by(&order, &intent).await;
 
@@ -119,10 +111,7 @@ async fn start(arguments: &[&str]) -> (Process, Shop) {
 
 /// Confirms a PaymentIntent with a valid card, in two calls because localstripe's `confirm` accepts no card.
 async fn confirm(shop: &mut Shop, intent: &str) {
-    shop.sdk(
-        "payment_intents.update",
-        json!([intent, { "payment_method": "pm_card_visa" }]),
-    )
-    .await;
-    shop.sdk("payment_intents.confirm", json!([intent])).await;
+    let valid_card = json!([intent, { "payment_method": "pm_card_visa" }]);
+    shop.call_sdk("payment_intents.update", valid_card).await;
+    shop.call_sdk("payment_intents.confirm", json!([intent])).await;
 }

@@ -7,7 +7,7 @@ use tests::simulator;
 use super::shop::{Flow, Shop};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_api_version_equals_that_of_the_sdk() {
+async fn api_version_matches_the_sdk() {
     let stripe = simulator().await;
     let mut shop = Shop::start(stripe.stripe_settings()).await;
 
@@ -23,15 +23,15 @@ async fn the_api_version_equals_that_of_the_sdk() {
 async fn the_example_closes_a_payment_that_it_cannot_record() {
     let stripe = simulator().await;
     let mut shop = Shop::start(stripe.stripe_settings()).await;
-    let order = shop.order().await;
-    shop.overdue.expire(&order, "closed").await;
+    let order = shop.create_order().await;
+    shop.overdue.expire_and_wait_for_status(&order, "closed").await;
 
     for flow in Flow::ALL {
         shop.merchant
             .assert_fails("example", &json!([flow.example_function(), order.as_str()]), "OV001")
             .await;
 
-        let created = shop.sdk(&format!("{}.list", flow.sdk_service()), json!([])).await;
+        let created = shop.call_sdk(&format!("{}.list", flow.sdk_service()), json!([])).await;
         assert_eq!(created["data"][0]["status"], flow.closed_status());
     }
 
@@ -45,15 +45,15 @@ async fn only_unpaid_orders_close() {
     let mut shop = Shop::start(stripe.stripe_settings()).await;
 
     for flow in Flow::ALL {
-        let unpaid = shop.order().await;
-        let id = shop.begin(flow, &unpaid).await;
-        shop.overdue.expire(&unpaid, "closed").await;
+        let unpaid = shop.create_order().await;
+        let id = shop.start_payment(flow, &unpaid).await;
+        shop.overdue.expire_and_wait_for_status(&unpaid, "closed").await;
         assert_eq!(shop.retrieve(flow, &id).await["status"], flow.closed_status());
 
-        let paid = shop.order().await;
-        let id = shop.begin(flow, &paid).await;
+        let paid = shop.create_order().await;
+        let id = shop.start_payment(flow, &paid).await;
         assert!(stripe.ledger().pay(&id));
-        shop.overdue.expire(&paid, "paid").await;
+        shop.overdue.expire_and_wait_for_status(&paid, "paid").await;
         shop.assert_paid_by(&paid, &stripe_intent_id(&id)).await;
     }
 
@@ -64,8 +64,8 @@ async fn only_unpaid_orders_close() {
 async fn a_declined_customer_cannot_pay_after_the_close() {
     let stripe = simulator().await;
     let mut shop = Shop::start(stripe.stripe_settings()).await;
-    let order = shop.order().await;
-    let intent = shop.begin(Flow::PaymentIntent, &order).await;
+    let order = shop.create_order().await;
+    let intent = shop.start_payment(Flow::PaymentIntent, &order).await;
     let confirm = |card| json!(["payment_intents.confirm", [intent, { "payment_method": card }]]);
 
     shop.merchant
@@ -75,7 +75,9 @@ async fn a_declined_customer_cannot_pay_after_the_close() {
             "CardError card_declined",
         )
         .await;
-    shop.overdue.expire(&order, "closed").await;
+
+    shop.overdue.expire_and_wait_for_status(&order, "closed").await;
+
     shop.merchant
         .assert_fails("sdk", &confirm("pm_card_visa"), "payment_intent_unexpected_state")
         .await;
@@ -88,15 +90,12 @@ async fn second_payments_are_refunded() {
     for flow in Flow::ALL {
         let stripe = simulator().await;
         let mut shop = Shop::start(stripe.stripe_settings()).await;
-        let order = shop.order().await;
-        let first = shop.begin(Flow::PaymentIntent, &order).await;
-        let second = shop.begin(flow, &order).await;
+        let order = shop.create_order().await;
+        let first = shop.start_payment(Flow::PaymentIntent, &order).await;
+        let second = shop.start_payment(flow, &order).await;
 
-        shop.sdk(
-            "payment_intents.confirm",
-            json!([first, { "payment_method": "pm_card_visa" }]),
-        )
-        .await;
+        let valid_card = json!([first, { "payment_method": "pm_card_visa" }]);
+        shop.call_sdk("payment_intents.confirm", valid_card).await;
         assert!(stripe.ledger().pay(&second));
         shop.overdue.world.pay(&order, Some(&first)).await.unwrap();
 
@@ -108,16 +107,17 @@ async fn second_payments_are_refunded() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn holds_last_until_the_order_is_cancelled() {
+async fn authorizations_last_until_the_order_is_cancelled() {
     let stripe = simulator().await;
     let mut shop = Shop::start(stripe.stripe_settings()).await;
 
     for flow in Flow::ALL {
-        let order = shop.order().await;
-        let id = shop.begin(flow, &order).await;
+        let order = shop.create_order().await;
+        let id = shop.start_payment(flow, &order).await;
         assert!(stripe.ledger().authorize(&id));
 
-        shop.assert_held_until_cancelled(&order, &stripe_intent_id(&id)).await;
+        shop.assert_authorized_until_cancelled(&order, &stripe_intent_id(&id))
+            .await;
     }
 
     shop.finish().await;
