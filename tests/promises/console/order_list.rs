@@ -181,7 +181,7 @@ async fn parked_orders_are_listed_once_even_if_unknown() {
         .execute(
             "select overdue_arm('receipt', '1', now() + interval '1 day', '{}');
              insert into parked (reason, orders, routing_key, body, fingerprint, first_at, last_at, state, changed_at)
-             select reason, orders, 'now.payment', '', gen_random_uuid()support::text::bytea, now(), now(),
+             select reason, orders, 'now.payment', '', gen_random_uuid()::text::bytea, now(), now(),
                     state, case state when 'dropped' then now() end
              from (values ('not_closed', array(select 'order_' || n from generate_series(1, 70) n), 'held'),
                           ('delivery_limit', '{order_70, order_71, receipt:1}', 'held'),
