@@ -23,19 +23,22 @@ impl Attempts {
     /// Adds an attempt that was made at this time and settled nothing for this reason. Rounds the time down to the
     /// second, so that orders that fail together can still share a message.
     #[must_use]
-    pub fn plus(self, at: OffsetDateTime, why: &RetryReason) -> Self {
-        self.plus_exactly(at.replace_nanosecond(0).unwrap_or(at), why)
+    pub fn plus(self, at: OffsetDateTime, reason: &RetryReason) -> Self {
+        self.plus_exactly(at.replace_nanosecond(0).unwrap_or(at), reason)
     }
 
-    /// Adds an attempt with its exact time, for orders that have a message of their own.
+    /// Adds an attempt with its exact time, for orders that do not share their message.
     #[must_use]
-    pub fn plus_exactly(mut self, at: OffsetDateTime, why: &RetryReason) -> Self {
+    pub fn plus_exactly(mut self, at: OffsetDateTime, reason: &RetryReason) -> Self {
         self.made = self.made.saturating_add(1);
+
         let at = Deadline::at(at);
-        let why: String = why.to_string().chars().take(Self::RESULT_CHARACTERS_MAX).collect();
-        self.history.push(format!("{at} {why}"));
-        self.history
-            .drain(..self.history.len().saturating_sub(Self::HISTORY_MAX));
+        let reason: String = reason.to_string().chars().take(Self::RESULT_CHARACTERS_MAX).collect();
+        self.history.push(format!("{at} {reason}"));
+
+        let excess = self.history.len().saturating_sub(Self::HISTORY_MAX);
+        self.history.drain(..excess);
+
         self
     }
 
@@ -52,7 +55,8 @@ impl Attempts {
     }
 
     fn time_of(result: &str) -> Option<OffsetDateTime> {
-        Some(result.split(' ').next()?.parse::<Deadline>().ok()?.instant())
+        let timestamp = result.split(' ').next()?;
+        timestamp.parse().ok().map(Deadline::instant)
     }
 }
 
@@ -66,27 +70,24 @@ mod tests {
     fn all_attempts_are_counted_and_the_last_are_kept() {
         let now = "2026-11-22T08:30:00.75Z".parse::<Deadline>().unwrap().instant();
         let mut attempts = Attempts::default();
+
         for number in 1..=20 {
             attempts = attempts.plus(now, &RetryReason::Unclear(format!("{number} {}", "x".repeat(500))));
         }
-        assert_eq!((attempts.made, attempts.history.len()), (20, Attempts::HISTORY_MAX));
+
+        assert_eq!(attempts.made, 20);
+        assert_eq!(attempts.history.len(), Attempts::HISTORY_MAX);
         assert!(
             attempts.history[0].starts_with("2026-11-22T08:30:00Z 5 xxx"),
             "{}",
             attempts.history[0]
         );
-        assert_eq!(
-            (attempts.first_at(), attempts.last_at()),
-            (
-                Some(now - Duration::from_millis(750)),
-                Some(now - Duration::from_millis(750))
-            )
-        );
-        assert!(
-            attempts
-                .history
-                .iter()
-                .all(|line| line.len() == "2026-11-22T08:30:00Z ".len() + 200)
-        );
+        for entry in &attempts.history {
+            assert_eq!(entry.len(), "2026-11-22T08:30:00Z ".len() + 200);
+        }
+
+        let whole_second = now - Duration::from_millis(750);
+        assert_eq!(attempts.first_at(), Some(whole_second));
+        assert_eq!(attempts.last_at(), Some(whole_second));
     }
 }

@@ -1,3 +1,5 @@
+//! Detects clock skew between the database and this process, so that a wrong clock does not close orders early.
+
 use std::ops::RangeInclusive;
 
 use time::{Duration, OffsetDateTime};
@@ -28,8 +30,11 @@ pub struct ClocksDiffer {
 /// # Errors
 /// [`ClocksDiffer`] if they differ by more than five minutes. No deadline may be judged by either then.
 pub fn compare_clocks(database: OffsetDateTime, process: OffsetDateTime) -> Result<(), ClocksDiffer> {
-    let agree = agreeing_times(process).contains(&database);
-    agree.then_some(()).ok_or(ClocksDiffer { database, process })
+    if agreeing_times(process).contains(&database) {
+        Ok(())
+    } else {
+        Err(ClocksDiffer { database, process })
+    }
 }
 
 /// Returns the range in which the database's time agrees with this time of the process. Callers pass the range to an
@@ -50,7 +55,8 @@ mod tests {
     #[test]
     fn clocks_agree_up_to_five_minutes_in_both_directions() {
         let now = OffsetDateTime::UNIX_EPOCH + Duration::milliseconds(1_700_000_000_500);
-        for (off_s, agree) in [
+
+        for (skew_s, agree) in [
             (0, true),
             (300, true),
             (-300, true),
@@ -59,12 +65,19 @@ mod tests {
             (7200, false),
         ] {
             assert_eq!(
-                compare_clocks(now + Duration::seconds(off_s), now).is_ok(),
+                compare_clocks(now + Duration::seconds(skew_s), now).is_ok(),
                 agree,
-                "{off_s} s"
+                "{skew_s} s"
             );
         }
+    }
+
+    #[test]
+    fn the_error_shows_both_clocks_and_the_fix() {
+        let now = OffsetDateTime::UNIX_EPOCH + Duration::milliseconds(1_700_000_000_500);
+
         let text = compare_clocks(now + Duration::hours(2), now).unwrap_err().to_string();
+
         for part in [
             "database's clock shows 2023-11-15T00:13:20Z",
             "this process 2023-11-14T22:13:20Z",

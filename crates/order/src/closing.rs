@@ -66,9 +66,9 @@ pub enum Verdict {
         /// Reason for the delay.
         why: RetryReason,
     },
-    /// The gateway cannot be called now, for any order; the text gives the reason.
+    /// The order is deferred, because the gateway cannot be called now for any order. Contains the reason.
     Held(String),
-    /// The response allows no conclusion, for the reason in the text; query the trade again.
+    /// The response is inconclusive; query the trade again. Contains the reason.
     Unclear(String),
     /// An operator must decide.
     Person {
@@ -92,7 +92,7 @@ impl Verdict {
         }
     }
 
-    /// Alias of `needs_operator`, kept because the code of shops may use it.
+    /// Alias of `needs_operator`, kept because downstream code may use it.
     #[doc(hidden)]
     #[must_use]
     pub fn person(reason: ParkReason, detail: String) -> Self {
@@ -132,8 +132,13 @@ impl Default for CloseRules {
 /// Returns the next step for an order past its deadline. Only an explicit confirmation by the gateway leads to
 /// [`Verdict::Unpaid`]; a response that is not understood leads to [`Verdict::Unclear`].
 #[must_use]
-pub fn next_step(payment: &PaymentFacts, rules: &CloseRules, answer: &GatewayAnswer<'_>, now: OffsetDateTime) -> Step {
-    match answer {
+pub fn next_step(
+    payment: &PaymentFacts,
+    rules: &CloseRules,
+    response: &GatewayAnswer<'_>,
+    now: OffsetDateTime,
+) -> Step {
+    match response {
         GatewayAnswer::Nothing => Step::Query,
         GatewayAnswer::Trade { trade, after_close } => after_query(payment, rules, trade, *after_close, now),
         GatewayAnswer::Close { outcome, queried_at } => match outcome {
@@ -144,20 +149,7 @@ pub fn next_step(payment: &PaymentFacts, rules: &CloseRules, answer: &GatewayAns
                 at: now + rules.min_close_age.max(rules.user_paying_wait),
                 why: RetryReason::TooEarly,
             }),
-            // The gateway cannot close the trade, so it has to expire, at `at`. It is unpaid for good only if the query
-            // found it unpaid after that time. `now` proves nothing, because the customer may have paid since the
-            // query.
-            CloseOutcome::Unsupported => {
-                let at = payable_until(payment, rules);
-                Step::Conclude(if *queried_at >= at {
-                    Verdict::Unpaid
-                } else {
-                    Verdict::Later {
-                        at,
-                        why: RetryReason::NotClosable,
-                    }
-                })
-            }
+            CloseOutcome::Unsupported => Step::Conclude(not_closable(payment, rules, *queried_at)),
             CloseOutcome::NotFound => unclear("the gateway found the trade for the query, but not for the close"),
         },
     }
@@ -173,9 +165,13 @@ fn after_query(
     if let Some(discrepancy) = &trade.discrepancy {
         let has_money = matches!(trade.state, TradeState::Paid | TradeState::Refunded);
         let money = has_money.then(|| Box::new(trade.money()));
-        let (reason, detail) = (ParkReason::PaymentMismatch, discrepancy.clone());
-        return Step::Conclude(Verdict::Person { reason, detail, money });
+        return Step::Conclude(Verdict::Person {
+            reason: ParkReason::PaymentMismatch,
+            detail: discrepancy.clone(),
+            money,
+        });
     }
+
     match &trade.state {
         TradeState::Paid => paid(payment, trade),
         TradeState::Closed | TradeState::Revoked => Step::Conclude(Verdict::Unpaid),
@@ -200,6 +196,7 @@ fn after_query(
                     why: RetryReason::TooEarly,
                 });
             }
+
             Step::Close
         }
         TradeState::NotFound if after_close => unclear("the gateway has no such trade after it was asked to close it"),
@@ -215,6 +212,7 @@ fn paid(payment: &PaymentFacts, trade: &Trade) -> Step {
             "the trade was paid, but the gateway gave no transaction ID or no amount".to_owned(),
         );
     };
+
     if !is_transaction_id(transaction_id) {
         let bytes = transaction_id.len();
         return mismatch(
@@ -222,6 +220,7 @@ fn paid(payment: &PaymentFacts, trade: &Trade) -> Step {
             format!("the trade was paid, but its transaction ID is invalid ({bytes} bytes)"),
         );
     }
+
     if trade.refunded_minor > 0 {
         let refunded = Money {
             minor: trade.refunded_minor,
@@ -231,12 +230,14 @@ fn paid(payment: &PaymentFacts, trade: &Trade) -> Step {
         let detail = format!("the trade was paid, and {refunded} of it was refunded, but not by Overdue");
         return uncredited(trade, ParkReason::RefundedAtGateway, detail);
     }
+
     if payment.amount.currency.is_empty() {
         return mismatch(
             trade,
             format!("{} was paid for an order that was deleted", amount.readable()),
         );
     }
+
     if *amount != payment.amount {
         return mismatch(
             trade,
@@ -247,6 +248,7 @@ fn paid(payment: &PaymentFacts, trade: &Trade) -> Step {
             ),
         );
     }
+
     Step::Conclude(Verdict::Paid(Receipt {
         transaction_id: transaction_id.clone(),
         paid_at: trade.paid_at,
@@ -272,16 +274,32 @@ fn uncredited(trade: &Trade, reason: ParkReason, detail: String) -> Step {
 /// gateway, its call may still be on its way, or the gateway may have confirmed the trade before.
 fn not_found(payment: &PaymentFacts, rules: &CloseRules, now: OffsetDateTime) -> Verdict {
     let payable_until = payable_until(payment, rules);
-    let missed_for = |time: Duration| payment.not_found_at.is_some_and(|at| now - at >= time);
+    let is_missing_for = |time: Duration| payment.not_found_at.is_some_and(|at| now - at >= time);
+
     match payment.prepay {
         Prepay::None => Verdict::Absent { payable_until },
-        Prepay::Attempted if missed_for(rules.not_found_gap) => Verdict::Absent { payable_until },
+        Prepay::Attempted if is_missing_for(rules.not_found_gap) => Verdict::Absent { payable_until },
         Prepay::Attempted => Verdict::NotFoundYet(payment.not_found_at.unwrap_or(now) + rules.not_found_gap),
-        Prepay::Created if missed_for(rules.denied_for) => Verdict::needs_operator(
+        Prepay::Created if is_missing_for(rules.denied_for) => Verdict::needs_operator(
             ParkReason::TradeMissing,
             "the gateway had confirmed the trade and now reports no such trade".to_owned(),
         ),
         Prepay::Created => Verdict::NotFoundYet(now + rules.not_found_gap),
+    }
+}
+
+/// Decides about a trade that the gateway cannot close, and that has to expire instead. The trade is certainly unpaid
+/// only if the query found it unpaid after its expiry. The current time proves nothing, because the customer may have
+/// paid since the query.
+fn not_closable(payment: &PaymentFacts, rules: &CloseRules, queried_at: OffsetDateTime) -> Verdict {
+    let expires_at = payable_until(payment, rules);
+    if queried_at >= expires_at {
+        return Verdict::Unpaid;
+    }
+
+    Verdict::Later {
+        at: expires_at,
+        why: RetryReason::NotClosable,
     }
 }
 
@@ -298,8 +316,8 @@ fn user_paying(rules: &CloseRules, now: OffsetDateTime) -> Verdict {
     }
 }
 
-fn unclear(why: &str) -> Step {
-    Step::Conclude(Verdict::Unclear(why.to_owned()))
+fn unclear(reason: &str) -> Step {
+    Step::Conclude(Verdict::Unclear(reason.to_owned()))
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use time::OffsetDateTime;
 use crate::Deadline;
 
 /// Default for the maximum difference between the deadlines of orders that share a message. It makes no order late,
-/// because the worker holds each order until its own deadline.
+/// because the worker buffers each order until its own deadline.
 pub const COALESCE_WINDOW: Duration = Duration::from_secs(1);
 
 /// Groups items that can share a message: due within `window` of each other, and at most `group_max` per group. Items
@@ -21,6 +21,7 @@ pub fn coalesce<T>(
 ) -> Vec<Vec<T>> {
     items.sort_by_key(&due);
     let effective = |item: &T| due(item).instant().max(now);
+
     let mut groups: Vec<Vec<T>> = Vec::new();
     for item in items {
         match groups.last_mut() {
@@ -30,6 +31,7 @@ pub fn coalesce<T>(
             _ => groups.push(vec![item]),
         }
     }
+
     groups
 }
 
@@ -40,6 +42,7 @@ mod tests {
     fn groups(due_in_ms: impl IntoIterator<Item = i64>) -> Vec<Vec<i64>> {
         let now = "2026-11-22T08:00:00Z".parse::<Deadline>().unwrap().instant();
         let due = |ms: &i64| Deadline::at(now + time::Duration::milliseconds(*ms));
+
         coalesce(
             due_in_ms.into_iter().collect(),
             due,
@@ -63,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn a_group_has_its_maximum() {
+    fn a_full_group_starts_a_new_one() {
         assert_eq!(
             groups([1_000; 600]).iter().map(Vec::len).collect::<Vec<_>>(),
             [256, 256, 88]

@@ -10,7 +10,7 @@ use time::{OffsetDateTime, UtcOffset};
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Deadline(OffsetDateTime);
 
-/// Error for a text that is not an instant in RFC 3339 form.
+/// Error for a string that is not an instant in RFC 3339 form.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is not an instant in RFC 3339 form, such as 2026-11-22T08:30:00Z")]
 pub struct BadDeadline(String);
@@ -84,21 +84,29 @@ mod tests {
     fn remaining_time_ends_at_zero() {
         let deadline: Deadline = "2026-11-22T08:30:00.5Z".parse().unwrap();
         let now = deadline.instant();
+
         assert_eq!(
             deadline.remaining(now - Duration::from_millis(1500)),
             Duration::from_millis(1500)
         );
         assert_eq!(deadline.remaining(now), Duration::ZERO);
         assert_eq!(deadline.remaining(now + Duration::from_hours(1)), Duration::ZERO);
+
         assert!(deadline.is_past(now));
         assert!(!deadline.is_past(now - Duration::from_micros(1)));
     }
 
     #[test]
-    fn another_offset_is_the_same_instant_and_nanoseconds_are_cut() {
-        let a: Deadline = "2026-11-22T09:30:00.123456789+01:00".parse().unwrap();
-        assert_eq!(a.to_string(), "2026-11-22T08:30:00.123456Z");
+    fn deadlines_are_converted_to_utc_and_truncated_to_microseconds() {
+        let deadline: Deadline = "2026-11-22T09:30:00.123456789+01:00".parse().unwrap();
+
+        assert_eq!(deadline.to_string(), "2026-11-22T08:30:00.123456Z");
+    }
+
+    #[test]
+    fn parsing_requires_only_valid_rfc_3339() {
         assert!("22.11.2026".parse::<Deadline>().is_err());
+
         // The instant has no representation in UTC, where it would lie in the year 10000.
         assert!("9999-12-31T23:59:59-23:59".parse::<Deadline>().is_ok());
     }
@@ -106,6 +114,7 @@ mod tests {
     #[test]
     fn a_deadline_in_the_year_9000_never_falls_due() {
         let is_never = |text: &str| text.parse::<Deadline>().unwrap().is_never();
+
         assert!(is_never("9000-01-01T00:00:00Z"));
         assert!(!is_never("8999-12-31T23:59:59Z"));
     }

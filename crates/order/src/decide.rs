@@ -1,11 +1,11 @@
 //! The decision about a due order (step 5 of its path), from its status, its deadline and the reports of its gateways.
-//! The worker carries it out. Begin with `decide`.
+//! The worker carries it out. Start with `decide`.
 
 use time::OffsetDateTime;
 
 use crate::{Deadline, OrderStatus, ParkReason, PaymentFacts, PaymentState, Receipt, RetryReason, Verdict};
 
-/// An order as the database has it, reduced to the facts that [`decide`] needs.
+/// An order as stored in the database, reduced to the facts that [`decide`] needs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OrderFacts {
     /// Status of the order.
@@ -53,7 +53,7 @@ pub enum Decision<'a> {
     /// Record this payment. The order becomes paid. If it has ended already, the money is refunded, unless the order
     /// accepts late payments and can be revived.
     Pay(&'a PaymentFacts, &'a Receipt),
-    /// Wait, because a gateway cannot be called now, for any order; the text gives the reason.
+    /// Defer the order, because a gateway cannot be called now for any order. Contains the reason.
     Hold(&'a str),
     /// Query a gateway again later, because its last response was not conclusive.
     Retry(Retry),
@@ -86,20 +86,28 @@ pub struct Retry {
 #[must_use]
 pub fn decide<'a>(order: Option<&'a OrderFacts>, reports: &[GatewayReport<'a>], now: OffsetDateTime) -> Decision<'a> {
     let Some(order) = order else { return Decision::Unknown };
+
     // Money that was received is never ignored, even if the order has ended meanwhile.
     if let Some((payment, receipt)) = reports.iter().find_map(paid) {
         return Decision::Pay(payment, receipt);
     }
+
     let pending = order.status == OrderStatus::Pending;
     if pending && !order.deadline.is_past(now) {
         return Decision::Wait(order.deadline);
     }
+
     let was_queried = |payment: &PaymentFacts| reports.iter().any(|report| report.payment.is_of_trade(payment));
     let unqueried: Vec<&PaymentFacts> = order.payable().filter(|payment| !was_queried(payment)).collect();
     if !unqueried.is_empty() {
         return Decision::Ask(unqueried);
     }
-    unsettled(reports, pending).unwrap_or(match order.status {
+
+    if let Some(decision) = unsettled(reports, pending) {
+        return decision;
+    }
+
+    match order.status {
         // An order that costs nothing cannot be paid, so "not paid" is no reason to close it.
         OrderStatus::Pending if order.payments.iter().any(|payment| payment.amount.minor <= 0) => {
             let detail = "the order is to be paid at a gateway, but its amount is 0 or less".to_owned();
@@ -110,7 +118,7 @@ pub fn decide<'a>(order: Option<&'a OrderFacts>, reports: &[GatewayReport<'a>], 
         }
         OrderStatus::Pending => Decision::Close(order.deadline),
         status => Decision::Nothing(status),
-    })
+    }
 }
 
 fn paid<'a>(report: &GatewayReport<'a>) -> Option<(&'a PaymentFacts, &'a Receipt)> {
@@ -120,11 +128,12 @@ fn paid<'a>(report: &GatewayReport<'a>) -> Option<(&'a PaymentFacts, &'a Receipt
     }
 }
 
-/// Returns the action that keeps an unpaid order open, or `None` if all of its payments are closed for good. If the
-/// reports differ, parking comes first, then holding, then a retry.
+/// Returns the action that keeps an unpaid order open, or `None` if all of its payments are permanently closed. If the
+/// reports differ, parking comes first, then deferring, then a retry.
 fn unsettled<'a>(reports: &[GatewayReport<'a>], pending: bool) -> Option<Decision<'a>> {
     let mut retry: Option<Retry> = None;
-    let mut hold = None;
+    let mut deferral = None;
+
     for GatewayReport { verdict, .. } in reports {
         let next = match verdict {
             Verdict::Person { reason, detail, .. } if pending => {
@@ -136,7 +145,7 @@ fn unsettled<'a>(reports: &[GatewayReport<'a>], pending: bool) -> Option<Decisio
             // An order that has ended does not wait for an operator: money that was received is on record in `refunds`.
             Verdict::Person { .. } | Verdict::Unpaid | Verdict::Absent { .. } | Verdict::Paid(_) => continue,
             Verdict::Held(why) => {
-                hold = hold.or(Some(Decision::Hold(why)));
+                deferral = deferral.or(Some(Decision::Hold(why)));
                 continue;
             }
             Verdict::NotFoundYet(at) => Retry {
@@ -155,294 +164,23 @@ fn unsettled<'a>(reports: &[GatewayReport<'a>], pending: bool) -> Option<Decisio
                 why: RetryReason::Unclear(why.clone()),
             },
         };
-        // If several payments need a retry, the latest time wins, and the usual back-off (`at: None`) wins over any
-        // time.
-        retry = match retry {
-            Some(latest) if latest.at.is_none() || (next.at.is_some() && latest.at >= next.at) => Some(latest),
-            _ => Some(next),
-        };
+
+        if retry.as_ref().is_none_or(|current| takes_precedence(&next, current)) {
+            retry = Some(next);
+        }
     }
-    hold.or(retry.map(Decision::Retry))
+
+    deferral.or(retry.map(Decision::Retry))
+}
+
+/// Compares the retries of two payments: the later time wins, and the usual back-off (`at: None`) wins over any time.
+fn takes_precedence(next: &Retry, current: &Retry) -> bool {
+    match (next.at, current.at) {
+        (_, None) => false,
+        (None, Some(_)) => true,
+        (Some(next_at), Some(current_at)) => next_at > current_at,
+    }
 }
 
 #[cfg(test)]
-mod tests {
-    use std::time::Duration;
-
-    use super::*;
-    use crate::{Money, Prepay};
-
-    const DEADLINE: &str = "2026-11-22T08:30:00Z";
-
-    fn deadline() -> Deadline {
-        DEADLINE.parse().unwrap()
-    }
-
-    fn order(status: OrderStatus) -> OrderFacts {
-        OrderFacts {
-            status,
-            deadline: deadline(),
-            payments: Vec::new(),
-        }
-    }
-
-    fn payment(trade_no: &str, state: PaymentState) -> PaymentFacts {
-        PaymentFacts {
-            gateway: "wechat".to_owned(),
-            trade_no: trade_no.to_owned(),
-            amount: Money {
-                minor: 1999,
-                currency: "CNY".to_owned(),
-            },
-            prepay: Prepay::Created,
-            created_at: deadline().instant() - Duration::from_mins(30),
-            not_found_at: None,
-            payable_until: None,
-            state,
-        }
-    }
-
-    fn with_payment(status: OrderStatus, state: PaymentState) -> OrderFacts {
-        OrderFacts {
-            payments: vec![payment("842317", state)],
-            ..order(status)
-        }
-    }
-
-    fn paid() -> Verdict {
-        let amount = Money {
-            minor: 1999,
-            currency: "CNY".to_owned(),
-        };
-        Verdict::Paid(Receipt {
-            transaction_id: "4200".to_owned(),
-            paid_at: None,
-            amount,
-            combined: false,
-        })
-    }
-
-    fn absent() -> Verdict {
-        Verdict::Absent {
-            payable_until: deadline().instant() + Duration::from_hours(24),
-        }
-    }
-
-    /// Returns every verdict that does not prove that the trade is closed for good.
-    fn inconclusive() -> Vec<Verdict> {
-        let at = deadline().instant() + Duration::from_mins(1);
-        vec![
-            Verdict::NotFoundYet(at),
-            Verdict::Later {
-                at,
-                why: RetryReason::UserPaying,
-            },
-            Verdict::Held("wrong key".to_owned()),
-            Verdict::Unclear("timeout".to_owned()),
-            Verdict::needs_operator(ParkReason::PaymentMismatch, String::new()),
-        ]
-    }
-
-    /// Returns the decision just after the deadline, with one verdict per payment of the order.
-    fn decided<'a>(order: &'a OrderFacts, verdicts: &'a [Verdict]) -> Decision<'a> {
-        let reports: Vec<GatewayReport<'a>> = order
-            .payments
-            .iter()
-            .zip(verdicts)
-            .map(|(payment, verdict)| GatewayReport { payment, verdict })
-            .collect();
-        decide(Some(order), &reports, deadline().instant())
-    }
-
-    #[test]
-    fn only_a_pending_order_past_its_deadline_closes() {
-        let deadline = deadline();
-        let before = deadline.instant() - Duration::from_micros(1);
-        let pending = order(OrderStatus::Pending);
-        assert_eq!(decide(Some(&pending), &[], before), Decision::Wait(deadline));
-        assert_eq!(
-            decide(Some(&pending), &[], deadline.instant()),
-            Decision::Close(deadline)
-        );
-        for status in [OrderStatus::Paid, OrderStatus::Cancelled, OrderStatus::Closed] {
-            for now in [before, deadline.instant() + Duration::from_hours(1)] {
-                assert_eq!(decide(Some(&order(status)), &[], now), Decision::Nothing(status));
-            }
-        }
-    }
-
-    #[test]
-    fn an_order_with_a_payment_closes_only_if_its_gateway_confirms_it() {
-        for state in [PaymentState::Open, PaymentState::Paid] {
-            let pending = with_payment(OrderStatus::Pending, state);
-            assert_eq!(decided(&pending, &[]), Decision::Ask(vec![&pending.payments[0]]));
-            for gone in [Verdict::Unpaid, absent()] {
-                assert_eq!(decided(&pending, &[gone]), Decision::Close(deadline()));
-            }
-            for verdict in inconclusive().into_iter().chain([paid()]) {
-                let verdicts = [verdict];
-                let decision = decided(&pending, &verdicts);
-                assert!(
-                    !matches!(decision, Decision::Close(_) | Decision::Nothing(_)),
-                    "{verdicts:?}: {decision:?}"
-                );
-            }
-        }
-        let gone = with_payment(OrderStatus::Pending, PaymentState::Closed);
-        assert_eq!(
-            decided(&gone, &[]),
-            Decision::Close(deadline()),
-            "its gateway has reported that before"
-        );
-    }
-
-    #[test]
-    fn an_order_closes_only_when_each_of_its_payments_is_gone() {
-        let (first, second) = (payment("1", PaymentState::Open), payment("2", PaymentState::Open));
-        let at_other_gateway = PaymentFacts {
-            gateway: "http".to_owned(),
-            ..payment("1", PaymentState::Open)
-        };
-        let payments = vec![first, second, at_other_gateway];
-        let several = OrderFacts {
-            payments,
-            ..order(OrderStatus::Pending)
-        };
-        assert_eq!(decided(&several, &[]), Decision::Ask(several.payments.iter().collect()));
-        let some = [Verdict::Unpaid, absent()];
-        assert_eq!(
-            decided(&several, &some),
-            Decision::Ask(vec![&several.payments[2]]),
-            "the same number at another gateway"
-        );
-        assert_eq!(
-            decided(&several, &[Verdict::Unpaid, absent(), Verdict::Unpaid]),
-            Decision::Close(deadline())
-        );
-        for verdict in inconclusive() {
-            for place in 0..3 {
-                let mut verdicts = [Verdict::Unpaid, absent(), Verdict::Unpaid];
-                verdicts[place] = verdict.clone();
-                let decision = decided(&several, &verdicts);
-                assert!(
-                    !matches!(decision, Decision::Close(_) | Decision::Pay(..)),
-                    "{verdicts:?}: {decision:?}"
-                );
-                verdicts[(place + 1) % 3] = paid();
-                let decision = decided(&several, &verdicts);
-                assert!(matches!(decision, Decision::Pay(..)), "{verdicts:?}: {decision:?}");
-            }
-        }
-    }
-
-    #[test]
-    fn the_last_of_several_times_counts() {
-        let payments = vec![payment("1", PaymentState::Open), payment("2", PaymentState::Open)];
-        let several = OrderFacts {
-            payments,
-            ..order(OrderStatus::Pending)
-        };
-        let (soon, late) = (
-            deadline().instant() + Duration::from_secs(5),
-            deadline().instant() + Duration::from_secs(30),
-        );
-        let paying = Verdict::Later {
-            at: soon,
-            why: RetryReason::UserPaying,
-        };
-        let missing = Verdict::NotFoundYet(late);
-        let unclear = Verdict::Unclear("timeout".to_owned());
-        let at = |verdicts: &[Verdict]| match decided(&several, verdicts) {
-            Decision::Retry(retry) => (retry.at, retry.counts),
-            other => panic!("{other:?}"),
-        };
-        for swap in [false, true] {
-            let ordered = |mut verdicts: [Verdict; 2]| {
-                if swap {
-                    verdicts.reverse();
-                }
-                verdicts
-            };
-            assert_eq!(at(&ordered([paying.clone(), missing.clone()])), (Some(late), true));
-            assert_eq!(at(&ordered([paying.clone(), Verdict::Unpaid])), (Some(soon), false));
-            assert_eq!(
-                at(&ordered([unclear.clone(), missing.clone()])),
-                (None, true),
-                "by the back-off"
-            );
-        }
-    }
-
-    #[test]
-    fn an_extension_that_came_while_the_gateway_was_asked_holds() {
-        let before = deadline().instant() - Duration::from_secs(1);
-        let pending = with_payment(OrderStatus::Pending, PaymentState::Open);
-        let reports = [GatewayReport {
-            payment: &pending.payments[0],
-            verdict: &Verdict::Unpaid,
-        }];
-        assert_eq!(decide(Some(&pending), &reports, before), Decision::Wait(deadline()));
-    }
-
-    #[test]
-    fn money_is_never_ignored() {
-        for status in [
-            OrderStatus::Pending,
-            OrderStatus::Paid,
-            OrderStatus::Cancelled,
-            OrderStatus::Closed,
-        ] {
-            let (order, verdicts) = (with_payment(status, PaymentState::Closed), [paid()]);
-            let decision = decided(&order, &verdicts);
-            assert!(matches!(decision, Decision::Pay(..)), "{status}: {decision:?}");
-        }
-    }
-
-    #[test]
-    fn open_trades_of_an_ended_order_are_closed_whatever_its_deadline() {
-        for status in [OrderStatus::Closed, OrderStatus::Cancelled, OrderStatus::Paid] {
-            let open = with_payment(status, PaymentState::Open);
-            assert_eq!(decided(&open, &[]), Decision::Ask(vec![&open.payments[0]]));
-            let early = deadline().instant() - Duration::from_hours(1);
-            assert_eq!(decide(Some(&open), &[], early), Decision::Ask(vec![&open.payments[0]]));
-            for gone in [
-                Verdict::Unpaid,
-                absent(),
-                Verdict::needs_operator(ParkReason::TradeMissing, String::new()),
-            ] {
-                assert_eq!(decided(&open, &[gone]), Decision::Nothing(status));
-            }
-            for state in [PaymentState::Paid, PaymentState::Closed] {
-                assert_eq!(decided(&with_payment(status, state), &[]), Decision::Nothing(status));
-            }
-        }
-    }
-
-    #[test]
-    fn an_order_that_became_free_has_its_trade_asked_about_and_is_not_closed() {
-        let mut free = with_payment(OrderStatus::Pending, PaymentState::Open);
-        free.payments[0].amount.minor = 0;
-        assert_eq!(decided(&free, &[]), Decision::Ask(vec![&free.payments[0]]));
-        let nothing_to_pay = |decision: &Decision<'_>| {
-            matches!(
-                decision,
-                Decision::Park {
-                    reason: ParkReason::NothingToPay,
-                    ..
-                }
-            )
-        };
-        for gone in [Verdict::Unpaid, absent()] {
-            assert!(nothing_to_pay(&decided(&free, &[gone])));
-        }
-        free.payments[0].state = PaymentState::Closed;
-        assert!(nothing_to_pay(&decided(&free, &[])), "its trade was closed before");
-        free.status = OrderStatus::Paid;
-        assert_eq!(decided(&free, &[]), Decision::Nothing(OrderStatus::Paid));
-    }
-
-    #[test]
-    fn an_unknown_order_is_not_closed() {
-        assert_eq!(decide(None, &[], deadline().instant()), Decision::Unknown);
-    }
-}
+mod tests;

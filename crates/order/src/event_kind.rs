@@ -15,7 +15,7 @@ pub enum EventKind {
     PaymentLate,
     /// The refund of a late payment has reached the customer.
     PaymentRefunded,
-    /// A gateway has received a payment for an order that still waits in the tables of the shop.
+    /// A gateway has received a payment for an order that is still pending in the shop's tables.
     PaymentUnrecorded,
     /// Deliveries to a webhook endpoint were stopped, by the endpoint itself or by an operator.
     EndpointStopped,
@@ -81,6 +81,7 @@ mod tests {
         for kind in EventKind::ALL {
             assert_eq!(kind.as_str().parse(), Ok(kind));
         }
+
         assert!("order.shipped".parse::<EventKind>().is_err());
     }
 }

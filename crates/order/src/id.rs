@@ -5,16 +5,16 @@ use std::str::FromStr;
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct OrderId(Box<str>);
 
-/// Reason why a text is not an [`OrderId`].
+/// Reason why a string is not an [`OrderId`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BadOrderId {
-    /// The text is empty.
+    /// The string is empty.
     #[error("an order ID must not be empty")]
     Empty,
-    /// The text has this many bytes, more than [`OrderId::LENGTH_MAX`].
+    /// The string has this many bytes, more than [`OrderId::LENGTH_MAX`].
     #[error("an order ID has at most {max} bytes, this one has {0}", max = OrderId::LENGTH_MAX)]
     TooLong(usize),
-    /// The text contains a control character or a line break, or has a space at either end.
+    /// The string contains a control character or a line break, or has a space at either end.
     #[error(
         "character {character:?} at position {position} is not allowed in an order ID: no control characters, \
          no line breaks, no space at either end"
@@ -39,14 +39,18 @@ impl OrderId {
         if text.is_empty() {
             return Err(BadOrderId::Empty);
         }
-        let at_an_end = |position, c: char| position == 0 || position + c.len_utf8() == text.len();
-        let illegal = |&(position, c): &(usize, char)| breaks_a_line(c) || (is_space(c) && at_an_end(position, c));
-        if let Some((position, character)) = text.char_indices().find(illegal) {
-            return Err(BadOrderId::IllegalCharacter { character, position });
+
+        for (position, character) in text.char_indices() {
+            let is_at_either_end = position == 0 || position + character.len_utf8() == text.len();
+            if breaks_a_line(character) || (is_space(character) && is_at_either_end) {
+                return Err(BadOrderId::IllegalCharacter { character, position });
+            }
         }
+
         if text.len() > Self::LENGTH_MAX {
             return Err(BadOrderId::TooLong(text.len()));
         }
+
         Ok(Self(text.into()))
     }
 
@@ -65,14 +69,16 @@ impl OrderId {
             .strip_prefix('{')
             .and_then(|text| text.strip_suffix('}'))
             .unwrap_or(&self.0);
+
         let parts: Vec<&str> = text.split('-').collect();
         let lengths: Vec<usize> = parts.iter().map(|part| part.len()).collect();
         let digits = parts.concat().to_ascii_lowercase();
-        if !matches!(lengths.as_slice(), [32] | [8, 4, 4, 4, 12])
-            || !digits.bytes().all(|byte| byte.is_ascii_hexdigit())
-        {
+        let is_uuid = matches!(lengths.as_slice(), [32] | [8, 4, 4, 4, 12])
+            && digits.bytes().all(|byte| byte.is_ascii_hexdigit());
+        if !is_uuid {
             return Vec::new();
         }
+
         let groups = [
             &digits[..8],
             &digits[8..12],
@@ -80,11 +86,11 @@ impl OrderId {
             &digits[16..20],
             &digits[20..],
         ];
-        let spelled = groups.join("-");
-        let others = [spelled.to_ascii_uppercase(), spelled];
-        others
+        let lowercase = groups.join("-");
+        let uppercase = lowercase.to_ascii_uppercase();
+
+        [lowercase, uppercase]
             .into_iter()
-            .rev()
             .filter(|other| **other != *self.0)
             .map(|other| Self(other.into()))
             .collect()
@@ -125,18 +131,27 @@ impl fmt::Debug for OrderId {
 mod tests {
     use super::*;
 
+    fn id(text: &str) -> OrderId {
+        OrderId::new(text).unwrap()
+    }
+
     #[test]
     fn a_uuid_has_two_other_spellings() {
-        let spelled = "9f1c2b6e-9a53-4f0e-8d57-3f0a8f6f2c11";
-        let id = |text: &str| OrderId::new(text).unwrap();
+        let canonical = "9f1c2b6e-9a53-4f0e-8d57-3f0a8f6f2c11";
+
         for text in [
             "9F1C2B6E-9A53-4F0E-8D57-3F0A8F6F2C11",
             "{9f1c2b6e-9a53-4f0e-8d57-3f0a8f6f2c11}",
             "9F1c2b6e9a534f0e8d573f0a8f6f2c11",
         ] {
-            assert_eq!(id(text).other_spellings()[0], id(spelled), "{text}");
+            assert_eq!(id(text).other_spellings()[0], id(canonical), "{text}");
         }
-        assert_eq!(id(spelled).other_spellings(), [id(&spelled.to_ascii_uppercase())]);
+
+        assert_eq!(id(canonical).other_spellings(), [id(&canonical.to_ascii_uppercase())]);
+    }
+
+    #[test]
+    fn other_ids_have_no_other_spellings() {
         for text in [
             "842317",
             "9F1C2B6E-9A53-4F0E-8D57-3F0A8F6F2C1G",
@@ -148,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn ids_are_accepted_as_shops_have_them() {
+    fn common_and_unusual_id_formats_are_accepted() {
         for text in [
             "842317",
             "a",
@@ -172,10 +187,14 @@ mod tests {
     }
 
     #[test]
-    fn each_rule_has_its_own_error() {
+    fn empty_and_overlong_ids_are_rejected() {
         assert_eq!(OrderId::new(""), Err(BadOrderId::Empty));
         assert_eq!(OrderId::new(&"9".repeat(129)), Err(BadOrderId::TooLong(129)));
         assert_eq!(OrderId::new(&"单".repeat(43)), Err(BadOrderId::TooLong(129)));
+    }
+
+    #[test]
+    fn an_illegal_character_is_reported_with_its_position() {
         for (text, character, position) in [
             ("ab\n", '\n', 2),
             ("a\tb", '\t', 1),

@@ -9,10 +9,10 @@ pub struct Lane {
     ttl_ms: u64,
 }
 
-/// Error for a text or a TTL that is not a valid lane.
+/// Error for a string or a TTL that is not a valid lane.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BadLane {
-    /// The text is not a whole number of `ms`, `s`, `m`, `h` or `d`.
+    /// The string is not a whole number of `ms`, `s`, `m`, `h` or `d`.
     #[error("{0:?} is not a lane: give a whole number and a unit (ms, s, m, h, d), such as 30m")]
     NotALane(String),
     /// The TTL is less than 1 ms or more than [`Lane::TTL_MAX`].
@@ -25,6 +25,7 @@ pub(crate) fn round_up_to_ms(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos().div_ceil(1_000_000)).unwrap_or(u64::MAX)
 }
 
+/// Suffix and length in milliseconds of each unit, largest first.
 const UNITS: [(&str, u64); 5] = [
     ("d", 86_400_000),
     ("h", 3_600_000),
@@ -45,6 +46,7 @@ impl Lane {
         if ttl < Duration::from_millis(1) || ttl > Self::TTL_MAX {
             return Err(BadLane::OutOfRange(format!("{ttl:?}")));
         }
+
         Ok(Self {
             ttl_ms: round_up_to_ms(ttl),
         })
@@ -67,11 +69,13 @@ impl FromStr for Lane {
     type Err = BadLane;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let bad = || BadLane::NotALane(text.to_owned());
+        let not_a_lane = || BadLane::NotALane(text.to_owned());
+
         let digits = text.bytes().take_while(u8::is_ascii_digit).count();
         let (number, unit) = text.split_at(digits);
-        let number: u64 = number.parse().map_err(|_| bad())?;
-        let &(_, unit_ms) = UNITS.iter().find(|(name, _)| *name == unit).ok_or_else(bad)?;
+        let number: u64 = number.parse().map_err(|_| not_a_lane())?;
+        let &(_, unit_ms) = UNITS.iter().find(|(name, _)| *name == unit).ok_or_else(not_a_lane)?;
+
         let ttl_ms = number
             .checked_mul(unit_ms)
             .ok_or_else(|| BadLane::OutOfRange(text.to_owned()))?;
@@ -86,6 +90,7 @@ impl fmt::Display for Lane {
             .into_iter()
             .find(|(_, unit_ms)| self.ttl_ms.is_multiple_of(*unit_ms))
             .unwrap_or(("ms", 1));
+
         write!(f, "{}{name}", self.ttl_ms / unit_ms)
     }
 }
@@ -112,11 +117,17 @@ mod tests {
             ("24h", "1d", 86_400_000),
             ("1500ms", "1500ms", 1_500),
         ] {
-            assert_eq!((lane(text).to_string().as_str(), lane(text).ttl_ms()), (name, ms));
+            assert_eq!(lane(text).to_string(), name);
+            assert_eq!(lane(text).ttl_ms(), ms);
         }
+    }
+
+    #[test]
+    fn malformed_and_out_of_range_names_are_rejected() {
         for text in ["", "s", "5", "5 s", "-5s", "1.5s", "5w"] {
             assert!(matches!(text.parse::<Lane>(), Err(BadLane::NotALane(_))), "{text}");
         }
+
         for text in ["0s", "366d", "18446744073709551615d"] {
             assert!(matches!(text.parse::<Lane>(), Err(BadLane::OutOfRange(_))), "{text}");
         }

@@ -8,7 +8,7 @@ use crate::{Lane, Shards};
 ///
 /// RabbitMQ expires messages only at the head of a queue, so a message may wait longer than planned, for those ahead of
 /// it. Each message therefore leaves its last lane a little before its due time (by at most the margin), and the
-/// worker holds it for the rest.
+/// worker buffers it for the rest.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Lanes {
     /// Lanes of Overdue's own messages, shortest first.
@@ -22,7 +22,7 @@ pub struct Lanes {
 /// Next place in which a message waits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Hop {
-    /// No lane: the worker that receives the message holds it until it is due.
+    /// No lane: the worker that receives the message buffers it until it is due.
     Now,
     /// A lane, for the message's own expiration, which is shorter than the lane's TTL.
     Lane {
@@ -89,15 +89,18 @@ impl Lanes {
     /// adds a lane.
     pub const FOREIGN: [&'static str; 10] = ["1s", "5s", "30s", "2m", "10m", "15m", "30m", "2h", "12h", "1d"];
 
-    /// Default margin: the time by which a message may arrive early, to be held until it is due. A much longer one
+    /// Default margin: the time by which a message may arrive early, to be buffered until it is due. A much longer one
     /// would take a lot of memory, and RabbitMQ takes a message back if it is not acknowledged within 30 minutes.
     pub const MARGIN: Duration = Duration::from_secs(10);
 
     /// Returns the lanes that every deployment has, and one lane per payment timeout.
     #[must_use]
     pub fn standard(payment_timeouts: &[Lane]) -> Self {
-        let named = |names: &[&str]| -> Vec<Lane> { names.iter().filter_map(|name| name.parse().ok()).collect() };
-        let with_timeouts = |names: &[&str]| sorted(named(names).into_iter().chain(payment_timeouts.iter().copied()));
+        let with_timeouts = |names: &[&str]| {
+            let built_in = names.iter().filter_map(|name| name.parse().ok());
+            sorted(built_in.chain(payment_timeouts.iter().copied()))
+        };
+
         Self {
             ours: with_timeouts(&Self::LADDER),
             foreign: with_timeouts(&Self::FOREIGN),
@@ -133,7 +136,7 @@ impl Lanes {
         self.shards
     }
 
-    /// Returns the time by which a message may arrive early, to be held until it is due.
+    /// Returns the time by which a message may arrive early, to be buffered until it is due.
     #[must_use]
     pub fn margin(&self) -> Duration {
         self.margin
@@ -162,25 +165,32 @@ impl Lanes {
         if remaining <= margin {
             return Hop::Now;
         }
+
         let remaining_ms = round_up_to_ms(remaining);
         let longest = self.ours.iter().rev().find(|lane| wait_max_ms(**lane) <= remaining_ms);
-        longest.map_or(Hop::Now, |&lane| {
-            let wait_ms = remaining_ms.saturating_sub(spare_ms(lane)).min(wait_max_ms(lane));
-            Hop::Lane { lane, wait_ms }
-        })
+        let Some(&lane) = longest else {
+            return Hop::Now;
+        };
+
+        let wait_ms = remaining_ms.saturating_sub(spare_ms(lane)).min(wait_max_ms(lane));
+        Hop::Lane { lane, wait_ms }
     }
 
     /// Chooses a lane for a wait of about this long, in one hop: the shortest lane that allows such a wait, or else the
     /// longest of all. Messages ahead of it may delay the message by at most the difference between the lane's TTL and
-    /// the wait. It makes no message late whose lane `choose` has returned.
+    /// the wait. Messages that `choose` has put into the same lane still arrive in time.
     #[must_use]
     pub fn at_least(&self, wait: Duration) -> Hop {
         let wait_ms = round_up_to_ms(wait);
-        let fits = self.ours.iter().find(|lane| wait_max_ms(**lane) >= wait_ms);
-        fits.or(self.ours.last()).map_or(Hop::Now, |&lane| Hop::Lane {
+        let shortest = self.ours.iter().find(|lane| wait_max_ms(**lane) >= wait_ms);
+        let Some(&lane) = shortest.or(self.ours.last()) else {
+            return Hop::Now;
+        };
+
+        Hop::Lane {
             lane,
             wait_ms: wait_ms.min(wait_max_ms(lane)),
-        })
+        }
     }
 }
 
@@ -214,13 +224,14 @@ mod tests {
         text.parse().unwrap()
     }
 
+    /// Returns the lane name and the expiration in milliseconds of a message that is due after `remaining`.
     fn hop(lanes: &Lanes, remaining: &str) -> (String, Option<u64>) {
         let hop = lanes.choose(lane(remaining).ttl());
         (hop.to_string(), hop.expiration_ms())
     }
 
     /// Returns the longest time for which the messages ahead can keep a message in a lane.
-    fn latest(hop: Hop) -> Duration {
+    fn longest_wait(hop: Hop) -> Duration {
         match hop {
             Hop::Now => Duration::ZERO,
             Hop::Lane { lane, .. } => Duration::from_millis(wait_max_ms(lane)),
@@ -230,6 +241,7 @@ mod tests {
     #[test]
     fn a_configured_timeout_is_one_hop_and_comes_a_second_early() {
         let lanes = Lanes::standard(&[lane("45m")]);
+
         assert_eq!(hop(&lanes, "45m"), ("45m".into(), Some(2_699_000)));
         assert_eq!(
             hop(&lanes, "2699950ms"),
@@ -243,9 +255,11 @@ mod tests {
     #[test]
     fn a_message_due_within_the_margin_waits_in_no_lane() {
         let lanes = Lanes::standard(&[]);
+
         assert_eq!(hop(&lanes, "10s"), ("now".into(), None));
         assert_eq!(lanes.choose(Duration::ZERO), Hop::Now);
         assert_eq!(hop(&lanes, "10001ms"), ("10s".into(), Some(9_000)));
+
         let tight = lanes.choose_within(Duration::from_secs(9), Duration::from_secs(2));
         assert_eq!(
             tight,
@@ -260,6 +274,7 @@ mod tests {
     fn a_retry_waits_in_the_shortest_lane_that_lasts_as_long() {
         let lanes = Lanes::standard(&[]);
         let wait = |text: &str| lanes.at_least(lane(text).ttl());
+
         assert_eq!(
             wait("700ms"),
             Hop::Lane {
@@ -285,20 +300,22 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_message_comes_late_and_few_hops_bring_it_within_the_margin(
+        fn messages_arrive_in_time_after_a_bounded_number_of_hops(
             remaining_ms in prop_oneof![0_u64..3_600_000, 0_u64..40 * 86_400_000],
-            held_up in 0_u32..=100,
+            delay_percent in 0_u32..=100,
         ) {
             let lanes = Lanes::standard(&[lane("15m"), lane("45m"), lane("25h")]);
             let hops_max = if remaining_ms <= 3_600_000 { 3 } else { 13 };
             let mut remaining = Duration::from_millis(remaining_ms);
+
             for _ in 0..hops_max {
                 let hop = lanes.choose(remaining);
                 // The messages ahead keep it for the longest possible time, for none, or for one in between.
-                let took = hop.wait() + (latest(hop) - hop.wait()) * held_up / 100;
-                prop_assert!(took <= remaining, "{hop:?} of {remaining:?} took {took:?}");
-                remaining -= took;
+                let elapsed = hop.wait() + (longest_wait(hop) - hop.wait()) * delay_percent / 100;
+                prop_assert!(elapsed <= remaining, "{hop:?} of {remaining:?} took {elapsed:?}");
+                remaining -= elapsed;
             }
+
             prop_assert_eq!(lanes.choose(remaining), Hop::Now);
         }
     }

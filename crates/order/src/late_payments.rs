@@ -1,7 +1,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-/// Treatment of a payment that arrives after the timeout has closed its order.
+/// Policy for a payment that arrives after the timeout has closed its order.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum LatePayments {
     /// The payment is refunded.
@@ -11,7 +11,7 @@ pub enum LatePayments {
     Accept,
 }
 
-/// Error for an unknown treatment of late payments.
+/// Error for an unknown late payment policy.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("late payments are treated by `refund` or `accept`, not by {0:?}")]
 pub struct BadLatePayments(String);

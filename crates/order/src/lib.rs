@@ -1,7 +1,7 @@
 //! Domain model of Overdue: orders and timers with their deadlines, and the decision what happens when one passes.
 //! Everything is pure: no I/O, no async, no clock (the current time is an argument).
 //!
-//! Begin with [`decide()`], which returns the action that an order needs, and [`next_step`], the close protocol at a
+//! Start with [`decide()`], which returns the action that an order needs, and [`next_step`], the close protocol at a
 //! payment gateway; [`Lanes`] chooses the queues in which a message waits until then. A shop's service needs only
 //! [`OrderId`], [`TimerId`] and [`Deadline`].
 
@@ -56,6 +56,6 @@ pub use timeout_kind::{TimeoutKind, UnknownKind};
 pub use timer::{BadTimerDue, BadTimerState, TimerDecision, TimerFacts, TimerState, check_timer_due, decide_timer};
 pub use timer_id::{BadSubject, BadTimerId, TimerId, check_kind, check_subject};
 
-// Aliases, kept because the code of shops may use them.
+// Aliases, kept because downstream code may use them.
 #[doc(hidden)]
 pub use {decide::GatewayReport as Heard, payment::ReportedPayment as MoneyTold};

@@ -40,11 +40,11 @@ park_reasons! {
     NotUtf8: "not_utf8", KEPT, CORRECT_PUBLISHER;
     /// The body is not compressed as its `content-encoding` states, or in a way that is not supported.
     NotCompressed: "not_compressed", KEPT, CORRECT_PUBLISHER;
-    /// The body is a serialised Java object instead of a text, a whole number or a UUID.
+    /// The body is a serialised Java object instead of a string, a whole number or a UUID.
     JavaSerialized: "java_serialized", KEPT,
         "Have the publisher send the ID as text (in Spring: `convertAndSend(exchange, key, id.toString())`) and \
          publish again, then drop the message.";
-    /// The body begins like JSON but is invalid, or is JSON of an unsupported form.
+    /// The body starts like JSON but is invalid, or is JSON of an unsupported form.
     NotJson: "not_json", KEPT, CORRECT_PUBLISHER;
     /// The body is an object with an unsupported version, or without one.
     UnknownVersion: "unknown_version", KEPT, NAME_ID_FIELD;
@@ -126,7 +126,7 @@ park_reasons! {
     /// A webhook endpoint did not accept an event in any attempt.
     WebhookExhausted: "webhook_exhausted", KEPT,
         "Make sure that the endpoint works, then requeue: `overdue parked requeue --endpoint NAME`.";
-    /// A webhook endpoint rejected an event for good.
+    /// A webhook endpoint rejected an event permanently.
     WebhookRefused: "webhook_refused", KEPT,
         "Find the reason in the endpoint's log. Correct it and requeue, or drop the message.";
 }
@@ -162,7 +162,7 @@ impl ParkReason {
         ROWS.iter().filter(|row| row.is_cleared).map(|row| row.code)
     }
 
-    /// Alias of `codes_cleared_when_settled`, kept because the code of shops may use it.
+    /// Alias of `codes_cleared_when_settled`, kept because downstream code may use it.
     #[doc(hidden)]
     pub fn codes_that_end_with_their_orders() -> impl Iterator<Item = &'static str> {
         Self::codes_cleared_when_settled()
@@ -195,6 +195,7 @@ mod tests {
         for reason in ParkReason::ALL {
             assert_eq!(reason.code().parse::<ParkReason>().unwrap(), reason);
         }
+
         assert!("bad_luck".parse::<ParkReason>().is_err());
     }
 }

@@ -31,13 +31,17 @@ impl Money {
     pub fn in_main_unit(&self, format: impl Fn(i64) -> String) -> String {
         let digits = minor_digits(&self.currency);
         let unit = 10_i64.pow(digits);
-        let (whole, rest) = (self.minor / unit, (self.minor % unit).abs());
+        let whole = self.minor / unit;
+        let fraction = (self.minor % unit).abs();
+
+        // A whole part of zero has no sign, as in -0.50.
         let sign = if self.minor < 0 && whole == 0 { "-" } else { "" };
         let whole = format(whole);
+
         match digits {
             0 => format!("{whole} {}", self.currency),
             digits => format!(
-                "{sign}{whole}.{rest:0width$} {}",
+                "{sign}{whole}.{fraction:0width$} {}",
                 self.currency,
                 width = digits as usize
             ),
@@ -57,7 +61,7 @@ fn minor_digits(currency: &str) -> u32 {
     }
 }
 
-/// Returns true if a text has the form of an ISO 4217 currency code: three capital letters.
+/// Returns true if a string has the form of an ISO 4217 currency code: three capital letters.
 #[must_use]
 pub fn is_currency(text: &str) -> bool {
     text.len() == 3 && text.bytes().all(|byte| byte.is_ascii_uppercase())
@@ -67,7 +71,7 @@ pub fn is_currency(text: &str) -> bool {
 /// number within the size of a database index entry.
 pub const TRANSACTION_ID_BYTES_MAX: usize = 255;
 
-/// Returns true if a text can be a gateway's own number of a payment.
+/// Returns true if a string can be a gateway's own number of a payment.
 #[must_use]
 pub fn is_transaction_id(text: &str) -> bool {
     (1..=TRANSACTION_ID_BYTES_MAX).contains(&text.len()) && !text.chars().any(char::is_control)
@@ -166,14 +170,15 @@ impl Trade {
     /// after the refunds that the gateway has reported.
     #[must_use]
     pub fn money(&self) -> ReportedPayment {
-        let left = |paid: &Money| Money {
+        let after_refunds = |paid: &Money| Money {
             minor: paid.minor - self.refunded_minor,
             currency: paid.currency.clone(),
         };
+
         ReportedPayment {
             transaction_id: self.transaction_id.clone(),
             paid_at: self.paid_at,
-            amount: self.amount.as_ref().map(left),
+            amount: self.amount.as_ref().map(after_refunds),
             said: self.said.clone(),
         }
     }
@@ -200,7 +205,7 @@ impl ReportedPayment {
     }
 }
 
-/// State of a trade at its gateway. A fault (no response, or one that cannot be trusted) is not a state.
+/// State of a trade at its gateway. A failed call (no response, or one that cannot be trusted) is not a state.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum TradeState {
     /// The gateway waits for the customer's payment.
@@ -290,14 +295,15 @@ mod tests {
 
     #[test]
     fn a_payment_is_returned_only_if_nothing_is_left_of_it() {
-        let left = |amount| ReportedPayment {
+        let with_remaining = |amount| ReportedPayment {
             transaction_id: None,
             paid_at: None,
             amount,
             said: Vec::new(),
         };
-        assert!(left(Some(cny(0))).is_returned());
-        assert!(!left(Some(cny(1))).is_returned());
-        assert!(!left(None).is_returned());
+
+        assert!(with_remaining(Some(cny(0))).is_returned());
+        assert!(!with_remaining(Some(cny(1))).is_returned());
+        assert!(!with_remaining(None).is_returned());
     }
 }

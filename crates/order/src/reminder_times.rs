@@ -25,17 +25,10 @@ impl ReminderTimes {
     /// # Errors
     /// [`BadReminderTimes`] names the limit that they exceed.
     pub fn new(times: impl IntoIterator<Item = Duration>) -> Result<Self, BadReminderTimes> {
-        let whole_seconds = |time: Duration| {
-            let seconds = i32::try_from(time.as_secs())
-                .ok()
-                .filter(|seconds| (1..=SECONDS_MAX).contains(seconds));
-            seconds
-                .filter(|_| time.subsec_nanos() == 0)
-                .ok_or(BadReminderTimes::OutOfRange)
-        };
         let mut seconds = times.into_iter().map(whole_seconds).collect::<Result<Vec<i32>, _>>()?;
         seconds.sort_unstable();
         seconds.dedup();
+
         if seconds.len() > TIMES_MAX {
             Err(BadReminderTimes::TooMany)
         } else {
@@ -43,7 +36,7 @@ impl ReminderTimes {
         }
     }
 
-    /// Returns the times in seconds, beginning with the one nearest to the deadline.
+    /// Returns the times in seconds, starting with the one nearest to the deadline.
     #[must_use]
     pub fn seconds(&self) -> &[i32] {
         &self.0
@@ -58,19 +51,38 @@ impl ReminderTimes {
     }
 }
 
+fn whole_seconds(time: Duration) -> Result<i32, BadReminderTimes> {
+    match i32::try_from(time.as_secs()) {
+        Ok(seconds @ 1..=SECONDS_MAX) if time.subsec_nanos() == 0 => Ok(seconds),
+        _ => Err(BadReminderTimes::OutOfRange),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn from_ms(milliseconds: &[u64]) -> Result<ReminderTimes, BadReminderTimes> {
+        ReminderTimes::new(milliseconds.iter().copied().map(Duration::from_millis))
+    }
+
     #[test]
-    fn times_are_sorted_and_limited() {
-        let of = |milliseconds: &[u64]| ReminderTimes::new(milliseconds.iter().copied().map(Duration::from_millis));
-        assert_eq!(of(&[600_000, 1_000, 600_000]).unwrap().seconds(), [1, 600]);
+    fn times_are_sorted_and_deduplicated() {
+        assert_eq!(from_ms(&[600_000, 1_000, 600_000]).unwrap().seconds(), [1, 600]);
+    }
+
+    #[test]
+    fn fractional_and_out_of_range_times_are_rejected() {
         for wrong in [0, 500, 1_500, 3654 * 86_400_000, u64::MAX] {
-            assert_eq!(of(&[wrong]), Err(BadReminderTimes::OutOfRange), "{wrong}");
+            assert_eq!(from_ms(&[wrong]), Err(BadReminderTimes::OutOfRange), "{wrong}");
         }
+    }
+
+    #[test]
+    fn at_most_eight_times_are_allowed() {
         let nine: Vec<u64> = (1..=9).map(|seconds| seconds * 1000).collect();
-        assert!(of(&nine[..8]).is_ok());
-        assert_eq!(of(&nine), Err(BadReminderTimes::TooMany));
+
+        assert!(from_ms(&nine[..8]).is_ok());
+        assert_eq!(from_ms(&nine), Err(BadReminderTimes::TooMany));
     }
 }

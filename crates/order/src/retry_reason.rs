@@ -19,7 +19,7 @@ pub enum RetryReason {
     UnknownOrder,
     /// The timer does not exist yet.
     UnknownTimer,
-    /// The gateway's response allows no conclusion, for the reason in the text.
+    /// The gateway's response is inconclusive. Contains the reason.
     Unclear(String),
 }
 
@@ -34,7 +34,7 @@ impl fmt::Display for RetryReason {
             Self::Locked => "locked",
             Self::UnknownOrder => "unknown_order",
             Self::UnknownTimer => "unknown_timer",
-            Self::Unclear(answer) => answer,
+            Self::Unclear(reason) => reason,
         })
     }
 }

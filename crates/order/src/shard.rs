@@ -85,21 +85,34 @@ mod tests {
         let four = Shards::new(4).unwrap();
         // python3 -c 'import zlib; print([zlib.crc32(b"order-%d" % n) % 4 for n in range(8)])'
         let expected = [1, 3, 1, 3, 0, 2, 0, 2];
+
         for (number, shard) in expected.into_iter().enumerate() {
             assert_eq!(four.of(&format!("order-{number}")), Shard(shard), "order-{number}");
         }
+
         assert_eq!(Shards::ONE.of("order-1"), Shard::FIRST);
     }
 
     #[test]
-    fn the_first_has_the_plain_names() {
+    fn only_the_first_shard_has_no_suffix() {
         let names: Vec<String> = Shards::new(3)
             .unwrap()
             .iter()
             .map(|shard| format!("x{shard}"))
             .collect();
+
         assert_eq!(names, ["x", "x.1", "x.2"]);
-        assert_eq!((Shard::named("2"), Shard::named("x")), (Shard(2), Shard::FIRST));
-        assert_eq!((Shards::new(0), Shards::new(65)), (Err(BadShards), Err(BadShards)));
+    }
+
+    #[test]
+    fn an_invalid_shard_name_means_the_first_shard() {
+        assert_eq!(Shard::named("2"), Shard(2));
+        assert_eq!(Shard::named("x"), Shard::FIRST);
+    }
+
+    #[test]
+    fn out_of_range_shard_counts_are_rejected() {
+        assert_eq!(Shards::new(0), Err(BadShards));
+        assert_eq!(Shards::new(65), Err(BadShards));
     }
 }

@@ -19,11 +19,12 @@ pub enum OrderStatus {
 #[error("unknown order status {0:?}{advice}", advice = advice(.0))]
 pub struct BadStatus(String);
 
-/// Returns the end of the error message, which suggests the correct spelling, or an empty text if no status is similar.
+/// Returns the end of the error message, which suggests the correct spelling. It is empty if no status is similar.
 fn advice(text: &str) -> String {
-    OrderStatus::like(text).map_or_else(String::new, |status| {
-        format!(": write {status:?}", status = status.as_str())
-    })
+    match OrderStatus::like(text) {
+        Some(status) => format!(": write {:?}", status.as_str()),
+        None => String::new(),
+    }
 }
 
 impl OrderStatus {
@@ -38,12 +39,12 @@ impl OrderStatus {
         }
     }
 
-    /// Returns the status that a text probably means: another spelling, such as `PAID` or `canceled`.
+    /// Returns the status that a string probably means: another spelling, such as `PAID` or `canceled`.
     #[must_use]
     pub fn like(text: &str) -> Option<Self> {
         let text = text.trim().to_lowercase();
-        let spelled = if text == "canceled" { "cancelled" } else { &text };
-        spelled.parse().ok()
+        let normalized = if text == "canceled" { "cancelled" } else { &text };
+        normalized.parse().ok()
     }
 }
 
@@ -69,18 +70,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn other_spellings_of_a_status_are_named_and_other_words_are_not() {
+    fn the_error_suggests_a_status_only_for_similar_spellings() {
         assert_eq!("pending".parse(), Ok(OrderStatus::Pending));
-        for (text, meant) in [
+
+        for (text, suggestion) in [
             ("PENDING", Some(OrderStatus::Pending)),
             (" Paid ", Some(OrderStatus::Paid)),
             ("canceled", Some(OrderStatus::Cancelled)),
             ("shipped", None),
             ("", None),
         ] {
-            assert_eq!(OrderStatus::like(text), meant, "{text:?}");
+            assert_eq!(OrderStatus::like(text), suggestion, "{text:?}");
+
             let error = text.parse::<OrderStatus>().unwrap_err().to_string();
-            assert_eq!(error.contains("write"), meant.is_some(), "{error}");
+            assert_eq!(error.contains("write"), suggestion.is_some(), "{error}");
         }
     }
 }

@@ -11,13 +11,13 @@ pub enum TimeoutId {
     Timer(TimerId),
 }
 
-/// Reason why a text is not a valid ID for its kind of timeout.
+/// Reason why a string is not a valid ID for its kind of timeout.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BadTimeoutId {
-    /// The text is not an order ID.
+    /// The string is not an order ID.
     #[error(transparent)]
     Order(#[from] BadOrderId),
-    /// The text is not a timer's name.
+    /// The string is not a timer's name.
     #[error(transparent)]
     Timer(#[from] BadTimerId),
 }

@@ -3,7 +3,7 @@ use std::str::FromStr;
 
 /// Kind of timeout that a message carries. It is the second word of the routing key (`30m.payment`).
 ///
-/// Bindings, due queues, rights and pipelines exist once per kind, so their code loops over [`TimeoutKind::ALL`].
+/// Bindings, due queues, permissions and pipelines exist per kind, so their code loops over [`TimeoutKind::ALL`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum TimeoutKind {
     /// The payment deadline of an order.
@@ -23,7 +23,7 @@ impl TimeoutKind {
     /// All kinds that this version supports.
     pub const ALL: [Self; 3] = [Self::Payment, Self::Gateway, Self::Timer];
 
-    /// Returns true if the worker keeps a message of this kind in memory until its due time, so that the message may
+    /// Returns true if the worker buffers a message of this kind in memory until its due time, so that the message may
     /// leave its lane early. Messages of other kinds are handled on arrival.
     #[must_use]
     pub fn is_held(self) -> bool {
@@ -66,10 +66,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_known_words_are_kinds() {
+    fn kinds_are_parsed_from_their_exact_names() {
         for kind in TimeoutKind::ALL {
             assert_eq!(kind.as_str().parse(), Ok(kind));
         }
+
         for word in ["", "PAYMENT", "payments", "receipt"] {
             assert_eq!(word.parse::<TimeoutKind>(), Err(UnknownKind(word.to_owned())));
         }

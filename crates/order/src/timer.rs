@@ -23,14 +23,14 @@ pub enum TimerState {
 #[error("{0:?} is not a state of a timer: give armed, fired or cancelled")]
 pub struct BadTimerState(pub String);
 
-/// A timer as the database has it, reduced to the facts that [`decide_timer`] needs.
+/// A timer as stored in the database, reduced to the facts that [`decide_timer`] needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TimerFacts {
     /// Current state.
     pub state: TimerState,
     /// Time at which the timer fires.
     pub due: Deadline,
-    /// Counter that rises whenever the timer is armed again or moved.
+    /// Counter that increases whenever the timer is armed again or moved.
     pub revision: i64,
 }
 
@@ -117,16 +117,20 @@ mod tests {
     #[test]
     fn only_timers_that_are_armed_and_due_fire() {
         let due: Deadline = "2026-11-22T08:30:00Z".parse().unwrap();
-        let (at, tick) = (due.instant(), Duration::from_micros(1));
+        let at = due.instant();
+        let tick = Duration::from_micros(1);
         let facts = |state| TimerFacts {
             state,
             due,
             revision: 1,
         };
+
         assert_eq!(decide_timer(None, at), TimerDecision::Unknown);
+
         let armed = facts(TimerState::Armed);
         assert_eq!(decide_timer(Some(&armed), at - tick), TimerDecision::Wait(due));
         assert_eq!(decide_timer(Some(&armed), at), TimerDecision::Fire);
+
         for state in [TimerState::Fired, TimerState::Cancelled] {
             assert_eq!(decide_timer(Some(&facts(state)), at + tick), TimerDecision::Nothing);
         }
@@ -137,6 +141,7 @@ mod tests {
         for state in TimerState::ALL {
             assert_eq!(state.as_str().parse::<TimerState>().unwrap(), state);
         }
+
         assert!("paused".parse::<TimerState>().is_err());
     }
 }

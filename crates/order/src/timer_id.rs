@@ -3,6 +3,9 @@ use std::str::FromStr;
 
 use crate::{BadOrderId, OrderId};
 
+/// Maximum number of characters of an invalid kind that an error quotes.
+const QUOTED_CHARACTERS_MAX: usize = 40;
+
 /// Name of a timer, written `<kind>:<subject>`: a kind, such as `receipt`, and a subject, such as an order ID. The
 /// first colon separates them, because a kind contains none.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -11,10 +14,10 @@ pub struct TimerId {
     kind_length: u8,
 }
 
-/// Reason why a text is not a [`TimerId`].
+/// Reason why a string is not a [`TimerId`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BadTimerId {
-    /// The text has no colon.
+    /// The string has no colon.
     #[error("a timer's name has the form KIND:SUBJECT, such as receipt:842317; this one has no colon")]
     NoColon,
     /// The kind is empty, too long or contains a character that is not allowed.
@@ -71,6 +74,7 @@ impl TimerId {
     pub fn new(kind: &str, subject: &str) -> Result<Self, BadTimerId> {
         check_kind(kind)?;
         check_subject(subject)?;
+
         // The conversion is safe, because a kind has at most 16 characters.
         Ok(Self {
             name: format!("{kind}:{subject}").into(),
@@ -97,7 +101,7 @@ impl TimerId {
     }
 }
 
-/// Checks that a text can be the subject of a timer.
+/// Checks that a string can be the subject of a timer.
 ///
 /// # Errors
 /// [`BadTimerId::BadSubject`] names the rule that is broken.
@@ -113,15 +117,17 @@ pub fn check_subject(subject: &str) -> Result<(), BadTimerId> {
 /// [`BadTimerId::BadKind`] or [`BadTimerId::ReservedKind`].
 pub fn check_kind(kind: &str) -> Result<(), BadTimerId> {
     let allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_';
-    let fits = (1..=TimerId::KIND_LENGTH_MAX).contains(&kind.len())
+    let is_valid = (1..=TimerId::KIND_LENGTH_MAX).contains(&kind.len())
         && kind.bytes().all(allowed)
         && kind.as_bytes()[0].is_ascii_lowercase();
-    if !fits {
-        return Err(BadTimerId::BadKind(kind.chars().take(40).collect()));
+    if !is_valid {
+        return Err(BadTimerId::BadKind(kind.chars().take(QUOTED_CHARACTERS_MAX).collect()));
     }
+
     if TimerId::RESERVED_KINDS.contains(&kind) {
         return Err(BadTimerId::ReservedKind(kind.to_owned()));
     }
+
     Ok(())
 }
 
@@ -159,29 +165,38 @@ mod tests {
             ("receipt:订单 1", "receipt", "订单 1"),
         ] {
             let id: TimerId = text.parse().unwrap();
-            assert_eq!((id.kind(), id.subject(), id.as_str()), (kind, subject, text));
+
+            assert_eq!(id.kind(), kind);
+            assert_eq!(id.subject(), subject);
+            assert_eq!(id.as_str(), text);
         }
     }
 
     #[test]
     fn each_rule_has_its_own_error() {
-        let bad = |text: &str| text.parse::<TimerId>().unwrap_err();
-        assert_eq!(bad("receipt"), BadTimerId::NoColon);
+        let parse_error = |text: &str| text.parse::<TimerId>().unwrap_err();
+
+        assert_eq!(parse_error("receipt"), BadTimerId::NoColon);
         for kind in ["", "Receipt", "1st", "_a", "re-ceipt", "abcdefghijklmnopq", "é"] {
-            assert_eq!(bad(&format!("{kind}:1")), BadTimerId::BadKind(kind.to_owned()));
+            assert_eq!(parse_error(&format!("{kind}:1")), BadTimerId::BadKind(kind.to_owned()));
         }
         for kind in TimerId::RESERVED_KINDS {
-            assert_eq!(bad(&format!("{kind}:1")), BadTimerId::ReservedKind(kind.to_owned()));
+            assert_eq!(
+                parse_error(&format!("{kind}:1")),
+                BadTimerId::ReservedKind(kind.to_owned())
+            );
         }
-        assert_eq!(bad("receipt:"), BadTimerId::BadSubject(BadSubject::Empty));
+
+        assert_eq!(parse_error("receipt:"), BadTimerId::BadSubject(BadSubject::Empty));
         assert_eq!(
-            bad(&format!("receipt:{}", "9".repeat(129))),
+            parse_error(&format!("receipt:{}", "9".repeat(129))),
             BadTimerId::BadSubject(BadSubject::TooLong(129))
         );
+
         let blank = BadSubject::IllegalCharacter {
             character: ' ',
             position: 1,
         };
-        assert_eq!(bad("receipt:a "), BadTimerId::BadSubject(blank));
+        assert_eq!(parse_error("receipt:a "), BadTimerId::BadSubject(blank));
     }
 }
