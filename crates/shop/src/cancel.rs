@@ -2,7 +2,7 @@ use order::{OrderId, OrderStatus};
 use sqlx::{Connection, PgConnection};
 
 use crate::OrderError;
-use crate::error::refusal;
+use crate::error::explain_no_match;
 use crate::log::log;
 use crate::stock::release;
 use crate::view_locks::lock_behind_views;
@@ -22,7 +22,7 @@ pub async fn cancel_in(transaction: &mut PgConnection, id: &OrderId) -> Result<(
     lock_behind_views(transaction, id).await?;
 
     // `orders` may be a view over a shop's table that shows an ID twice. The count in the statement ensures that
-    // nothing is changed then, and `refusal` reports the reason.
+    // nothing is changed then, and `explain_no_match` reports the reason.
     let cancelled = sqlx::query(
         "update orders set status = 'cancelled'
          where id = $1 and status = 'pending' and 1 = (select count(*) from orders where id = $1)",
@@ -31,8 +31,9 @@ pub async fn cancel_in(transaction: &mut PgConnection, id: &OrderId) -> Result<(
     .execute(&mut *transaction)
     .await?;
     if cancelled.rows_affected() == 0 {
-        return Err(refusal(transaction, id).await);
+        return Err(explain_no_match(transaction, id).await);
     }
+
     release(transaction, id, OrderStatus::Cancelled).await?;
     log(
         transaction,
@@ -43,5 +44,6 @@ pub async fn cancel_in(transaction: &mut PgConnection, id: &OrderId) -> Result<(
         None,
     )
     .await?;
+
     Ok(())
 }

@@ -47,7 +47,7 @@ pub async fn create(connection: &mut PgConnection, new: &NewOrder) -> Result<Ord
     create_with(connection, new, &OrderOptions::default()).await
 }
 
-/// As [`create`], for an order with settings of its own.
+/// As [`create`], for an order with custom settings.
 pub async fn create_with(
     connection: &mut PgConnection,
     new: &NewOrder,
@@ -56,6 +56,7 @@ pub async fn create_with(
     let mut transaction = connection.begin().await?;
     let order = create_with_in(&mut transaction, new, options).await?;
     transaction.commit().await?;
+
     Ok(order)
 }
 
@@ -69,6 +70,7 @@ pub async fn create_with_in(
     if *options != OrderOptions::default() {
         set_options(transaction, &new.id, options).await?;
     }
+
     Ok(order)
 }
 
@@ -78,12 +80,15 @@ pub async fn create_in(transaction: &mut PgConnection, new: &NewOrder) -> Result
     if new.amount_minor < 0 || !is_currency(&new.currency) {
         return Err(OrderError::BadAmount);
     }
-    // Gateways accept no payment of zero, so such an order would never be paid. The name `none` stands for no gateway.
+
+    // Gateways reject a payment of zero, so such an order would never be paid. The name `none` means no gateway.
     if new.amount_minor == 0 && new.gateway.as_deref().is_some_and(|gateway| gateway != "none") {
         return Err(OrderError::NothingToPay);
     }
+
     let deadline = insert_order(transaction, new).await?;
     reserve(transaction, &quantities).await?;
+
     let (skus, counts): (Vec<&str>, Vec<i64>) = quantities.into_iter().unzip();
     sqlx::query(
         "insert into order_items (order_id, sku_id, quantity) select $1, * from unnest($2::text[], $3::bigint[])",
@@ -93,12 +98,16 @@ pub async fn create_in(transaction: &mut PgConnection, new: &NewOrder) -> Result
     .bind(&counts)
     .execute(&mut *transaction)
     .await?;
+
     log(transaction, &new.id, None, OrderStatus::Pending, "created", None).await?;
+
     match &new.gateway {
         Some(gateway) => expect_payment(transaction, &new.id, gateway).await?,
         None => check_currency(transaction, new).await?,
     }
+
     arm(transaction, &new.id, deadline).await?;
+
     Ok(Order {
         id: new.id.clone(),
         status: OrderStatus::Pending,
@@ -112,13 +121,17 @@ async fn check_currency(transaction: &mut PgConnection, new: &NewOrder) -> Resul
     if new.currency == "CNY" || new.amount_minor == 0 {
         return Ok(());
     }
+
     // The column `currencies` is a regular expression for the currencies that a gateway accepts.
-    let refusing_gateway: Option<String> =
+    let rejecting_gateway: Option<String> =
         sqlx::query_scalar("select name from gateways where is_default and $1 !~ currencies")
             .bind(&new.currency)
             .fetch_optional(transaction)
             .await?;
-    let Some(gateway) = refusing_gateway else { return Ok(()) };
+    let Some(gateway) = rejecting_gateway else {
+        return Ok(());
+    };
+
     let NewOrder { id, currency, .. } = new;
     let problem = format!("order {id} would be paid at the gateway {gateway}, which does not accept {currency}");
     Err(OrderError::BadCurrency(problem))

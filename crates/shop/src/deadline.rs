@@ -8,7 +8,7 @@ use sqlx::{Connection as _, PgConnection};
 use time::OffsetDateTime;
 
 use crate::OrderError;
-use crate::error::{deadline_error, refusal};
+use crate::error::{deadline_error, explain_no_match};
 use crate::log::{log, log_with_key, suppress_log_trigger};
 
 /// Longest time that a customer may have to pay: ten years.
@@ -63,10 +63,11 @@ pub async fn extend_in(
         operator,
     )
     .await?;
+
     Ok(to)
 }
 
-/// Moves the deadline to a later time, in a transaction of its own.
+/// Moves the deadline to a later time, in its own transaction.
 pub async fn extend(
     connection: &mut PgConnection,
     id: &OrderId,
@@ -77,10 +78,11 @@ pub async fn extend(
     let mut transaction = connection.begin().await?;
     let deadline = extend_in(&mut transaction, id, to, reason, operator).await?;
     transaction.commit().await?;
+
     Ok(deadline)
 }
 
-/// Makes an order due at once, in a transaction of its own.
+/// Makes an order due immediately, in its own transaction.
 pub async fn make_due(
     connection: &mut PgConnection,
     id: &OrderId,
@@ -92,8 +94,8 @@ pub async fn make_due(
     Ok(transaction.commit().await?)
 }
 
-/// Makes an order due at once, in the caller's transaction. The order gets a new timeout and closes like any order at
-/// its deadline.
+/// Makes an order due immediately, in the caller's transaction. The order gets a new timeout and closes like any order
+/// at its deadline.
 ///
 /// # Errors
 /// [`OrderError::NotPending`], [`OrderError::Unknown`] or, if the deadline has not passed yet,
@@ -114,10 +116,8 @@ pub async fn make_due_in(
 
     // The key keeps a late payment from reviving the order.
     let key = format!("close-request:{id}:{}", Deadline::at(now));
-    let (reason, pending) = (
-        format!("to be closed at once (was due {deadline}): {reason}"),
-        OrderStatus::Pending,
-    );
+    let reason = format!("to be closed at once (was due {deadline}): {reason}");
+    let pending = OrderStatus::Pending;
     log_with_key(transaction, id, Some(pending), pending, &reason, operator, Some(&key)).await?;
 
     arm(transaction, id, due).await?;
@@ -126,11 +126,11 @@ pub async fn make_due_in(
 
 /// Checks the time that a customer has to pay, and returns it in microseconds.
 pub(crate) fn timeout_us(payment_timeout: Duration) -> Result<i64, OrderError> {
-    let is_valid = (Duration::from_millis(1)..=PAYMENT_TIMEOUT_MAX).contains(&payment_timeout);
-    i64::try_from(payment_timeout.as_micros())
-        .ok()
-        .filter(|_| is_valid)
-        .ok_or(OrderError::BadTimeout)
+    if !(Duration::from_millis(1)..=PAYMENT_TIMEOUT_MAX).contains(&payment_timeout) {
+        return Err(OrderError::BadTimeout);
+    }
+
+    i64::try_from(payment_timeout.as_micros()).map_err(|_| OrderError::BadTimeout)
 }
 
 /// Locks a pending order. Returns its deadline and the database's time.
@@ -146,21 +146,24 @@ async fn lock_pending(transaction: &mut PgConnection, id: &OrderId) -> Result<(D
     .bind(id.as_str())
     .fetch_optional(&mut *transaction)
     .await?;
+
     match row {
         Some((deadline, now)) => Ok((Deadline::at(deadline), now)),
-        None => Err(refusal(transaction, id).await),
+        None => Err(explain_no_match(transaction, id).await),
     }
 }
 
 /// Sets the deadline, and returns it as it was stored.
 async fn move_deadline(transaction: &mut PgConnection, id: &OrderId, to: Deadline) -> Result<Deadline, OrderError> {
     suppress_log_trigger(transaction).await?;
+
     sqlx::query("update orders set payment_deadline = $2 where id = $1")
         .bind(id.as_str())
         .bind(to.instant())
         .execute(&mut *transaction)
         .await
         .map_err(deadline_error)?;
+
     stored_deadline(transaction, id, to).await
 }
 

@@ -1,5 +1,6 @@
 use order::{Deadline, OrderId, OrderStatus, compare_clocks};
-use sqlx::PgConnection;
+use sqlx::postgres::PgRow;
+use sqlx::{PgConnection, Row as _};
 use time::OffsetDateTime;
 
 /// Failure to create or change an order. Nothing was changed then.
@@ -178,12 +179,13 @@ pub(crate) fn has_code(error: &sqlx::Error, code: &str) -> bool {
 
 /// Finds out why a statement that needs a pending order before its deadline has matched no row: reads the order again,
 /// and returns the error for its state. An order that is still pending must have been past its deadline.
-pub(crate) async fn refusal(transaction: &mut PgConnection, id: &OrderId) -> OrderError {
+pub(crate) async fn explain_no_match(transaction: &mut PgConnection, id: &OrderId) -> OrderError {
     // The deadline is limited to the years 2000 to 9000, because a shop's own table may have `infinity`. A second row
     // shows that a view has the ID twice.
-    let rows: Result<Vec<(String, OffsetDateTime, OffsetDateTime)>, sqlx::Error> = sqlx::query_as(
-        "select coalesce(status::text, ''), greatest(least(payment_deadline, '9000-01-01Z'), '2000-01-01Z'),
-                clock_timestamp()
+    let rows = sqlx::query(
+        "select coalesce(status::text, '') as status,
+                greatest(least(payment_deadline, '9000-01-01Z'), '2000-01-01Z') as deadline,
+                clock_timestamp() as database_time
          from orders where id = $1 limit 2",
     )
     .bind(id.as_str())
@@ -193,27 +195,33 @@ pub(crate) async fn refusal(transaction: &mut PgConnection, id: &OrderId) -> Ord
         Ok(rows) => rows,
         Err(error) => return error.into(),
     };
+
     match rows.as_slice() {
         [] => OrderError::Unknown(id.clone()),
-        [(status, deadline, now)] => match status.parse() {
-            Ok(OrderStatus::Pending) => match compare_clocks(*now, OffsetDateTime::now_utc()) {
-                Ok(()) => OrderError::Overdue {
-                    id: id.clone(),
-                    deadline: Deadline::at(*deadline),
-                },
-                // The clocks of database and process differ, so the order may not be overdue at all. The fault is
-                // reported as an error of the database, because clients retry those. `Encode` only carries the text.
-                Err(difference) => OrderError::Database(sqlx::Error::Encode(difference.into())),
-            },
-            Ok(status) => OrderError::NotPending { id: id.clone(), status },
-            Err(_) => OrderError::OtherStatus {
-                id: id.clone(),
-                status: status.clone(),
-            },
-        },
+        [row] => error_for_state(id, row).unwrap_or_else(OrderError::Database),
         _ => OrderError::DuplicateRows {
             relation: "orders",
             key: id.to_string(),
         },
+    }
+}
+
+fn error_for_state(id: &OrderId, row: &PgRow) -> Result<OrderError, sqlx::Error> {
+    let id = id.clone();
+    let status: String = row.try_get("status")?;
+    let deadline = Deadline::at(row.try_get("deadline")?);
+    let database_time = row.try_get("database_time")?;
+
+    match status.parse() {
+        Ok(OrderStatus::Pending) => {
+            // If the clocks of database and process differ, the order may not be overdue at all. That is reported as a
+            // database error, because clients retry those. `Encode` only carries the message.
+            compare_clocks(database_time, OffsetDateTime::now_utc())
+                .map_err(|skew| sqlx::Error::Encode(skew.into()))?;
+
+            Ok(OrderError::Overdue { id, deadline })
+        }
+        Ok(status) => Ok(OrderError::NotPending { id, status }),
+        Err(_) => Ok(OrderError::OtherStatus { id, status }),
     }
 }

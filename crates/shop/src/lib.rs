@@ -1,8 +1,10 @@
-//! Small order service for shops without one, for the demo, and as an example. Each change uses a connection of the
-//! caller, with a transaction of its own or, for functions that end with `_in`, with the caller's transaction, which
-//! cannot continue after an error. The service does not use RabbitMQ: it writes timeouts into the outbox.
+//! Small order service for shops without one, for the demo, and as an example. It does not use RabbitMQ: it writes
+//! timeouts into the outbox.
 //!
-//! Begin with `create.rs`, then read `pay.rs`, `cancel.rs` and `deadline.rs`. `show.rs`, `timeline.rs`, `search.rs` and
+//! Each change starts a transaction on the caller's connection. Functions that end with `_in` use the caller's
+//! transaction instead, which cannot continue after an error.
+//!
+//! Start with `create.rs`, then read `pay.rs`, `cancel.rs` and `deadline.rs`. `show.rs`, `timeline.rs`, `search.rs` and
 //! `summary.rs` only read; `view.rs` has the types that they return.
 
 mod cancel;

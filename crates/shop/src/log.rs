@@ -46,6 +46,7 @@ pub(crate) async fn log_with_key(
     .bind(key)
     .execute(transaction)
     .await?;
+
     Ok(())
 }
 
@@ -58,15 +59,15 @@ pub(crate) async fn suppress_log_trigger(transaction: &mut PgConnection) -> Resu
         .map(drop)
 }
 
-/// Row of `order_log`: `at`, both statuses, `reason`, `actor`, `operator_type`, `operator`.
+/// Row of `order_log`. It is a tuple, because `show` reads it as an anonymous record, which has no column names.
 pub(crate) type LogTuple = (
-    OffsetDateTime,
-    Option<String>,
-    String,
-    String,
-    String,
-    Option<String>,
-    Option<String>,
+    OffsetDateTime, // at
+    Option<String>, // from_status
+    String,         // to_status
+    String,         // reason
+    String,         // actor
+    Option<String>, // operator_type
+    Option<String>, // operator
 );
 
 impl From<LogTuple> for LogRow {

@@ -1,7 +1,7 @@
 use order::{LatePayments, OrderId, ReminderTimes};
 use sqlx::PgConnection;
 
-/// Settings of one order. `None` stands for the setting of the deployment.
+/// Settings of one order. `None` means the setting of the deployment.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct OrderOptions {
     /// Times before the deadline at which reminders are sent. An empty list means that the order gets no reminder.
@@ -28,5 +28,6 @@ pub async fn set_options(
     .bind(options.late_payments.map(LatePayments::as_str))
     .execute(connection)
     .await?;
+
     Ok(())
 }

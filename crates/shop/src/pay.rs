@@ -4,7 +4,7 @@ use sqlx::{Connection, PgConnection};
 use time::OffsetDateTime;
 
 use crate::OrderError;
-use crate::error::refusal;
+use crate::error::explain_no_match;
 use crate::log::{ACTOR, log};
 use crate::stock::release;
 use crate::view_locks::lock_behind_views;
@@ -29,7 +29,7 @@ pub async fn pay_in(
     lock_behind_views(transaction, id).await?;
 
     // `orders` may be a view over a shop's table that shows an ID twice. The count in the statement ensures that
-    // nothing is changed then, and `refusal` reports the reason.
+    // nothing is changed then, and `explain_no_match` reports the reason.
     let paid: Option<(OffsetDateTime, i64, String)> = sqlx::query_as(
         "update orders set status = 'paid', paid_at = clock_timestamp(), transaction_id = $2
          where id = $1 and status = 'pending'
@@ -42,8 +42,9 @@ pub async fn pay_in(
     .fetch_optional(&mut *transaction)
     .await?;
     let Some((paid_at, amount_minor, currency)) = paid else {
-        return Err(refusal(transaction, id).await);
+        return Err(explain_no_match(transaction, id).await);
     };
+
     release(transaction, id, OrderStatus::Paid).await?;
     log(
         transaction,
@@ -54,6 +55,7 @@ pub async fn pay_in(
         None,
     )
     .await?;
+
     let event = OrderPaid {
         order: id,
         paid_at,
@@ -63,5 +65,6 @@ pub async fn pay_in(
         actor: ACTOR,
     };
     announce_paid(transaction, &event).await?;
+
     Ok(())
 }

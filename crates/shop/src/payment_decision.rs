@@ -9,16 +9,16 @@ use sqlx::{Connection, PgConnection};
 use time::OffsetDateTime;
 
 use crate::OrderError;
-use crate::error::refusal;
+use crate::error::explain_no_match;
 use crate::log::{ACTOR, log};
 use crate::stock::release;
 use crate::view_locks::lock_behind_views;
-use crate::waiting_payment::WaitingPayment;
+use crate::waiting_payment::{Purpose, WaitingPayment};
 
 /// Decision of an operator about a payment.
 #[derive(Debug, Clone)]
 pub struct PaymentDecision {
-    /// Transaction ID or refund number of the payment. `None` stands for the only payment of the order that needs an
+    /// Transaction ID or refund number of the payment. `None` means the only payment of the order that needs an
     /// operator.
     pub payment: Option<String>,
     /// Reason, which is stored in the order's log or with the refund.
@@ -50,7 +50,7 @@ pub async fn accept_payment_in(
 }
 
 /// As [`accept_payment`], for a payment of which the gateway may have refunded a part. `rest_minor` is the rest, in the
-/// smallest unit of the currency; `None` stands for the amount that the gateway has reported. WeChat Pay does not
+/// smallest unit of the currency; `None` means the amount that the gateway has reported. WeChat Pay does not
 /// report how much it has refunded.
 ///
 /// # Errors
@@ -74,9 +74,10 @@ pub async fn accept_rest_in(
     rest_minor: Option<i64>,
 ) -> Result<(), OrderError> {
     if lock(transaction, id).await?.as_deref() != Some(OrderStatus::Pending.as_str()) {
-        return Err(refusal(transaction, id).await);
+        return Err(explain_no_match(transaction, id).await);
     }
-    let payment = WaitingPayment::find(transaction, id, decision.payment.as_deref(), true).await?;
+
+    let payment = WaitingPayment::find(transaction, id, decision.payment.as_deref(), Purpose::Accept).await?;
     payment.check_rest(rest_minor)?;
 
     lock_behind_views(transaction, id).await?;
@@ -90,8 +91,10 @@ pub async fn accept_rest_in(
     .bind(payment.transaction_id.as_ref().unwrap_or(&payment.refund_no))
     .fetch_one(&mut *transaction)
     .await?;
+
     release(transaction, id, OrderStatus::Paid).await?;
     payment.record_trade(transaction, id).await?;
+
     let paid_minor = rest_minor.or(payment.amount_minor);
     let paid = match (paid_minor, &payment.currency) {
         (Some(minor), Some(currency)) => Money {
@@ -111,6 +114,7 @@ pub async fn accept_rest_in(
         decision.operator.as_ref(),
     )
     .await?;
+
     let event = OrderPaid {
         order: id,
         paid_at,
@@ -120,6 +124,7 @@ pub async fn accept_rest_in(
         actor: ACTOR,
     };
     announce_gateway_payment(transaction, &event, &payment.gateway).await?;
+
     Ok(payment.accept(transaction, &decision.reason).await?)
 }
 
@@ -160,13 +165,13 @@ pub async fn keep_payment(
 ) -> Result<String, OrderError> {
     let mut transaction = connection.begin().await?;
     let status = lock(&mut transaction, id).await?;
-    let payment = WaitingPayment::find(&mut transaction, id, decision.payment.as_deref(), true).await?;
+    let payment = WaitingPayment::find(&mut transaction, id, decision.payment.as_deref(), Purpose::Accept).await?;
     payment.check_rest(rest_minor)?;
 
-    let note = decision.operator.as_ref().map_or_else(
-        || decision.reason.clone(),
-        |by| format!("{} ({} {})", decision.reason, by.kind, by.name),
-    );
+    let note = match &decision.operator {
+        Some(operator) => format!("{} ({} {})", decision.reason, operator.kind, operator.name),
+        None => decision.reason.clone(),
+    };
     payment.accept(&mut transaction, &note).await?;
 
     if status.as_deref() == Some(OrderStatus::Pending.as_str()) {
@@ -204,30 +209,32 @@ pub async fn return_payment_in(
     decision: &PaymentDecision,
 ) -> Result<(), OrderError> {
     let status = lock(transaction, id).await?;
-    let payment = WaitingPayment::find(transaction, id, decision.payment.as_deref(), false).await?;
-    let is_known = payment.transaction_id.is_some() && payment.amount_minor.is_some() && payment.currency.is_some();
-    if !is_known || payment.went_back || payment.pays_other_order {
+    let payment = WaitingPayment::find(transaction, id, decision.payment.as_deref(), Purpose::Refund).await?;
+
+    let is_complete = payment.transaction_id.is_some() && payment.amount_minor.is_some() && payment.currency.is_some();
+    if !is_complete || payment.is_partly_refunded || payment.pays_other_order {
         return Err(OrderError::IncompletePayment {
             id: id.clone(),
             refund_no: payment.refund_no,
         });
     }
 
-    let by = decision
-        .operator
-        .as_ref()
-        .map_or(String::new(), |by| format!(" by {} {}", by.kind, by.name));
+    let by_operator = match &decision.operator {
+        Some(operator) => format!(" by {} {}", operator.kind, operator.name),
+        None => String::new(),
+    };
     sqlx::query(include_str!("return_payment.sql"))
         .bind(&payment.refund_no)
-        .bind(by)
+        .bind(by_operator)
         .bind(&decision.reason)
         .execute(&mut *transaction)
         .await?;
+
     if status.is_some() {
         payment.record_trade(transaction, id).await?;
     }
 
-    // New timeouts close the orders of the trade at once if their deadline has passed.
+    // New timeouts close the orders of the trade immediately if their deadline has passed.
     sqlx::query(
         "insert into outbox (order_id, due_at)
          select o.id, o.payment_deadline from payments p join orders o on o.id = (select p.order_id collate \"default\")
@@ -237,6 +244,7 @@ pub async fn return_payment_in(
     .bind(&payment.gateway)
     .execute(transaction)
     .await?;
+
     Ok(())
 }
 
@@ -248,11 +256,13 @@ async fn lock(transaction: &mut PgConnection, id: &OrderId) -> Result<Option<Str
             .bind(id.as_str())
             .fetch_all(transaction)
             .await?;
+
     if statuses.len() > 1 {
         return Err(OrderError::DuplicateRows {
             relation: "orders",
             key: id.to_string(),
         });
     }
+
     Ok(statuses.pop())
 }

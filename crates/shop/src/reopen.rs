@@ -7,7 +7,7 @@ use sqlx::{Connection, PgConnection};
 use time::OffsetDateTime;
 
 use crate::deadline::{stored_deadline, timeout_us};
-use crate::error::{deadline_error, refusal};
+use crate::error::{deadline_error, explain_no_match};
 use crate::log::{log, suppress_log_trigger};
 use crate::stock::reserve;
 use crate::view_locks::lock_behind_views;
@@ -28,10 +28,12 @@ pub async fn reopen(
     operator: Option<&Operator>,
 ) -> Result<Order, OrderError> {
     let timeout_us = timeout_us(payment_timeout)?;
+
     let mut transaction = connection.begin().await?;
     suppress_log_trigger(&mut transaction).await?;
     let deadline = set_pending(&mut transaction, id, timeout_us).await?;
     check_trades(&mut transaction, id).await?;
+
     let quantities: Vec<(String, i64)> = sqlx::query_as(
         "select sku_id, sum(quantity)::bigint from order_items where order_id = $1 and quantity > 0 group by sku_id",
     )
@@ -40,6 +42,7 @@ pub async fn reopen(
     .await?;
     let quantities: BTreeMap<&str, i64> = quantities.iter().map(|(sku, count)| (sku.as_str(), *count)).collect();
     reserve(&mut transaction, &quantities).await?;
+
     let reason = format!("opened again, to be paid by {deadline}: {reason}");
     log(
         &mut transaction,
@@ -52,6 +55,7 @@ pub async fn reopen(
     .await?;
     arm(&mut transaction, id, deadline).await?;
     transaction.commit().await?;
+
     Ok(Order {
         id: id.clone(),
         status: OrderStatus::Pending,
@@ -63,7 +67,7 @@ async fn set_pending(transaction: &mut PgConnection, id: &OrderId, timeout_us: i
     lock_behind_views(transaction, id).await?;
 
     // `orders` may be a view over a shop's table that shows an ID twice. The count in the statement ensures that
-    // nothing is changed then, and `refusal` reports the reason.
+    // nothing is changed then, and `explain_no_match` reports the reason.
     let deadline: Option<OffsetDateTime> = sqlx::query_scalar(
         "update orders
          set status = 'pending', closed_at = null, payment_deadline = clock_timestamp() + $2 * interval '1 microsecond'
@@ -75,11 +79,12 @@ async fn set_pending(transaction: &mut PgConnection, id: &OrderId, timeout_us: i
     .fetch_optional(&mut *transaction)
     .await
     .map_err(deadline_error)?;
+
     match deadline {
         Some(deadline) => stored_deadline(transaction, id, Deadline::at(deadline)).await,
-        // `refusal` is written for changes that need a pending order, so it reports any pending order as `Overdue`.
-        // Here the fault is that the order is not closed.
-        None => Err(match refusal(transaction, id).await {
+        // `explain_no_match` is written for changes that need a pending order, so it reports any pending order as
+        // `Overdue`. Here the problem is that the order is not closed.
+        None => Err(match explain_no_match(transaction, id).await {
             OrderError::Overdue { id, .. } => OrderError::NotClosed {
                 id,
                 status: OrderStatus::Pending,
@@ -93,7 +98,7 @@ async fn set_pending(transaction: &mut PgConnection, id: &OrderId, timeout_us: i
 /// Fails if the order has a trade at a gateway: a closed trade cannot be paid again, and an open one may still be paid.
 ///
 /// A trade that the gateway did not find (`not_found_at`) and has never reported (`seen_at`) does not count. The first
-/// statement resets it, so that the customer can begin it anew.
+/// statement resets it, so that the customer can start it again.
 async fn check_trades(transaction: &mut PgConnection, id: &OrderId) -> Result<(), OrderError> {
     sqlx::query(
         "update payments
@@ -103,6 +108,7 @@ async fn check_trades(transaction: &mut PgConnection, id: &OrderId) -> Result<()
     .bind(id.as_str())
     .execute(&mut *transaction)
     .await?;
+
     let gateway: Option<String> = sqlx::query_scalar(
         "select gateway from payments
          where order_id = $1 and gateway <> 'none' and (prepay <> 'none' or state <> 'open') limit 1",
@@ -110,10 +116,12 @@ async fn check_trades(transaction: &mut PgConnection, id: &OrderId) -> Result<()
     .bind(id.as_str())
     .fetch_optional(transaction)
     .await?;
-    gateway.map_or(Ok(()), |gateway| {
-        Err(OrderError::TradeGone {
+
+    match gateway {
+        Some(gateway) => Err(OrderError::TradeGone {
             id: id.clone(),
             gateway,
-        })
-    })
+        }),
+        None => Ok(()),
+    }
 }

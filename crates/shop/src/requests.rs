@@ -2,13 +2,13 @@
 //! IETF's draft of the header `Idempotency-Key`
 //! (<https://datatracker.ietf.org/doc/draft-ietf-httpapi-idempotency-key-header/>).
 //!
-//! A caller begins with `claim_request`, changes orders inside a `Change`, and stores the response with
+//! A caller starts with `claim_request`, changes orders inside a `Change`, and stores the response with
 //! `finish_request`. After a failure it calls `abandon_request`. `delete_old_requests` removes responses after a day.
 
 use std::time::Duration;
 
 use order::agreeing_times;
-use sqlx::{Connection, PgConnection, Postgres, Transaction};
+use sqlx::{Connection, PgConnection, Postgres, Row as _, Transaction};
 use time::OffsetDateTime;
 
 /// Result of claiming a request.
@@ -47,7 +47,7 @@ pub struct Change<'a> {
 }
 
 impl<'a> Change<'a> {
-    /// Begins the change. Returns `None` if an earlier caller has made it for this request.
+    /// Starts the change. Returns `None` if an earlier caller has made it for this request.
     ///
     /// # Errors
     /// [`sqlx::Error`] if the database cannot be queried.
@@ -58,6 +58,7 @@ impl<'a> Change<'a> {
         if request.is_some_and(|request| request.changed) {
             return Ok(None);
         }
+
         Ok(Some(Self {
             transaction: connection.begin().await?,
             request,
@@ -85,6 +86,7 @@ impl<'a> Change<'a> {
                 return Err(sqlx::Error::RowNotFound);
             }
         }
+
         self.transaction.commit().await
     }
 }
@@ -118,18 +120,33 @@ pub async fn claim_request(
             changed,
         }));
     }
-    let stored: Option<(String, Option<i32>, Option<String>)> =
-        sqlx::query_as("select fingerprint, status, body from api_requests where key = $1")
-            .bind(key)
-            .fetch_optional(&mut *connection)
-            .await?;
-    Ok(match stored {
-        Some((stored, ..)) if stored != fingerprint => Claim::OtherRequest,
-        Some((_, Some(status), Some(body))) => Claim::Done {
+
+    existing_claim(connection, key, fingerprint).await
+}
+
+/// Returns the state of a request whose key could not be claimed.
+async fn existing_claim(connection: &mut PgConnection, key: &str, fingerprint: &str) -> Result<Claim, sqlx::Error> {
+    let row = sqlx::query("select fingerprint, status, body from api_requests where key = $1")
+        .bind(key)
+        .fetch_optional(connection)
+        .await?;
+    let Some(row) = row else {
+        // The row has just been deleted, so a retry can claim the key.
+        return Ok(Claim::InFlight);
+    };
+
+    let stored_fingerprint: &str = row.try_get("fingerprint")?;
+    if stored_fingerprint != fingerprint {
+        return Ok(Claim::OtherRequest);
+    }
+
+    let status: Option<i32> = row.try_get("status")?;
+    let body: Option<String> = row.try_get("body")?;
+    Ok(match (status, body) {
+        (Some(status), Some(body)) => Claim::Done {
             status: u16::try_from(status).unwrap_or(500),
             body,
         },
-        // Another caller is executing the request, or its row was deleted at this moment.
         _ => Claim::InFlight,
     })
 }
@@ -150,10 +167,11 @@ pub async fn finish_request(
     .bind(body)
     .execute(connection)
     .await?;
+
     Ok(())
 }
 
-/// Releases a request that failed, so that the next caller can claim it at once.
+/// Releases a request that failed, so that the next caller can claim it immediately.
 pub async fn abandon_request(connection: &mut PgConnection, request: &Request) -> Result<(), sqlx::Error> {
     sqlx::query(
         "update api_requests set claimed_until = '-infinity' where key = $1 and claim = $2::uuid and status is null",
@@ -162,6 +180,7 @@ pub async fn abandon_request(connection: &mut PgConnection, request: &Request) -
     .bind(&request.claim)
     .execute(connection)
     .await?;
+
     Ok(())
 }
 
@@ -188,5 +207,6 @@ pub async fn delete_old_requests(connection: &mut PgConnection) -> Result<u64, s
     .bind(last)
     .execute(connection)
     .await?;
+
     Ok(deleted.rows_affected())
 }

@@ -1,21 +1,28 @@
 -- Refunds a payment at an operator's request. The caller has locked the order and the entry.
--- $1: number of the entry in `refunds`. $2: operator, as part of a sentence. $3: reason.
+--
+-- $1: number of the entry in `refunds`.
+-- $2: operator, as part of a sentence.
+-- $3: reason.
 with entry as materialized (
     select r.*, exists (select from orders o
                         where o.id = (select r.order_id collate "default") and o.status::text = 'paid') as is_order_paid
     from refunds r where refund_no = $1
 ),
--- The number of the refund follows from the payment, so that it cannot be refunded twice. If the order is unpaid, workers check whether the
--- shop still marks it as paid.
+
+-- Requests the refund. Its number is derived from the payment, so that the payment cannot be refunded twice. If the
+-- order is unpaid, `recheck_at` makes workers check whether the shop still marks it as paid.
 returned as (
-    insert into refunds (refund_no, kind, cause, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason, recheck_at)
-    select coalesce(refund_as, 'overdue-*' || md5(order_id || ' ' || gateway || ' ' || transaction_id)), 'refund', 'returned_by_operator',
-           order_id, gateway, trade_no, transaction_id, amount_minor, currency, 'returned' || $2 || ': ' || $3,
+    insert into refunds (refund_no, kind, cause, order_id, gateway, trade_no, transaction_id, amount_minor, currency,
+                         reason, recheck_at)
+    select coalesce(refund_as, 'overdue-*' || md5(order_id || ' ' || gateway || ' ' || transaction_id)),
+           'refund', 'returned_by_operator', order_id, gateway, trade_no, transaction_id, amount_minor, currency,
+           'returned' || $2 || ': ' || $3,
            case when not is_order_paid and cause <> 'paid_after_close' then clock_timestamp() end
     from entry
     returning *
 ),
--- The entry stays, so that a repeated notification creates no new one.
+
+-- Resolves the entry. It is not deleted, so that a repeated notification does not create a new one.
 ended as (
     update refunds r
     set state = 'succeeded', resolution = 'returned', succeeded_at = clock_timestamp(), updated_at = clock_timestamp(),
@@ -23,6 +30,7 @@ ended as (
     from returned
     where r.refund_no = $1
 ),
+
 -- Of several payments of which any could be surplus, the order keeps the last one that is left.
 remaining as materialized (
     select min(r.refund_no) as refund_no, min(r.transaction_id) as transaction_id
@@ -37,6 +45,8 @@ kept as (
     from remaining
     where r.refund_no = remaining.refund_no and r.state = 'needs_person'
 ),
+
+-- If such an order names the refunded transaction, or none, it gets the ID of the remaining one.
 named as (
     update orders o
     set transaction_id = (select transaction_id from remaining)
@@ -44,6 +54,7 @@ named as (
     where o.id = (select e.order_id collate "default") and e.cause = 'unclear_surplus' and e.is_order_paid
       and coalesce(o.transaction_id, e.transaction_id) = e.transaction_id
 ),
+
 -- The trade of a joint payment cannot pay its other orders either.
 spent as (
     update payments p
@@ -51,8 +62,11 @@ spent as (
     from entry e
     where p.trade_no = e.trade_no and p.gateway = e.gateway and p.order_id <> e.order_id and p.state = 'open'
 )
+
+-- Publishes the event `payment.late`.
 insert into outbox (order_id, due_at, traceparent, event, event_id, data)
 select e.*
 from returned r,
-     overdue_event('payment.late', r.order_id, 'payment-late:' || r.refund_no, r.created_at, null, r.amount_minor, r.currency,
-         transaction_id => r.transaction_id, gateway => split_part(r.gateway, '@', 1), refund_no => r.refund_no, reason => r.reason) e
+     overdue_event('payment.late', r.order_id, 'payment-late:' || r.refund_no, r.created_at, null,
+         r.amount_minor, r.currency, transaction_id => r.transaction_id, gateway => split_part(r.gateway, '@', 1),
+         refund_no => r.refund_no, reason => r.reason) e

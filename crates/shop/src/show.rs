@@ -36,10 +36,12 @@ pub async fn stored_id(connection: &mut PgConnection, id: &OrderId) -> Result<Or
     if id.other_spellings().is_empty() {
         return Ok(id.clone());
     }
+
     let stored: String = sqlx::query_scalar("select overdue_order_id($1)")
         .bind(id.as_str())
         .fetch_one(connection)
         .await?;
+
     Ok(OrderId::new(&stored).unwrap_or_else(|_| id.clone()))
 }
 
@@ -56,9 +58,11 @@ pub async fn show(connection: &mut PgConnection, id: &OrderId) -> Result<OrderVi
             });
         }
     };
+
     let payments: Vec<PaymentRow> = row.try_get("payments")?;
     let items: Vec<(String, i64)> = row.try_get("items")?;
     let log: Vec<LogTuple> = row.try_get("log")?;
+
     Ok(OrderView {
         id: id.clone(),
         status: row.try_get("status")?,
@@ -80,17 +84,17 @@ pub async fn show(connection: &mut PgConnection, id: &OrderId) -> Result<OrderVi
     })
 }
 
-/// Record in the column `payments` of [`SHOW`].
+/// Anonymous record in the column `payments` of [`SHOW`].
 type PaymentRow = (
-    String,
-    String,
-    String,
-    String,
-    Option<String>,
-    OffsetDateTime,
-    Option<OffsetDateTime>,
-    OffsetDateTime,
-    Option<String>,
+    String,                 // gateway
+    String,                 // trade_no
+    String,                 // prepay
+    String,                 // state
+    Option<String>,         // transaction_id
+    OffsetDateTime,         // begun_at
+    Option<OffsetDateTime>, // paid_at
+    OffsetDateTime,         // ask_at
+    Option<String>,         // refund
 );
 
 impl From<PaymentRow> for PaymentView {

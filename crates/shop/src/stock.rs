@@ -1,4 +1,4 @@
-//! Stock in the table `inventory`. A new order moves pieces from `available` to `reserved`. When the order ends, they
+//! Stock in the table `inventory`. A new order moves units from `available` to `reserved`. When the order ends, they
 //! leave `reserved`, and return to `available` unless the order was paid.
 
 use std::collections::BTreeMap;
@@ -12,9 +12,9 @@ use crate::{Item, OrderError};
 /// Stock of one or more SKUs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Stock {
-    /// Pieces that can be ordered.
+    /// Units that can be ordered.
     pub available: i64,
-    /// Pieces that pending orders have reserved.
+    /// Units that pending orders have reserved.
     pub reserved: i64,
 }
 
@@ -37,6 +37,7 @@ pub async fn add_stock(connection: &mut PgConnection, sku: &str, quantity: i64) 
     .bind(quantity)
     .fetch_one(connection)
     .await?;
+
     Ok(Stock { available, reserved })
 }
 
@@ -78,7 +79,7 @@ async fn add_to_existing(
     Ok(stock.map(|(available, reserved)| Stock { available, reserved }))
 }
 
-/// Returns the total stock of all SKUs whose names begin with `prefix`.
+/// Returns the total stock of all SKUs whose names start with `prefix`.
 pub async fn stock(connection: &mut PgConnection, prefix: &str) -> Result<Stock, sqlx::Error> {
     let (available, reserved) = sqlx::query_as(
         "select coalesce(sum(available), 0)::bigint, coalesce(sum(reserved), 0)::bigint
@@ -87,6 +88,7 @@ pub async fn stock(connection: &mut PgConnection, prefix: &str) -> Result<Stock,
     .bind(prefix)
     .fetch_one(connection)
     .await?;
+
     Ok(Stock { available, reserved })
 }
 
@@ -95,15 +97,18 @@ pub(crate) fn quantities(items: &[Item]) -> Result<BTreeMap<&str, i64>, OrderErr
     if items.is_empty() {
         return Err(OrderError::NoItems);
     }
+
     let mut quantities = BTreeMap::new();
     for item in items {
-        let bad = || OrderError::BadQuantity(item.sku.clone());
+        let invalid_quantity = || OrderError::BadQuantity(item.sku.clone());
         if item.quantity < 1 {
-            return Err(bad());
+            return Err(invalid_quantity());
         }
+
         let sum: &mut i64 = quantities.entry(item.sku.as_str()).or_default();
-        *sum = sum.checked_add(item.quantity).ok_or_else(bad)?;
+        *sum = sum.checked_add(item.quantity).ok_or_else(invalid_quantity)?;
     }
+
     Ok(quantities)
 }
 
@@ -121,17 +126,19 @@ pub(crate) async fn reserve(
     .bind(&skus)
     .fetch_all(&mut *transaction)
     .await?;
+
     // `inventory` may be a view that shows a SKU twice. The rows are sorted, so duplicates are neighbours.
-    if let Some((sku, _)) = stock
-        .windows(2)
-        .find(|two| two[0].0 == two[1].0)
-        .and_then(|two| two.first())
-    {
-        return Err(OrderError::DuplicateRows {
-            relation: "inventory",
-            key: sku.clone(),
-        });
+    for pair in stock.windows(2) {
+        if let [(sku, _), (next_sku, _)] = pair
+            && sku == next_sku
+        {
+            return Err(OrderError::DuplicateRows {
+                relation: "inventory",
+                key: sku.clone(),
+            });
+        }
     }
+
     let stock: BTreeMap<String, i64> = stock.into_iter().collect();
     for (&sku, &wanted) in quantities {
         match stock.get(sku) {
@@ -156,6 +163,7 @@ pub(crate) async fn reserve(
     .bind(&counts)
     .fetch_all(&mut *transaction)
     .await?;
+
     Ok(require_written(transaction, &skus, &written).await?)
 }
 
@@ -166,13 +174,13 @@ async fn require_written(
     written: &[String],
 ) -> Result<(), sqlx::Error> {
     if written.len() < wanted.len() {
-        let refuse = "select overdue_require_stock_written($1, $2)";
-        sqlx::query(refuse)
+        sqlx::query("select overdue_require_stock_written($1, $2)")
             .bind(wanted)
             .bind(written)
             .execute(transaction)
             .await?;
     }
+
     Ok(())
 }
 
@@ -186,6 +194,7 @@ pub(crate) async fn release(transaction: &mut PgConnection, id: &OrderId, to: Or
          {RELEASE_STOCK}
          released as (select from unwritten) select from released"
     );
+
     sqlx::query(AssertSqlSafe(release))
         .bind(id.as_str())
         .bind(to.as_str())

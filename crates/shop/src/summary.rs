@@ -1,10 +1,10 @@
 //! Totals for the report of the demo. Each function counts only the orders whose IDs, or the timers whose subjects,
-//! begin with a given prefix.
+//! start with a given prefix.
 
 use std::time::Duration;
 
 use order::OrderStatus;
-use sqlx::PgConnection;
+use sqlx::{PgConnection, Row as _};
 
 /// Results of a set of orders.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
@@ -13,7 +13,7 @@ pub struct Summary {
     pub counts: Counts,
     /// Lateness of the closes.
     pub lateness: Lateness,
-    /// Number of sold pieces.
+    /// Number of sold units.
     pub sold: i64,
 }
 
@@ -56,55 +56,59 @@ pub struct TimerSummary {
     pub p99: Duration,
 }
 
-/// Returns the results of timers whose subjects begin with `prefix`.
+/// Returns the results of timers whose subjects start with `prefix`.
 pub async fn timer_summary(connection: &mut PgConnection, prefix: &str) -> Result<TimerSummary, sqlx::Error> {
-    let (armed, fired, cancelled, p50, p99): (i64, i64, i64, f64, f64) = sqlx::query_as(
-        "select count(*) filter (where state = 'armed'), count(*) filter (where state = 'fired'),
-                count(*) filter (where state = 'cancelled'),
-                coalesce(percentile_cont(0.5) within group (order by extract(epoch from fired_at - due_at)::float8), 0),
-                coalesce(percentile_cont(0.99) within group (order by extract(epoch from fired_at - due_at)::float8), 0)
-         from timers where starts_with(subject, $1)",
+    let row = sqlx::query(
+        "select count(*) filter (where state = 'armed') as armed,
+                count(*) filter (where state = 'fired') as fired,
+                count(*) filter (where state = 'cancelled') as cancelled,
+                coalesce(percentile_cont(0.5) within group (order by late_s), 0) as p50,
+                coalesce(percentile_cont(0.99) within group (order by late_s), 0) as p99
+         from (select state, extract(epoch from fired_at - due_at)::float8 as late_s
+               from timers where starts_with(subject, $1)) matching",
     )
     .bind(prefix)
     .fetch_one(connection)
     .await?;
-    let seconds = |value: f64| Duration::try_from_secs_f64(value).unwrap_or_default();
+
     Ok(TimerSummary {
-        armed,
-        fired,
-        cancelled,
-        p50: seconds(p50),
-        p99: seconds(p99),
+        armed: row.try_get("armed")?,
+        fired: row.try_get("fired")?,
+        cancelled: row.try_get("cancelled")?,
+        p50: seconds(row.try_get("p50")?),
+        p99: seconds(row.try_get("p99")?),
     })
 }
 
-/// Returns the number of orders by status whose IDs begin with `prefix`.
+/// Returns the number of orders by status whose IDs start with `prefix`.
 pub async fn counts(connection: &mut PgConnection, prefix: &str) -> Result<Counts, sqlx::Error> {
     let rows: Vec<(String, i64)> =
         sqlx::query_as("select status::text, count(*) from orders where starts_with(id, $1) group by status")
             .bind(prefix)
             .fetch_all(&mut *connection)
             .await?;
+
     let refunded =
         sqlx::query_scalar("select count(*) from refunds where starts_with(order_id, $1) and state = 'succeeded'")
             .bind(prefix)
             .fetch_one(connection)
             .await?;
-    let of = |status: OrderStatus| {
+
+    let count_of = |status: OrderStatus| {
         rows.iter()
             .find(|(name, _)| name == status.as_str())
             .map_or(0, |(_, count)| *count)
     };
     Ok(Counts {
-        pending: of(OrderStatus::Pending),
-        paid: of(OrderStatus::Paid),
-        cancelled: of(OrderStatus::Cancelled),
-        closed: of(OrderStatus::Closed),
+        pending: count_of(OrderStatus::Pending),
+        paid: count_of(OrderStatus::Paid),
+        cancelled: count_of(OrderStatus::Cancelled),
+        closed: count_of(OrderStatus::Closed),
         refunded,
     })
 }
 
-/// Returns the number of orders whose IDs begin with `prefix`, and that a late payment has revived.
+/// Returns the number of orders whose IDs start with `prefix`, and that a late payment has revived.
 pub async fn revived(connection: &mut PgConnection, prefix: &str) -> Result<i64, sqlx::Error> {
     sqlx::query_scalar(
         "select count(*) from order_log
@@ -115,7 +119,7 @@ pub async fn revived(connection: &mut PgConnection, prefix: &str) -> Result<i64,
     .await
 }
 
-/// Returns the results of orders whose IDs begin with `prefix`.
+/// Returns the results of orders whose IDs start with `prefix`.
 pub async fn summary(connection: &mut PgConnection, prefix: &str) -> Result<Summary, sqlx::Error> {
     let (p50, p99): (f64, f64) = sqlx::query_as(
         "with closed as (
@@ -129,6 +133,7 @@ pub async fn summary(connection: &mut PgConnection, prefix: &str) -> Result<Summ
     .bind(prefix)
     .fetch_one(&mut *connection)
     .await?;
+
     let sold = sqlx::query_scalar(
         "select coalesce(sum(i.quantity), 0)::bigint from order_items i join orders o on o.id = i.order_id
          where o.status = 'paid' and starts_with(o.id, $1)",
@@ -136,14 +141,20 @@ pub async fn summary(connection: &mut PgConnection, prefix: &str) -> Result<Summ
     .bind(prefix)
     .fetch_one(&mut *connection)
     .await?;
-    let seconds = |value: f64| Duration::try_from_secs_f64(value).unwrap_or_default();
+
     let lateness = Lateness {
         p50: seconds(p50),
         p99: seconds(p99),
     };
+
     Ok(Summary {
         counts: counts(connection, prefix).await?,
         lateness,
         sold,
     })
+}
+
+/// Converts seconds to a duration. A negative value becomes zero.
+fn seconds(value: f64) -> Duration {
+    Duration::try_from_secs_f64(value).unwrap_or_default()
 }

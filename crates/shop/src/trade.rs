@@ -9,7 +9,7 @@ use order::OrderId;
 use sqlx::{Connection as _, PgConnection};
 
 use crate::OrderError;
-use crate::error::{has_code, refusal};
+use crate::error::{explain_no_match, has_code};
 
 /// Records that an order is to be paid at a gateway, which is then queried before the order closes. Call it in the
 /// transaction that creates the order. The trade number at the gateway is the order's ID.
@@ -18,17 +18,19 @@ use crate::error::{has_code, refusal};
 /// [`OrderError::NothingToPay`], [`OrderError::BadTradeNo`], [`OrderError::BadCurrency`], [`OrderError::NotPending`] or
 /// [`OrderError::Database`]. The transaction cannot continue after an error.
 pub async fn expect_payment(transaction: &mut PgConnection, order: &OrderId, gateway: &str) -> Result<(), OrderError> {
-    let inserted = sqlx::query("insert into payments (order_id, gateway, prepay) values ($1, $2, 'none')")
+    sqlx::query("insert into payments (order_id, gateway, prepay) values ($1, $2, 'none')")
         .bind(order.as_str())
         .bind(gateway)
         .execute(&mut *transaction)
-        .await;
-    inserted.map(drop).map_err(payment_error)
+        .await
+        .map_err(payment_error)?;
+
+    Ok(())
 }
 
 /// Records that a trade may exist. Call it before the call that creates the trade at the gateway, for the first trade
 /// of an order and for each further one. Fails if the order is not pending or is past its deadline, because no payment
-/// may begin then. `trade_no` is the trade's number at the gateway; `None` stands for the order's ID.
+/// may start then. `trade_no` is the trade's number at the gateway; `None` means the order's ID.
 ///
 /// # Errors
 /// [`OrderError::NotPending`], [`OrderError::Overdue`], [`OrderError::Unknown`], [`OrderError::NothingToPay`],
@@ -40,26 +42,26 @@ pub async fn begin_prepay(
     gateway: &str,
     trade_no: Option<&str>,
 ) -> Result<(), OrderError> {
-    let begin = sqlx::query("select overdue_begin_payment($1, $2, $3)")
+    let query = sqlx::query("select overdue_begin_payment($1, $2, $3)")
         .bind(order.as_str())
         .bind(gateway)
         .bind(trade_no);
 
     // Without a savepoint, an error would abort the caller's transaction, and its reason could not be read.
-    let begun = if connection.is_in_transaction() {
+    let result = if connection.is_in_transaction() {
         let mut savepoint = connection.begin().await?;
-        let begun = begin.execute(&mut *savepoint).await;
-        if begun.is_ok() {
+        let result = query.execute(&mut *savepoint).await;
+        if result.is_ok() {
             savepoint.commit().await?;
         }
-        begun
+        result
     } else {
-        begin.execute(&mut *connection).await
+        query.execute(&mut *connection).await
     };
 
-    match begun {
+    match result {
         Ok(_) => Ok(()),
-        Err(error) if has_code(&error, ENDED) => Err(refusal(connection, order).await),
+        Err(error) if has_code(&error, ENDED) => Err(explain_no_match(connection, order).await),
         Err(error) => Err(payment_error(error)),
     }
 }
@@ -91,6 +93,7 @@ pub async fn write_off_trades(connection: &mut PgConnection, orders: &str) -> Re
         .bind(orders)
         .execute(&mut *connection)
         .await?;
+
     sqlx::query(
         "update refunds set state = 'succeeded', succeeded_at = clock_timestamp(), updated_at = clock_timestamp(),
                             problem = concat_ws('; ', problem, 'written off')
@@ -99,10 +102,11 @@ pub async fn write_off_trades(connection: &mut PgConnection, orders: &str) -> Re
     .bind(orders)
     .execute(connection)
     .await?;
+
     Ok(())
 }
 
-/// Codes with which the database refuses a payment. The functions in `migrations/functions` raise them.
+/// SQLSTATE codes with which the database rejects a payment. The functions in `migrations/functions` raise them.
 const ENDED: &str = "OV001";
 const NOTHING_TO_PAY: &str = "OV002";
 const BAD_TRADE_NO: &str = "OV003";

@@ -134,6 +134,7 @@ pub struct TimelineEntry {
 impl Serialize for OrderView {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let text = |at| Deadline::at(at).to_string();
+
         let mut order = serializer.serialize_struct("OrderView", 13)?;
         order.serialize_field("id", self.id.as_str())?;
         order.serialize_field("status", &self.status)?;
@@ -151,6 +152,7 @@ impl Serialize for OrderView {
         order.serialize_field("payments", &self.payments)?;
         order.serialize_field("items", &self.items)?;
         order.serialize_field("log", &self.log)?;
+
         order.end()
     }
 }

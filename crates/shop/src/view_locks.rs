@@ -23,6 +23,7 @@ pub(crate) async fn lock_behind_views(transaction: &mut PgConnection, id: &Order
                           order by sku_id for no key update";
         sqlx::query(lock_stock).bind(id.as_str()).execute(transaction).await?;
     }
+
     Ok(())
 }
 

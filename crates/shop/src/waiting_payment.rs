@@ -1,4 +1,4 @@
-//! Rows of `refunds` that stand for a payment which waits for an operator.
+//! Payments that wait for an operator's decision, which are stored as rows of `refunds`.
 
 use order::OrderId;
 use sqlx::{PgConnection, Row as _};
@@ -14,11 +14,18 @@ pub(crate) struct WaitingPayment {
     pub(crate) amount_minor: Option<i64>,
     pub(crate) currency: Option<String>,
     /// True if the gateway has refunded a part.
-    pub(crate) went_back: bool,
+    pub(crate) is_partly_refunded: bool,
     /// True if it is a joint payment with which another order is paid.
     pub(crate) pays_other_order: bool,
     /// True if the transaction is for several trades or orders.
     combined: bool,
+}
+
+/// Decision for which a payment is looked up.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    Accept,
+    Refund,
 }
 
 impl WaitingPayment {
@@ -27,14 +34,16 @@ impl WaitingPayment {
         transaction: &mut PgConnection,
         id: &OrderId,
         number: Option<&str>,
-        accepts: bool,
+        purpose: Purpose,
     ) -> Result<Self, OrderError> {
-        let find = sqlx::query(include_str!("waiting_payment.sql"))
+        let rows = sqlx::query(include_str!("waiting_payment.sql"))
             .bind(id.as_str())
             .bind(number)
-            .bind(accepts);
+            .bind(purpose == Purpose::Accept)
+            .fetch_all(transaction)
+            .await?;
 
-        match find.fetch_all(transaction).await?.as_slice() {
+        match rows.as_slice() {
             [] => Err(OrderError::NoWaitingPayment(id.clone())),
             [row] => Ok(Self {
                 refund_no: row.try_get("refund_no")?,
@@ -43,7 +52,7 @@ impl WaitingPayment {
                 transaction_id: row.try_get("transaction_id")?,
                 amount_minor: row.try_get("amount_minor")?,
                 currency: row.try_get("currency")?,
-                went_back: row.try_get("went_back")?,
+                is_partly_refunded: row.try_get("went_back")?,
                 pays_other_order: row.try_get("pays_other_order")?,
                 combined: row.try_get("combined")?,
             }),
