@@ -10,14 +10,16 @@ use tracing::Span;
 /// finds the order. The order may live in any table, because only its ID and deadline are stored.
 ///
 /// # Errors
-/// Errors of the database. The transaction must be rolled back after one.
+/// Database errors. The transaction must be rolled back after one.
 pub async fn arm(transaction: &mut PgConnection, order: &OrderId, deadline: Deadline) -> Result<(), sqlx::Error> {
     let traceparent = trace::onward(&Span::current(), &[]);
+
     sqlx::query("insert into outbox (order_id, due_at, traceparent) values ($1, $2, $3)")
         .bind(order.as_str())
         .bind(deadline.instant())
         .bind(traceparent.as_ref().map(TraceParent::as_str))
         .execute(transaction)
         .await?;
+
     Ok(())
 }

@@ -19,7 +19,7 @@ pub struct OrderPaid<'a> {
     pub amount_minor: i64,
     /// ISO 4217 code of the currency: three capital letters.
     pub currency: &'a str,
-    /// Person or program that recorded the payment, such as `order-service`.
+    /// Operator or service that recorded the payment, such as `order-service`.
     pub actor: &'a str,
 }
 
@@ -27,7 +27,7 @@ pub struct OrderPaid<'a> {
 /// event is sent if and only if that commits.
 ///
 /// # Errors
-/// Errors of the database. The transaction must be rolled back after one.
+/// Database errors. The transaction must be rolled back after one.
 pub async fn announce_paid(transaction: &mut PgConnection, paid: &OrderPaid<'_>) -> Result<(), sqlx::Error> {
     announce(transaction, paid, None).await
 }
@@ -35,7 +35,7 @@ pub async fn announce_paid(transaction: &mut PgConnection, paid: &OrderPaid<'_>)
 /// As [`announce_paid`], for a payment at this gateway.
 ///
 /// # Errors
-/// Errors of the database. The transaction must be rolled back after one.
+/// Database errors. The transaction must be rolled back after one.
 pub async fn announce_gateway_payment(
     transaction: &mut PgConnection,
     paid: &OrderPaid<'_>,
@@ -50,6 +50,7 @@ async fn announce(
     gateway: Option<&str>,
 ) -> Result<(), sqlx::Error> {
     let traceparent = trace::onward(&Span::current(), &[]);
+
     // `overdue_event` (`migrations/functions/events.sql`) builds the row. Its third argument is the ID of the event,
     // `payment:ORDER:TRANSACTION`. A replaced merchant account is named `gateway@account`, and the event gets only the
     // gateway.
@@ -69,5 +70,6 @@ async fn announce(
     .bind(gateway)
     .execute(transaction)
     .await?;
+
     Ok(())
 }

@@ -1,6 +1,6 @@
 //! Client library for order services written in Rust: it arms payment timeouts and timers, and publishes events, within
 //! the service's own database transactions. It only writes to PostgreSQL; Overdue's relay sends the messages to
-//! RabbitMQ after the commit. Begin with [`arm()`]; [`arm_timer`] and [`announce_paid`] work in the same way.
+//! RabbitMQ after the commit. Start with [`arm()`]; [`arm_timer`] and [`announce_paid`] work in the same way.
 //!
 //! ```no_run
 //! # use order as overdue_order;

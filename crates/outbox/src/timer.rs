@@ -1,6 +1,7 @@
 //! Functions that arm, cancel and read timers. They change the table `timers`, whose trigger writes the timeout into
 //! the outbox (`migrations/functions/timers.sql`).
 
+use std::str::FromStr;
 use std::time::Duration;
 
 use order::{Deadline, TimerId, TimerState, check_timer_due};
@@ -19,7 +20,7 @@ pub enum TimerDue {
     After(Duration),
 }
 
-/// A timer as the database has it.
+/// A timer as stored in the database.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Timer {
     /// Name of the timer: its kind and its subject.
@@ -28,7 +29,7 @@ pub struct Timer {
     pub state: TimerState,
     /// Time at which the timer fires, or would have fired if it was cancelled.
     pub due_at: OffsetDateTime,
-    /// Counter that rises whenever the timer is armed again, moved or given other data.
+    /// Counter that increases whenever the timer is armed again, moved or given other data.
     pub revision: i64,
     /// JSON data that is sent with the timer's event.
     pub data: Option<String>,
@@ -53,13 +54,13 @@ pub struct TimerFilter {
 
 impl FromRow<'_, PgRow> for Timer {
     fn from_row(row: &PgRow) -> Result<Self, sqlx::Error> {
-        let decode = |error: Box<dyn std::error::Error + Send + Sync>| sqlx::Error::Decode(error);
+        let id = TimerId::new(row.try_get("kind")?, row.try_get("subject")?)
+            .map_err(|error| sqlx::Error::Decode(error.into()))?;
+        let state = TimerState::from_str(row.try_get("state")?).map_err(|error| sqlx::Error::Decode(error.into()))?;
+
         Ok(Self {
-            id: TimerId::new(row.try_get("kind")?, row.try_get("subject")?).map_err(|error| decode(error.into()))?,
-            state: row
-                .try_get::<&str, _>("state")?
-                .parse()
-                .map_err(|error: order::BadTimerState| decode(error.into()))?,
+            id,
+            state,
             due_at: row.try_get("due_at")?,
             revision: row.try_get("revision")?,
             data: row.try_get("data")?,
@@ -80,7 +81,7 @@ const COLUMNS: &str = "kind, subject, state, due_at, revision, data::text as dat
 /// Consumers must tolerate a repeated event, which has the same ID.
 ///
 /// # Errors
-/// Errors of the database. SQLSTATE `OV004` means that the timer is invalid; the message gives the reason. The
+/// Database errors. SQLSTATE `OV004` means that the timer is invalid; the message gives the reason. The
 /// transaction must be rolled back after an error.
 pub async fn arm_timer(
     transaction: &mut PgConnection,
@@ -92,12 +93,12 @@ pub async fn arm_timer(
         TimerDue::At(deadline) => {
             // The range is checked here and not only in the database, because sqlx panics on a time at the very edge of
             // the calendar, which cannot be converted to UTC.
-            let refused = |error: order::BadTimerDue| sqlx::Error::Encode(error.into());
-            check_timer_due(deadline).map_err(refused)?;
+            check_timer_due(deadline).map_err(|error| sqlx::Error::Encode(error.into()))?;
             (Some(deadline.instant()), None)
         }
         TimerDue::After(wait) => (None, Some(wait.as_secs_f64())),
     };
+
     let traceparent = trace::onward(&Span::current(), &[]);
     // The trigger that writes the timeout reads the trace context from the setting `overdue.traceparent`.
     sqlx::query_scalar(
@@ -117,23 +118,25 @@ pub async fn arm_timer(
 /// Cancels a timer. Returns true if the timer is cancelled, and false if it has fired already or does not exist.
 ///
 /// # Errors
-/// Errors of the database. The transaction must be rolled back after one.
+/// Database errors. The transaction must be rolled back after one.
 pub async fn cancel_timer(transaction: &mut PgConnection, id: &TimerId) -> Result<bool, sqlx::Error> {
-    let cancel = sqlx::query_scalar("select overdue_cancel($1, $2)")
+    sqlx::query_scalar("select overdue_cancel($1, $2)")
         .bind(id.kind())
-        .bind(id.subject());
-    cancel.fetch_one(transaction).await
+        .bind(id.subject())
+        .fetch_one(transaction)
+        .await
 }
 
 /// Makes an armed timer due now. Returns `None` if no timer with this name is armed.
 ///
 /// # Errors
-/// Errors of the database. The transaction must be rolled back after one.
+/// Database errors. The transaction must be rolled back after one.
 pub async fn make_timer_due(transaction: &mut PgConnection, id: &TimerId) -> Result<Option<Timer>, sqlx::Error> {
     let statement = format!(
         "update timers set due_at = least(due_at, clock_timestamp())
          where kind = $1 and subject = $2 and state = 'armed' returning {COLUMNS}"
     );
+
     sqlx::query_as(sqlx::AssertSqlSafe(statement))
         .bind(id.kind())
         .bind(id.subject())
@@ -144,7 +147,7 @@ pub async fn make_timer_due(transaction: &mut PgConnection, id: &TimerId) -> Res
 /// Returns the timer with this name, or `None` if it does not exist.
 ///
 /// # Errors
-/// Errors of the database.
+/// Database errors.
 pub async fn timer(connection: &mut PgConnection, id: &TimerId) -> Result<Option<Timer>, sqlx::Error> {
     find(connection, id, "").await
 }
@@ -152,13 +155,14 @@ pub async fn timer(connection: &mut PgConnection, id: &TimerId) -> Result<Option
 /// Returns the timer with this name, and locks it against changes by others until the transaction ends.
 ///
 /// # Errors
-/// Errors of the database. The transaction must be rolled back after one.
+/// Database errors. The transaction must be rolled back after one.
 pub async fn lock_timer(transaction: &mut PgConnection, id: &TimerId) -> Result<Option<Timer>, sqlx::Error> {
     find(transaction, id, "for no key update").await
 }
 
 async fn find(connection: &mut PgConnection, id: &TimerId, lock: &str) -> Result<Option<Timer>, sqlx::Error> {
     let statement = format!("select {COLUMNS} from timers where kind = $1 and subject = $2 {lock}");
+
     sqlx::query_as(sqlx::AssertSqlSafe(statement))
         .bind(id.kind())
         .bind(id.subject())
@@ -169,29 +173,32 @@ async fn find(connection: &mut PgConnection, id: &TimerId, lock: &str) -> Result
 /// Returns at most `count_max` timers that match the filter, earliest due time first.
 ///
 /// # Errors
-/// Errors of the database.
+/// Database errors.
 pub async fn timers(
     connection: &mut PgConnection,
     filter: &TimerFilter,
     count_max: usize,
 ) -> Result<Vec<Timer>, sqlx::Error> {
     let TimerFilter { subject, kind, state } = filter;
-    let wanted = [
+    let conditions = [
         ("subject", subject.as_deref()),
         ("kind", kind.as_deref()),
         ("state", state.map(TimerState::as_str)),
     ];
+
     // Unused conditions are left out of the statement, because a generic plan with optional conditions could not use an
     // index.
-    let mut conditions = QueryBuilder::<Postgres>::new(format!("select {COLUMNS} from timers where true"));
-    for (column, value) in wanted {
+    let mut query = QueryBuilder::<Postgres>::new(format!("select {COLUMNS} from timers where true"));
+    for (column, value) in conditions {
         if let Some(value) = value {
-            conditions.push(format!(" and {column} = ")).push_bind(value);
+            query.push(format!(" and {column} = ")).push_bind(value);
         }
     }
+
     let count_max = i64::try_from(count_max).unwrap_or(i64::MAX);
-    conditions
+    query
         .push(" order by timers.due_at, kind, subject limit ")
         .push_bind(count_max);
-    conditions.build_query_as().fetch_all(connection).await
+
+    query.build_query_as().fetch_all(connection).await
 }
