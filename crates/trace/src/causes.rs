@@ -6,6 +6,7 @@ use std::error::Error;
 pub fn causes(error: &(dyn Error + 'static)) -> String {
     let mut sentence = error.to_string();
     let mut next = error.source();
+
     while let Some(cause) = next {
         let text = cause.to_string();
         if !sentence.ends_with(&text) {
@@ -13,6 +14,7 @@ pub fn causes(error: &(dyn Error + 'static)) -> String {
         }
         next = cause.source();
     }
+
     sentence
 }
 
@@ -38,12 +40,18 @@ mod tests {
     }
 
     #[test]
-    fn every_cause_is_told_once() {
-        let refused = Layer("connection refused", None);
-        let silent = Layer("error connecting to server", Some(Box::new(refused)));
-        assert_eq!(causes(&silent), "error connecting to server: connection refused");
-        let refused = Layer("connection refused", None);
-        let talkative = Layer("cannot connect: connection refused", Some(Box::new(refused)));
-        assert_eq!(causes(&talkative), "cannot connect: connection refused");
+    fn causes_are_appended_to_the_message() {
+        let cause = Layer("connection refused", None);
+        let error = Layer("error connecting to server", Some(Box::new(cause)));
+
+        assert_eq!(causes(&error), "error connecting to server: connection refused");
+    }
+
+    #[test]
+    fn a_cause_that_ends_the_message_is_not_repeated() {
+        let cause = Layer("connection refused", None);
+        let error = Layer("cannot connect: connection refused", Some(Box::new(cause)));
+
+        assert_eq!(causes(&error), "cannot connect: connection refused");
     }
 }

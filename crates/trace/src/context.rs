@@ -21,7 +21,7 @@ const LINKS_MAX: usize = 32;
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct TraceParent(String);
 
-/// Error for a text that is not a trace context of version 00.
+/// Error for a string that is not a trace context of version 00.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct BadTraceParent;
 
@@ -37,23 +37,26 @@ impl FromStr for TraceParent {
     type Err = BadTraceParent;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let hex = |part: &str, length: usize| {
-            part.len() == length && part.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
-        };
         let parts: Vec<&str> = text.split('-').collect();
-        let is_valid = match parts[..] {
-            ["00", trace, span, flags] => {
-                let zero = |part: &str| part.bytes().all(|byte| byte == b'0');
-                hex(trace, 32) && hex(span, 16) && hex(flags, 2) && !zero(trace) && !zero(span)
-            }
-            _ => false,
+        let ["00", trace_id, span_id, flags] = parts[..] else {
+            return Err(BadTraceParent);
         };
-        if is_valid {
+
+        if is_id(trace_id, 32) && is_id(span_id, 16) && is_hex(flags, 2) {
             Ok(Self(text.to_owned()))
         } else {
             Err(BadTraceParent)
         }
     }
+}
+
+/// Returns true for a trace ID or span ID with this number of digits. An ID of only zeros is invalid.
+fn is_id(part: &str, digits: usize) -> bool {
+    is_hex(part, digits) && part.bytes().any(|byte| byte != b'0')
+}
+
+fn is_hex(part: &str, digits: usize) -> bool {
+    part.len() == digits && part.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
 }
 
 impl fmt::Display for TraceParent {
@@ -85,7 +88,8 @@ fn shared_parent(parents: &[Option<TraceParent>]) -> Option<&TraceParent> {
 pub fn follow(span: &Span, parents: &[Option<TraceParent>]) {
     use opentelemetry::trace::{SpanContext, SpanId, TraceContextExt, TraceFlags, TraceId, TraceState};
     use tracing_opentelemetry::OpenTelemetrySpanExt;
-    let remote = |parent: &TraceParent| {
+
+    let remote_context = |parent: &TraceParent| {
         // A `TraceParent` always has four valid parts, so none of the defaults is used.
         let parts: Vec<&str> = parent.0.split('-').collect();
         let trace = TraceId::from_hex(parts[1]).unwrap_or(TraceId::INVALID);
@@ -93,19 +97,24 @@ pub fn follow(span: &Span, parents: &[Option<TraceParent>]) {
         let flags = u8::from_str_radix(parts[3], 16).unwrap_or(0);
         SpanContext::new(trace, span, TraceFlags::new(flags), true, TraceState::default())
     };
+
     if let Some(parent) = shared_parent(parents) {
-        let context = opentelemetry::Context::new().with_remote_span_context(remote(parent));
+        let context = opentelemetry::Context::new().with_remote_span_context(remote_context(parent));
         // The call fails if no collector is configured, which is harmless.
         let _ = span.set_parent(context);
         return;
     }
-    let mut different: Vec<&TraceParent> = Vec::new();
+
+    let mut distinct: Vec<&TraceParent> = Vec::new();
     for parent in parents.iter().flatten() {
-        if different.len() < LINKS_MAX && !different.contains(&parent) {
-            different.push(parent);
+        if distinct.len() < LINKS_MAX && !distinct.contains(&parent) {
+            distinct.push(parent);
         }
     }
-    different.into_iter().for_each(|parent| span.add_link(remote(parent)));
+
+    for parent in distinct {
+        span.add_link(remote_context(parent));
+    }
 }
 
 /// Does nothing, because this build records no traces.
@@ -116,8 +125,10 @@ pub fn follow(_span: &Span, _parents: &[Option<TraceParent>]) {}
 fn context(span: &Span) -> Option<TraceParent> {
     use opentelemetry::trace::TraceContextExt;
     use tracing_opentelemetry::OpenTelemetrySpanExt;
+
     let context = span.context();
     let context = context.span().span_context().clone();
+
     let flags = context.trace_flags().to_u8();
     let text = format!("00-{}-{}-{flags:02x}", context.trace_id(), context.span_id());
     context.is_valid().then_some(TraceParent(text))
@@ -135,8 +146,9 @@ mod tests {
     const GOOD: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
 
     #[test]
-    fn only_the_form_of_the_standard_is_taken() {
+    fn only_valid_version_00_headers_are_parsed() {
         assert_eq!(GOOD.parse::<TraceParent>().unwrap().as_str(), GOOD);
+
         for bad in [
             "",
             "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7",
@@ -150,11 +162,11 @@ mod tests {
     }
 
     #[test]
-    fn without_traces_of_our_own_one_context_is_handed_on_and_several_are_not() {
-        let one: TraceParent = GOOD.parse().unwrap();
-        let other: TraceParent = GOOD.replace("4bf9", "4bf8").parse().unwrap();
+    fn an_untraced_span_propagates_only_a_context_that_all_parents_share() {
+        let one: Option<TraceParent> = Some(GOOD.parse().unwrap());
+        let other = Some(GOOD.replace("4bf9", "4bf8").parse().unwrap());
         let span = Span::none();
-        let (one, other) = (Some(one), Some(other));
+
         assert_eq!(onward(&span, &[one.clone(), one.clone()]), one);
         assert_eq!(onward(&span, &[one.clone(), other]), None);
         assert_eq!(

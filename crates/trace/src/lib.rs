@@ -1,5 +1,5 @@
 //! Helpers for logs and traces that all parts of Overdue share. [`TraceParent`] carries the trace of an order through
-//! the outbox and RabbitMQ; begin there. [`causes()`] prints an error with its causes, and [`Throttle`] limits repeated
+//! the outbox and RabbitMQ; start there. [`causes()`] prints an error with its causes, and [`Throttle`] limits repeated
 //! warnings.
 
 mod causes;

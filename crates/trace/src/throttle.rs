@@ -29,23 +29,25 @@ impl Throttle {
     /// Returns `Some` if a warning for this reason is to be logged now, with the number of warnings suppressed since
     /// the last one.
     #[must_use]
-    pub fn lets_through(&self, why: &str) -> Option<u64> {
+    pub fn lets_through(&self, reason: &str) -> Option<u64> {
         let mut warnings = self.warnings.lock().unwrap_or_else(PoisonError::into_inner);
         warnings.retain(|_, last| last.at.elapsed() < FORGOTTEN_AFTER);
-        let recent = warnings
+
+        let recent_reasons = warnings
             .values()
             .filter(|last| last.at.elapsed() < INTERVAL_MIN)
             .count();
-        match warnings.get_mut(why) {
-            Some(last) if last.at.elapsed() < INTERVAL_MIN || recent >= REASONS_MAX => {
+
+        match warnings.get_mut(reason) {
+            Some(last) if last.at.elapsed() < INTERVAL_MIN || recent_reasons >= REASONS_MAX => {
                 last.suppressed += 1;
                 None
             }
-            None if recent >= REASONS_MAX => None,
+            None if recent_reasons >= REASONS_MAX => None,
             last => {
                 let suppressed = last.map_or(0, |last| last.suppressed);
                 warnings.insert(
-                    why.to_owned(),
+                    reason.to_owned(),
                     LastWarning {
                         at: Instant::now(),
                         suppressed: 0,
@@ -62,24 +64,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_reason_comes_through_once_and_not_all_reasons_do() {
+    fn repeated_reasons_and_reasons_over_the_limit_are_suppressed() {
         let throttle = Throttle::default();
-        assert_eq!(
-            (throttle.lets_through("0"), throttle.lets_through("0")),
-            (Some(0), None)
-        );
+
+        assert_eq!(throttle.lets_through("0"), Some(0));
+        assert_eq!(throttle.lets_through("0"), None);
+
         for number in 1..REASONS_MAX {
             assert_eq!(throttle.lets_through(&number.to_string()), Some(0));
         }
+
         assert_eq!(throttle.lets_through("one more"), None);
     }
 
     #[test]
-    fn what_was_held_back_is_counted() {
+    fn suppressed_warnings_are_counted() {
         let throttle = Throttle::default();
         for _ in 0..4 {
             let _ = throttle.lets_through("again");
         }
+
         throttle.warnings.lock().unwrap().get_mut("again").unwrap().at = Instant::now() - INTERVAL_MIN;
         assert_eq!(throttle.lets_through("again"), Some(3));
     }
