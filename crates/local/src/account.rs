@@ -37,15 +37,9 @@ impl Account {
             return Ok(Self::Current);
         }
 
-        let id = |flag, name| {
-            process::output(Command::new("id").args([flag, name]))
-                .ok()?
-                .parse()
-                .ok()
-        };
         let ids = ["postgres", "nobody"]
             .into_iter()
-            .find_map(|name| id("-u", name).zip(id("-g", name)));
+            .find_map(|name| look_up_id("-u", name).zip(look_up_id("-g", name)));
         let (user, group) = ids.context("PostgreSQL does not run as root: run this command as another user")?;
 
         for needs_capability in [false, true] {
@@ -55,10 +49,14 @@ impl Account {
                 needs_capability,
             };
             account.own(directory)?;
-            if process::output(account.command(Path::new("ls")).arg(directory).arg(programs)).is_ok() {
+
+            let mut list_directories = account.command(Path::new("ls"));
+            list_directories.arg(directory).arg(programs);
+            if process::output(&mut list_directories).is_ok() {
                 return Ok(account);
             }
         }
+
         bail!(
             "PostgreSQL does not run as root, and other users cannot reach {} or {}: run this command as another user, \
              or in a directory that all users may enter",
@@ -72,6 +70,7 @@ impl Account {
         let Self::Unprivileged { user, group, .. } = *self else {
             return Ok(());
         };
+
         lchown(path, Some(user), Some(group)).with_context(|| format!("cannot change the owner of {}", path.display()))
     }
 
@@ -102,4 +101,10 @@ impl Account {
         command.current_dir("/").env("LC_ALL", "C");
         command
     }
+}
+
+/// Returns the user ID (`-u`) or group ID (`-g`) of an account, or `None` if the account does not exist.
+fn look_up_id(flag: &str, name: &str) -> Option<u32> {
+    let output = process::output(Command::new("id").args([flag, name])).ok()?;
+    output.parse().ok()
 }

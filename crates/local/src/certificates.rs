@@ -1,4 +1,4 @@
-//! Certificates for the tests of TLS: an authority, a server named `localhost`, and a client.
+//! Certificates for TLS tests: a CA, a server named `localhost`, and a client.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -30,13 +30,17 @@ pub(crate) fn create(directory: &Path) -> Result<()> {
 
 /// Copies the files that a server needs into its folder, and returns the copies.
 pub(crate) fn copy_for_server(directory: &Path, folder: &Path) -> Result<Vec<PathBuf>> {
-    let copy = |name| {
-        let (source, copy) = (directory.join(name), folder.join(name));
+    let mut copies = Vec::new();
+    for name in ["ca.pem", "server.pem", "server.key"] {
+        let source = directory.join(name);
         let content = std::fs::read(&source).with_context(|| format!("cannot read {}", source.display()))?;
-        files::write_private(&copy, content).map(|()| copy)
-    };
 
-    ["ca.pem", "server.pem", "server.key"].into_iter().map(copy).collect()
+        let copy = folder.join(name);
+        files::write_private(&copy, content)?;
+        copies.push(copy);
+    }
+
+    Ok(copies)
 }
 
 fn issue(directory: &Path, file: &str, name: &str, usage: &str) -> Result<()> {
@@ -56,10 +60,9 @@ fn issue(directory: &Path, file: &str, name: &str, usage: &str) -> Result<()> {
 }
 
 fn openssl(directory: &Path, arguments: &str) -> Result<()> {
-    let output = process::output(
-        Command::new("openssl")
-            .args(arguments.split(' '))
-            .current_dir(directory),
-    );
-    output.map(drop).context("cannot create the certificates for tests")
+    let mut command = Command::new("openssl");
+    command.args(arguments.split(' ')).current_dir(directory);
+
+    process::output(&mut command).context("cannot create the certificates for tests")?;
+    Ok(())
 }

@@ -34,8 +34,11 @@ pub fn shell_quote(value: &str) -> String {
 
 /// Creates a directory that only its owner can enter, unless it exists.
 pub(crate) fn create_private_dir(path: &Path) -> Result<()> {
-    let created = DirBuilder::new().recursive(true).mode(0o700).create(path);
-    created.with_context(|| format!("cannot create {}", path.display()))
+    DirBuilder::new()
+        .recursive(true)
+        .mode(0o700)
+        .create(path)
+        .with_context(|| format!("cannot create {}", path.display()))
 }
 
 /// Deletes a directory with its content, if it exists.

@@ -1,4 +1,4 @@
-//! The path by which RabbitMQ knows its folder.
+//! The path through which RabbitMQ accesses its folder.
 //!
 //! The path must be plain, because RabbitMQ passes it to a shell and matches it as a pattern: it hangs on a quote,
 //! crashes on Chinese characters, and ignores its configuration behind brackets. Such a folder gets a link in `/tmp`.
@@ -39,6 +39,7 @@ pub(crate) fn prepare(folder: &Path) -> Result<PathBuf> {
         let _ = fs::remove_file(&alias);
         symlink(folder, &alias).with_context(|| format!("cannot create the link {}", alias.display()))?;
     }
+
     Ok(alias)
 }
 
@@ -54,6 +55,7 @@ pub(crate) fn remove_link(folder: &Path) {
 fn read(folder: &Path) -> Option<Location> {
     let text = fs::read_to_string(folder.join(RECORD)).ok()?;
     let (alias, folder) = text.split_once('\n')?;
+
     Some(Location {
         alias: alias.into(),
         folder: folder.into(),
@@ -82,7 +84,9 @@ fn choose(folder: &Path) -> Result<PathBuf> {
 
 /// Keeps the queues of a moved or copied folder from opening the files at the original path.
 fn set_data_aside(folder: &Path, original: &Path) -> Result<()> {
-    let (data, aside) = (folder.join("data"), folder.join(format!("data-{}", random_word()?)));
+    let data = folder.join("data");
+    let aside = folder.join(format!("data-{}", random_word()?));
+
     if data.exists() {
         fs::rename(&data, &aside).with_context(|| format!("cannot rename {}", data.display()))?;
         eprintln!(
@@ -92,6 +96,7 @@ fn set_data_aside(folder: &Path, original: &Path) -> Result<()> {
             aside.display()
         );
     }
+
     Ok(())
 }
 
@@ -105,6 +110,7 @@ mod tests {
 
         let link = prepare(folder.path()).unwrap();
         assert_eq!(fs::read_link(&link).unwrap(), folder.path());
+
         remove_link(folder.path());
         assert!(!link.exists());
 
@@ -115,7 +121,8 @@ mod tests {
     #[test]
     fn the_data_of_a_moved_folder_is_kept_but_not_opened() {
         let parent = tempfile::tempdir().unwrap();
-        let (original, moved) = (parent.path().join("original"), parent.path().join("moved"));
+        let original = parent.path().join("original");
+        let moved = parent.path().join("moved");
         fs::create_dir_all(original.join("data/queue")).unwrap();
         prepare(&original).unwrap();
 

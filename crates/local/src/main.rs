@@ -25,15 +25,16 @@ fn run(arguments: &[&str]) -> Result<ExitCode> {
         bail!("run this program through scripts/local")
     };
     let servers = Servers::at(Path::new(directory), Profile::Tests)?;
-    let named = |variable| {
+
+    let folder_from_env = |variable| {
         std::env::var_os(variable)
             .filter(|folder| !folder.is_empty())
             .map(PathBuf::from)
     };
     let search = Search::new(
         servers.directory(),
-        named("OVERDUE_PG_BIN"),
-        named("OVERDUE_RABBITMQ_BIN"),
+        folder_from_env("OVERDUE_PG_BIN"),
+        folder_from_env("OVERDUE_RABBITMQ_BIN"),
     );
 
     match command {
@@ -51,6 +52,7 @@ fn run(arguments: &[&str]) -> Result<ExitCode> {
         }
         _ => start_or_stop(&servers, &search, command)?,
     }
+
     Ok(ExitCode::SUCCESS)
 }
 
@@ -78,6 +80,7 @@ fn start_or_stop(servers: &Servers, search: &Search, command: &[&str]) -> Result
         ["standby-down"] => servers.delete_standby()?,
         _ => bail!("unknown command; `scripts/local help` lists the commands"),
     }
+
     Ok(())
 }
 
@@ -125,6 +128,7 @@ fn print_missing_packages(search: &Search) -> Result<()> {
             println!("{}", server.package());
         }
     }
+
     Ok(())
 }
 
@@ -137,6 +141,7 @@ fn write_env(directory: &Path, state: &State) -> Result<()> {
     } = state;
     let tls = directory.join("tls").display().to_string();
     let database = format!("postgres://overdue:{pg_password}@localhost:{postgres}/overdue");
+
     let variables = [
         ("OVERDUE_DATABASE_URL", state.database_url()),
         ("OVERDUE_AMQP_URL", state.amqp_url()),

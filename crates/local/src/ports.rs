@@ -65,6 +65,7 @@ impl PortReservation {
                 return Ok(port);
             }
         }
+
         bail!(
             "found no free port on 127.0.0.1 between {} and {}",
             PORTS.start,

@@ -47,9 +47,9 @@ impl Postgres {
     /// Creates and starts the cluster as far as necessary, and waits until the database `overdue` accepts connections.
     pub(crate) fn start(&self, settings: &Settings<'_>) -> Result<()> {
         // A running server may be in the middle of its start or its shutdown.
-        let has_settled = process::wait_until(START_MAX, || self.process_id().is_none() || settings.is_ready());
+        let is_stopped_or_ready = process::wait_until(START_MAX, || self.process_id().is_none() || settings.is_ready());
         ensure!(
-            has_settled,
+            is_stopped_or_ready,
             "PostgreSQL runs, but accepts no connection; {}",
             files::log_tail(&self.log())
         );
@@ -62,12 +62,11 @@ impl Postgres {
             self.launch(settings, &account)?;
         }
 
-        if settings
-            .query("select 1 from pg_database where datname = 'overdue'")?
-            .is_empty()
-        {
+        let existing = settings.query("select 1 from pg_database where datname = 'overdue'")?;
+        if existing.is_empty() {
             settings.query("create database overdue")?;
         }
+
         Ok(())
     }
 
@@ -100,6 +99,7 @@ impl Postgres {
             "PostgreSQL (process {id}) does not stop; {}",
             files::log_tail(&self.log())
         );
+
         Ok(())
     }
 
@@ -119,6 +119,7 @@ impl Postgres {
         // `initdb` inherits this lock, so that the next start waits for an `initdb` whose parent was killed.
         let log = files::append(&self.log())?;
         log.lock()?;
+
         let draft = self.folder.join("data.new");
         files::remove_dir(&draft)?;
 
@@ -137,6 +138,7 @@ impl Postgres {
             "--no-locale",
         ]);
         initdb.arg("--pwfile").arg(&password_file).arg("-D").arg(&draft);
+
         let status = process::spawn(&mut initdb, log)?.wait()?;
         ensure!(
             status.success(),
@@ -158,6 +160,7 @@ impl Postgres {
         let server = process::spawn(postgres.arg("-D").arg(self.data()), files::append(&self.log())?)?;
         let is_ready = process::wait_until_ready(server, || settings.is_ready());
         ensure!(is_ready, "PostgreSQL did not start; {}", files::log_tail(&self.log()));
+
         Ok(())
     }
 
@@ -202,6 +205,7 @@ impl Settings<'_> {
             "-c",
             statement,
         ]);
+
         process::output(self.log_in(&mut psql))
     }
 

@@ -45,16 +45,18 @@ pub(crate) fn output(command: &mut Command) -> Result<String> {
         "{program} failed: {}",
         String::from_utf8_lossy(&output.stderr).trim_end()
     );
+
     Ok(String::from_utf8_lossy(&output.stdout).trim_end().to_owned())
 }
 
-/// Starts a command in a process group of its own, so that Ctrl-C in the terminal does not reach it.
+/// Starts a command in a separate process group, so that Ctrl-C in the terminal does not reach it.
 pub(crate) fn spawn(command: &mut Command, log: File) -> Result<Child> {
     command
         .process_group(0)
         .stdin(Stdio::null())
         .stdout(log.try_clone()?)
         .stderr(log);
+
     command
         .spawn()
         .with_context(|| format!("cannot run {}", command.get_program().display()))
@@ -85,17 +87,21 @@ pub(crate) fn wait_until(limit: Duration, mut condition: impl FnMut() -> bool) -
         }
         std::thread::sleep(POLL_EVERY);
     }
+
     true
 }
 
 /// Returns the ID in the first line of `pid_file`, if that process runs with `directory` as an argument. The ID alone
 /// proves nothing, because the system reuses the IDs of crashed servers.
 pub(crate) fn find(pid_file: &Path, directory: &Path) -> Option<u32> {
-    let id = std::fs::read_to_string(pid_file).ok()?.lines().next()?.parse().ok()?;
+    let content = std::fs::read_to_string(pid_file).ok()?;
+    let id = content.lines().next()?.parse().ok()?;
+
     let directory = directory.canonicalize().ok()?;
     let is_directory = |path: &Path| path.is_absolute() && path.canonicalize().is_ok_and(|path| path == directory);
+    let has_argument = inspect(id, |process| process.cmd().iter().map(Path::new).any(is_directory))?;
 
-    inspect(id, |process| process.cmd().iter().map(Path::new).any(is_directory))?.then_some(id)
+    has_argument.then_some(id)
 }
 
 /// Returns true if a process with this ID exists and has not exited.
@@ -119,7 +125,9 @@ pub(crate) fn kill_with_children(id: u32) {
         .processes()
         .values()
         .filter(|process| process.parent() == Some(id));
-    kill(&system.process(id).into_iter().chain(children).collect::<Vec<_>>());
+    let processes: Vec<_> = system.process(id).into_iter().chain(children).collect();
+
+    kill(&processes);
 }
 
 /// Kills the daemon with this name that was started with `home` as its home directory.
@@ -129,24 +137,27 @@ pub(crate) fn kill_daemon(name: &str, home: &Path) {
         .processes_by_exact_name(name.as_ref())
         .map(Process::pid)
         .collect();
+
     let environment = ProcessRefreshKind::nothing()
         .without_tasks()
         .with_environ(UpdateKind::Always);
     system.refresh_processes_specifics(ProcessesToUpdate::Some(&ids), true, environment);
 
     let variable = format!("HOME={}", home.display()).into();
-    let daemons = ids.into_iter().filter_map(|id| system.process(id));
-    kill(
-        &daemons
-            .filter(|daemon| daemon.environ().contains(&variable))
-            .collect::<Vec<_>>(),
-    );
+    let daemons: Vec<_> = ids
+        .into_iter()
+        .filter_map(|id| system.process(id))
+        .filter(|daemon| daemon.environ().contains(&variable))
+        .collect();
+
+    kill(&daemons);
 }
 
 fn kill(processes: &[&Process]) {
     for process in processes {
         process.kill();
     }
+
     wait_until(STOP_MAX, || {
         !processes.iter().any(|process| is_running(process.pid().as_u32()))
     });
@@ -165,8 +176,10 @@ fn inspect<T>(id: u32, read: impl FnOnce(&Process) -> T) -> Option<T> {
 }
 
 fn snapshot(processes: ProcessesToUpdate<'_>) -> System {
-    let fields = ProcessRefreshKind::nothing().without_tasks();
-    let fields = fields.with_cmd(UpdateKind::Always).with_user(UpdateKind::Always);
+    let fields = ProcessRefreshKind::nothing()
+        .without_tasks()
+        .with_cmd(UpdateKind::Always)
+        .with_user(UpdateKind::Always);
 
     let mut system = System::new().expect("Linux and macOS can list their processes");
     system.refresh_processes_specifics(processes, true, fields);
@@ -179,9 +192,9 @@ mod tests {
 
     #[test]
     fn a_process_id_counts_only_while_the_process_runs_in_this_directory() {
-        let (ours, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-        let mut shell = Command::new("sh");
-        let mut server = shell
+        let ours = tempfile::tempdir().unwrap();
+        let other = tempfile::tempdir().unwrap();
+        let mut server = Command::new("sh")
             .args(["-c", "read line"])
             .arg(ours.path())
             .stdin(Stdio::piped())

@@ -1,4 +1,4 @@
-//! A private RabbitMQ node, with the configuration that Overdue recommends and a port mapper daemon of its own.
+//! A private RabbitMQ node, with the configuration that Overdue recommends and a dedicated port mapper daemon.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -59,9 +59,9 @@ impl RabbitMq {
     /// Starts the node unless it runs, and waits until it accepts connections.
     pub(crate) fn start(&self, settings: &Settings<'_>) -> Result<()> {
         // A running server may be in the middle of its start or its shutdown.
-        let has_settled = process::wait_until(START_MAX, || self.process_id().is_none() || settings.is_ready());
+        let is_stopped_or_ready = process::wait_until(START_MAX, || self.process_id().is_none() || settings.is_ready());
         ensure!(
-            has_settled,
+            is_stopped_or_ready,
             "RabbitMQ runs, but accepts no connection; {}",
             files::log_tail(&self.log())
         );
@@ -83,6 +83,7 @@ impl RabbitMq {
         if first_start.exists() {
             std::fs::remove_file(first_start)?;
         }
+
         Ok(())
     }
 
@@ -114,6 +115,7 @@ impl RabbitMq {
         for (name, content) in RECOMMENDED {
             files::write_private(&self.folder.join(name), content)?;
         }
+
         if let Some(folder) = settings.certificates {
             certificates::copy_for_server(folder, &self.folder)?;
         }
@@ -141,8 +143,10 @@ impl RabbitMq {
 
         let server = process::spawn(&mut command, File::create(self.log())?)?;
         std::fs::write(self.folder.join("pid"), format!("{}\n", server.id()))?;
+
         let is_ready = process::wait_until_ready(server, || settings.is_ready());
         ensure!(is_ready, "RabbitMQ did not start; {}", files::log_tail(&self.log()));
+
         Ok(())
     }
 
@@ -159,8 +163,9 @@ impl RabbitMq {
     /// Returns the name of the node. RabbitMQ stores data in a folder of that name, and opens it under no other.
     fn node_name(&self) -> String {
         let entries = std::fs::read_dir(self.data()).into_iter().flatten().flatten();
-        let mut names = entries.filter_map(|entry| entry.file_name().into_string().ok());
-        names
+
+        entries
+            .filter_map(|entry| entry.file_name().into_string().ok())
             .find(|name| name.ends_with("@localhost"))
             .unwrap_or_else(|| NODE.to_owned())
     }
@@ -187,6 +192,7 @@ impl Settings<'_> {
             ..
         } = self.ports;
         let folder = folder.display();
+
         let common = format!(
             "listeners.tcp.local = 127.0.0.1:{amqp}\n\
              management.tcp.ip = 127.0.0.1\n\
@@ -218,6 +224,7 @@ impl Settings<'_> {
             management,
             ..
         } = self.ports;
+
         is_open(amqp) && is_open(management) && (self.certificates.is_none() || is_open(amqps))
     }
 }

@@ -115,9 +115,13 @@ impl Search {
     }
 
     fn find_postgres(&self) -> Result<Option<PathBuf>> {
-        let data_version = std::fs::read_to_string(self.directory.join("postgres/data/PG_VERSION"));
-        let data_version: Option<u32> = data_version.ok().and_then(|text| text.trim().parse().ok());
-        let fits = |version| data_version.map_or(version >= POSTGRES_MIN, |needed| version == needed);
+        let data_version: Option<u32> = std::fs::read_to_string(self.directory.join("postgres/data/PG_VERSION"))
+            .ok()
+            .and_then(|text| text.trim().parse().ok());
+        let is_compatible = |version| match data_version {
+            Some(required) => version == required,
+            None => version >= POSTGRES_MIN,
+        };
 
         let candidates = match &self.named_postgres {
             Some(named) => vec![std::path::absolute(named)?],
@@ -125,7 +129,7 @@ impl Search {
         };
         let found = candidates
             .into_iter()
-            .find(|folder| postgres_version(folder).is_some_and(fits));
+            .find(|folder| postgres_version(folder).is_some_and(is_compatible));
 
         match (found, data_version, &self.named_postgres) {
             (None, Some(version), _) => bail!(
@@ -158,6 +162,7 @@ impl Search {
             named.display(),
             install::advice(&[Server::RabbitMq])
         );
+
         Ok(found)
     }
 
@@ -175,14 +180,16 @@ impl Search {
 impl Programs {
     /// Records that these programs run the servers of a data directory.
     pub(crate) fn remember(&self, directory: &Path) -> Result<()> {
-        let (postgres, rabbitmq) = (self.postgres.display(), self.rabbitmq.display());
+        let postgres = self.postgres.display();
+        let rabbitmq = self.rabbitmq.display();
         let text = format!("{}={postgres}\n{}={rabbitmq}\n", Server::Postgres, Server::RabbitMq);
+
         files::write_private(&directory.join(LAST_USED), text)
     }
 }
 
-/// Returns a `PATH` on which RabbitMQ finds its own Erlang first. conda-forge has it in the same folder, and Homebrew in
-/// a package beside RabbitMQ's.
+/// Returns a `PATH` on which RabbitMQ finds its own Erlang first. conda-forge has it in the same folder, and Homebrew
+/// in a package next to RabbitMQ's.
 pub(crate) fn erlang_path(rabbitmq: &Path) -> Result<std::ffi::OsString> {
     let mut folders = vec![rabbitmq.to_owned()];
     if let Some(packages) = rabbitmq.ancestors().nth(2).filter(|folder| folder.ends_with("opt")) {
@@ -220,15 +227,16 @@ fn postgres_version(folder: &Path) -> Option<u32> {
 /// only a wrapper, which switches to the account and the files of the system service.
 fn rabbitmq_folder(folder: &Path) -> Option<PathBuf> {
     let has_command = |folder: &Path| folder.join("rabbitmq-server").is_file();
-    let behind_wrapper = folder.with_file_name("lib/rabbitmq/bin");
+    if !has_command(folder) {
+        return None;
+    }
 
-    has_command(folder).then(|| {
-        if has_command(&behind_wrapper) {
-            behind_wrapper
-        } else {
-            folder.to_owned()
-        }
-    })
+    let behind_wrapper = folder.with_file_name("lib/rabbitmq/bin");
+    if has_command(&behind_wrapper) {
+        Some(behind_wrapper)
+    } else {
+        Some(folder.to_owned())
+    }
 }
 
 #[cfg(test)]

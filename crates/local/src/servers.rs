@@ -52,7 +52,7 @@ impl Servers {
         &self.directory
     }
 
-    /// Waits for the exclusive right to start and stop the servers, which lasts until the file is closed.
+    /// Waits for the exclusive lock for starting and stopping the servers, and holds it until the file is closed.
     ///
     /// # Errors
     /// If the directory does not exist or cannot be written.
@@ -60,6 +60,7 @@ impl Servers {
         let file = files::append(&self.directory.join("lock"))?;
         file.lock()
             .with_context(|| format!("cannot lock {}", self.directory.display()))?;
+
         Ok(file)
     }
 
@@ -84,7 +85,10 @@ impl Servers {
     /// # Errors
     /// If a server does not start, with the end of its log. The other server may be running then.
     pub fn start(&self, programs: &Programs) -> Result<State> {
-        let mut state = self.state()?.map_or_else(State::new, Ok)?;
+        let mut state = match self.state()? {
+            Some(state) => state,
+            None => State::new()?,
+        };
         let _reservation = self.choose_ports(&mut state.ports)?;
         state.write(&self.directory.join("state"))?;
 
@@ -127,6 +131,7 @@ impl Servers {
             Server::Postgres => self.postgres.stop()?,
             Server::RabbitMq => self.rabbitmq.stop(),
         }
+
         Ok(())
     }
 
@@ -191,6 +196,7 @@ impl Servers {
             ports.distribution = reservation.keep_or_replace(ports.distribution)?;
             ports.epmd = reservation.keep_or_replace(ports.epmd)?;
         }
+
         Ok(reservation)
     }
 

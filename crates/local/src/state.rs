@@ -75,6 +75,7 @@ impl State {
             distribution: port("dist_port")?,
             epmd: port("epmd_port")?,
         };
+
         Some(Self {
             ports,
             pg_password: value("pg_password")?,
@@ -130,6 +131,7 @@ impl State {
 }
 
 /// Returns 128 random bits in hexadecimal.
+// RENAME: random_hex
 pub fn random_word() -> Result<String> {
     let mut bytes = [0; 16];
     getrandom::fill(&mut bytes)?;
@@ -155,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_file_is_an_error_instead_of_a_reason_for_new_passwords() {
+    fn a_damaged_file_is_an_error() {
         let file = tempfile::NamedTempFile::new().unwrap();
 
         let error = State::read(file.path()).err().unwrap();

@@ -39,14 +39,12 @@ impl Machine {
 
         // Another process writes the programs, because a file cannot run while a forked test has it open.
         for program in programs {
-            assert!(
-                Command::new("install")
-                    .args(["script", program])
-                    .current_dir(&folder)
-                    .status()
-                    .unwrap()
-                    .success()
-            );
+            let status = Command::new("install")
+                .args(["script", program])
+                .current_dir(&folder)
+                .status()
+                .unwrap();
+            assert!(status.success());
         }
 
         self.search.folders.push(folder.clone());
