@@ -1,13 +1,17 @@
 //! HTTP clients that use the proxy from the environment (`HTTP_PROXY`, `HTTPS_PROXY`, `ALL_PROXY`, `NO_PROXY`), except
 //! for addresses of this machine, and trust the certificates in [`ca`]. They make the calls to gateways, to the
-//! shop's services and to RabbitMQ's management API. Begin with [`HttpClient`].
+//! shop's services and to RabbitMQ's management API. Start with [`HttpClient`].
 
 use std::net::{IpAddr, Ipv4Addr, UdpSocket};
 
-use crate::ca;
 use hyper_util::client::proxy::matcher::Matcher;
 use reqwest::{Client, ClientBuilder, Error};
 use url::{Host, Url};
+
+use crate::ca;
+
+/// Address that no machine has, because it is reserved for documentation.
+const UNASSIGNED_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
 
 /// Pair of HTTP clients: one without a proxy for addresses of this machine, and one for all others.
 #[derive(Debug)]
@@ -36,19 +40,20 @@ impl HttpClient {
     /// Returns a suffix for error messages about calls to this URL: it names the proxy, or is empty if none is used.
     #[must_use]
     pub fn proxy_note(&self, url: &Url) -> String {
-        let proxy = url
-            .as_str()
-            .parse()
-            .ok()
-            .filter(|_| !is_local(url))
-            .and_then(|uri| self.proxies.intercept(&uri));
-        proxy.map_or_else(String::new, |proxy| {
-            let host = proxy
-                .uri()
-                .authority()
-                .map_or_else(|| proxy.uri().to_string(), ToString::to_string);
-            format!(" (through the proxy {host}, from the environment; NO_PROXY makes exceptions)")
-        })
+        if is_local(url) {
+            return String::new();
+        }
+
+        let uri = url.as_str().parse().ok();
+        let Some(proxy) = uri.and_then(|uri| self.proxies.intercept(&uri)) else {
+            return String::new();
+        };
+
+        let host = match proxy.uri().authority() {
+            Some(authority) => authority.to_string(),
+            None => proxy.uri().to_string(),
+        };
+        format!(" (through the proxy {host}, from the environment; NO_PROXY makes exceptions)")
     }
 }
 
@@ -61,6 +66,7 @@ pub fn blocking_client_to(url: &Url, timeout: std::time::Duration) -> Result<req
         "http" => client.tls_certs_only([]),
         _ => client.tls_certs_merge(ca::for_http()),
     };
+
     if is_local(url) {
         client.no_proxy().build()
     } else {
@@ -71,22 +77,23 @@ pub fn blocking_client_to(url: &Url, timeout: std::time::Duration) -> Result<req
 /// Returns true if a URL leads to this machine: by a name or address that always does, or by one of its own addresses.
 #[must_use]
 pub fn is_local(url: &Url) -> bool {
-    // A socket can only be bound to an address of this machine, so a successful bind identifies such an address.
-    let can_be_bound = |address: IpAddr| UdpSocket::bind((address, 0)).is_ok();
-    // 192.0.2.1 is reserved for documentation, so no machine has it. If it can be bound, every address can
-    // (`ip_nonlocal_bind`), and the check proves nothing.
-    let is_own = |address: IpAddr| {
-        address.is_loopback() || (can_be_bound(address) && !can_be_bound(Ipv4Addr::new(192, 0, 2, 1).into()))
-    };
     match url.host() {
         Some(Host::Domain(name)) => {
             let name = name.trim_end_matches('.').to_ascii_lowercase();
             name == "localhost" || name.ends_with(".localhost")
         }
-        Some(Host::Ipv4(address)) => is_own(address.into()),
-        Some(Host::Ipv6(address)) => is_own(address.into()),
+        Some(Host::Ipv4(address)) => is_local_address(address.into()),
+        Some(Host::Ipv6(address)) => is_local_address(address.into()),
         None => false,
     }
+}
+
+fn is_local_address(address: IpAddr) -> bool {
+    // A socket can only be bound to an address of this machine, so a successful bind identifies such an address.
+    let can_be_bound = |address: IpAddr| UdpSocket::bind((address, 0)).is_ok();
+
+    // If even an unassigned address can be bound, every address can (`ip_nonlocal_bind`), and a bind proves nothing.
+    address.is_loopback() || (can_be_bound(address) && !can_be_bound(UNASSIGNED_ADDRESS))
 }
 
 #[cfg(test)]
@@ -94,8 +101,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_of_this_machine_are_known() {
-        for (url, here) in [
+    fn local_addresses_are_recognized() {
+        for (url, expected) in [
             ("http://localhost:1/", true),
             ("http://pay.localhost/", true),
             ("http://127.9.9.9/", true),
@@ -104,7 +111,7 @@ mod tests {
             ("http://192.0.2.7/", false),
             ("https://localhost.shop.example/", false),
         ] {
-            assert_eq!(is_local(&url.parse().unwrap()), here, "{url}");
+            assert_eq!(is_local(&url.parse().unwrap()), expected, "{url}");
         }
     }
 }

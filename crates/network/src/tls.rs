@@ -1,5 +1,5 @@
 //! TLS for databases, whose URLs name their own certificate files and choose how much of the server's certificate is
-//! verified. A named CA file replaces the system's authorities.
+//! verified. A named CA file replaces the system's CA certificates.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -25,7 +25,7 @@ pub struct BadCertificates {
 /// Content of the files in the URL.
 #[derive(Clone, Default)]
 pub struct Certificates {
-    /// Trusted authorities. `None` means those of the system.
+    /// Trusted CA certificates. `None` means those of the system.
     pub root: Option<PemFile>,
     /// Client certificate and its private key.
     pub identity: Option<(PemFile, PemFile)>,
@@ -58,6 +58,7 @@ impl Certificates {
             Some((certificate, key)) => Some((PemFile::read(certificate)?, PemFile::read(key)?)),
             None => None,
         };
+
         Ok(Self { root, identity })
     }
 
@@ -72,6 +73,7 @@ impl Certificates {
                 Some(verifier.map_err(|error| self.unusable_root(&error.to_string()))?)
             }
         };
+
         let verifier = ServerVerifier {
             verify,
             inner,
@@ -82,14 +84,16 @@ impl Certificates {
             .expect("ring supports the default TLS versions")
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(verifier));
+
         let Some((certificate, key)) = &self.identity else {
             return Ok(builder.with_no_client_auth());
         };
         let chain = certificate.certificates()?;
-        let private = PrivateKeyDer::from_pem_slice(&key.bytes).map_err(|error| key.bad(&error.to_string()))?;
+        let private_key = PrivateKeyDer::from_pem_slice(&key.bytes).map_err(|error| key.error(&error.to_string()))?;
+
         builder
-            .with_client_auth_cert(chain, private)
-            .map_err(|error| key.bad(&error.to_string()))
+            .with_client_auth_cert(chain, private_key)
+            .map_err(|error| key.error(&error.to_string()))
     }
 
     fn roots(&self) -> Result<RootCertStore, BadCertificates> {
@@ -98,18 +102,20 @@ impl Certificates {
             store.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
             return Ok(store);
         };
+
         for certificate in root.certificates()? {
-            store.add(certificate).map_err(|error| root.bad(&error.to_string()))?;
+            store.add(certificate).map_err(|error| root.error(&error.to_string()))?;
         }
+
         Ok(store)
     }
 
     fn unusable_root(&self, reason: &str) -> BadCertificates {
         match &self.root {
-            Some(root) => root.bad(reason),
+            Some(root) => root.error(reason),
             None => {
                 let advice = "install the package ca-certificates, or name a file in the URL with sslrootcert";
-                bad(Path::new("the system's store"), &format!("{reason}; {advice}"))
+                file_error(Path::new("the system's store"), &format!("{reason}; {advice}"))
             }
         }
     }
@@ -117,7 +123,7 @@ impl Certificates {
 
 impl PemFile {
     fn read(path: &Path) -> Result<Self, BadCertificates> {
-        let bytes = text::read_bytes(path).map_err(|error| bad(path, &error.to_string()))?;
+        let bytes = text::read_bytes(path).map_err(|error| file_error(path, &error.to_string()))?;
         Ok(Self {
             path: path.to_owned(),
             bytes,
@@ -126,21 +132,22 @@ impl PemFile {
 
     /// Returns the certificates of the file, at least one.
     fn certificates(&self) -> Result<Vec<CertificateDer<'static>>, BadCertificates> {
-        let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&self.bytes).collect();
-        let certificates = certificates.map_err(|error| self.bad(&error.to_string()))?;
+        let certificates: Vec<_> = CertificateDer::pem_slice_iter(&self.bytes)
+            .collect::<Result<_, _>>()
+            .map_err(|error| self.error(&error.to_string()))?;
         if certificates.is_empty() {
-            Err(self.bad("the file contains no certificate"))
-        } else {
-            Ok(certificates)
+            return Err(self.error("the file contains no certificate"));
         }
+
+        Ok(certificates)
     }
 
-    fn bad(&self, reason: &str) -> BadCertificates {
-        bad(&self.path, reason)
+    fn error(&self, reason: &str) -> BadCertificates {
+        file_error(&self.path, reason)
     }
 }
 
-fn bad(path: &Path, reason: &str) -> BadCertificates {
+fn file_error(path: &Path, reason: &str) -> BadCertificates {
     BadCertificates {
         path: path.display().to_string(),
         reason: reason.to_owned(),
@@ -148,7 +155,7 @@ fn bad(path: &Path, reason: &str) -> BadCertificates {
 }
 
 /// Verifier of the server's certificate for all values of `sslmode`. The verifier of rustls alone always checks both
-/// the authority's signature and the host name, but `verify-ca` ignores the name, and weaker modes ignore both.
+/// the CA's signature and the host name, but `verify-ca` ignores the name, and weaker modes ignore both.
 #[derive(Debug)]
 struct ServerVerifier {
     verify: Verify,
@@ -169,6 +176,7 @@ impl ServerCertVerifier for ServerVerifier {
         let Some(inner) = &self.inner else {
             return Ok(ServerCertVerified::assertion());
         };
+
         match inner.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now) {
             Err(rustls::Error::InvalidCertificate(
                 CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },

@@ -1,70 +1,78 @@
 use super::*;
 
-/// Certificate of an authority, and one that it has issued for a server.
-const AUTHORITY: &str = include_str!("../../../samples/authority.pem");
+/// A CA certificate, and a server certificate that the CA has issued.
+const CA: &str = include_str!("../../../samples/authority.pem");
 const SERVER: &str = include_str!("../../../samples/server.pem");
 
-/// Returns the number of usable certificates, and the reasons why the others cannot be used.
-fn parsed(text: &str) -> Result<(usize, String), String> {
-    let (usable, unusable): (Vec<_>, Vec<_>) = certificates(text.as_bytes())?.into_iter().partition(Result::is_ok);
-    Ok((
-        usable.len(),
-        unusable
-            .into_iter()
-            .filter_map(Result::err)
-            .collect::<Vec<_>>()
-            .join("; "),
-    ))
+#[track_caller]
+fn assert_all_usable(text: &str, count: usize) {
+    let results = parse(text.as_bytes()).unwrap();
+
+    assert_eq!(results.len(), count, "{text}");
+    assert!(results.iter().all(Result::is_ok), "{text}: {results:?}");
 }
 
 #[test]
-fn every_usual_form_of_a_file_is_read() {
-    let alone = Ok((1, String::new()));
+fn common_pem_variants_are_parsed() {
     for text in [
-        AUTHORITY.to_owned(),
-        AUTHORITY.replace('\n', "\r\n"),
-        AUTHORITY.replace('\n', "\n  "),
-        format!("# Unternehmens-CA \u{fffd}\n{AUTHORITY}\n\n"),
-        AUTHORITY.replace("CERTIFICATE", "X509 CERTIFICATE"),
+        CA.to_owned(),
+        CA.replace('\n', "\r\n"),
+        CA.replace('\n', "\n  "),
+        format!("# Unternehmens-CA \u{fffd}\n{CA}\n\n"),
+        CA.replace("CERTIFICATE", "X509 CERTIFICATE"),
     ] {
-        assert_eq!(parsed(&text), alone, "{text}");
+        assert_all_usable(&text, 1);
     }
-    let der = block(AUTHORITY.strip_prefix(BEGIN).unwrap()).1.unwrap();
-    assert!(matches!(certificates(&der).unwrap().as_slice(), [Ok(certificate)] if **certificate == der));
-    // Files without a line end, and with a byte-order mark, that were joined.
-    let joined = format!("{}\u{feff}{AUTHORITY}{AUTHORITY}", AUTHORITY.trim_end());
-    assert_eq!(parsed(&joined), Ok((3, String::new())));
 }
 
 #[test]
-fn each_certificate_that_cannot_be_used_is_named() {
-    let damaged = AUTHORITY.replace("MII", "MIX");
-    let cut = &AUTHORITY[..AUTHORITY.len() / 2];
-    let (usable, unusable) = parsed(&format!("{damaged}{AUTHORITY}{SERVER}{cut}")).unwrap();
-    assert_eq!(usable, 1, "{unusable}");
-    let reasons: Vec<&str> = unusable.split("; ").collect();
+fn a_der_file_is_parsed() {
+    let der = PemBlock::parse(CA.strip_prefix(BEGIN).unwrap()).der.unwrap();
+
+    let results = parse(&der).unwrap();
+
+    assert_eq!(results, [Ok(CertificateDer::from(der))]);
+}
+
+#[test]
+fn concatenated_files_may_lack_a_newline_or_have_a_byte_order_mark() {
+    let concatenated = format!("{}\u{feff}{CA}{CA}", CA.trim_end());
+
+    assert_all_usable(&concatenated, 3);
+}
+
+#[test]
+fn each_unusable_certificate_is_reported() {
+    let damaged = CA.replace("MII", "MIX");
+    let truncated = &CA[..CA.len() / 2];
+
+    let results = parse(format!("{damaged}{CA}{SERVER}{truncated}").as_bytes()).unwrap();
+
+    assert_eq!(results.iter().filter(|result| result.is_ok()).count(), 1);
+    let reasons: Vec<String> = results.into_iter().filter_map(Result::err).collect();
     assert_eq!(
         reasons,
         [
             "certificate 1 is damaged or incomplete",
-            "certificate 3 (CN=orders.example) belongs to a server or client, not to an authority",
-            "certificate 4 is damaged or incomplete",
+            "certificate 3 (CN=orders.example) belongs to a server or client, not to a CA",
+            "certificate 4 is damaged or incomplete"
         ]
     );
 }
 
 #[test]
-fn a_file_without_certificates_is_refused_with_the_reason() {
+fn a_file_with_a_key_or_without_certificates_is_rejected() {
     let key = "-----BEGIN EC PRIVATE KEY-----\nMHcCAQ==\n-----END EC PRIVATE KEY-----\n";
+
     for (text, reason) in [
         ("", "it is empty"),
         (" \n", "it is empty"),
         (key, "private key"),
-        (&format!("{AUTHORITY}{key}"), "private key"),
+        (&format!("{CA}{key}"), "private key"),
         ("not a certificate", "no certificate"),
         ("-----BEGIN PKCS7-----\nMIIB\n-----END PKCS7-----\n", "no certificate"),
     ] {
-        let refused = parsed(text).unwrap_err();
-        assert!(refused.contains(reason), "{text:?}: {refused}");
+        let error = parse(text.as_bytes()).unwrap_err();
+        assert!(error.contains(reason), "{text:?}: {error}");
     }
 }
