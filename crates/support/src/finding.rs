@@ -1,18 +1,18 @@
 //! The result of every check of a deployment: `overdue doctor`, `overdue topology verify`, `overdue shop check` and the
-//! report of a watch. Begin with [`Finding`].
+//! report of a watch. Start with [`Finding`].
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// A fault with advice, or a note of the same form.
+/// A problem with advice, or a note of the same form.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Finding {
     /// Part of the deployment that is concerned, such as a queue, a table or a process.
     pub object: String,
-    /// Description of the fault, which continues a sentence that begins with the object.
+    /// Description of the problem, which continues a sentence that starts with the object.
     pub problem: String,
-    /// Action that ends the fault.
+    /// Action that fixes the problem.
     pub advice: String,
 }
 
@@ -31,6 +31,7 @@ impl Evidence {
     /// Adds the results of another check.
     pub fn merge(&mut self, other: Self) {
         self.verified.extend(other.verified);
+
         self.failed.extend(other.failed);
         self.not_verified.extend(other.not_verified);
     }
@@ -42,9 +43,9 @@ pub struct Diagnosis {
     /// Statements that were confirmed.
     #[serde(default)]
     pub verified: Vec<String>,
-    /// Faults.
+    /// Problems that need a fix.
     pub findings: Vec<Finding>,
-    /// Facts about the servers that are worth knowing, but are no faults.
+    /// Facts about the servers that are worth knowing, but need no fix.
     #[serde(default)]
     pub notes: Vec<Finding>,
     /// Checks that were impossible, with the reason.
@@ -62,7 +63,7 @@ impl Diagnosis {
     }
 }
 
-/// Maximum number of objects with the same fault that are listed one by one.
+/// Maximum number of objects with the same problem that are listed one by one.
 const NAMED_MAX: usize = 3;
 
 impl Finding {
@@ -75,29 +76,35 @@ impl Finding {
         }
     }
 
-    /// Shortens a list for operators: if many objects have the same fault, only the first one is named.
+    /// Shortens a list for operators: if many objects have the same problem, only the first one is named.
     #[must_use]
     pub fn summarize(findings: &[Self]) -> Vec<Self> {
         let mut groups: Vec<Vec<&Self>> = Vec::new();
         for finding in findings {
-            let has_same_fault =
-                |group: &&mut Vec<&Self>| (&group[0].problem, &group[0].advice) == (&finding.problem, &finding.advice);
-            match groups.iter_mut().find(has_same_fault) {
+            match groups.iter_mut().find(|group| group[0].has_same_problem(finding)) {
                 Some(group) => group.push(finding),
                 None => groups.push(vec![finding]),
             }
         }
-        let one_or_all = |group: Vec<&Self>| match group.len() {
-            ..=NAMED_MAX => group.into_iter().cloned().collect(),
-            count => {
-                let object = format!("{}, and {} others", group[0].object, count - 1);
-                vec![Self {
-                    object,
-                    ..group[0].clone()
-                }]
+
+        let mut summary = Vec::new();
+        for group in groups {
+            if group.len() <= NAMED_MAX {
+                summary.extend(group.into_iter().cloned());
+            } else {
+                let first = group[0];
+                summary.push(Self {
+                    object: format!("{}, and {} others", first.object, group.len() - 1),
+                    ..first.clone()
+                });
             }
-        };
-        groups.into_iter().flat_map(one_or_all).collect()
+        }
+
+        summary
+    }
+
+    fn has_same_problem(&self, other: &Self) -> bool {
+        self.problem == other.problem && self.advice == other.advice
     }
 }
 
@@ -112,7 +119,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn many_objects_with_the_same_fault_are_summarized() {
+    fn many_objects_with_the_same_problem_are_summarized() {
         let missing = |object: String| Finding::new(object, "is missing", "declare it");
         let mut findings = vec![Finding::new("queue 0", "is full", "make room")];
         findings.extend((1..=NAMED_MAX).map(|number| missing(format!("queue {number}"))));
@@ -122,7 +129,9 @@ mod tests {
                 .map(|finding| finding.object)
                 .collect::<Vec<_>>()
         };
+
         assert_eq!(objects(&findings), ["queue 0", "queue 1", "queue 2", "queue 3"]);
+
         findings.push(missing("binding".to_owned()));
         assert_eq!(objects(&findings), ["queue 0", "queue 1, and 3 others"]);
     }

@@ -1,12 +1,14 @@
 //! Passwords and keys that are read again when their files change.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
+
 /// Value from files that may change while the process runs, such as a password or a key. The files are read again only
-/// after the value was refused.
+/// after the value was rejected.
 ///
-/// The methods take a function `read`, which gets the refused value and reads the files. It returns `None` if they are
+/// The methods take a function `read`, which gets the rejected value and reads the files. It returns `None` if they are
 /// unchanged or invalid, so that a broken file keeps the old value.
 #[derive(Debug)]
 pub struct Reloadable<T> {
@@ -23,11 +25,12 @@ struct State<T> {
 /// Options of a [`Reloadable`].
 #[derive(Debug, Clone, Copy, Default)]
 pub struct ReloadOptions {
-    /// Minimum time between two reads of the files, however many attempts are refused.
+    /// Minimum time between two reads of the files, however many attempts are rejected.
     pub read_interval: Duration,
     /// Time at which the first value was read, if that read counts for the interval.
     pub first_read_at: Option<Instant>,
-    /// True if a call returns the first refusal when the new value fails as well. Otherwise it returns the last result.
+    /// True if a call returns the first rejection when the new value fails as well, instead of the last result.
+    // RENAME: returns_first_rejection
     pub returns_first_refusal: bool,
     /// Function that is called when the value is replaced.
     pub on_change: Option<fn()>,
@@ -39,6 +42,7 @@ pub enum Verdict {
     /// The value works.
     Accepted,
     /// Another value may work.
+    // RENAME: Rejected
     Refused,
     /// The attempt failed for another reason, before the value was tested.
     Untested,
@@ -70,10 +74,10 @@ impl<T> Reloadable<T> {
 
     /// Returns the value that is in use.
     pub fn current(&self) -> Arc<T> {
-        Arc::clone(&self.state().value)
+        Arc::clone(&self.state.lock().value)
     }
 
-    /// Makes an attempt with a value that this process presents to a server. If the value is refused and the files have
+    /// Tries a value that this process presents to a server. If the value is rejected and the files have
     /// changed, it tries once more. The new value replaces the old one only if it is accepted, because a file may
     /// change before the server does.
     pub async fn call<F: Future>(
@@ -87,54 +91,61 @@ impl<T> Reloadable<T> {
         if verdict(&first) != Verdict::Refused {
             return first;
         }
+
         let Some(other) = self.other_than(&used, read) else {
             return first;
         };
+
         let second = attempt(Arc::clone(&other)).await;
         if verdict(&second) == Verdict::Accepted {
             self.replace(other);
         } else if self.options.returns_first_refusal {
             return first;
         }
+
         second
     }
 
-    /// Reads the files again after this process has checked a client's credentials against `used` and refused them.
+    /// Reads the files again after this process has checked a client's credentials against `used` and rejected them.
     /// Returns the new value, or `None` if there is none. Unlike `call`, it replaces the value without testing it, so
-    /// that a revoked password stops working at once.
+    /// that a revoked password stops working immediately.
     pub fn reload(&self, used: &Arc<T>, read: impl FnOnce(&T) -> Option<T>) -> Option<Arc<T>> {
-        self.other_than(used, read)
-            .inspect(|other| self.replace(Arc::clone(other)))
+        let other = self.other_than(used, read)?;
+        self.replace(Arc::clone(&other));
+
+        Some(other)
     }
 
     /// Returns a value to try instead of `used`: the current one if another caller has replaced `used` meanwhile, and
     /// otherwise the one in the files. The files are read without the lock, so that callers with a valid value never
     /// wait for the read.
     fn other_than(&self, used: &Arc<T>, read: impl FnOnce(&T) -> Option<T>) -> Option<Arc<T>> {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         if !Arc::ptr_eq(&state.value, used) {
             return Some(Arc::clone(&state.value));
         }
+
         if state
             .read_at
             .is_some_and(|at| at.elapsed() < self.options.read_interval)
         {
             return None;
         }
+
         state.read_at = Some(Instant::now());
         drop(state);
+
         read(used).map(Arc::new)
     }
 
     fn replace(&self, value: Arc<T>) {
-        let old = std::mem::replace(&mut self.state().value, Arc::clone(&value));
-        if let Some(on_change) = self.options.on_change.filter(|_| !Arc::ptr_eq(&old, &value)) {
+        let old = std::mem::replace(&mut self.state.lock().value, Arc::clone(&value));
+
+        if !Arc::ptr_eq(&old, &value)
+            && let Some(on_change) = self.options.on_change
+        {
             on_change();
         }
-    }
-
-    fn state(&self) -> MutexGuard<'_, State<T>> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -148,14 +159,15 @@ mod tests {
 
     type Password = Reloadable<&'static str>;
 
-    /// Logs in to a server that accepts `right`, and does not respond to the password "lost". An error has the
-    /// password.
-    fn log_in(password: &Password, right: &str, file: Option<&'static str>) -> Result<(), &'static str> {
-        let attempt = |used: Arc<&'static str>| async move { if *used == right { Ok(()) } else { Err(*used) } };
+    /// Logs in to a server that accepts the password `valid`, and does not respond to the password "lost". `file` is
+    /// the content of the password file. An error contains the password that failed.
+    fn log_in(password: &Password, valid: &str, file: Option<&'static str>) -> Result<(), &'static str> {
+        let attempt = |used: Arc<&'static str>| async move { if *used == valid { Ok(()) } else { Err(*used) } };
         let verdict = |result: &Result<(), &str>| match result {
             Err("lost") => Verdict::Untested,
             result => Verdict::of_result(result),
         };
+
         match pin!(password.call(attempt, verdict, |_| file)).poll(&mut Context::from_waker(Waker::noop())) {
             Poll::Ready(result) => result,
             Poll::Pending => unreachable!("the attempt does not wait"),
@@ -163,16 +175,18 @@ mod tests {
     }
 
     #[test]
-    fn the_files_are_used_only_after_a_refusal() {
+    fn the_files_are_read_only_after_a_rejection() {
         let password = Password::new("old");
-        assert_eq!(
-            (log_in(&password, "old", Some("new")), *password.current()),
-            (Ok(()), "old")
-        );
-        assert_eq!(
-            (log_in(&password, "new", Some("new")), *password.current()),
-            (Ok(()), "new")
-        );
+
+        assert_eq!(log_in(&password, "old", Some("new")), Ok(()));
+        assert_eq!(*password.current(), "old");
+
+        assert_eq!(log_in(&password, "new", Some("new")), Ok(()));
+        assert_eq!(*password.current(), "new");
+    }
+
+    #[test]
+    fn an_attempt_that_fails_for_another_reason_is_not_retried() {
         assert_eq!(log_in(&Password::new("lost"), "new", Some("new")), Err("lost"));
     }
 
@@ -180,20 +194,19 @@ mod tests {
     fn a_broken_file_and_a_value_that_is_not_accepted_keep_the_old_value() {
         let password = Password::new("old");
         for (file, error) in [(None, "old"), (Some("wrong"), "wrong"), (Some("lost"), "lost")] {
-            assert_eq!(
-                (log_in(&password, "new", file), *password.current()),
-                (Err(error), "old")
-            );
+            assert_eq!(log_in(&password, "new", file), Err(error));
+            assert_eq!(*password.current(), "old");
         }
     }
 
     #[test]
-    fn the_first_refusal_is_returned_on_request() {
+    fn the_first_rejection_is_returned_on_request() {
         let options = ReloadOptions {
             returns_first_refusal: true,
             ..ReloadOptions::default()
         };
         let password = Password::with_options("old", options);
+
         assert_eq!(log_in(&password, "new", Some("wrong")), Err("old"));
         assert_eq!(log_in(&password, "new", Some("new")), Ok(()));
     }
@@ -207,6 +220,7 @@ mod tests {
         let password = Password::with_options("old", options);
         assert_eq!(log_in(&password, "new", Some("wrong")), Err("wrong"));
         assert_eq!(log_in(&password, "new", Some("new")), Err("old"));
+
         let just_read = Password::with_options(
             "old",
             ReloadOptions {
@@ -229,9 +243,12 @@ mod tests {
             },
         );
         let used = password.current();
+
         assert_eq!(password.reload(&used, |_| None), None);
         assert_eq!(password.reload(&used, |_| Some("new")).as_deref(), Some(&"new"));
         assert_eq!(password.reload(&used, |_| unreachable!()).as_deref(), Some(&"new"));
-        assert_eq!((*password.current(), CHANGES.load(Ordering::Relaxed)), ("new", 1));
+
+        assert_eq!(*password.current(), "new");
+        assert_eq!(CHANGES.load(Ordering::Relaxed), 1);
     }
 }

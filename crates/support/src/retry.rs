@@ -1,4 +1,4 @@
-//! Delays between retries, growing and randomised. Begin with [`Policy`]. This is the only crate that uses the library
+//! Exponential back-off with jitter for retries. Start with [`Policy`]. This is the only crate that uses the library
 //! `backoff`, which is unmaintained, so that it can be replaced in one place.
 
 use std::time::Duration;
@@ -54,27 +54,28 @@ impl Policy {
 
 /// Changes a delay at random by up to half of itself.
 #[must_use]
+// RENAME: jittered
 pub fn varied(delay: Duration) -> Duration {
-    Policy {
-        initial: delay,
-        max: delay,
-    }
-    .delays()
-    .next_delay()
-}
-
-/// Changes a delay at random by up to this part of itself (0 to 1).
-#[must_use]
-pub fn varied_by(delay: Duration, part: f64) -> Duration {
     let policy = Policy {
         initial: delay,
         max: delay,
     };
-    Delays(ExponentialBackoff {
-        randomization_factor: part,
-        ..policy.delays().0
-    })
-    .next_delay()
+
+    policy.delays().next_delay()
+}
+
+/// Changes a delay at random by up to this fraction of itself (0 to 1).
+#[must_use]
+// RENAME: jittered_by
+pub fn varied_by(delay: Duration, fraction: f64) -> Duration {
+    let policy = Policy {
+        initial: delay,
+        max: delay,
+    };
+    let mut delays = policy.delays();
+    delays.0.randomization_factor = fraction;
+
+    delays.next_delay()
 }
 
 /// Endless sequence of growing delays.
@@ -88,7 +89,7 @@ impl Delays {
         self.0.next_backoff().unwrap_or(self.0.max_interval)
     }
 
-    /// Begins again with the first delay, after a success.
+    /// Starts again with the first delay, after a success.
     pub fn reset(&mut self) {
         self.0.reset();
     }
@@ -98,30 +99,46 @@ impl Delays {
 mod tests {
     use super::*;
 
+    const POLICY: Policy = Policy {
+        initial: Duration::from_millis(100),
+        max: Duration::from_secs(1),
+    };
+
+    #[track_caller]
+    fn assert_within_jitter(delay: Duration, nominal_ms: u64) {
+        let range = Duration::from_millis(nominal_ms / 2)..=Duration::from_millis(nominal_ms * 3 / 2);
+        assert!(range.contains(&delay), "{delay:?} is not around {nominal_ms} ms");
+    }
+
     #[test]
-    fn delays_grow_to_the_maximum_and_never_end() {
-        let policy = Policy {
-            initial: Duration::from_millis(100),
-            max: Duration::from_secs(1),
-        };
-        let mut delays = policy.delays();
-        let within = |delay: Duration, centre_ms: u64| {
-            delay >= Duration::from_millis(centre_ms / 2) && delay <= Duration::from_millis(centre_ms * 3 / 2)
-        };
-        for centre_ms in [100, 200, 400, 800].into_iter().chain([1_000; 1_000]) {
-            let delay = delays.next_delay();
-            assert!(within(delay, centre_ms), "{delay:?} is not around {centre_ms} ms");
+    fn delays_grow_to_the_maximum_and_stay_there_until_reset() {
+        let mut delays = POLICY.delays();
+
+        for nominal_ms in [100, 200, 400, 800] {
+            assert_within_jitter(delays.next_delay(), nominal_ms);
         }
+        for _ in 0..1_000 {
+            assert_within_jitter(delays.next_delay(), 1_000);
+        }
+
         delays.reset();
-        assert!(within(delays.next_delay(), 100));
+        assert_within_jitter(delays.next_delay(), 100);
+    }
+
+    #[test]
+    fn a_zero_delay_has_no_jitter() {
         assert_eq!(varied(Duration::ZERO), Duration::ZERO);
-        for (attempt, centre_ms) in [(0, 100), (1, 100), (2, 200), (4, 800), (5, 1_000), (u32::MAX, 1_000)] {
+    }
+
+    #[test]
+    fn the_delay_follows_from_the_attempt_number() {
+        for (attempt, nominal_ms) in [(0, 100), (1, 100), (2, 200), (4, 800), (5, 1_000), (u32::MAX, 1_000)] {
             assert_eq!(
-                policy.nominal(attempt),
-                Duration::from_millis(centre_ms),
+                POLICY.nominal(attempt),
+                Duration::from_millis(nominal_ms),
                 "attempt {attempt}"
             );
-            assert!(within(policy.delay(attempt), centre_ms), "attempt {attempt}");
+            assert_within_jitter(POLICY.delay(attempt), nominal_ms);
         }
     }
 }

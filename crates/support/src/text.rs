@@ -1,5 +1,5 @@
 //! Reads text files and standard input in UTF-8 or UTF-16, with or without a byte-order mark, because editors and
-//! shells on Windows write all of these. Begin with [`read`]; [`bare`] removes the spaces and quotes around a
+//! shells on Windows write all of these. Start with [`read`]; [`bare`] removes the spaces and quotes around a
 //! setting.
 
 use std::fs::File;
@@ -9,19 +9,20 @@ use std::path::Path;
 use encoding_rs::{UTF_16BE, UTF_16LE};
 use encoding_rs_io::DecodeReaderBytesBuilder;
 
-/// Converts a text to UTF-8 without a byte-order mark. Bytes in any other encoding stay unchanged.
+/// Converts a stream to UTF-8 without a byte-order mark. Bytes in any other encoding stay unchanged.
 pub fn decoded(mut text: impl Read) -> io::Result<impl Read> {
     let mut start = Vec::new();
     text.by_ref().take(2).read_to_end(&mut start)?;
+
     // UTF-16 without a byte-order mark is recognised by its first character, which is mostly ASCII.
     let without_mark = match *start.as_slice() {
         [first, 0] if first != 0 => Some(UTF_16LE),
         [0, second] if second != 0 => Some(UTF_16BE),
         _ => None,
     };
+
     let whole = Cursor::new(start).chain(text);
-    let mut reader = DecodeReaderBytesBuilder::new();
-    Ok(reader
+    Ok(DecodeReaderBytesBuilder::new()
         .encoding(without_mark)
         .utf8_passthru(true)
         .strip_bom(true)
@@ -49,9 +50,11 @@ pub fn read_bytes(path: &Path) -> io::Result<Vec<u8>> {
 /// `<(…)`, which can be read only once.
 #[must_use]
 pub fn read_again(path: &Path) -> Option<String> {
-    path.metadata()
-        .is_ok_and(|metadata| metadata.is_file())
-        .then(|| read(path).ok())?
+    if !path.is_file() {
+        return None;
+    }
+
+    read(path).ok()
 }
 
 /// Removes spaces, line ends and quotes around a setting.
@@ -62,21 +65,21 @@ pub fn bare(text: &str) -> &str {
     quoted('"').or_else(|| quoted('\'')).map_or(text, str::trim)
 }
 
-/// Removes the line end that editors and `echo` add to a text.
+/// Removes the line end that editors and `echo` add to a string.
 #[must_use]
 pub fn without_line_end(text: &str) -> &str {
     let text = text.strip_suffix('\n').unwrap_or(text);
     text.strip_suffix('\r').unwrap_or(text)
 }
 
-/// Returns the number of the line, from 1, in which the byte at `position` stands.
+/// Returns the number of the line, from 1, that contains the byte at `position`.
 #[must_use]
 pub fn line_at(text: &str, position: usize) -> usize {
     text[..position].matches('\n').count() + 1
 }
 
 /// Returns true for control characters, invisible characters, and those that change the reading direction. They must be
-/// escaped before a text from outside is shown.
+/// escaped before a string from outside is shown.
 #[must_use]
 pub fn is_unprintable(character: char) -> bool {
     character.is_control()
@@ -91,7 +94,9 @@ mod tests {
     fn each_encoding_gives_the_same_text() {
         let text = "order_id\r\n订单-1\n";
         let units = |bytes: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(bytes).collect::<Vec<u8>>();
-        let (little, big) = (units(u16::to_le_bytes), units(u16::to_be_bytes));
+        let little = units(u16::to_le_bytes);
+        let big = units(u16::to_be_bytes);
+
         for saved in [
             text.as_bytes().to_vec(),
             [b"\xef\xbb\xbf", text.as_bytes()].concat(),
@@ -106,6 +111,7 @@ mod tests {
                 "{saved:x?}"
             );
         }
+
         for short in ["", "1", "é"] {
             assert_eq!(io::read_to_string(decoded(short.as_bytes()).unwrap()).unwrap(), short);
         }
