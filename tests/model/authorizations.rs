@@ -15,8 +15,9 @@ use crate::world::{now, price};
 
 const CLOSES_SAFELY: &str = "an order closes only if its payment is cancelled";
 const KEEPS_AUTHORIZATION: &str = "an authorization is released only if its order has ended unpaid";
-const REPORTS_RACE: &str = "an operator is told if a close has cancelled an authorization";
+const REPORTS_RACE: &str = "an operator is notified if a close has cancelled an authorization";
 
+/// A deliberate bug that the checker must find.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Mistake {
     MissingMeansUnpaid,
@@ -24,8 +25,10 @@ enum Mistake {
     CloseLeavesNoMark,
 }
 
+/// The model, optionally with a bug.
 struct Authorizations(Option<Mistake>);
 
+/// State of the payment at the gateway.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 enum Intent {
     Open,
@@ -39,6 +42,7 @@ enum Intent {
     Expired,
 }
 
+/// A worker's next step. `loaded` is the order's status when the worker read it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 enum Worker {
     Idle,
@@ -53,7 +57,7 @@ struct State {
     order: OrderStatus,
     row: PaymentState,
     intent: Intent,
-    is_operator_told: bool,
+    is_operator_notified: bool,
     workers: [Worker; 2],
 }
 
@@ -124,7 +128,7 @@ impl Authorizations {
                 Worker::Query { loaded, last: request }
             }
             Worker::Report(verdict) => {
-                state.is_operator_told = true;
+                state.is_operator_notified = true;
                 Worker::Write(verdict)
             }
             Worker::Write(verdict) => {
@@ -174,14 +178,11 @@ impl Authorizations {
             payments: vec![payment.clone()],
         };
 
-        match decide(
-            Some(&order),
-            &[GatewayReport {
-                payment: &payment,
-                verdict,
-            }],
-            now(),
-        ) {
+        let report = GatewayReport {
+            payment: &payment,
+            verdict,
+        };
+        match decide(Some(&order), &[report], now()) {
             Decision::Close(_) => state.order = OrderStatus::Closed,
             Decision::Pay(..) if state.order == OrderStatus::Pending => state.order = OrderStatus::Paid,
             _ => {}
@@ -204,7 +205,7 @@ impl Model for Authorizations {
             order: OrderStatus::Pending,
             row: PaymentState::Open,
             intent: Intent::Open,
-            is_operator_told: false,
+            is_operator_notified: false,
             workers: [Worker::Idle, Worker::Idle],
         }]
     }
@@ -221,6 +222,7 @@ impl Model for Authorizations {
         if state.order == OrderStatus::Pending {
             actions.extend([OrderStatus::Cancelled, OrderStatus::Paid].map(Action::Shop));
         }
+
         for number in 0..state.workers.len() {
             actions.extend([
                 Action::Advance(number),
@@ -241,6 +243,7 @@ impl Model for Authorizations {
             }
             Action::Crash(number) => state.workers[number] = Worker::Idle,
         }
+
         Some(state)
     }
 
@@ -254,7 +257,7 @@ impl Model for Authorizations {
                 state.intent != Intent::Released || state.order == OrderStatus::Cancelled
             }),
             Property::always(REPORTS_RACE, |_, state: &State| {
-                state.intent != Intent::Raced || state.row == PaymentState::Open || state.is_operator_told
+                state.intent != Intent::Raced || state.row == PaymentState::Open || state.is_operator_notified
             }),
             Property::sometimes("an authorization is released", |_, state: &State| {
                 state.intent == Intent::Released

@@ -1,4 +1,4 @@
-//! The world of the model: the order, its trades at gateways, and what the store keeps of them.
+//! The state of the model: one order, its trades at the gateways, and their rows in the database.
 
 use std::time::Duration;
 
@@ -7,9 +7,10 @@ use order::{
 };
 use time::OffsetDateTime;
 
-use crate::protocol::{Mistake, TradeAnswer, Worker};
+use crate::mistake::Mistake;
+use crate::worker::{TradeAnswer, Worker};
 
-/// What there is in the world. Small numbers are what is left of things that may happen so often.
+/// One state of the whole system.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct World {
     pub(crate) status: OrderStatus,
@@ -20,32 +21,33 @@ pub(crate) struct World {
     pub(crate) attempts: [Attempt; 2],
     /// Messages in the queues.
     pub(crate) messages: u8,
-    /// The message by which a missing trade is looked for once more; it comes when nothing else does.
-    pub(crate) look_again: bool,
-    /// Whether the time has come for that.
-    pub(crate) late: bool,
+    /// Whether a recheck of a missing trade is scheduled.
+    pub(crate) needs_recheck: bool,
+    /// Whether that recheck has become due.
+    pub(crate) is_recheck_due: bool,
     /// Whether no trade can appear any more.
     pub(crate) expired: bool,
-    /// Whether a person was called because of money that had been given back.
-    pub(crate) own_money_claimed: bool,
+    /// Whether a payment that was already being refunded was flagged for an operator.
+    pub(crate) refund_flagged_for_review: bool,
     pub(crate) workers: [Worker; 2],
-    pub(crate) left: Left,
+    pub(crate) budget: Budget,
 }
 
+/// How many more times each event may happen. Bounds the number of states.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(crate) struct Left {
+pub(crate) struct Budget {
     pub(crate) duplicates: u8,
-    /// Rounds of the sweep before anything else is over. Once all is quiet it always comes.
+    /// Sweeps that run concurrently with other work. An idle system can always sweep.
     pub(crate) sweeps: u8,
     pub(crate) crashes: u8,
-    pub(crate) lost_answers: u8,
+    pub(crate) lost_responses: u8,
     pub(crate) lost_messages: u8,
-    /// The first trade shows at its gateway.
+    /// The first trade appears at its gateway.
     pub(crate) appearances: u8,
     /// The shop cancels the order, or has it paid by other means.
     pub(crate) ends: u8,
-    /// The shop begins the second attempt, beside the first or in its place.
-    pub(crate) begins: u8,
+    /// The shop starts the second attempt, alongside the first or in its place.
+    pub(crate) new_attempts: u8,
 }
 
 /// An attempt to pay the order.
@@ -62,10 +64,12 @@ pub(crate) struct Attempt {
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) struct Row {
     pub(crate) prepay: Prepay,
+    /// Whether a query has failed to find the trade.
     pub(crate) missed: bool,
     pub(crate) state: PaymentState,
 }
 
+/// State of a trade at its gateway.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Gateway {
     Absent,
@@ -79,7 +83,7 @@ pub(crate) enum Gateway {
 pub(crate) enum PaidBy {
     Nothing,
     Attempt(usize),
-    /// In cash, say.
+    /// Outside the gateways, for example in cash.
     Otherwise,
 }
 
@@ -88,7 +92,7 @@ pub(crate) enum Refund {
     None,
     Recorded,
     Arrived,
-    ForAPerson,
+    NeedsOperator,
 }
 
 pub(crate) fn now() -> OffsetDateTime {
@@ -112,7 +116,7 @@ impl Attempt {
         }
     }
 
-    pub(crate) fn begun(gateway: Gateway, prepay: Prepay) -> Self {
+    pub(crate) fn started(gateway: Gateway, prepay: Prepay) -> Self {
         Self {
             gateway,
             row: Some(Row {
@@ -130,17 +134,17 @@ impl Attempt {
 }
 
 impl World {
-    /// `load.sql`. An order without a row is paid at the first gateway, which is the default.
+    /// Loads the order. An order without a payment row is paid at the first gateway, which is the default.
     pub(crate) fn facts(&self) -> OrderFacts {
         let payment = |(number, attempt): (usize, &Attempt)| {
             attempt.row.as_ref().map(|row| PaymentFacts {
                 gateway: number.to_string(),
-                // The same at both: the gateway tells them apart.
+                // Both attempts use the same number, so only the gateway distinguishes them.
                 trade_no: "1".to_owned(),
                 amount: price(),
                 prepay: row.prepay,
                 created_at: now() - Duration::from_secs(7200),
-                // Who looks again looks after the gap.
+                // Long enough ago that the minimum gap between two queries has passed.
                 not_found_at: row.missed.then(|| now() - Duration::from_secs(3600)),
                 payable_until: Some(if self.expired {
                     now() - Duration::from_secs(1)
@@ -150,11 +154,13 @@ impl World {
                 state: row.state,
             })
         };
+
         let mut payments: Vec<PaymentFacts> = self.attempts.iter().enumerate().filter_map(payment).collect();
         if payments.is_empty() {
-            let first = Attempt::begun(Gateway::Absent, Prepay::Attempted);
+            let first = Attempt::started(Gateway::Absent, Prepay::Attempted);
             payments.extend(payment((0, &first)));
         }
+
         let deadline = Deadline::at(now() - Duration::from_secs(60));
         OrderFacts {
             status: self.status,
@@ -171,6 +177,7 @@ impl World {
             Gateway::Closed => TradeState::Closed,
             Gateway::Refunded => TradeState::Refunded,
         };
+
         let paid = state == TradeState::Paid;
         let transaction_id = paid.then(|| format!("4200-{attempt}"));
         Trade {
@@ -193,10 +200,9 @@ impl World {
         }
     }
 
-    /// `settle.sql`: what is pending closes, and its stock comes back, unless there is more to its payments by now than
-    /// was asked about.
-    pub(crate) fn close_here(&mut self, answers: &[TradeAnswer], mistake: Mistake) -> bool {
-        let heard = |number: usize, row: &Row| {
+    /// Closes a pending order and releases its stock, unless `answers` misses a payment. Returns true if it closed.
+    pub(crate) fn close_order(&mut self, answers: &[TradeAnswer], mistake: Mistake) -> bool {
+        let is_covered = |number: usize, row: &Row| {
             row.state == PaymentState::Closed
                 || answers.iter().any(|answer| {
                     let same = answer.query.attempt == number || mistake == Mistake::GatewayNotCompared;
@@ -208,42 +214,46 @@ impl World {
             .iter()
             .enumerate()
             .filter_map(|(number, attempt)| Some((number, attempt.row.as_ref()?)));
-        let stands = match mistake {
-            Mistake::LocalFirst | Mistake::NoGatewayHere => true,
+        let all_covered = match mistake {
+            Mistake::LocalFirst | Mistake::DefaultGatewayIgnored => true,
             _ if self.attempts.iter().all(|attempt| attempt.row.is_none()) => {
                 answers.iter().any(|answer| answer.query.attempt == 0)
             }
-            _ => rows.all(|(number, row)| heard(number, row)),
+            _ => rows.all(|(number, row)| is_covered(number, row)),
         };
-        let won = self.status == OrderStatus::Pending && stands;
-        if won {
+
+        let closes = self.status == OrderStatus::Pending && all_covered;
+        if closes {
             self.status = OrderStatus::Closed;
             self.released += 1;
         }
-        won
+
+        closes
     }
 
-    /// `pay.sql`: what is pending is paid; what has ended before is to be refunded, once. Where no gateway vouches for the payment
-    /// of an order that is paid, a person decides.
-    pub(crate) fn pay_here(&mut self, number: usize, mistake: Mistake) {
+    /// Records a payment. A pending order becomes paid, and a late or second payment is refunded once. If the order was
+    /// paid outside the gateways, an operator decides.
+    pub(crate) fn record_payment(&mut self, number: usize, mistake: Mistake) {
         let attempt = &mut self.attempts[number];
-        let becomes = |refund: &mut Refund, next: Refund| {
+        let set_once = |refund: &mut Refund, next: Refund| {
             if *refund == Refund::None {
                 *refund = next;
             }
         };
+
         match (self.status, self.paid_by) {
             (OrderStatus::Pending, _) => {
                 self.status = OrderStatus::Paid;
                 self.paid_by = PaidBy::Attempt(number);
             }
-            (OrderStatus::Closed | OrderStatus::Cancelled, _) => becomes(&mut attempt.refund, Refund::Recorded),
+            (OrderStatus::Closed | OrderStatus::Cancelled, _) => set_once(&mut attempt.refund, Refund::Recorded),
             (OrderStatus::Paid, PaidBy::Attempt(other)) if other != number => {
-                becomes(&mut attempt.refund, Refund::Recorded);
+                set_once(&mut attempt.refund, Refund::Recorded);
             }
-            (OrderStatus::Paid, PaidBy::Otherwise) => becomes(&mut attempt.refund, Refund::ForAPerson),
+            (OrderStatus::Paid, PaidBy::Otherwise) => set_once(&mut attempt.refund, Refund::NeedsOperator),
             (OrderStatus::Paid, _) => {}
         }
+
         let prepay = attempt.row.as_ref().map_or(Prepay::Attempted, |row| row.prepay);
         let was_pending = self.paid_by == PaidBy::Attempt(number)
             && attempt.row.as_ref().is_none_or(|row| row.state == PaymentState::Open);
@@ -252,57 +262,60 @@ impl World {
             missed: false,
             state: PaymentState::Paid,
         });
+
         if was_pending {
-            self.ended(mistake);
+            self.on_order_ended(mistake);
         }
     }
 
-    /// The trigger `order_ended`: the open trades of an order that was paid or cancelled are closed at once.
-    pub(crate) fn ended(&mut self, mistake: Mistake) {
-        if mistake.asks_about_ended_orders() && self.attempts.iter().any(Attempt::is_open) {
+    /// Publishes a message to close the open trades of a paid or cancelled order, like `overdue_order_ended`.
+    pub(crate) fn on_order_ended(&mut self, mistake: Mistake) {
+        if mistake.queries_ended_orders() && self.attempts.iter().any(Attempt::is_open) {
             self.messages += 1;
         }
     }
 
-    /// `note.sql`: what is known to be paid stays so.
+    /// Updates or creates a payment's row, unless it is paid.
     pub(crate) fn note(&mut self, attempt: usize, change: impl FnOnce(&mut Row)) {
         let row = self.attempts[attempt].row.get_or_insert(Row {
             prepay: Prepay::None,
             missed: false,
             state: PaymentState::Open,
         });
+
         if row.state != PaymentState::Paid {
             change(row);
         }
     }
 
-    /// Whether the sweep finds it: pending past its deadline, or ended with a payment that could still be made.
-    pub(crate) fn is_swept(&self, mistake: Mistake) -> bool {
-        let ended = mistake.asks_about_ended_orders() && self.attempts.iter().any(Attempt::is_open);
+    /// Whether the sweep finds the order: it is pending, or has ended with a trade that is still payable.
+    pub(crate) fn needs_sweep(&self, mistake: Mistake) -> bool {
+        let ended = mistake.queries_ended_orders() && self.attempts.iter().any(Attempt::is_open);
         self.status == OrderStatus::Pending || ended
     }
 
-    /// Nobody is at work and nothing is on its way.
+    /// Whether all workers are idle, and no message or refund is in flight.
     pub(crate) fn is_quiet(&self) -> bool {
         self.messages == 0
-            && !self.look_again
+            && !self.needs_recheck
             && self.attempts.iter().all(|attempt| attempt.refund != Refund::Recorded)
             && self.workers.iter().all(Worker::is_idle)
     }
 
-    /// Money that was taken belongs to a paid order, is back, or is with a person; and nothing can be paid any more.
-    pub(crate) fn agrees(&self) -> bool {
-        let agrees = |(number, attempt): (usize, &Attempt)| match attempt.gateway {
+    /// Whether no trade is payable, and every payment has paid the order, was refunded or waits for an operator.
+    pub(crate) fn is_consistent(&self) -> bool {
+        let is_consistent = |(number, attempt): (usize, &Attempt)| match attempt.gateway {
             Gateway::Paid => {
-                attempt.refund == Refund::ForAPerson
+                attempt.refund == Refund::NeedsOperator
                     || (self.status == OrderStatus::Paid && self.paid_by == PaidBy::Attempt(number))
             }
             Gateway::Refunded => attempt.refund == Refund::Arrived,
             Gateway::NotPaid => false,
-            // One that shows later is found by a later look, so this is not the end.
-            Gateway::Absent => number == 1 || self.left.appearances == 0,
+            // The state is not final while the first trade can still appear.
+            Gateway::Absent => number == 1 || self.budget.appearances == 0,
             Gateway::Closed => true,
         };
-        self.attempts.iter().enumerate().all(agrees)
+
+        self.attempts.iter().enumerate().all(is_consistent)
     }
 }
