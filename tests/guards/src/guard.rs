@@ -1,8 +1,8 @@
-//! A condition that can be removed, and the choice of those that a run removes.
+//! Guards (conditions that can be disabled), their stable IDs, and random sampling of them.
 
 use std::ops::Range;
 
-/// Number of a guard. Depends on its file and its text, so that it survives changes of other lines.
+/// ID of a guard: a hash of its file and text, so that it survives changes to other lines.
 pub type GuardId = u32;
 
 /// Files whose statements close, pay, refund and fire. Each of their guards must be noticed.
@@ -13,13 +13,13 @@ const CRITICAL: &[&str] = &[
     "timers/fire.sql",
 ];
 
-/// Characters of a condition that count for its number. The rest is often a subquery with guards of its own.
-const NAMING_CHARACTERS: usize = 60;
+/// Leading characters of a condition that determine its ID. The rest is often a subquery with separate guards.
+const ID_PREFIX_CHARS: usize = 60;
 
 /// A condition in the product.
 #[derive(Clone, Debug)]
 pub struct Guard {
-    /// Its number.
+    /// Stable ID.
     pub id: GuardId,
     /// Path from the root of the repository.
     pub file: String,
@@ -30,12 +30,12 @@ pub struct Guard {
 }
 
 impl Guard {
-    /// Returns true if the guard stands in a statement or in a function of the database.
+    /// Returns true if the guard is in an SQL statement or function.
     pub fn is_sql(&self) -> bool {
         self.file.ends_with(".sql")
     }
 
-    /// Returns true if the guard stands in a statement that closes, pays, refunds or fires.
+    /// Returns true if the guard is in a statement that closes, pays, refunds or fires.
     pub fn is_critical(&self) -> bool {
         self.is_sql() && CRITICAL.iter().any(|part| self.file.contains(part))
     }
@@ -52,7 +52,7 @@ impl Guard {
 }
 
 /// Collects the guards of one file.
-pub struct Found<'a> {
+pub struct Collector<'a> {
     file: &'a str,
     /// Text of the file.
     pub source: &'a str,
@@ -60,8 +60,8 @@ pub struct Found<'a> {
     pub guards: Vec<Guard>,
 }
 
-impl<'a> Found<'a> {
-    /// Begins a file.
+impl<'a> Collector<'a> {
+    /// Creates an empty collector for a file.
     pub fn new(file: &'a str, source: &'a str) -> Self {
         Self {
             file,
@@ -70,26 +70,25 @@ impl<'a> Found<'a> {
         }
     }
 
-    /// Adds the condition at these bytes, and returns its number.
+    /// Adds the condition in this byte range, and returns its ID.
     pub fn add(&mut self, bytes: Range<usize>) -> GuardId {
         self.add_as("", bytes)
     }
 
-    /// Adds a guard whose text begins with a label, and returns its number.
+    /// Adds a guard whose text is prefixed with a label, and returns its ID.
     pub fn add_as(&mut self, label: &str, bytes: Range<usize>) -> GuardId {
-        let name = |text: &str| text.chars().take(NAMING_CHARACTERS).collect::<String>();
-        let text = label.to_owned()
-            + &self.source[bytes.clone()]
-                .split_whitespace()
-                .collect::<Vec<_>>()
-                .join(" ");
-        let equal_before = self
+        let prefix = |text: &str| text.chars().take(ID_PREFIX_CHARS).collect::<String>();
+        let words: Vec<_> = self.source[bytes.clone()].split_whitespace().collect();
+        let text = format!("{label}{}", words.join(" "));
+
+        let occurrence = self
             .guards
             .iter()
-            .filter(|guard| name(&guard.text) == name(&text))
+            .filter(|guard| prefix(&guard.text) == prefix(&text))
             .count();
-        // The number must fit into an `integer` of PostgreSQL.
-        let id = crc32fast::hash(format!("{} {} {equal_before}", self.file, name(&text)).as_bytes()) >> 1;
+        // The shift makes the ID fit into a PostgreSQL `integer`.
+        let id = crc32fast::hash(format!("{} {} {occurrence}", self.file, prefix(&text)).as_bytes()) >> 1;
+
         let line = self.source[..bytes.start].matches('\n').count() + 1;
         self.guards.push(Guard {
             id,
@@ -103,7 +102,7 @@ impl<'a> Found<'a> {
 
 /// Returns at most `count` guards, chosen at random. With one seed, a guard that is added or removed changes at most
 /// one other choice.
-pub fn draw(mut guards: Vec<Guard>, count: usize, seed: u32) -> Vec<Guard> {
+pub fn sample(mut guards: Vec<Guard>, count: usize, seed: u32) -> Vec<Guard> {
     guards.sort_by_key(|guard| shuffled(guard.id, seed));
     guards.truncate(count);
     guards

@@ -1,4 +1,4 @@
-//! What earlier runs found out. Stored after each step, so that a run goes on where the last one stopped.
+//! Results of earlier runs. Saved after each step, so that an interrupted run can resume.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -30,7 +30,7 @@ pub struct Probe {
     pub checksum: u32,
     /// Run in which it was probed.
     pub run: u32,
-    /// Duration of the test; none if it fails although no guard is gone, so that it proves nothing.
+    /// Duration of the test. `None` if it is broken: it fails with all guards enabled.
     pub seconds: Option<f64>,
     /// True if it fails while guards are probed. Such a test often counts the rows that a statement reads.
     pub is_sensitive: bool,
@@ -43,7 +43,7 @@ pub struct Probe {
 /// The tests that ran without a guard.
 #[derive(Default, Deserialize, Serialize)]
 pub struct Trials {
-    /// Run in which the guard was first seen. Earlier probes know nothing of it.
+    /// Run in which the guard was first seen. Earlier probes do not cover it.
     pub first_run: u32,
     /// Tests that passed.
     pub passed: BTreeSet<String>,
@@ -57,13 +57,17 @@ impl Knowledge {
     /// Reads the file. Trials with other code become hints. A missing or damaged file counts as empty.
     pub fn load(file: &Path, guards: &[Guard], checksum: u32) -> Self {
         let text = fs::read(file).unwrap_or_default();
-        let mut known: Self = serde_json::from_slice(&text).unwrap_or_default();
-        let has_changed = std::mem::replace(&mut known.checksum, checksum) != checksum;
-        known.run += 1;
-        known.trials.retain(|id, _| guards.iter().any(|guard| guard.id == *id));
+        let mut knowledge: Self = serde_json::from_slice(&text).unwrap_or_default();
+        let has_changed = knowledge.checksum != checksum;
+        knowledge.checksum = checksum;
+        knowledge.run += 1;
+
+        knowledge
+            .trials
+            .retain(|id, _| guards.iter().any(|guard| guard.id == *id));
         for guard in guards {
-            let trials = known.trials.entry(guard.id).or_insert(Trials {
-                first_run: known.run,
+            let trials = knowledge.trials.entry(guard.id).or_insert(Trials {
+                first_run: knowledge.run,
                 ..Trials::default()
             });
             if has_changed {
@@ -71,7 +75,8 @@ impl Knowledge {
                 trials.noticed_before_by = trials.noticed_by.take().or(trials.noticed_before_by.take());
             }
         }
-        known
+
+        knowledge
     }
 
     /// Forgets the probes of tests that are gone, have changed or were broken.
@@ -84,7 +89,7 @@ impl Knowledge {
         });
     }
 
-    /// Replaces the file in one step.
+    /// Replaces the file atomically.
     pub fn store(&self, file: &Path) -> Result<()> {
         let new = file.with_extension("new");
         fs::write(&new, serde_json::to_vec(self)?)?;
@@ -103,27 +108,36 @@ impl Knowledge {
 
     /// Returns the one of `tests` that is most likely to notice the guard at little cost, and was not tried yet.
     pub fn best_candidate<'a>(&self, guard: &Guard, tests: impl Iterator<Item = &'a Test>) -> Option<&'a Test> {
+        tests
+            .filter_map(|test| Some((self.trial_cost(guard, &test.name)?, test)))
+            .min_by(|(a, _), (b, _)| a.total_cmp(b))
+            .map(|(_, test)| test)
+    }
+
+    /// Ranks a test for a guard; lower is better. `None` if the test is unusable, was tried, or cannot notice it.
+    fn trial_cost(&self, guard: &Guard, test_name: &str) -> Option<f64> {
         let trials = &self.trials[&guard.id];
-        let cost = |name: &String| {
-            let probe = self.probes.get(name)?;
-            let seconds = probe.seconds.filter(|_| !trials.passed.contains(name))?;
-            if trials.noticed_before_by.as_ref() == Some(name) {
-                return Some(0.0);
-            }
-            // Tests of one file tend to be blind in the same way.
-            let module = name.rsplit_once("::").map_or("", |(module, _)| module);
-            let passed_beside = trials.passed.iter().filter(|passed| passed.starts_with(module)).count();
-            // A test in which few guards decide is probably about them.
-            let cost = (seconds + 1.0) * (probe.decided.len() as f64 + 10.0) * (passed_beside as f64 + 1.0);
-            // A probe does not see that a condition raises an error, or leads the planner to an index.
-            let may_know_more = guard.is_sql() && (probe.is_sensitive || name.starts_with("statements/"));
-            if probe.decided.contains(&guard.id) {
-                Some(cost)
-            } else {
-                (may_know_more && probe.reached.contains(&guard.id)).then_some(10.0 * cost)
-            }
-        };
-        let costs = tests.filter_map(|test| Some((cost(&test.name)?, test)));
-        costs.min_by(|a, b| a.0.total_cmp(&b.0)).map(|(_, test)| test)
+        let probe = self.probes.get(test_name)?;
+        let seconds = probe.seconds?;
+
+        if trials.passed.contains(test_name) {
+            return None;
+        }
+        if trials.noticed_before_by.as_deref() == Some(test_name) {
+            return Some(0.0);
+        }
+
+        // Tests of one module tend to miss the same guards.
+        let module = test_name.rsplit_once("::").map_or("", |(module, _)| module);
+        let passed_in_module = trials.passed.iter().filter(|passed| passed.starts_with(module)).count();
+        // A test in which few guards decide is probably about them.
+        let cost = (seconds + 1.0) * (probe.decided.len() as f64 + 10.0) * (passed_in_module as f64 + 1.0);
+        if probe.decided.contains(&guard.id) {
+            return Some(cost);
+        }
+
+        // A probe cannot detect that an SQL condition raises an error, or leads the planner to an index.
+        let may_notice_anyway = guard.is_sql() && (probe.is_sensitive || test_name.starts_with("statements/"));
+        (may_notice_anyway && probe.reached.contains(&guard.id)).then_some(10.0 * cost)
     }
 }

@@ -1,4 +1,10 @@
-//! Removes the conditions of the product one at a time, and lists those that no test of `make test` misses.
+//! Mutation testing: disables the product's conditions one at a time, and lists those that no test depends on.
+//!
+//! - A **guard** is a condition in Rust or SQL. It **decides** when its value differs from its value when disabled.
+//! - A **switch** disables a guard at run time, so that one instrumented build serves all guards.
+//! - A **probe** runs a test and records which guards are reached and which decide.
+//! - A **trial** runs a test with one guard disabled. If the test fails, it has **noticed** the guard.
+//!
 //! `scripts/guards` starts this program in the root of the repository, with servers that have the switch for SQL.
 
 mod find;
@@ -13,12 +19,12 @@ use std::io::Write as _;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::sync::Mutex;
 
 use anyhow::{Context as _, Result, ensure};
 use clap::Parser;
+use parking_lot::Mutex;
 
-use crate::guard::{Guard, draw};
+use crate::guard::{Guard, sample};
 use crate::knowledge::Knowledge;
 use crate::report::Report;
 use crate::search::Search;
@@ -27,13 +33,13 @@ use crate::tree::Tree;
 /// Guards in Rust that the score counts.
 const RUST_GUARDS: usize = 200;
 
-/// Removes conditions one at a time, and lists those that no test misses.
+/// Disables conditions one at a time, and lists those that no test depends on.
 #[derive(Parser)]
 #[command(bin_name = "scripts/guards")]
 struct Arguments {
-    /// Take all guards of the files whose path contains one of these texts. Without them: all in SQL, and 200 in Rust
+    /// Check all guards in files whose path contains one of these strings. Default: all in SQL, and 200 in Rust
     files: Vec<String>,
-    /// Take only so many of the guards, at random
+    /// Check only a random sample of this size
     #[arg(long)]
     sample: Option<NonZeroUsize>,
     /// Seed of the random choices: the sample, and the 200 in Rust
@@ -45,30 +51,31 @@ struct Arguments {
     /// Only list the guards
     #[arg(long)]
     list: bool,
-    /// Folder of the slots, as the database knows it
+    /// Folder of the slots, as configured in the database
     #[arg(long, hide = true, required_unless_present = "list")]
     slots: Option<PathBuf>,
 }
 
 impl Arguments {
-    fn choose(&self, guards: &[Guard], known: &Knowledge) -> Result<Vec<Guard>> {
+    fn choose(&self, guards: &[Guard], knowledge: &Knowledge) -> Result<Vec<Guard>> {
         let mut chosen = guards.to_vec();
         if self.files.is_empty() {
             let (sql, rust): (Vec<_>, Vec<_>) = chosen.into_iter().partition(Guard::is_sql);
-            chosen = [sql, draw(rust, RUST_GUARDS, self.seed)].concat();
+            chosen = [sql, sample(rust, RUST_GUARDS, self.seed)].concat();
         } else {
             for part in &self.files {
                 let has_guards = guards.iter().any(|guard| guard.file.contains(part));
                 ensure!(
                     has_guards,
-                    "no file with guards has `{part}` in its path; tests/README.md says which have some"
+                    "no file with guards has `{part}` in its path; see tests/README.md"
                 );
             }
             chosen.retain(|guard| self.files.iter().any(|part| guard.file.contains(part)));
         }
-        chosen.retain(|guard| !self.unnoticed || !known.was_noticed(guard));
+
+        chosen.retain(|guard| !self.unnoticed || !knowledge.was_noticed(guard));
         // With the same seed, a sample would prefer the guards in Rust, which were drawn with it already.
-        Ok(draw(chosen, self.sample.map_or(usize::MAX, usize::from), !self.seed))
+        Ok(sample(chosen, self.sample.map_or(usize::MAX, usize::from), !self.seed))
     }
 }
 
@@ -83,37 +90,43 @@ fn run(arguments: &Arguments) -> Result<ExitCode> {
     let folder = std::env::current_dir()?.join("target/guards");
     let tree = Tree::copy(folder.join("tree")).context("cannot copy the files that git lists; work in a clone")?;
     let file = folder.join("knowledge.json");
-    let mut known = Knowledge::load(&file, &tree.guards, tree.checksum);
-    let mut guards = arguments.choose(&tree.guards, &known)?;
+    let mut knowledge = Knowledge::load(&file, &tree.guards, tree.checksum);
+    let mut guards = arguments.choose(&tree.guards, &knowledge)?;
+
     let Some(slots) = &arguments.slots else {
         guards.sort_by(|a, b| (&a.file, a.line).cmp(&(&b.file, b.line)));
         let list: String = guards.iter().map(|guard| guard.describe() + "\n").collect();
-        // The reader may be `head`.
+        // Ignore a closed pipe, as from `head`.
         let _ = std::io::stdout().write_all(list.as_bytes());
         return Ok(ExitCode::SUCCESS);
     };
+
     if guards.is_empty() {
         println!("All these guards were noticed before.");
         return Ok(ExitCode::SUCCESS);
     }
+
     let tests = tree
         .build(&folder.join("programs"))
         .context("cannot build the copy with switches")?;
-    known.forget_old_probes(&tests);
+    knowledge.forget_old_probes(&tests);
+
     let search = Search {
         guards: &tree.guards,
         tests: &tests,
         slots,
         file: &file,
-        known: Mutex::new(known),
+        knowledge: Mutex::new(knowledge),
     };
     search.run(&guards)?;
-    let known = search.known();
-    let report = Report::new(&guards, &known);
+
+    let knowledge = search.knowledge.lock();
+    let report = Report::new(&guards, &knowledge);
     std::fs::write(folder.join("report.txt"), report.details())?;
     print!("{}", report.summary());
     println!("target/guards/report.txt names the test that noticed each guard.");
-    // The guards that are left over say nothing about the score.
+
+    // With --unnoticed the selection is biased, so its score is meaningless.
     Ok(if arguments.unnoticed || report.has_passed() {
         ExitCode::SUCCESS
     } else {

@@ -5,43 +5,60 @@ use std::fmt::Write as _;
 use crate::guard::Guard;
 use crate::knowledge::Knowledge;
 
-/// Guards in a hundred that must be noticed.
+/// Percentage of guards that must be noticed.
 const SCORE_MIN: usize = 95;
 
 /// The result of a run.
 pub struct Report<'a> {
     /// Each guard with the test that noticed it.
     results: Vec<(&'a Guard, Option<&'a str>)>,
-    known: &'a Knowledge,
+    knowledge: &'a Knowledge,
+}
+
+struct Score {
+    noticed: usize,
+    total: usize,
 }
 
 impl<'a> Report<'a> {
     /// Collects the results of these guards.
-    pub fn new(guards: &'a [Guard], known: &'a Knowledge) -> Self {
-        let mut results: Vec<_> = guards.iter().map(|guard| (guard, known.noticed_by(guard))).collect();
+    pub fn new(guards: &'a [Guard], knowledge: &'a Knowledge) -> Self {
+        let mut results: Vec<_> = guards
+            .iter()
+            .map(|guard| (guard, knowledge.noticed_by(guard)))
+            .collect();
         results.sort_by_key(|(guard, _)| (&guard.file, guard.line));
-        Self { results, known }
+        Self { results, knowledge }
     }
 
     /// Returns true if the score is high enough, and all guards of the critical statements were noticed.
     pub fn has_passed(&self) -> bool {
-        let ((noticed, all), critical) = (self.count(|_| true), self.count(Guard::is_critical));
-        100 * noticed >= SCORE_MIN * all && critical.0 == critical.1
+        let overall = self.count(|_| true);
+        let critical = self.count(Guard::is_critical);
+
+        100 * overall.noticed >= SCORE_MIN * overall.total && critical.noticed == critical.total
     }
 
     /// Returns the guards that were not noticed, the tests that were of no use, and the score.
     pub fn summary(&self) -> String {
         let mut text = String::new();
         for (guard, _) in self.results.iter().filter(|(_, test)| test.is_none()) {
-            let why = match self.known.trials[&guard.id].passed.len() {
+            let reason = match self.knowledge.trials[&guard.id].passed.len() {
                 0 => "no test has a case in which it decides".to_owned(),
                 count => format!("tests that pass without it: {count}"),
             };
-            let _ = writeln!(text, "not noticed: {}\n             {why}", guard.describe());
+            let _ = writeln!(text, "not noticed: {}\n             {reason}", guard.describe());
         }
-        for (name, _) in self.known.probes.iter().filter(|(_, probe)| probe.seconds.is_none()) {
+
+        for (name, _) in self
+            .knowledge
+            .probes
+            .iter()
+            .filter(|(_, probe)| probe.seconds.is_none())
+        {
             let _ = writeln!(text, "left out, because it fails in the copy with switches: {name}");
         }
+
         let kinds = [
             ("in SQL", self.count(Guard::is_sql)),
             (
@@ -50,13 +67,14 @@ impl<'a> Report<'a> {
             ),
             ("in Rust", self.count(|guard| !guard.is_sql())),
         ];
-        for (kind, (noticed, all)) in kinds.into_iter().filter(|(_, (_, all))| *all > 0) {
-            let _ = writeln!(text, "{noticed:>4} of {all:<4} {kind}");
+        for (kind, Score { noticed, total }) in kinds.into_iter().filter(|(_, score)| score.total > 0) {
+            let _ = writeln!(text, "{noticed:>4} of {total:<4} {kind}");
         }
-        let (noticed, all) = self.count(|_| true);
+
+        let Score { noticed, total } = self.count(|_| true);
         text + &format!(
-            "{noticed} of {all} guards noticed: {} of 100\n",
-            100 * noticed / all.max(1)
+            "{noticed} of {total} guards noticed: {} of 100\n",
+            100 * noticed / total.max(1)
         )
     }
 
@@ -68,12 +86,12 @@ impl<'a> Report<'a> {
         self.results.iter().map(line).collect()
     }
 
-    /// Counts the guards of a kind: those that were noticed, and all.
-    fn count(&self, is_of_kind: impl Fn(&Guard) -> bool) -> (usize, usize) {
+    /// Returns the score of the guards of one kind.
+    fn count(&self, is_of_kind: impl Fn(&Guard) -> bool) -> Score {
         let of_kind = self.results.iter().filter(|(guard, _)| is_of_kind(guard));
-        (
-            of_kind.clone().filter(|(_, test)| test.is_some()).count(),
-            of_kind.count(),
-        )
+        Score {
+            noticed: of_kind.clone().filter(|(_, test)| test.is_some()).count(),
+            total: of_kind.count(),
+        }
     }
 }

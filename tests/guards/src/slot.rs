@@ -1,8 +1,8 @@
-//! Runs one test in a process of its own, with a guard gone or with all guards probed.
+//! Runs one test in a separate process, with one guard disabled or with all guards probed.
 //!
-//! A slot is a folder that the switches in Rust and in SQL look into. The file `gone` has the number of the guard that
-//! is removed. If the file `probed` exists, the switches create `<number>.reached` for each guard whose code runs, and
-//! `<number>.decided` for each guard that changes the value of its condition.
+//! A slot is a folder shared with the switches in Rust and SQL. The file `gone` contains the ID of the disabled guard.
+//! If the file `probed` exists, the switches create `<id>.reached` for each guard whose code runs, and `<id>.decided`
+//! for each guard that changes the value of its condition.
 
 use std::collections::BTreeSet;
 use std::fs::{self, Permissions};
@@ -10,10 +10,10 @@ use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
 use anyhow::{Context as _, Result, ensure};
+use parking_lot::Mutex;
 
 use crate::guard::GuardId;
 use crate::tree::Test;
@@ -26,7 +26,7 @@ pub enum Switches {
     /// All guards work, and note what they do. Statements may be much slower, because they cannot use all indexes.
     Probed,
     /// One guard is removed.
-    Gone(GuardId),
+    Disabled(GuardId),
 }
 
 /// Result of a test.
@@ -43,7 +43,7 @@ pub struct Slot {
 }
 
 impl Slot {
-    /// Runs a test. Ends it after the limit, with all programs that it has started.
+    /// Runs a test. Kills it and its child processes after the time limit.
     pub fn run(&self, test: &Test, switches: Switches, limit_s: f64) -> Result<Run> {
         fs::create_dir_all(&self.folder)?;
         // PostgreSQL may run as another user.
@@ -51,49 +51,54 @@ impl Slot {
         for file in fs::read_dir(&self.folder)? {
             fs::remove_file(file?.path())?;
         }
+
         match switches {
             Switches::On => {}
             Switches::Probed => fs::write(self.folder.join("probed"), "")?,
-            Switches::Gone(id) => fs::write(self.folder.join("gone"), id.to_string())?,
+            Switches::Disabled(id) => fs::write(self.folder.join("gone"), id.to_string())?,
         }
+
         let (_, name) = test.name.split_once('/').context("the name of a test")?;
         let mut command = Command::new("timeout");
         command
             .args(["--signal=KILL", &format!("{limit_s:.0}")])
             .arg(&test.program)
-            .args(["--exact", name]);
-        command
+            .args(["--exact", name])
             .current_dir(&test.folder)
             .env("GUARDS_FOLDER", &self.folder)
-            .env("RUST_BACKTRACE", "0");
-        command.env("CARGO_MANIFEST_DIR", &test.folder);
+            .env("RUST_BACKTRACE", "0")
+            .env("CARGO_MANIFEST_DIR", &test.folder);
         // A property test would otherwise store the case that fails without a guard, and repeat it in all later runs.
         command
             .env("PROPTEST_DISABLE_FAILURE_PERSISTENCE", "1")
             .env("PROPTEST_MAX_SHRINK_ITERS", "0");
-        let begun = Instant::now();
+
+        let start = Instant::now();
         let status = command
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(Stdio::null())
-            .status();
-        let status = status.context("cannot start `timeout`, which is part of the GNU core utilities")?;
+            .status()
+            .context("cannot start `timeout`, which is part of the GNU core utilities")?;
+        // `timeout` reserves these exit codes for failures to run the command.
         ensure!(
             !matches!(status.code(), Some(125..=127)),
             "cannot start {}",
             test.program.display()
         );
+
         if !status.success() {
             check_servers()?;
         }
+
         Ok(Run {
             has_passed: status.success(),
-            seconds: begun.elapsed().as_secs_f64(),
+            seconds: start.elapsed().as_secs_f64(),
         })
     }
 
-    /// Returns the guards that have noted a fact during the last test: `reached` or `decided`.
-    pub fn noted(&self, fact: &str) -> Result<BTreeSet<GuardId>> {
+    /// Returns the guards that the last test marked as `reached` or `decided`.
+    pub fn marked_guards(&self, fact: &str) -> Result<BTreeSet<GuardId>> {
         let mut guards = BTreeSet::new();
         for file in fs::read_dir(&self.folder)? {
             let name = file?.file_name().to_string_lossy().into_owned();
@@ -102,6 +107,7 @@ impl Slot {
                     .and_then(|id| id.parse::<GuardId>().ok()),
             );
         }
+
         Ok(guards)
     }
 }
@@ -122,20 +128,26 @@ fn check_servers() -> Result<()> {
     Ok(())
 }
 
-/// Does the work for each item, in as many slots as keep the machine busy. Tests wait most of their time.
-pub fn side_by_side<T: Sync>(folder: &Path, items: &[T], work: impl Fn(&Slot, &T) -> Result<()> + Sync) -> Result<()> {
+/// Runs `work` for each item, in several slots per core because tests mostly wait.
+pub fn run_in_parallel<T: Sync>(
+    folder: &Path,
+    items: &[T],
+    work: impl Fn(&Slot, &T) -> Result<()> + Sync,
+) -> Result<()> {
     // More tests at a time would use up the connections of PostgreSQL.
     let count = (6 * std::thread::available_parallelism().map_or(1, usize::from)).min(18);
+
     let items = Mutex::new(items.iter());
-    let next = || items.lock().unwrap_or_else(PoisonError::into_inner).next();
-    let work_off = |number| {
+    let next = || items.lock().next();
+    let run_slot = |number| {
         let slot = Slot {
             folder: folder.join(format!("g{number}")),
         };
         std::iter::from_fn(next).try_for_each(|item| work(&slot, item))
     };
+
     std::thread::scope(|scope| {
-        let threads: Vec<_> = (0..count).map(|number| scope.spawn(move || work_off(number))).collect();
+        let threads: Vec<_> = (0..count).map(|number| scope.spawn(move || run_slot(number))).collect();
         threads
             .into_iter()
             .try_for_each(|thread| thread.join().expect("no slot panics"))

@@ -25,9 +25,9 @@ pub struct Tree {
 /// A test that `make test` runs, or that `tests/slow.txt` lists.
 #[derive(Clone)]
 pub struct Test {
-    /// Name of its program and its own, as in `promises/closing::an_extended_deadline_holds`.
+    /// Name of the test binary and of the test, as in `promises/closing::some_test`.
     pub name: String,
-    /// The program that has it.
+    /// Path of the test binary.
     pub program: PathBuf,
     /// Folder in which Cargo would run it.
     pub folder: PathBuf,
@@ -46,7 +46,7 @@ impl Test {
         self.needs_broker() || self.name.starts_with("statements/")
     }
 
-    /// Returns true if the first word of the test's file stands in this path, as `timer` of `timer_service.rs` does in
+    /// Returns true if the first word of the test's file occurs in this path, as `timer` of `timer_service.rs` does in
     /// `api/src/timers.rs`.
     pub fn is_named_like(&self, path: &str) -> bool {
         self.name
@@ -65,13 +65,16 @@ impl Tree {
             checksum: 0,
             functions: BTreeMap::new(),
         };
+
         let files = output(Command::new("git").args(["ls-files", "-z", "--cached", "--others", "--exclude-standard"]))?;
         let files: BTreeSet<&str> = files.split('\0').filter(|file| Path::new(file).is_file()).collect();
+
         for file in &files {
             let mut content = fs::read(file)?;
             if file.ends_with(".rs") || file.ends_with(".sql") {
                 content = tree.add_source(file, &String::from_utf8_lossy(&content))?.into_bytes();
             }
+
             let copy = tree.folder.join(file);
             if fs::read(&copy).ok().as_ref() != Some(&content) {
                 fs::create_dir_all(copy.parent().context("a folder")?)?;
@@ -79,30 +82,33 @@ impl Tree {
                 fs::set_permissions(&copy, fs::metadata(file)?.permissions())?;
             }
         }
+
+        // Remove the copies of files that were deleted since the last run.
         let list = tree.folder.with_extension("files");
-        for old in fs::read_to_string(&list)
-            .unwrap_or_default()
-            .lines()
-            .filter(|old| !files.contains(old))
-        {
+        let previous_files = fs::read_to_string(&list).unwrap_or_default();
+        for old in previous_files.lines().filter(|old| !files.contains(old)) {
             let _ = fs::remove_file(tree.folder.join(old));
         }
         fs::write(list, Vec::from_iter(files).join("\n"))?;
+
         tree.guards.sort_by(|a, b| (&a.file, a.line).cmp(&(&b.file, b.line)));
         Ok(tree)
     }
 
-    /// Notes the guards and functions of a file, and returns the text of its copy.
+    /// Records the guards and functions of a file, and returns the text of its copy.
     fn add_source(&mut self, file: &str, source: &str) -> Result<String> {
         let checksum = crc32fast::hash(source.as_bytes());
         self.checksum = self.checksum.wrapping_add(checksum);
+
         for name in source.split("fn ").skip(1).filter_map(|rest| rest.split('(').next()) {
             let sum = self.functions.entry(name.to_owned()).or_default();
             *sum = sum.wrapping_add(checksum);
         }
+
         let Some((guards, text)) = find::with_switches(file, source)? else {
             return Ok(source.to_owned());
         };
+
         self.guards.extend(guards);
         Ok(text)
     }
@@ -111,6 +117,7 @@ impl Tree {
     pub fn build(&self, programs: &Path) -> Result<Vec<Test>> {
         let metadata = output(Command::new("cargo").args(["metadata", "--format-version=1", "--no-deps"]))?;
         let metadata: Value = serde_json::from_str(&metadata)?;
+
         let mut cargo = Command::new("cargo");
         cargo.args(["build", "--bins", "--tests", "--message-format=json-render-diagnostics"]);
         // The copy shares the built dependencies with the repository. Its own crates get other file names, because
@@ -123,17 +130,23 @@ impl Tree {
             .env("CARGO_PROFILE_DEV_CODEGEN_UNITS", "8")
             .env("CARGO_TARGET_DIR", programs)
             .current_dir(&self.folder);
+
         let mut tests = Vec::new();
         for message in output(&mut cargo)?.lines() {
             let message: Value = serde_json::from_str(message)?;
-            let (Some(built), true) = (message["executable"].as_str(), message["profile"]["test"] == true) else {
+            let Some(built) = message["executable"].as_str() else {
                 continue;
             };
+            if message["profile"]["test"] != true {
+                continue;
+            }
+
             let target = message["target"]["name"].as_str().context("a name")?;
-            // Tests look for `overdue` beside themselves.
+            // Tests expect `overdue` in the folder of their own binary.
             let program = programs.join(format!("debug/{target}-tests"));
             let _ = fs::remove_file(&program);
             fs::hard_link(built, &program).or_else(|_| fs::copy(built, &program).map(drop))?;
+
             let folder = Path::new(message["manifest_path"].as_str().context("a manifest")?).with_file_name("");
             let list = output(Command::new(&program).args(["--list", "--skip", "extra::"]))?;
             for name in list.lines().filter_map(|line| line.strip_suffix(": test")) {
@@ -141,16 +154,15 @@ impl Tree {
                     .rsplit("::")
                     .next()
                     .and_then(|function| self.functions.get(function));
-                let (program, folder, checksum) =
-                    (program.clone(), folder.clone(), *checksum.unwrap_or(&self.checksum));
                 tests.push(Test {
                     name: format!("{target}/{name}"),
-                    program,
-                    folder,
-                    checksum,
+                    program: program.clone(),
+                    folder: folder.clone(),
+                    checksum: *checksum.unwrap_or(&self.checksum),
                 });
             }
         }
+
         tests.sort_by(|a, b| a.name.cmp(&b.name));
         Ok(tests)
     }
@@ -161,6 +173,7 @@ fn output(command: &mut Command) -> Result<String> {
         .stderr(Stdio::inherit())
         .output()
         .with_context(|| format!("cannot start {command:?}"))?;
+
     ensure!(output.status.success(), "{} failed", command.get_program().display());
     Ok(String::from_utf8(output.stdout)?)
 }

@@ -6,10 +6,10 @@ mod sql_tokens;
 
 use anyhow::{Context as _, Result};
 
-use crate::guard::{Found, Guard};
+use crate::guard::{Collector, Guard};
 
 /// Folders of the Rust code that decides about orders, money and requests.
-const DECIDING: &[&str] = &[
+const INSTRUMENTED_FOLDERS: &[&str] = &[
     "crates/api/src/",
     "crates/order/src/",
     "crates/payment/src/",
@@ -20,26 +20,35 @@ const DECIDING: &[&str] = &[
 
 /// Returns the guards of a file and its text with their switches, or nothing if the file stays as it is.
 pub fn with_switches(file: &str, source: &str) -> Result<Option<(Vec<Guard>, String)>> {
-    let mut found = Found::new(file, source);
-    let is_statement = file.starts_with("crates/") && file.contains("/src/");
-    let text = if file.ends_with(".sql") && (is_statement || file.starts_with("migrations/functions/")) {
-        sql::with_switches(&mut found)
-    } else if file.ends_with(".rs") && !is_test(file) && DECIDING.iter().any(|folder| file.starts_with(folder)) {
-        rust::with_switches(&mut found).with_context(|| format!("{file} is no valid Rust"))?
+    let mut collector = Collector::new(file, source);
+    let is_crate_source = file.starts_with("crates/") && file.contains("/src/");
+    let text = if file.ends_with(".sql") && (is_crate_source || file.starts_with("migrations/functions/")) {
+        sql::with_switches(&mut collector)
+    } else if file.ends_with(".rs")
+        && !is_test(file)
+        && INSTRUMENTED_FOLDERS.iter().any(|folder| file.starts_with(folder))
+    {
+        rust::with_switches(&mut collector).with_context(|| format!("{file} is not valid Rust"))?
     } else {
         source.to_owned()
     };
-    let is_root = file
+
+    // Each instrumented crate needs the module that the switches call.
+    let is_crate_root = file
         .strip_suffix("lib.rs")
-        .is_some_and(|src| DECIDING.iter().any(|folder| folder.starts_with(src)));
-    if is_root {
+        .is_some_and(|src| INSTRUMENTED_FOLDERS.iter().any(|folder| folder.starts_with(src)));
+    if is_crate_root {
         let switch = include_str!("../switch/switch.rs");
         return Ok(Some((
-            found.guards,
+            collector.guards,
             format!("{text}\n#[allow(dead_code)]\nmod guards {{\n{switch}}}\n"),
         )));
     }
-    Ok((!found.guards.is_empty()).then_some((found.guards, text)))
+
+    if collector.guards.is_empty() {
+        return Ok(None);
+    }
+    Ok(Some((collector.guards, text)))
 }
 
 fn is_test(file: &str) -> bool {

@@ -1,47 +1,50 @@
-//! Gives a switch to the conditions of Rust. The function that is called stands in `switch/switch.rs`.
+//! Wraps each Rust condition in a call to `switch/switch.rs`, so that it can be disabled at run time.
 //!
-//! A condition is gone if it is false beside `||`, and true elsewhere. A branch is gone if it is never taken: an early
+//! A disabled condition is false as an operand of `||`, and true elsewhere. A disabled branch is never taken: an early
 //! return, a match arm with a guard, or an `if` with a comparison or `&&`.
 
 use syn::spanned::Spanned as _;
 use syn::visit::{self, Visit};
 use syn::{Arm, Attribute, BinOp, Block, Expr, ExprIf, ExprWhile, ImplItemFn, Item, Stmt};
 
-use crate::guard::Found;
+use crate::guard::Collector;
 
 /// Returns the text of the file with switches.
-pub fn with_switches(found: &mut Found) -> syn::Result<String> {
-    let mut text = found.source.to_owned();
+pub fn with_switches(collector: &mut Collector) -> syn::Result<String> {
+    let mut text = collector.source.to_owned();
     let mut rewrite = Rewrite {
-        found,
+        collector,
         insertions: Vec::new(),
     };
     rewrite.visit_file(&syn::parse_file(&text)?);
-    rewrite.insertions.sort_by_key(|(at, _)| *at);
-    for (at, insertion) in rewrite.insertions.iter().rev() {
-        text.insert_str(*at, insertion);
+
+    // Insert from the end, so that the remaining offsets stay valid.
+    rewrite.insertions.sort_by_key(|(offset, _)| *offset);
+    for (offset, insertion) in rewrite.insertions.iter().rev() {
+        text.insert_str(*offset, insertion);
     }
+
     Ok(text)
 }
 
 struct Rewrite<'a, 'b> {
-    found: &'a mut Found<'b>,
-    /// Texts, and the bytes before which they belong.
+    collector: &'a mut Collector<'b>,
+    /// Byte offsets in the source, and the code to insert there.
     insertions: Vec<(usize, String)>,
 }
 
 impl Rewrite<'_, '_> {
-    /// Gives a switch to a condition, or to each of its parts. `without` is its value when it is gone.
-    fn condition(&mut self, condition: &Expr, without: bool) {
+    /// Adds a switch to a condition, or to each of its operands.
+    fn condition(&mut self, condition: &Expr, disabled_value: bool) {
         match condition {
-            Expr::Paren(inner) => self.condition(&inner.expr, without),
-            Expr::Binary(both) if matches!(both.op, BinOp::And(_) | BinOp::Or(_)) => self.visit_expr(condition),
+            Expr::Paren(inner) => self.condition(&inner.expr, disabled_value),
+            Expr::Binary(binary) if matches!(binary.op, BinOp::And(_) | BinOp::Or(_)) => self.visit_expr(condition),
             Expr::Let(_) => visit::visit_expr(self, condition),
             _ => {
                 let bytes = condition.span().byte_range();
-                let id = self.found.add(bytes.clone());
+                let id = self.collector.add(bytes.clone());
                 self.insertions
-                    .push((bytes.start, format!("crate::guards::holds({id}, {without}, ")));
+                    .push((bytes.start, format!("crate::guards::holds({id}, {disabled_value}, ")));
                 visit::visit_expr(self, condition);
                 self.insertions.push((bytes.end, ")".to_owned()));
             }
@@ -51,11 +54,12 @@ impl Rewrite<'_, '_> {
     /// Adds a switch with which the branch of this condition is never taken.
     fn branch(&mut self, condition: &Expr) {
         // Each side of `||` can be switched off already.
-        if matches!(condition, Expr::Binary(both) if matches!(both.op, BinOp::Or(_))) {
+        if matches!(condition, Expr::Binary(binary) if matches!(binary.op, BinOp::Or(_))) {
             return;
         }
+
         let bytes = condition.span().byte_range();
-        let id = self.found.add_as("the branch of ", bytes.clone());
+        let id = self.collector.add_as("the branch of ", bytes.clone());
         self.insertions
             .push((bytes.end, format!(" && crate::guards::holds({id}, false, true)")));
     }
@@ -63,14 +67,15 @@ impl Rewrite<'_, '_> {
 
 impl<'ast> Visit<'ast> for Rewrite<'_, '_> {
     fn visit_expr(&mut self, expression: &'ast Expr) {
-        let Expr::Binary(both) = expression else {
+        let Expr::Binary(binary) = expression else {
             return visit::visit_expr(self, expression);
         };
-        match both.op {
+
+        match binary.op {
             BinOp::And(_) | BinOp::Or(_) => {
-                let without = matches!(both.op, BinOp::And(_));
-                self.condition(&both.left, without);
-                self.condition(&both.right, without);
+                let disabled_value = matches!(binary.op, BinOp::And(_));
+                self.condition(&binary.left, disabled_value);
+                self.condition(&binary.right, disabled_value);
             }
             BinOp::Eq(_) | BinOp::Ne(_) | BinOp::Lt(_) | BinOp::Le(_) | BinOp::Gt(_) | BinOp::Ge(_) => {
                 self.condition(expression, true);
@@ -80,17 +85,19 @@ impl<'ast> Visit<'ast> for Rewrite<'_, '_> {
     }
 
     fn visit_expr_if(&mut self, branch: &'ast ExprIf) {
-        let is_early_return = leaves(&branch.then_branch);
+        let is_early_return = exits_early(&branch.then_branch);
         match &*branch.cond {
             // An early return that is always taken fails nearly every test, and proves nothing.
-            Expr::Binary(both) if is_early_return && !matches!(both.op, BinOp::And(_) | BinOp::Or(_)) => {
-                visit::visit_expr_binary(self, both);
+            Expr::Binary(binary) if is_early_return && !matches!(binary.op, BinOp::And(_) | BinOp::Or(_)) => {
+                visit::visit_expr_binary(self, binary);
             }
             condition => self.visit_expr(condition),
         }
+
         if is_early_return || matches!(&*branch.cond, Expr::Binary(_)) {
             self.branch(&branch.cond);
         }
+
         self.visit_block(&branch.then_branch);
         if let Some((_, otherwise)) = &branch.else_branch {
             self.visit_expr(otherwise);
@@ -106,8 +113,8 @@ impl<'ast> Visit<'ast> for Rewrite<'_, '_> {
     }
 
     // A loop without its condition proves nothing, and may fill the memory.
-    fn visit_expr_while(&mut self, repetition: &'ast ExprWhile) {
-        self.visit_block(&repetition.body);
+    fn visit_expr_while(&mut self, while_loop: &'ast ExprWhile) {
+        self.visit_block(&while_loop.body);
     }
 
     // Constants cannot call the switch.
@@ -131,7 +138,7 @@ impl<'ast> Visit<'ast> for Rewrite<'_, '_> {
 }
 
 /// Returns true if the block ends with `return`, `continue` or `break`.
-fn leaves(block: &Block) -> bool {
+fn exits_early(block: &Block) -> bool {
     matches!(
         block.stmts.last(),
         Some(Stmt::Expr(Expr::Return(_) | Expr::Continue(_) | Expr::Break(_), _))
@@ -139,11 +146,9 @@ fn leaves(block: &Block) -> bool {
 }
 
 fn is_for_tests(attributes: &[Attribute]) -> bool {
-    let conditions = attributes
+    attributes
         .iter()
-        .filter_map(|attribute| attribute.meta.require_list().ok());
-    conditions
-        .into_iter()
+        .filter_map(|attribute| attribute.meta.require_list().ok())
         .any(|list| list.path.is_ident("cfg") && list.tokens.to_string() == "test")
 }
 
@@ -153,16 +158,17 @@ mod tests {
 
     /// Returns the text with switches, each written as `[value without the guard, condition)`.
     fn switched(source: &str) -> String {
-        let mut found = Found::new("a.rs", source);
-        let text = with_switches(&mut found).unwrap();
+        let mut collector = Collector::new("a.rs", source);
+        let text = with_switches(&mut collector).unwrap();
         syn::parse_file(&text).unwrap();
-        found.guards.iter().fold(text, |text, guard| {
+
+        collector.guards.iter().fold(text, |text, guard| {
             text.replace(&format!("crate::guards::holds({}, ", guard.id), "[")
         })
     }
 
     #[test]
-    fn each_condition_can_lose_its_effect() {
+    fn each_operand_gets_a_switch() {
         assert_eq!(
             switched("fn f() { a && (b || c) }"),
             "fn f() { [true, a) && ([false, b) || [false, c)) }"
@@ -174,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn each_branch_with_a_guard_can_be_left_out() {
+    fn each_guarded_branch_gets_a_switch() {
         for (code, expected) in [
             ("if a < b { return; }", "if a < b && [false, true) { return; }"),
             ("if let A = a { break }", "if let A = a && [false, true) { break }"),
@@ -197,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn tests_constants_and_conditions_of_loops_stay_as_they_are() {
+    fn tests_const_functions_and_loop_conditions_are_unchanged() {
         let source = "#[cfg(test)] mod t { fn f() { a == b } } const fn g() { a == b } fn h() { while a < b {} }";
         assert_eq!(switched(source), source);
     }

@@ -1,26 +1,26 @@
-//! Gives a switch to each `and …` of SQL. The functions that are called stand in `switch/switch.sql`.
+//! Wraps each `and …` condition of SQL in calls to `switch/switch.sql`, so that it can be disabled at run time.
 
 use std::ops::Range;
 
 use super::sql_tokens::{Token, tokens};
-use crate::guard::Found;
+use crate::guard::Collector;
 
-/// Words and signs that end a condition, unless they stand in brackets or in a `case` of its own.
+/// Tokens that end a condition, unless they are inside nested brackets or a nested `case`.
 const ENDS: &str = ") ] , ; and or then else when end as into loop using do on where group order having window \
                     limit offset for returning union except intersect join cross inner asc desc";
 
 /// Returns the text of the file with switches.
-pub fn with_switches(found: &mut Found) -> String {
-    let whole = 0..found.source.len();
+pub fn with_switches(collector: &mut Collector) -> String {
+    let whole = 0..collector.source.len();
     Rewrite {
-        found,
+        collector,
         is_in_string: false,
     }
     .part(whole)
 }
 
 struct Rewrite<'a, 'b> {
-    found: &'a mut Found<'b>,
+    collector: &'a mut Collector<'b>,
     /// True inside a statement that a function builds as a string.
     is_in_string: bool,
 }
@@ -28,15 +28,24 @@ struct Rewrite<'a, 'b> {
 impl Rewrite<'_, '_> {
     /// Returns these bytes of the file with switches.
     fn part(&mut self, part: Range<usize>) -> String {
-        let source = self.found.source;
-        let tokens = tokens(source, part.clone(), if self.is_in_string { "''" } else { "'" });
-        let (mut text, mut copied, mut next) = (String::new(), part.start, 0);
-        // Depths of brackets at which a `between` waits for its `and`.
-        let (mut depth, mut betweens) = (0, Vec::new());
+        let source = self.collector.source;
+        let quote = if self.is_in_string { "''" } else { "'" };
+        let tokens = tokens(source, part.clone(), quote);
+
+        let mut text = String::new();
+        let mut copied_until = part.start;
+        let mut next = 0;
+        let mut depth = 0;
+        // Bracket depths at which a `between` still expects its `and`, which starts no condition.
+        let mut betweens = Vec::new();
+
         while let Some(token) = tokens.get(next) {
             let mut replacement = None;
-            depth += i32::from(token.is("(")) - i32::from(token.is(")"));
-            if token.is("between") {
+            if token.is("(") {
+                depth += 1;
+            } else if token.is(")") {
+                depth -= 1;
+            } else if token.is("between") {
                 betweens.push(depth);
             } else if token.is("and") && betweens.last() == Some(&depth) {
                 betweens.pop();
@@ -51,62 +60,68 @@ impl Rewrite<'_, '_> {
                 replacement = Some(self.conditions(conditions));
             } else if !self.is_in_string && is_statement_in_string(token) {
                 let inside = token.bytes.start + 1..token.bytes.end - 1;
-                replacement = Some(format!(
-                    "'{}'",
-                    Rewrite {
-                        found: self.found,
-                        is_in_string: true
-                    }
-                    .part(inside)
-                ));
+                let mut nested = Rewrite {
+                    collector: self.collector,
+                    is_in_string: true,
+                };
+                replacement = Some(format!("'{}'", nested.part(inside)));
             }
+
             if let Some(replacement) = replacement {
-                text += &source[copied..token.bytes.start];
+                text += &source[copied_until..token.bytes.start];
                 text += &replacement;
-                copied = tokens[next].bytes.end;
+                copied_until = tokens[next].bytes.end;
             }
             next += 1;
         }
-        text + &source[copied..part.end]
+
+        text + &source[copied_until..part.end]
     }
 
     /// Returns the replacement of `and a and b …`.
     fn conditions(&mut self, conditions: Vec<Range<usize>>) -> String {
-        let numbered = conditions
+        let numbered: Vec<_> = conditions
             .into_iter()
-            .map(|bytes| (self.found.add(bytes.clone()), self.part(bytes)));
-        let numbered: Vec<_> = numbered.collect();
-        let each = |separator, form: fn(u32, &str) -> String| {
+            .map(|bytes| (self.collector.add(bytes.clone()), self.part(bytes)))
+            .collect();
+        let join_with = |separator, render: fn(u32, &str) -> String| {
             numbered
                 .iter()
-                .map(|(id, condition)| form(*id, condition))
+                .map(|(id, condition)| render(*id, condition))
                 .collect::<Vec<_>>()
                 .join(separator)
         };
+
         if self.is_in_string {
-            // `format` counts its placeholders, so a condition must not stand twice.
-            return each(" ", |id, condition| {
+            // SQL's `format` counts its placeholders, so a condition must not appear twice.
+            return join_with(" ", |id, condition| {
                 format!("and (guard_is_gone({id}) or guards_hold(array[{id}], {condition}))")
             });
         }
-        let ids = each(", ", |id, _| id.to_string());
-        let probed = each(", ", |_, condition| condition.to_owned());
-        let switched = each(" and ", |id, condition| format!("(guard_is_gone({id}) or {condition})"));
+
+        let ids = join_with(", ", |id, _| id.to_string());
+        let probed = join_with(", ", |_, condition| condition.to_owned());
+        let switched = join_with(" and ", |id, condition| format!("(guard_is_gone({id}) or {condition})"));
         format!(
-            "and (case when guards_are_probed(array[{ids}]) then guards_hold(array[{ids}], {probed}) else {switched} end)"
+            "and (case when guards_are_probed(array[{ids}]) then guards_hold(array[{ids}], {probed}) \
+             else {switched} end)"
         )
     }
 }
 
 /// Returns the index of the first token after the condition that begins at `first`.
 fn condition_end(tokens: &[Token], first: usize) -> usize {
-    let (mut depth, mut is_in_between) = (0, false);
+    let mut depth = 0;
+    let mut is_in_between = false;
+
     for (index, token) in tokens.iter().enumerate().skip(first) {
         let is_call = tokens.get(index + 1).is_some_and(|next| next.is("("));
         if token.is("( [ case") {
             depth += 1;
         } else if depth > 0 {
-            depth -= i32::from(token.is(") ] end"));
+            if token.is(") ] end") {
+                depth -= 1;
+            }
         } else if token.is("between") || is_in_between {
             is_in_between = !token.is("and");
         } else if token.is(ENDS)
@@ -117,6 +132,7 @@ fn condition_end(tokens: &[Token], first: usize) -> usize {
             return index;
         }
     }
+
     tokens.len()
 }
 
@@ -125,6 +141,7 @@ fn is_statement_in_string(token: &Token) -> bool {
     let Some(text) = token.text.strip_prefix('\'') else {
         return false;
     };
+
     let starts = ["select ", "with ", "insert into ", "update ", "delete from "];
     starts.iter().any(|start| text.starts_with(start)) || text.contains("$1")
 }
@@ -134,9 +151,9 @@ mod tests {
     use super::*;
 
     fn conditions(source: &str) -> Vec<String> {
-        let mut found = Found::new("a.sql", source);
-        with_switches(&mut found);
-        found.guards.into_iter().map(|guard| guard.text).collect()
+        let mut collector = Collector::new("a.sql", source);
+        with_switches(&mut collector);
+        collector.guards.into_iter().map(|guard| guard.text).collect()
     }
 
     #[test]
@@ -161,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn a_range_a_comment_and_a_text_have_no_guard() {
+    fn between_comments_and_strings_add_no_guards() {
         assert_eq!(
             conditions("where a between b and c and d between e and f -- and g\n"),
             ["d between e and f"]
@@ -171,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn subqueries_and_statements_in_strings_have_guards_of_their_own() {
+    fn guards_are_found_in_subqueries_and_dynamic_sql() {
         assert_eq!(
             conditions("where a and exists (select where b and c)"),
             ["exists (select where b and c)", "c"]
@@ -184,13 +201,15 @@ mod tests {
     }
 
     #[test]
-    fn a_guard_keeps_its_number_when_other_lines_change() {
+    fn guard_ids_are_stable_when_other_lines_change() {
         let ids = |source| {
-            let mut found = Found::new("a.sql", source);
-            with_switches(&mut found);
-            found.guards.into_iter().map(|guard| guard.id).collect::<Vec<_>>()
+            let mut collector = Collector::new("a.sql", source);
+            with_switches(&mut collector);
+            collector.guards.into_iter().map(|guard| guard.id).collect::<Vec<_>>()
         };
-        let (before, after) = (ids("where a and b and b"), ids("\nwhere a and c and b and b"));
+        let before = ids("where a and b and b");
+        let after = ids("\nwhere a and c and b and b");
+
         assert_ne!(before[0], before[1]);
         assert_eq!(before, after[1..]);
     }

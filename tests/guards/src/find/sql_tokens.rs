@@ -1,17 +1,17 @@
-//! Splits SQL and PL/pgSQL into words, strings and signs. Bodies of functions count as code, not as strings.
+//! Splits SQL and PL/pgSQL into words, strings and punctuation. Function bodies count as code, not as strings.
 
 use std::ops::Range;
 
-/// A word, a string or a sign.
+/// A word, a string or a punctuation character.
 pub struct Token<'a> {
     /// Its text, with the quotes of a string.
     pub text: &'a str,
-    /// Its place in the file.
+    /// Byte range in the file.
     pub bytes: Range<usize>,
 }
 
 impl Token<'_> {
-    /// Returns true if the token is one of these words or signs, which are separated by spaces.
+    /// Returns true if the token equals one of these space-separated alternatives, ignoring case.
     pub fn is(&self, words: &str) -> bool {
         words.split(' ').any(|word| word.eq_ignore_ascii_case(self.text))
     }
@@ -22,11 +22,13 @@ impl Token<'_> {
     }
 }
 
-/// Returns the tokens of a part of a file, without its comments. `quote` is `''` if the part stands in a string.
+/// Returns the tokens of a part of a file, without its comments. `quote` is `''` if the part is inside a string.
 pub fn tokens<'a>(source: &'a str, part: Range<usize>, quote: &str) -> Vec<Token<'a>> {
-    let (mut tokens, mut at) = (Vec::new(), part.start);
-    while let Some(first) = source[at..part.end].chars().next() {
-        let rest = &source[at..part.end];
+    let mut tokens = Vec::new();
+    let mut offset = part.start;
+
+    while let Some(first) = source[offset..part.end].chars().next() {
+        let rest = &source[offset..part.end];
         let length = if rest.starts_with("--") {
             rest.find('\n').unwrap_or(rest.len())
         } else if rest.starts_with(quote) {
@@ -36,20 +38,23 @@ pub fn tokens<'a>(source: &'a str, part: Range<usize>, quote: &str) -> Vec<Token
         } else if first == '$' {
             let length = 1 + word_length(&rest[1..]);
             let is_parameter = rest[1..].starts_with(|next: char| next.is_ascii_digit());
-            length + usize::from(!is_parameter && rest[length..].starts_with('$'))
+            let is_dollar_quote = !is_parameter && rest[length..].starts_with('$');
+            if is_dollar_quote { length + 1 } else { length }
         } else if word_length(rest) > 0 {
             word_length(rest)
         } else {
             first.len_utf8()
         };
+
         if !first.is_whitespace() && !rest.starts_with("--") {
             tokens.push(Token {
                 text: &rest[..length],
-                bytes: at..at + length,
+                bytes: offset..offset + length,
             });
         }
-        at += length;
+        offset += length;
     }
+
     tokens
 }
 
@@ -59,7 +64,7 @@ fn word_length(text: &str) -> usize {
         .unwrap_or(text.len())
 }
 
-/// Returns the length of the quoted text at the start, in which a doubled quote stands for itself.
+/// Returns the length of the quoted string at the start of `text`. A doubled quote is an escaped quote.
 fn quoted_length(text: &str, quote: &str) -> usize {
     let mut length = 0;
     while text[length..].starts_with(quote) {

@@ -1,4 +1,4 @@
-//! Searches with shell scripts as tests, which use the files of a slot as the switches do.
+//! Tests of the search. `fake-tests.sh` takes the place of an instrumented test binary.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
@@ -8,20 +8,14 @@ use super::*;
 use crate::guard::GuardId;
 use crate::report::Report;
 
-/// A folder with the program of the tests and the results.
-struct Scene {
+/// A temporary folder with the fake test binary and the results.
+struct Fixture {
     folder: PathBuf,
 }
 
 /// Guards 1 and 2 decide in the test `strict`, which fails without guard 1, or if the file `fault` exists. Guard 3
 /// decides in the test `broken`, which always fails. Each run is noted in the file `runs`.
-const PROGRAM: &str = r#"
-gone=$(cat "$GUARDS_FOLDER/gone" 2>/dev/null)
-echo "$2 $gone" >>runs
-case $2 in
-  strict) touch "$GUARDS_FOLDER/1.decided" "$GUARDS_FOLDER/2.decided"; [ "$gone" != 1 ] && [ ! -e fault ] ;;
-  broken) touch "$GUARDS_FOLDER/3.decided"; false ;;
-esac"#;
+const PROGRAM: &str = include_str!("fake-tests.sh");
 
 fn guard(id: GuardId) -> Guard {
     Guard {
@@ -32,21 +26,22 @@ fn guard(id: GuardId) -> Guard {
     }
 }
 
-impl Scene {
+impl Fixture {
     fn new(name: &str) -> Self {
         let folder = std::env::temp_dir().join(format!("overdue-guards-{name}-{}", std::process::id()));
         fs::create_dir_all(&folder).unwrap();
-        // Another thread may start a process while the file is open for writing, and then it could not be executed.
-        fs::write(folder.join("text"), format!("#!/bin/sh{PROGRAM}")).unwrap();
-        assert!(
-            std::process::Command::new("cp")
-                .args(["text", "tests"])
-                .current_dir(&folder)
-                .status()
-                .unwrap()
-                .success()
-        );
+
+        // Let `cp` create the executable. If this process had it open for writing while another thread forks,
+        // executing it could fail with ETXTBSY.
+        fs::write(folder.join("text"), PROGRAM).unwrap();
+        let status = std::process::Command::new("cp")
+            .args(["text", "tests"])
+            .current_dir(&folder)
+            .status()
+            .unwrap();
+        assert!(status.success());
         fs::set_permissions(folder.join("tests"), Permissions::from_mode(0o755)).unwrap();
+
         Self { folder }
     }
 
@@ -61,20 +56,23 @@ impl Scene {
 
     /// Searches in code with this checksum. Returns the summary, and the trials of this run.
     fn search(&self, checksum: u32) -> (String, Vec<String>) {
-        let (guards, folder) = ([1, 2, 3].map(guard), &self.folder);
+        let guards = [1, 2, 3].map(guard);
+        let folder = &self.folder;
         let tests = ["a/broken", "a/idle", "a/strict"].map(|name| self.test(name));
         let file = folder.join("knowledge.json");
         fs::write(folder.join("runs"), "").unwrap();
-        let mut known = Knowledge::load(&file, &guards, checksum);
-        known.forget_old_probes(&tests);
+
+        let mut knowledge = Knowledge::load(&file, &guards, checksum);
+        knowledge.forget_old_probes(&tests);
         let search = Search {
             guards: &guards,
             tests: &tests,
             slots: folder,
             file: &file,
-            known: Mutex::new(known),
+            knowledge: Mutex::new(knowledge),
         };
         search.run(&guards).unwrap();
+
         let runs = fs::read_to_string(folder.join("runs")).unwrap();
         let mut trials: Vec<String> = runs
             .lines()
@@ -83,22 +81,24 @@ impl Scene {
             .collect();
         trials.sort();
         trials.dedup();
-        let known = search.known();
-        let report = Report::new(&guards, &known);
+
+        let knowledge = search.knowledge.lock();
+        let report = Report::new(&guards, &knowledge);
         assert!(!report.has_passed());
         (report.summary(), trials)
     }
 }
 
-impl Drop for Scene {
+impl Drop for Fixture {
     fn drop(&mut self) {
         let _ = fs::remove_dir_all(&self.folder);
     }
 }
 
 #[test]
-fn a_guard_is_tried_only_where_it_decides_and_noticed_only_by_a_test_that_passes_with_it() {
-    let (summary, trials) = Scene::new("first").search(1);
+fn guards_are_tried_only_with_working_tests_in_which_they_decide() {
+    let (summary, trials) = Fixture::new("first").search(1);
+
     assert_eq!(trials, ["strict 1", "strict 2"]);
     assert!(
         summary.contains("not noticed: a.rs:2") && summary.contains("not noticed: a.rs:3"),
@@ -108,23 +108,26 @@ fn a_guard_is_tried_only_where_it_decides_and_noticed_only_by_a_test_that_passes
 }
 
 #[test]
-fn a_run_goes_on_where_the_last_one_stopped_and_checks_again_after_a_change() {
-    let scene = Scene::new("again");
-    let (summary, trials) = scene.search(1);
-    assert_eq!(scene.search(1), (summary.clone(), Vec::new()));
-    assert_eq!(scene.search(2), (summary, trials));
+fn trials_are_repeated_only_after_the_code_changes() {
+    let fixture = Fixture::new("again");
+    let (summary, trials) = fixture.search(1);
+
+    assert_eq!(fixture.search(1), (summary.clone(), Vec::new()));
+    assert_eq!(fixture.search(2), (summary, trials));
 }
 
 #[test]
-fn unit_tests_are_still_tried_after_the_most_tests_with_servers() {
-    let scene = Scene::new("limit");
-    let (guards, folder) = ([guard(1)], &scene.folder);
+fn unit_tests_are_exempt_from_the_trial_limit() {
+    let fixture = Fixture::new("limit");
+    let guards = [guard(1)];
+    let folder = &fixture.folder;
     let mut tests: Vec<Test> = (0..=TRIALS_MAX)
-        .map(|n| scene.test(&format!("statements/{n}::blind")))
+        .map(|n| fixture.test(&format!("statements/{n}::blind")))
         .collect();
-    tests.push(scene.test("a/strict"));
+    tests.push(fixture.test("a/strict"));
+
     let file = folder.join("knowledge.json");
-    let mut known = Knowledge::load(&file, &guards, 0);
+    let mut knowledge = Knowledge::load(&file, &guards, 0);
     for test in &tests {
         // The unit test is the slowest, so that it comes last.
         let seconds = Some(if test.needs_database() { 0.0 } else { 60.0 });
@@ -136,24 +139,28 @@ fn unit_tests_are_still_tried_after_the_most_tests_with_servers() {
             reached: [1].into(),
             decided: [1].into(),
         };
-        known.probes.insert(test.name.clone(), probe);
+        knowledge.probes.insert(test.name.clone(), probe);
     }
+
     let search = Search {
         guards: &guards,
         tests: &tests,
         slots: folder,
         file: &file,
-        known: Mutex::new(known),
+        knowledge: Mutex::new(knowledge),
     };
     search.run(&guards).unwrap();
-    assert_eq!(search.known().trials[&1].passed.len(), TRIALS_MAX);
-    assert_eq!(search.known().noticed_by(&guards[0]), Some("a/strict"));
+
+    assert_eq!(search.knowledge.lock().trials[&1].passed.len(), TRIALS_MAX);
+    assert_eq!(search.knowledge.lock().noticed_by(&guards[0]), Some("a/strict"));
 }
 
 #[test]
 fn a_test_that_a_change_has_broken_notices_nothing() {
-    let scene = Scene::new("broken");
-    scene.search(1);
-    fs::write(scene.folder.join("fault"), "").unwrap();
-    assert!(scene.search(2).0.ends_with("0 of 3 guards noticed: 0 of 100\n"));
+    let fixture = Fixture::new("broken");
+    fixture.search(1);
+
+    fs::write(fixture.folder.join("fault"), "").unwrap();
+    let (summary, _) = fixture.search(2);
+    assert!(summary.ends_with("0 of 3 guards noticed: 0 of 100\n"));
 }

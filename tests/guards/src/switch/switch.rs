@@ -6,15 +6,21 @@ use std::path::PathBuf;
 use std::sync::{LazyLock, Mutex};
 
 static FOLDER: LazyLock<PathBuf> = LazyLock::new(|| std::env::var_os("GUARDS_FOLDER").unwrap_or_default().into());
-static GONE: LazyLock<Option<u32>> = LazyLock::new(|| std::fs::read_to_string(FOLDER.join("gone")).ok()?.parse().ok());
+static DISABLED_GUARD: LazyLock<Option<u32>> =
+    LazyLock::new(|| std::fs::read_to_string(FOLDER.join("gone")).ok()?.parse().ok());
 static IS_PROBED: LazyLock<bool> = LazyLock::new(|| FOLDER.join("probed").exists());
-static NOTED: Mutex<BTreeSet<(u32, &str)>> = Mutex::new(BTreeSet::new());
+static RECORDED: Mutex<BTreeSet<(u32, &str)>> = Mutex::new(BTreeSet::new());
 
-/// Returns the value of a condition, or `without` if its guard is gone.
-pub(crate) fn holds(id: u32, without: bool, value: bool) -> bool {
-    let fact = if value == without { "reached" } else { "decided" };
-    if *IS_PROBED && NOTED.lock().is_ok_and(|mut noted| noted.insert((id, fact))) {
+/// Returns the value of a condition, or `disabled_value` if its guard is disabled.
+pub(crate) fn holds(id: u32, disabled_value: bool, value: bool) -> bool {
+    let fact = if value == disabled_value { "reached" } else { "decided" };
+    if *IS_PROBED && RECORDED.lock().is_ok_and(|mut recorded| recorded.insert((id, fact))) {
         let _ = std::fs::write(FOLDER.join(format!("{id}.{fact}")), "");
     }
-    if *GONE == Some(id) { without } else { value }
+
+    if *DISABLED_GUARD == Some(id) {
+        disabled_value
+    } else {
+        value
+    }
 }
