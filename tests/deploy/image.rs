@@ -1,51 +1,56 @@
-//! The image, and the file that runs it beside its servers.
+//! Checks of the container image and of `compose.yaml`.
+//!
+//! No container engine is needed: the image is unpacked into a folder, and each service runs there under `chroot`.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 use tests::manual::{code_blocks, section};
-use tests::{World, repository, script};
-use tokio::net::UdpSocket;
+use tests::{World, repository, run_script};
 use tokio::process::Command;
 use url::Url;
 
-use crate::tools::{succeeds, tool, yaml};
+use crate::dns;
+use crate::tools::{overdue, run_checked, tool, yaml};
 
 const COMPOSE: &str = "deploy/docker/compose.yaml";
 const DOCS: &str = "usr/share/doc/overdue/docs";
 
-/// What linters and schemas say.
+/// Services that run to completion before the others start.
+const JOBS: [&str; 2] = ["migrate", "topology"];
+
+/// Lints the Dockerfile and `compose.yaml`, and checks that the binary accepts each service's command.
 pub(crate) async fn files() -> String {
-    succeeds(tool("hadolint").arg("deploy/docker/Dockerfile")).await;
-    succeeds(tool("check-jsonschema").args(["--builtin-schema", "vendor.compose-spec", COMPOSE])).await;
+    run_checked(tool("hadolint").arg("deploy/docker/Dockerfile")).await;
+    run_checked(tool("check-jsonschema").args(["--builtin-schema", "vendor.compose-spec", COMPOSE])).await;
+
     let services = services().await;
     for (name, Service { command, .. }) in &services {
-        succeeds(
-            tool(tests::binary().to_str().expect("a path"))
-                .args(command)
-                .arg("--help"),
-        )
-        .await;
+        run_checked(overdue().args(command).arg("--help")).await;
         assert!(!command.is_empty(), "{name}");
     }
-    secrets_are_completed_and_kept().await;
+
+    assert_secrets_script_only_adds_missing_files().await;
+
     format!(
         "linted and valid; the commands of {} services are understood",
         services.len()
     )
 }
 
-/// Secrets of an earlier version lack those of the console. New passwords would lock Overdue out of its volumes.
-async fn secrets_are_completed_and_kept() {
+/// A second run must keep existing passwords, because new ones would lock Overdue out of its volumes.
+async fn assert_secrets_script_only_adds_missing_files() {
     let folder = std::env::temp_dir().join(format!("overdue-secrets-{}", std::process::id()));
     let secrets = create_secrets(&folder).await;
     let read = |name: &str| std::fs::read_to_string(secrets.join(name)).expect("a secret");
     let before = ["database-url", "amqp-url", "api-token"].map(read);
+
     for name in ["console-password", "console-users.toml"] {
         std::fs::remove_file(secrets.join(name)).expect("a secret");
     }
     create_secrets(&folder).await;
+
     assert_eq!(["database-url", "amqp-url", "api-token"].map(read), before);
     for (name, secret) in yaml(COMPOSE).await["secrets"].as_object().expect("secrets") {
         assert!(
@@ -53,6 +58,7 @@ async fn secrets_are_completed_and_kept() {
             "{name}"
         );
     }
+
     std::fs::remove_dir_all(folder).expect("the folder");
 }
 
@@ -60,112 +66,125 @@ async fn secrets_are_completed_and_kept() {
 pub(crate) async fn create_secrets(folder: &Path) -> PathBuf {
     std::fs::create_dir_all(folder).expect("a folder");
     std::fs::copy(repository("deploy/docker/secrets"), folder.join("secrets")).expect("the script");
-    succeeds(tool("sh").arg(folder.join("secrets"))).await;
+
+    run_checked(tool("sh").arg(folder.join("secrets"))).await;
     folder.join("secrets.d")
 }
 
 /// Builds the image, unpacks it, and runs the services of the compose file from it, one after the other.
 pub(crate) async fn built_and_run() -> String {
-    let paths = script("image", &[]).await;
-    let (root, said) = paths.trim().split_once('\n').expect("two paths");
+    let paths = run_script("image", &[]).await;
+    let (root, metadata_file) = paths.trim().split_once('\n').expect("two paths");
     let root = Path::new(root);
-    let inspected = std::fs::read(said).expect("what the image says of itself");
-    let image: Value = serde_json::from_slice::<Value>(&inspected).expect("JSON")["Docker"]["config"].clone();
-    assert_eq!(
-        (&image["User"], &image["Entrypoint"][0]),
-        (&"65532:65532".into(), &"/overdue".into()),
-        "{image}"
-    );
-    assert_eq!(
-        image["Healthcheck"]["Test"],
-        serde_json::json!(["CMD", "/overdue", "healthcheck"])
-    );
-    assert_eq!(image["Labels"]["org.opencontainers.image.title"], "Overdue");
-    // Two builds at two places: the one in the image, and the one that is released.
-    let program = |path: &Path| std::fs::read(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
-    let ours = program(&repository("target/dist/overdue"));
-    assert!(
-        program(&root.join("overdue")) == ours,
-        "the same sources gave two different programs"
-    );
-    succeeds(
+    assert_image_config(metadata_file);
+
+    // The two binaries were built in different folders.
+    let released_binary = std::fs::read(repository("target/dist/overdue")).expect("the released binary");
+    let image_binary = std::fs::read(root.join("overdue")).expect("the image's binary");
+    assert!(image_binary == released_binary, "the build is not reproducible");
+
+    // The image's user can read the manual.
+    run_checked(
         tool("setpriv")
             .args(["--reuid=65532", "head", "own-tables.md"])
             .current_dir(root.join(DOCS)),
     )
     .await;
 
-    let world = World::bare(&[]).await;
+    let world = World::without_topology(&[]).await;
     world.execute("drop schema public cascade; create schema public").await;
-    names_lead_home().await;
-    std::fs::write(root.join("etc/resolv.conf"), "nameserver 127.0.0.77\n").expect("the resolver's file");
-    secrets(&world, root).await;
+    dns::start_loopback_server().await;
+    std::fs::write(root.join("etc/resolv.conf"), format!("nameserver {}\n", dns::ADDRESS)).expect("resolv.conf");
+    mount_secrets(&world, root).await;
+
     let services = services().await;
-    for job in ["migrate", "topology"] {
+    for job in JOBS {
         let Service { command, environment } = &services[job];
-        succeeds(contained(root, environment).args(command)).await;
+        run_checked(command_in_image(root, environment).args(command)).await;
     }
+
     let mut roles = Vec::new();
-    for (number, (name, Service { command, environment })) in services
-        .iter()
-        .filter(|(name, _)| !["migrate", "topology"].contains(&name.as_str()))
-        .enumerate()
-    {
-        let mut started = contained(root, environment);
-        let address = format!("127.0.0.78:{}", 18080 + number);
-        started.args(command).env("OVERDUE_LISTEN", &address);
-        let role = world.start_command(started);
-        role.says("running").await;
-        let healthy = ["healthcheck", "--ready"];
-        let check = async || {
-            contained(root, environment)
-                .args(healthy)
-                .env("OVERDUE_LISTEN", &address)
-                .status()
-                .await
-        };
+    let long_running = services.iter().filter(|(name, _)| !JOBS.contains(&name.as_str()));
+    for (index, (name, service)) in long_running.enumerate() {
+        let address = format!("127.0.0.78:{}", 18080 + index);
+        let mut command = command_in_image(root, &service.environment);
+        command.args(&service.command).env("OVERDUE_LISTEN", &address);
+        let role = world.start_command(command);
+        role.wait_for_log("running").await;
+
         tests::eventually(&format!("{name} is healthy"), async || {
-            check().await.expect("it runs").success()
+            is_healthy(root, service, &address).await
         })
         .await;
         if name == "console" {
-            console_needs_its_password(root, &address).await;
+            assert_console_requires_password(root, &address).await;
         }
         roles.push(role);
     }
-    commands_of_the_manual_close_an_order(root, &services).await;
+
+    assert_documented_commands_close_an_order(root, &services).await;
+
     for role in roles {
         role.stop().await;
     }
     world.close().await;
-    let size = ours.len() / 1_000_000;
+
+    let size_mb = released_binary.len() / 1_000_000;
     format!(
-        "built by buildah, {size} MB, the program byte for byte the one that is released; {} services of compose.yaml run from it; the console accepts its password; the manual's order closed",
+        "built by buildah, {size_mb} MB, binary identical to the release; {} services of compose.yaml run from it; \
+         the console accepts its password; the manual's order closed",
         services.len()
     )
 }
 
-async fn console_needs_its_password(root: &Path, address: &str) {
+fn assert_image_config(metadata_file: &str) {
+    let json = std::fs::read(metadata_file).expect("the image's metadata");
+    let metadata: Value = serde_json::from_slice(&json).expect("JSON");
+    let config = &metadata["Docker"]["config"];
+
+    assert_eq!(config["User"], "65532:65532", "{config}");
+    assert_eq!(config["Entrypoint"][0], "/overdue", "{config}");
+    assert_eq!(
+        config["Healthcheck"]["Test"],
+        serde_json::json!(["CMD", "/overdue", "healthcheck"])
+    );
+    assert_eq!(config["Labels"]["org.opencontainers.image.title"], "Overdue");
+}
+
+async fn is_healthy(root: &Path, service: &Service, address: &str) -> bool {
+    let mut command = command_in_image(root, &service.environment);
+    command.args(["healthcheck", "--ready"]).env("OVERDUE_LISTEN", address);
+
+    command.status().await.expect("the health check runs").success()
+}
+
+async fn assert_console_requires_password(root: &Path, address: &str) {
     let password = std::fs::read_to_string(root.join("run/secrets/console-password")).expect("the password");
+
     for (password, status) in [(password.trim(), 200), ("another password", 401)] {
         let request = reqwest::Client::new()
             .get(format!("http://{address}/console"))
             .basic_auth("admin", Some(password));
-        assert_eq!(request.send().await.expect("an answer").status(), status);
+        assert_eq!(request.send().await.expect("a response").status(), status);
     }
 }
 
 /// Runs each `docker compose exec` of the manual with the settings of its service. The last one shows the order.
-async fn commands_of_the_manual_close_an_order(root: &Path, services: &BTreeMap<String, Service>) {
+async fn assert_documented_commands_close_an_order(root: &Path, services: &BTreeMap<String, Service>) {
     let block = code_blocks(&section("docs/containers.md", "Docker Compose"), "sh").remove(0);
-    let commands = block
+    let commands: Vec<Vec<&str>> = block
         .lines()
-        .filter_map(|line| line.split('#').next()?.split_once("docker compose exec "));
-    let commands: Vec<Vec<&str>> = commands.map(|(_, words)| words.split_whitespace().collect()).collect();
+        .filter_map(|line| line.split('#').next()?.split_once("docker compose exec "))
+        .map(|(_, words)| words.split_whitespace().collect())
+        .collect();
+
     let run = async |words: &[&str]| {
-        assert_eq!(words[1], "/overdue");
-        succeeds(contained(root, &services[words[0]].environment).args(&words[2..])).await
+        let [service, "/overdue", arguments @ ..] = words else {
+            panic!("unexpected command: {words:?}");
+        };
+        run_checked(command_in_image(root, &services[*service].environment).args(arguments)).await
     };
+
     let (show, others) = commands.split_last().expect("commands");
     for command in others {
         run(command).await;
@@ -173,33 +192,36 @@ async fn commands_of_the_manual_close_an_order(root: &Path, services: &BTreeMap<
     tests::eventually("the order is closed", async || run(show).await.contains("closed")).await;
 }
 
-/// How the compose file runs the program.
+/// A service of `compose.yaml`.
 struct Service {
     command: Vec<String>,
     environment: BTreeMap<String, String>,
 }
 
-/// Those of our image.
+/// Returns the services that use Overdue's image, and asserts that each is read-only and has no capabilities.
 async fn services() -> BTreeMap<String, Service> {
     let compose = yaml(COMPOSE).await;
     let image = &compose["x-overdue"]["image"];
-    let services = compose["services"].as_object().expect("services").iter();
-    let ours = services.filter(|(_, service)| service["image"] == *image);
-    ours.map(|(name, service)| {
-        assert_eq!(
-            (&service["read_only"], &service["cap_drop"][0]),
-            (&true.into(), &"ALL".into()),
-            "{name}"
-        );
-        let command = serde_json::from_value(service["command"].clone()).expect("words");
-        let environment = serde_json::from_value(service["environment"].clone()).expect("names and texts");
-        (name.clone(), Service { command, environment })
-    })
-    .collect()
+
+    let mut services = BTreeMap::new();
+    for (name, service) in compose["services"].as_object().expect("services") {
+        if service["image"] != *image {
+            continue;
+        }
+
+        assert_eq!(service["read_only"], true, "{name}");
+        assert_eq!(service["cap_drop"][0], "ALL", "{name}");
+
+        let command = serde_json::from_value(service["command"].clone()).expect("a list of strings");
+        let environment = serde_json::from_value(service["environment"].clone()).expect("a map of strings");
+        services.insert(name.clone(), Service { command, environment });
+    }
+
+    services
 }
 
-/// The program in the image, as the image's user, with nothing around it.
-fn contained(root: &Path, environment: &BTreeMap<String, String>) -> Command {
+/// Returns a command that runs the image's binary under `chroot`, as the image's user and with only these variables.
+fn command_in_image(root: &Path, environment: &BTreeMap<String, String>) -> Command {
     let mut command = Command::new("/usr/sbin/chroot");
     command
         .env_clear()
@@ -211,48 +233,26 @@ fn contained(root: &Path, environment: &BTreeMap<String, String>) -> Command {
     command
 }
 
-/// Mounts the secrets as Compose does. The servers are those of the world, under the names that they have there.
-async fn secrets(world: &World, root: &Path) {
-    let (created, folder) = (create_secrets(&root.join("run/script")).await, root.join("run/secrets"));
+/// Mounts the secrets as Compose does. The URLs point to the test's servers, under their host names in `compose.yaml`.
+async fn mount_secrets(world: &World, root: &Path) {
+    let created = create_secrets(&root.join("run/script")).await;
+    let folder = root.join("run/secrets");
     std::fs::create_dir_all(&folder).expect("a folder");
     for name in yaml(COMPOSE).await["secrets"].as_object().expect("secrets").keys() {
         std::fs::copy(created.join(name), folder.join(name)).expect("a secret");
     }
-    let under = |name: &str, url: &str| {
+
+    let with_host = |name: &str, url: &str| {
         let mut url: Url = url.parse().expect("a URL");
         url.set_host(Some(name)).expect("a host");
         url.to_string()
     };
     let management = tests::env("OVERDUE_MANAGEMENT_URL");
     for (name, value) in [
-        ("database-url", under("postgres", &world.database_url)),
-        ("amqp-url", under("rabbitmq", &world.amqp_url)),
-        ("management-url", under("rabbitmq", &management)),
+        ("database-url", with_host("postgres", &world.database_url)),
+        ("amqp-url", with_host("rabbitmq", &world.amqp_url)),
+        ("management-url", with_host("rabbitmq", &management)),
     ] {
         std::fs::write(folder.join(name), value).expect("a secret");
     }
-}
-
-/// A name server that knows every name: it is this machine. A static program must ask it by itself.
-async fn names_lead_home() {
-    let socket = UdpSocket::bind("127.0.0.77:53")
-        .await
-        .expect("a port for names, which takes root");
-    tokio::spawn(async move {
-        let mut query = [0; 512];
-        while let Ok((length, client)) = socket.recv_from(&mut query).await {
-            // RFC 1035, 4.1: a header of 12 bytes, the question, which ends with its type and class, and what may follow.
-            let name_end = query[12..length]
-                .iter()
-                .position(|byte| *byte == 0)
-                .map_or(length, |at| at + 13);
-            let is_ipv4 = query.get(name_end..name_end + 2) == Some(&[0, 1]);
-            let mut answer = query[..name_end + 4].to_vec();
-            answer[2..12].copy_from_slice(&[0x81, 0x80, 0, 1, 0, u8::from(is_ipv4), 0, 0, 0, 0]);
-            if is_ipv4 {
-                answer.extend([0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 60, 0, 4, 127, 0, 0, 1]);
-            }
-            let _ = socket.send_to(&answer, client).await;
-        }
-    });
 }

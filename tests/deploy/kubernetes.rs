@@ -1,4 +1,4 @@
-//! The Helm chart, and the resources of operators.
+//! Checks of the Helm chart, and of the example resources for Kubernetes operators.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -8,32 +8,39 @@ use serde_json::Value;
 use tests::{ISOLATION, Process, read, repository};
 use tokio::io::AsyncWriteExt as _;
 
-use crate::tools::{succeeds, tool};
+use crate::tools::{overdue, run_checked, tool};
 
-/// Renders the chart and returns its objects, and what linter and schemas find wrong.
-async fn rendered(values: &str, settings: &[&str]) -> (Vec<Value>, Vec<String>) {
+/// Exit code of a command that cannot reach a server.
+const EXIT_UNREACHABLE: i32 = 3;
+
+/// Renders the chart. Returns its objects, and the errors from the linter and the schemas.
+async fn render(values: &str, settings: &[&str]) -> (Vec<Value>, Vec<String>) {
     let chart = repository("deploy/helm/overdue");
     let mut command = tool("python3");
     command
         .arg(repository("tests/deploy/render.py"))
         .arg(&chart)
         .arg(chart.join(format!("ci/{values}-values.yaml")));
-    split(&succeeds(command.args(settings)).await)
+
+    parse_rendered(&run_checked(command.args(settings)).await)
 }
 
-pub(crate) fn split(json: &str) -> (Vec<Value>, Vec<String>) {
-    let mut all: Value = serde_json::from_str(json).expect("JSON");
-    (
-        all["objects"].as_array().cloned().expect("objects"),
-        serde_json::from_value(all["wrong"].take()).expect("texts"),
-    )
+/// Parses the output of `render.py` into objects and errors.
+pub(crate) fn parse_rendered(json: &str) -> (Vec<Value>, Vec<String>) {
+    let mut output: Value = serde_json::from_str(json).expect("JSON");
+    let objects = output["objects"].as_array().cloned().expect("objects");
+    let errors = serde_json::from_value(output["wrong"].take()).expect("strings");
+
+    (objects, errors)
 }
 
-/// One set of values.
+/// Renders the chart with one of its `ci/` values files, and checks each pod's security context and command.
 pub(crate) async fn chart(values: &'static str) -> String {
-    let (objects, wrong) = rendered(values, &[]).await;
-    assert_eq!(wrong, Vec::<String>::new());
-    let (settings, files) = (known_settings().await, Files::new(values).await);
+    let (objects, errors) = render(values, &[]).await;
+    assert_eq!(errors, Vec::<String>::new());
+
+    let settings = known_settings().await;
+    let files = MountedFiles::new(values).await;
     let mut pods = 0;
     for object in &objects {
         let Some(pod) = object
@@ -42,71 +49,76 @@ pub(crate) async fn chart(values: &'static str) -> String {
         else {
             continue;
         };
+
         pods += 1;
         let name = &object["metadata"]["name"];
         assert_eq!(pod["securityContext"]["runAsNonRoot"], true, "{name}");
         for container in pod["containers"].as_array().into_iter().flatten() {
             assert_eq!(container["securityContext"]["readOnlyRootFilesystem"], true, "{name}");
             assert_eq!(container["securityContext"]["capabilities"]["drop"][0], "ALL", "{name}");
+
             let arguments: Vec<&str> = container["args"]
                 .as_array()
                 .expect("arguments")
                 .iter()
                 .filter_map(Value::as_str)
                 .collect();
+
             let mut command = overdue();
             command.args(&arguments).env_clear().envs(ISOLATION);
             for variable in container["env"].as_array().into_iter().flatten() {
-                let [variable, value] = ["name", "value"].map(|key| variable[key].as_str().expect("a text"));
+                let [variable, value] = ["name", "value"].map(|key| variable[key].as_str().expect("a string"));
                 assert!(
                     settings.contains(variable),
                     "{name} sets {variable}, which the program does not know"
                 );
-                command.env(variable, files.here(value));
+                command.env(variable, files.localize(value));
             }
-            // All that it lacks are the servers.
-            if arguments[0] == "run" {
-                let process = Process::spawn(command, "pod");
-                process.says("the process waits for a server").await;
-                process.stop().await;
-                continue;
-            }
-            let output = command.output().await.expect("the program runs");
-            assert_eq!(
-                output.status.code(),
-                Some(3),
-                "{name}: {}",
-                String::from_utf8_lossy(&output.stderr)
-            );
+
+            assert_only_servers_are_missing(command, arguments[0], name).await;
         }
     }
+
     for object in objects.iter().filter(|object| object["kind"] == "PrometheusRule") {
-        assert!(
-            read("deploy/prometheus/alerts.yml").contains(
-                object["spec"]["groups"][0]["rules"][0]["alert"]
-                    .as_str()
-                    .expect("an alert")
-            )
-        );
+        let first_rule = &object["spec"]["groups"][0]["rules"][0];
+        let alert = first_rule["alert"].as_str().expect("an alert");
+        assert!(read("deploy/prometheus/alerts.yml").contains(alert));
     }
-    let own = validated_by_operators(&objects).await;
+
+    let custom_resources = validate_custom_resources(&objects).await;
     format!(
-        "linted; {} objects valid for Kubernetes 1.30 and 1.37, {own} of them for an operator; {pods} pods restricted, and started as far as that goes without servers",
+        "linted; {} objects valid for Kubernetes 1.30 and 1.37, {custom_resources} of them custom resources; \
+             {pods} pods restricted, and started without servers",
         objects.len()
     )
 }
 
-/// What is mounted into the pods.
-struct Files(PathBuf);
+/// Asserts that a container's command accepts its settings and gets as far as connecting.
+async fn assert_only_servers_are_missing(mut command: tokio::process::Command, subcommand: &str, name: &Value) {
+    if subcommand == "run" {
+        let process = Process::spawn(command, "pod");
+        process.wait_for_log("the process waits for a server").await;
+        process.stop().await;
+    } else {
+        let output = command.output().await.expect("the program runs");
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(EXIT_UNREACHABLE), "{name}: {stderr}");
+    }
+}
 
-impl Files {
+/// A temporary folder with the files that a cluster would mount into the pods.
+struct MountedFiles(PathBuf);
+
+impl MountedFiles {
     async fn new(values: &str) -> Self {
         let folder = std::env::temp_dir().join(format!("overdue-mounted-{values}-{}", std::process::id()));
         std::fs::create_dir_all(&folder).expect("a folder");
         let file = |name: &str| folder.join(name);
+
         let keys = tests::keys().await;
         std::fs::copy(keys.merchant_key_file(), file("merchant.pem")).expect("the merchant's key");
         std::fs::copy(keys.public_key_file(gateway_sim::Signer::PublicKey), file("wechat.pem")).expect("a public key");
+
         for (name, text) in [
             (
                 "database-url",
@@ -128,28 +140,28 @@ impl Files {
         ] {
             std::fs::write(file(name), text).expect("a file");
         }
+
         Self(folder)
     }
 
-    /// A value as it is on this machine.
-    fn here(&self, value: &str) -> String {
+    /// Replaces the cluster's paths and addresses in a setting with local ones.
+    fn localize(&self, value: &str) -> String {
         let folder = self.0.to_str().expect("a path");
-        let value = value
-            .replace("/run/secrets/overdue", folder)
-            .replace("/etc/overdue", folder);
         value
+            .replace("/run/secrets/overdue", folder)
+            .replace("/etc/overdue", folder)
             .replace(":8080", ":0")
             .replace("https://orders.shop.svc", "https://127.0.0.1:9")
     }
 }
 
-impl Drop for Files {
+impl Drop for MountedFiles {
     fn drop(&mut self) {
         let _ = std::fs::remove_dir_all(&self.0);
     }
 }
 
-/// Values that would do nothing, or harm, are refused by their names.
+/// Ineffective or harmful values are rejected with an error that names them.
 pub(crate) async fn bad_values() -> String {
     let cases = [
         ("roles.wroker.replicas=2", "wroker"),
@@ -163,20 +175,20 @@ pub(crate) async fn bad_values() -> String {
         ("shopFile=\"shop.toml\"", "--set-file"),
     ];
     for (setting, word) in cases {
-        let (_, wrong) = rendered("small", &[setting]).await;
-        assert!(wrong.iter().any(|text| text.contains(word)), "{setting}: {wrong:?}");
+        let (_, errors) = render("small", &[setting]).await;
+        assert!(errors.iter().any(|text| text.contains(word)), "{setting}: {errors:?}");
     }
 
-    let (_, wrong) = rendered("elsewhere", &["shopFile=\"url = ''\""]).await;
+    let (_, errors) = render("elsewhere", &["shopFile=\"url = ''\""]).await;
     assert!(
-        wrong.iter().any(|text| text.contains("OVERDUE_SHOP_URL")),
-        "two shops: {wrong:?}"
+        errors.iter().any(|text| text.contains("OVERDUE_SHOP_URL")),
+        "two shops: {errors:?}"
     );
 
-    format!("{} mistakes refused by name", cases.len() + 1)
+    format!("{} mistakes rejected by name", cases.len() + 1)
 }
 
-/// Values that are odd, and right.
+/// Unusual but valid values are accepted.
 pub(crate) async fn odd_values() -> String {
     let cases = [
         ("settings=null", "files=null"),
@@ -184,26 +196,31 @@ pub(crate) async fn odd_values() -> String {
         ("enabled=true", "global={\"domain\":\"example.com\"}"),
     ];
     for (one, other) in cases {
-        let (_, wrong) = rendered("small", &[one, other]).await;
-        assert_eq!(wrong, Vec::<String>::new(), "{one}, {other}");
+        let (_, errors) = render("small", &[one, other]).await;
+        assert_eq!(errors, Vec::<String>::new(), "{one}, {other}");
     }
-    // Who names the clients of the API lets nobody else in: policies add up.
+
+    // Network policies are additive, so only the one that lists the API's clients may select the API.
     let clients = "networkPolicy.clientsFrom=[{\"podSelector\":{\"matchLabels\":{\"app\":\"shop\"}}}]";
-    let (objects, _) = rendered("small", &["roles.api.replicas=1", clients]).await;
+    let (objects, _) = render("small", &["roles.api.replicas=1", clients]).await;
+
     let policies = objects.iter().filter(|object| object["kind"] == "NetworkPolicy");
-    let opens_api = policies.filter(|policy| {
-        let among = policy
+    let api_policies = policies.filter(|policy| {
+        let selected_roles = policy
             .pointer("/spec/podSelector/matchExpressions/0/values")
             .and_then(Value::as_array);
-        among.is_none_or(|roles| roles.contains(&"api".into()))
+        selected_roles.is_none_or(|roles| roles.contains(&"api".into()))
     });
-    let from: Vec<&Value> = opens_api.map(|policy| &policy["spec"]["ingress"][0]["from"]).collect();
+    let from: Vec<&Value> = api_policies
+        .map(|policy| &policy["spec"]["ingress"][0]["from"])
+        .collect();
     assert_eq!(
         from,
         [&serde_json::json!([{ "podSelector": { "matchLabels": { "app": "shop" } } }])]
     );
+
     format!(
-        "{} odd sets of values taken; the API is open to its clients alone",
+        "{} unusual sets of values accepted; the API is open only to its clients",
         cases.len()
     )
 }
@@ -213,38 +230,37 @@ pub(crate) async fn servers() -> String {
     let mut command = tool("python3");
     command.arg(repository("tests/deploy/render.py")).arg("manifests");
     command.args(["rabbitmq", "postgresql"].map(|name| repository(&format!("deploy/kubernetes/{name}.yaml"))));
-    let (objects, wrong) = split(&succeeds(&mut command).await);
-    assert_eq!(wrong, Vec::<String>::new());
+
+    let (objects, errors) = parse_rendered(&run_checked(&mut command).await);
+    assert_eq!(errors, Vec::<String>::new());
     assert_eq!(
         objects.iter().map(|object| object["kind"].as_str()).collect::<Vec<_>>(),
         [Some("RabbitmqCluster"), Some("Cluster")]
     );
-    // The node's configuration exists once more here, since an operator takes it as a text.
+
+    // The operator takes RabbitMQ's configuration inline, so the manifest has a copy that must stay complete.
     let is_setting = |line: &&str| !line.trim().is_empty() && !line.trim().starts_with(['#', '%']);
-    let inner = objects[0]["spec"]["rabbitmq"].clone();
+    let spec = objects[0]["spec"]["rabbitmq"].clone();
     for (file, field) in [
         ("rabbitmq/rabbitmq.conf", "additionalConfig"),
         ("rabbitmq/advanced.config", "advancedConfig"),
     ] {
-        let text = inner[field].as_str().expect("a text");
+        let text = spec[field].as_str().expect("a string");
         for line in read(file).lines().filter(is_setting) {
             assert!(
-                text.lines().any(|own| own.trim() == line.trim()),
+                text.lines().any(|copy| copy.trim() == line.trim()),
                 "{field} lacks `{line}` of {file}"
             );
         }
     }
-    assert_eq!(validated_by_operators(&objects).await, 1, "CloudNativePG's schema");
-    "CloudNativePG's by its schema; RabbitMQ's settings are those of rabbitmq/".to_owned()
-}
 
-fn overdue() -> tokio::process::Command {
-    tool(tests::binary().to_str().expect("a path"))
+    assert_eq!(validate_custom_resources(&objects).await, 1, "CloudNativePG's schema");
+    "CloudNativePG's by its schema; RabbitMQ's settings are those of rabbitmq/".to_owned()
 }
 
 /// Every variable that the program reads.
 async fn known_settings() -> BTreeSet<String> {
-    let help = succeeds(overdue().args(["run", "--help"]).env("COLUMNS", "1000")).await;
+    let help = run_checked(overdue().args(["run", "--help"]).env("COLUMNS", "1000")).await;
     let words = help.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
     words
         .filter(|word| word.starts_with("OVERDUE_"))
@@ -252,21 +268,15 @@ async fn known_settings() -> BTreeSet<String> {
         .collect()
 }
 
-/// Resources of the Prometheus Operator and of CloudNativePG, by their own definitions. Returns how many there were.
-async fn validated_by_operators(objects: &[Value]) -> usize {
-    let script = "
-        const of = path => import(`${process.env.NODE_PATH}/@kubernetes-models/${path}/v1/index.js`);
-        const models = { ...await of('prometheus-operator/monitoring.coreos.com'), ...await of('cloudnative-pg/postgresql.cnpg.io') };
-        const own = JSON.parse((await import('fs')).readFileSync(0)).filter(({ apiVersion }) => /coreos|cnpg/.test(apiVersion));
-        for (const object of own) new models[object.kind](object).validate();
-        console.log(own.length);";
-    let mut command = tool("node");
-    let mut child = command
-        .args(["--input-type=module", "-e", script])
+/// Validates the resources of the Prometheus Operator and CloudNativePG against their schemas. Returns their count.
+async fn validate_custom_resources(objects: &[Value]) -> usize {
+    let mut child = tool("node")
+        .arg(repository("tests/deploy/validate-resources.mjs"))
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()
         .expect("node");
+
     let json = serde_json::to_vec(objects).expect("JSON");
     child
         .stdin
@@ -274,9 +284,11 @@ async fn validated_by_operators(objects: &[Value]) -> usize {
         .expect("standard input")
         .write_all(&json)
         .await
-        .expect("it reads");
-    let output = child.wait_with_output().await.expect("it ends");
+        .expect("the process reads");
+
+    let output = child.wait_with_output().await.expect("the process ends");
     assert!(output.status.success(), "a resource is not valid: see above");
+
     String::from_utf8_lossy(&output.stdout)
         .trim()
         .parse()

@@ -1,10 +1,11 @@
-//! What stands in `deploy/`, and what is released: built, validated, and run where it can be run without a container engine or a cluster.
-//! The table says what was done with each.
+//! Builds and validates `deploy/` and the release artifacts, and runs them as far as possible without a container
+//! engine or a cluster. Prints a table with a summary of each check.
 //!
-//! `make test-deploy` does all of it; `make test-all` does what takes no release build.
+//! `make test-deploy` runs all checks; `make test-all` runs those that need no release build.
 
 mod containers;
 mod database;
+mod dns;
 mod image;
 mod kubernetes;
 mod package;
@@ -19,10 +20,10 @@ use std::pin::Pin;
 
 use futures_util::FutureExt as _;
 
-/// What was done with a part, in words for the table. A part that is wrong panics.
+/// A name and a function, which returns a summary for the table or panics.
 type Check = (&'static str, fn() -> Pin<Box<dyn Future<Output = String>>>);
 
-const ALWAYS: [Check; 14] = [
+const SOURCE_CHECKS: [Check; 14] = [
     ("Helm chart, small", || Box::pin(kubernetes::chart("small"))),
     ("Helm chart, production", || Box::pin(kubernetes::chart("production"))),
     ("Helm chart, orders elsewhere", || {
@@ -49,7 +50,7 @@ const ALWAYS: [Check; 14] = [
     ("release workflow", || Box::pin(release::workflow())),
 ];
 
-const RELEASED: [Check; 10] = [
+const RELEASE_CHECKS: [Check; 10] = [
     ("program", || Box::pin(package::program())),
     ("Debian package", || Box::pin(package::debian())),
     ("setup, five commands", || Box::pin(setup::five_commands())),
@@ -63,20 +64,27 @@ const RELEASED: [Check; 10] = [
 ];
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_shipped_is_fit() {
+async fn deployment_files_and_release_artifacts_work() {
     let only = std::env::var("OVERDUE_DEPLOY_ONLY").unwrap_or_default();
     let all = std::env::var("OVERDUE_TEST_DEPLOY").is_ok() || !only.is_empty();
-    let released: &[Check] = if all { &RELEASED } else { &[] };
-    let (mut table, mut bad) = (String::new(), Vec::new());
-    for (name, check) in ALWAYS.iter().chain(released).filter(|(name, _)| name.contains(&only)) {
+    let released: &[Check] = if all { &RELEASE_CHECKS } else { &[] };
+
+    let mut table = String::new();
+    let mut failed = Vec::new();
+    for (name, check) in SOURCE_CHECKS
+        .iter()
+        .chain(released)
+        .filter(|(name, _)| name.contains(&only))
+    {
         println!("{name} ...");
-        // One that fails is no reason not to look at the others.
-        let done = AssertUnwindSafe(check()).catch_unwind().await.unwrap_or_else(|_| {
-            bad.push(*name);
+        // A failed check does not stop the others.
+        let summary = AssertUnwindSafe(check()).catch_unwind().await.unwrap_or_else(|_| {
+            failed.push(*name);
             "FAILED: see above".to_owned()
         });
-        let _ = writeln!(table, "{name:38} {done}");
+        let _ = writeln!(table, "{name:38} {summary}");
     }
+
     println!("\n{table}");
-    assert!(bad.is_empty(), "not fit: {bad:?}\n{table}");
+    assert!(failed.is_empty(), "failed checks: {failed:?}\n{table}");
 }

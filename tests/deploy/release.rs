@@ -1,26 +1,28 @@
-//! What publishes a version, and what shops depend on.
+//! Checks of the release workflow and of the published crates.
 
-use crate::tools::{succeeds, tool};
+use crate::tools::{run_checked, tool};
 
 const WORKFLOW: &str = ".github/workflows/release.yml";
 
-/// What linters say of the workflow.
+/// Lints the release workflow.
 pub(crate) async fn workflow() -> String {
-    succeeds(tool("check-jsonschema").args(["--builtin-schema", "vendor.github-workflows", WORKFLOW])).await;
-    succeeds(tool("zizmor").args(["--offline", "--no-progress", "--persona", "pedantic", WORKFLOW])).await;
+    run_checked(tool("check-jsonschema").args(["--builtin-schema", "vendor.github-workflows", WORKFLOW])).await;
+    run_checked(tool("zizmor").args(["--offline", "--no-progress", "--persona", "pedantic", WORKFLOW])).await;
+
     "valid; nothing found by zizmor".to_owned()
 }
 
-/// What a shop's service in Rust depends on can be published: all that it needs goes with it.
+/// The library for Rust shops can be published together with its workspace dependencies.
 pub(crate) async fn library() -> String {
     let packages = ["overdue-order", "overdue-trace", "overdue-outbox"]
         .into_iter()
         .flat_map(|name| ["--package", name]);
-    succeeds(
+    run_checked(
         tool("cargo")
             .args(["publish", "--dry-run", "--allow-dirty"])
             .args(packages),
     )
     .await;
+
     "overdue-outbox and what it needs: packed, and built from the packages".to_owned()
 }

@@ -1,4 +1,4 @@
-//! Programs of others that check what we ship.
+//! Runs the external tools that check the deployment files.
 
 use std::path::Path;
 use std::process::Output;
@@ -7,15 +7,16 @@ use serde_json::Value;
 use tests::{env, repository};
 use tokio::process::Command;
 
-/// A program that `scripts/deploy-tools` has installed, or one of this machine, in this repository.
+/// Returns a command that runs in the repository's root. Prefers a tool from `scripts/deploy-tools` to one in `PATH`.
 pub(crate) fn tool(name: &str) -> Command {
     let python = env("OVERDUE_TEST_DEPLOY_PYTHON");
-    let own = Path::new(&python).join("bin").join(name);
-    let mut command = if own.is_file() {
-        Command::new(own)
+    let installed = Path::new(&python).join("bin").join(name);
+    let mut command = if installed.is_file() {
+        Command::new(installed)
     } else {
         Command::new(name)
     };
+
     command
         .current_dir(repository(""))
         .env("PYTHONPATH", python)
@@ -23,7 +24,12 @@ pub(crate) fn tool(name: &str) -> Command {
     command
 }
 
-/// Runs it.
+/// Returns a command that runs the binary under test.
+pub(crate) fn overdue() -> Command {
+    tool(tests::binary().to_str().expect("a path"))
+}
+
+/// Runs a command to completion, whatever its exit status.
 pub(crate) async fn output(command: &mut Command) -> Output {
     let program = command.as_std().get_program().to_owned();
     command
@@ -32,22 +38,24 @@ pub(crate) async fn output(command: &mut Command) -> Output {
         .unwrap_or_else(|error| panic!("{}: {error}", program.display()))
 }
 
-/// Runs it, and fails unless it succeeds. Returns what it printed.
-pub(crate) async fn succeeds(command: &mut Command) -> String {
+/// Runs a command, asserts that it succeeds, and returns its standard output.
+pub(crate) async fn run_checked(command: &mut Command) -> String {
     let output = output(command).await;
-    let [out, err] = [output.stdout, output.stderr].map(|text| String::from_utf8_lossy(&text).into_owned());
+    let [stdout, stderr] = [output.stdout, output.stderr].map(|text| String::from_utf8_lossy(&text).into_owned());
+
     assert!(
         output.status.success(),
-        "{:?}: {}\n{out}{err}",
+        "{:?}: {}\n{stdout}{stderr}",
         command.as_std(),
         output.status
     );
-    out
+
+    stdout
 }
 
-/// A YAML file of this repository.
+/// Parses a YAML file of this repository.
 pub(crate) async fn yaml(path: &str) -> Value {
-    let script = "import json, sys, yaml; json.dump(yaml.safe_load(open(sys.argv[1])), sys.stdout)";
-    let json = succeeds(tool("python3").args(["-c", script]).arg(repository(path))).await;
+    let script = repository("tests/deploy/yaml_to_json.py");
+    let json = run_checked(tool("python3").arg(script).arg(repository(path))).await;
     serde_json::from_str(&json).expect("JSON")
 }

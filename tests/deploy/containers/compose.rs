@@ -10,7 +10,7 @@ use tests::{env, repository};
 
 use super::shop::{Container, Shop, example, items, text};
 use crate::image::create_secrets;
-use crate::tools::{succeeds, tool};
+use crate::tools::{run_checked, tool};
 
 const HEADING: &str = "Your shop with Compose";
 
@@ -18,13 +18,14 @@ const HEADING: &str = "Your shop with Compose";
 const SERVICES: [&str; 7] = ["migrate", "topology", "relay", "worker", "sweep", "api", "console"];
 
 pub(crate) async fn example_watches_first() -> String {
-    let (shop, folder) = (Shop::new().await, tempfile::tempdir().unwrap());
+    let shop = Shop::new().await;
+    let folder = tempfile::tempdir().unwrap();
     let project = folder.path();
     create_project(&shop, project).await;
     assert_eq!(services(project).await.len(), SERVICES.len(), "overdue.env is optional");
 
     add_shop(&shop, project).await;
-    only_containers_and_owner_read_the_credentials(project);
+    assert_credential_permissions(project);
     let services = services(project).await;
     for (name, service) in &services {
         assert_eq!(
@@ -33,6 +34,7 @@ pub(crate) async fn example_watches_first() -> String {
         );
     }
 
+    // Replay the example's commands. The first two words of each are `docker compose`.
     let up = async || shop.start(SERVICES.map(|name| &services[name])).await;
     let mut roles = Vec::new();
     for line in example(HEADING, "sh")[1].split("&&") {
@@ -40,7 +42,7 @@ pub(crate) async fn example_watches_first() -> String {
             ["run", "--rm", name] => roles.extend(shop.start([&services[*name]]).await),
             ["run", "--rm", name, arguments @ ..] => {
                 assert!(roles.is_empty(), "processes start before `{line}`");
-                succeeds(&mut shop.command(&services[*name], arguments)).await;
+                run_checked(&mut shop.command(&services[*name], arguments)).await;
             }
             ["up", "--detach"] => roles.extend(up().await),
             _ => panic!("unknown command: {line}"),
@@ -78,10 +80,10 @@ async fn add_shop(shop: &Shop, project: &Path) {
     fs::write(home.join("shop.toml"), shop.file()).unwrap();
 
     let script = format!("umask 077; rmdir secrets.d/credentials\n{}", example(HEADING, "sh")[0]);
-    succeeds(tool("sh").args(["-ec", &script]).env("HOME", home).current_dir(project)).await;
+    run_checked(tool("sh").args(["-ec", &script]).env("HOME", home).current_dir(project)).await;
 }
 
-fn only_containers_and_owner_read_the_credentials(project: &Path) {
+fn assert_credential_permissions(project: &Path) {
     for (path, expected) in [
         ("", 0o700),
         ("credentials", 0o755),
@@ -99,7 +101,7 @@ fn only_containers_and_owner_read_the_credentials(project: &Path) {
 /// Returns Overdue's services as Compose resolves them.
 async fn services(project: &Path) -> BTreeMap<String, Container> {
     let mut compose = tool(&env("OVERDUE_TEST_DEPLOY_COMPOSE"));
-    let json = succeeds(compose.args(["config", "--format", "json"]).current_dir(project)).await;
+    let json = run_checked(compose.args(["config", "--format", "json"]).current_dir(project)).await;
     let config: Value = serde_json::from_str(&json).expect("JSON");
 
     let all = config["services"].as_object().expect("services").iter();

@@ -7,11 +7,12 @@ use data_encoding::BASE64;
 use serde_json::Value;
 
 use super::shop::{Container, Shop, example, items, text};
-use crate::kubernetes::split;
-use crate::tools::{succeeds, tool};
+use crate::kubernetes::parse_rendered;
+use crate::tools::{run_checked, tool};
 
 pub(crate) async fn example_watches_first() -> String {
-    let (shop, folder) = (Shop::new().await, tempfile::tempdir().unwrap());
+    let shop = Shop::new().await;
+    let folder = tempfile::tempdir().unwrap();
     let secrets = folder.path();
     shop.write_urls(&secrets.join("overdue"));
     shop.write_keys(&secrets.join("overdue-credentials"));
@@ -36,32 +37,60 @@ pub(crate) async fn example_watches_first() -> String {
     "jobs and pods run with their own mounts; order and trade close only after go-live".to_owned()
 }
 
+struct UpgradeCase {
+    name: &'static str,
+    settings: &'static [&'static str],
+    existing_objects: &'static str,
+    starts_watch: bool,
+}
+
 pub(crate) async fn upgrades_keep_the_mode() -> String {
-    let cases: [(&str, &[&str], &str, bool); 5] = [
-        ("failed installation", &[], "", true),
-        ("release without replicas", &[], "secrets/123-overdue-shop-file", false),
-        (
-            "release that adopts shopFile",
-            &[],
-            "deployments/123-overdue-worker",
-            false,
-        ),
-        ("watch turned off", &["watchFirst=false"], "", false),
-        ("no shop file", &["shopFile=\"\""], "", false),
+    let cases = [
+        UpgradeCase {
+            name: "failed installation",
+            settings: &[],
+            existing_objects: "",
+            starts_watch: true,
+        },
+        UpgradeCase {
+            name: "release without replicas",
+            settings: &[],
+            existing_objects: "secrets/123-overdue-shop-file",
+            starts_watch: false,
+        },
+        UpgradeCase {
+            name: "release that adopts shopFile",
+            settings: &[],
+            existing_objects: "deployments/123-overdue-worker",
+            starts_watch: false,
+        },
+        UpgradeCase {
+            name: "watch turned off",
+            settings: &["watchFirst=false"],
+            existing_objects: "",
+            starts_watch: false,
+        },
+        UpgradeCase {
+            name: "no shop file",
+            settings: &["shopFile=\"\""],
+            existing_objects: "",
+            starts_watch: false,
+        },
     ];
-    for (case, settings, existing, expected) in cases {
-        let objects = render("minutes = 30", settings, Some(existing)).await;
+
+    for case in cases {
+        let objects = render("minutes = 30", case.settings, Some(case.existing_objects)).await;
         let starts_watch = |event| hooks(&objects, event).into_iter().any(|job| component(job) == "watch");
 
-        assert_eq!(starts_watch("pre-upgrade"), expected, "{case}");
-        assert!(!starts_watch("pre-rollback"), "{case}");
+        assert_eq!(starts_watch("pre-upgrade"), case.starts_watch, "{}", case.name);
+        assert!(!starts_watch("pre-rollback"), "{}", case.name);
     }
 
-    only_roles_that_read_orders_get_the_files().await;
+    assert_only_order_readers_mount_the_files().await;
     "only a new release starts a watch; a changed shop file replaces the pods that read it".to_owned()
 }
 
-async fn only_roles_that_read_orders_get_the_files() {
+async fn assert_only_order_readers_mount_the_files() {
     let all_roles = [
         "roles.api.replicas=1",
         "roles.console.replicas=1",
@@ -104,8 +133,8 @@ async fn render(shop_file: &str, settings: &[&str], existing: Option<&str>) -> V
         .args(settings);
     command.envs(existing.map(|objects| ("EXISTING_OBJECTS", objects)));
 
-    let (objects, wrong) = split(&succeeds(&mut command).await);
-    assert_eq!(wrong, Vec::<String>::new());
+    let (objects, errors) = parse_rendered(&run_checked(&mut command).await);
+    assert_eq!(errors, Vec::<String>::new());
     objects
 }
 

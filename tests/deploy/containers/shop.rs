@@ -10,7 +10,7 @@ use tests::manual::{code_blocks, section};
 use tests::{Process, World, eventually};
 use tokio::process::Command;
 
-use crate::tools::succeeds;
+use crate::tools::run_checked;
 
 const SHOP_FILE: &str = r#"
 [orders]
@@ -57,7 +57,8 @@ pub(super) struct Shop {
 
 impl Shop {
     pub(super) async fn new() -> Self {
-        let (overdue, database) = (World::bare(&[]).await, World::without_broker().await);
+        let overdue = World::without_topology(&[]).await;
+        let database = World::without_broker().await;
         for world in [&overdue, &database] {
             world.execute("drop schema public cascade; create schema public").await;
         }
@@ -104,10 +105,10 @@ impl Shop {
             let mut command = self.command(container, &container.arguments);
             if container.arguments[0] == "run" {
                 let role = self.overdue.start_command(command);
-                role.says("running").await;
+                role.wait_for_log("running").await;
                 roles.push(role);
             } else {
-                succeeds(&mut command).await;
+                run_checked(&mut command).await;
             }
         }
 
@@ -140,18 +141,10 @@ impl Shop {
 
     /// Places an order, and checks that it and its trade stay open until `go-live` runs in this container.
     pub(super) async fn order_closes_only_after_go_live(&self, container: &Container) {
-        let is_closed = async || {
-            self.database
-                .number("select count(*) from orders where status = 'closed'")
-                .await
-                == 1
-        };
-        let is_recorded = async || {
-            self.overdue
-                .number("select count(*) from watched_orders where decision = 'close'")
-                .await
-                == 1
-        };
+        let closed = "select count(*) from orders where status = 'closed'";
+        let recorded = "select count(*) from watched_orders where decision = 'close'";
+        let is_closed = async || self.database.query_i64(closed).await == 1;
+        let is_recorded = async || self.overdue.query_i64(recorded).await == 1;
         assert!(self.is_watched().await, "the processes have started without a watch");
 
         self.gateway.ledger().open("trade-2", 1999, "CNY");
@@ -162,7 +155,7 @@ impl Shop {
         assert!(!is_closed().await);
 
         // `--force` accepts the blockers of so short a watch.
-        succeeds(&mut self.command(container, &["go-live", "--yes", "--force"])).await;
+        run_checked(&mut self.command(container, &["go-live", "--yes", "--force"])).await;
         eventually("the order is closed", is_closed).await;
         assert_eq!(
             self.gateway.ledger().trade("trade-2").expect("the trade").state,
@@ -172,7 +165,7 @@ impl Shop {
 
     pub(super) async fn is_watched(&self) -> bool {
         self.overdue
-            .number("select count(*) from watch_mode where ended_at is null")
+            .query_i64("select count(*) from watch_mode where ended_at is null")
             .await
             == 1
     }

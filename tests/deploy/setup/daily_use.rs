@@ -1,13 +1,13 @@
 //! The examples of docs/server.md, and mistakes in the settings, on a machine that is live.
 
-use super::machine::{Machine, documented};
+use super::machine::{Machine, documented_commands};
 
 pub(super) async fn check(machine: &Machine) {
     mistakes_leave_the_services_running(machine).await;
     commands_read_settings_as_systemd_does(machine).await;
     optional_roles_start(machine).await;
     lost_passwords_are_replaced(machine).await;
-    faults_are_reported(machine).await;
+    problems_are_reported(machine).await;
     gateway_account_changes(machine).await;
 
     machine.run("apt remove overdue").await;
@@ -42,7 +42,7 @@ async fn mistakes_leave_the_services_running(machine: &Machine) {
             "is running",
         ),
     ] {
-        machine.refuses(command, expected).await;
+        machine.assert_rejected(command, expected).await;
     }
 
     for (line, expected) in [
@@ -59,19 +59,19 @@ async fn mistakes_leave_the_services_running(machine: &Machine) {
         machine
             .run(&format!("echo '{line}' | cat good.env - >/etc/overdue/overdue.env"))
             .await;
-        machine.refuses("overdue setup", expected).await;
+        machine.assert_rejected("overdue setup", expected).await;
     }
     machine.run("cp good.env /etc/overdue/overdue.env").await;
 
     machine
         .run("echo OVERDUE_WECHAT_MCHID=1 >/etc/overdue/worker.env")
         .await;
-    machine.refuses("overdue setup", "worker.env").await;
+    machine.assert_rejected("overdue setup", "worker.env").await;
 
     machine
         .run("cd /etc/overdue; rm worker.env; sed -i.bak s/127.0.0.1/localhost/ credentials/database-url")
         .await;
-    machine.refuses("overdue setup", "would share that login").await;
+    machine.assert_rejected("overdue setup", "would share that login").await;
 
     machine
         .run("cd /etc/overdue/credentials; rm database-url; chmod 644 *.bak; overdue setup")
@@ -87,8 +87,8 @@ async fn gateway_account_changes(machine: &Machine) {
     machine.run(change).await;
 
     // The simulator may reject the new account in the final `doctor`.
-    machine.prints("overdue setup || [ $? = 1 ]", " live.").await;
-    machine.prints("overdue gateway list", "2021000000000002").await;
+    machine.assert_prints("overdue setup || [ $? = 1 ]", " live.").await;
+    machine.assert_prints("overdue gateway list", "2021000000000002").await;
 }
 
 async fn commands_read_settings_as_systemd_does(machine: &Machine) {
@@ -105,9 +105,15 @@ async fn commands_read_settings_as_systemd_does(machine: &Machine) {
             .run(&format!("cat >overdue.env <<'END'\nOVERDUE_SHOP_KEY_ID={value}\nEND"))
             .await;
 
-        let ours = "overdue settings --settings-dir /root --json | jq -r '.[] | select(.source != \"flag\").value'";
-        let theirs = "systemd-run --quiet --pipe -p EnvironmentFile=/root/overdue.env printenv OVERDUE_SHOP_KEY_ID";
-        assert_eq!(machine.run(ours).await, machine.run(theirs).await, "{value:?}");
+        let read_by_overdue =
+            "overdue settings --settings-dir /root --json | jq -r '.[] | select(.source != \"flag\").value'";
+        let read_by_systemd =
+            "systemd-run --quiet --pipe -p EnvironmentFile=/root/overdue.env printenv OVERDUE_SHOP_KEY_ID";
+        assert_eq!(
+            machine.run(read_by_overdue).await,
+            machine.run(read_by_systemd).await,
+            "{value:?}"
+        );
     }
 }
 
@@ -123,10 +129,12 @@ async fn optional_roles_start(machine: &Machine) {
         echo OVERDUE_WEBHOOKS=$PWD/webhooks.toml >>../overdue.env"#;
     machine.run(webhooks).await;
 
-    machine.prints(&documented("Console, API and webhooks"), " live.").await;
+    machine
+        .assert_prints(&documented_commands("Console, API and webhooks"), " live.")
+        .await;
     machine.run("systemctl is-active overdue@webhooks").await;
     let request = "curl -fs --oauth2-bearer $(cat /etc/overdue/credentials/api-token) 127.0.0.1:8480/orders/1";
-    machine.prints(request, "closed").await;
+    machine.assert_prints(request, "closed").await;
 }
 
 async fn lost_passwords_are_replaced(machine: &Machine) {
@@ -134,27 +142,27 @@ async fn lost_passwords_are_replaced(machine: &Machine) {
         .run("systemctl restart rabbitmq-server; cd /etc/overdue; rm logins/worker-* credentials/console-*")
         .await;
 
-    let printed = machine.run("overdue setup").await;
+    let output = machine.run("overdue setup").await;
     assert!(
-        printed.contains("update the database user overdue_worker_login"),
-        "{printed}"
+        output.contains("update the database user overdue_worker_login"),
+        "{output}"
     );
-    assert!(printed.contains("admin, password"), "{printed}");
+    assert!(output.contains("admin, password"), "{output}");
     assert!(
-        !printed.contains("note: RabbitMQ"),
-        "the node has loaded its settings: {printed}"
+        !output.contains("note: RabbitMQ"),
+        "the node has loaded its settings: {output}"
     );
 }
 
-async fn faults_are_reported(machine: &Machine) {
+async fn problems_are_reported(machine: &Machine) {
     machine
         .run("systemctl is-active overdue-notify.timer; systemctl stop overdue-notify.timer")
         .await;
     machine.run("apt install bsd-mailx; useradd --create-home owner").await;
 
     machine
-        .prints(
-            &documented("Mail").replace("owner@example.com", "owner"),
+        .assert_prints(
+            &documented_commands("Mail").replace("owner@example.com", "owner"),
             "no faults found",
         )
         .await;
@@ -163,11 +171,11 @@ async fn faults_are_reported(machine: &Machine) {
         .await;
 
     // The timer's schedule is shortened, and the timer itself starts the service.
-    let fault = r"systemctl stop overdue@worker
+    let stop_worker = r"systemctl stop overdue@worker
         printf '[Timer]\nOnActiveSec=1\nAccuracySec=1\n' |
             install -D -m 644 /dev/stdin /run/systemd/system/overdue-notify.timer.d/soon.conf
         systemctl daemon-reload; systemctl start overdue-notify.timer";
-    machine.run(fault).await;
+    machine.run(stop_worker).await;
     machine
         .wait_until("grep 'role worker: no process runs it' /var/mail/owner")
         .await;
@@ -178,7 +186,7 @@ async fn faults_are_reported(machine: &Machine) {
     machine.wait_until("curl -fs 127.0.0.1:9001").await;
 
     machine
-        .run(&documented("Chat webhook").replace("https://chat.example.com", "http://127.0.0.1:9001"))
+        .run(&documented_commands("Chat webhook").replace("https://chat.example.com", "http://127.0.0.1:9001"))
         .await;
     machine
         .wait_until("grep '\"text\": \"Overdue on shop.*role worker' chat.log")

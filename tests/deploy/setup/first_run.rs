@@ -1,8 +1,8 @@
-//! The commands with which the installation page begins, through to a closed order.
+//! The first commands of the installation page, through to a closed order.
 
 use tests::manual::{code_blocks, section};
 
-use super::machine::{Machine, documented};
+use super::machine::{Machine, documented_commands};
 use super::{daily_use, mall};
 
 pub(crate) async fn five_commands() -> String {
@@ -17,23 +17,24 @@ pub(crate) async fn five_commands() -> String {
 
     let untouched = machine.state().await;
     machine
-        .prints(
+        .assert_prints(
             "overdue setup --dry-run --shop-file shop.toml",
             "would run overdue watch start",
         )
         .await;
     assert_eq!(machine.state().await, untouched);
 
-    check_console(&machine, &machine.run(setup).await).await;
+    let output = machine.run(setup).await;
+    check_console(&machine, &output).await;
     check_second_run(&machine, setup, "watching").await;
     add_alipay(&machine).await;
-    check_rights(&machine).await;
-    machine.prints(doctor, "no faults found").await;
+    check_permissions(&machine).await;
+    machine.assert_prints(doctor, "no faults found").await;
 
     machine
         .run(r#"curl -fs --json '{"amount_minor":3000,"currency":"CNY"}' 127.0.0.1:9000/sim/trades/trade_1"#)
         .await;
-    mall::order(&machine, 1).await;
+    mall::create_order(&machine, 1).await;
     machine.wait_until(watch).await;
     assert_eq!(
         machine.run(&mall::query("select status from oms_order")).await,
@@ -42,7 +43,7 @@ pub(crate) async fn five_commands() -> String {
     );
 
     machine.run(go_live).await;
-    mall::orders_close(&machine).await;
+    mall::wait_for_orders_to_close(&machine).await;
     machine
         .run("curl -fs 127.0.0.1:9000/sim/ledger | grep -i '\"closed\"'")
         .await;
@@ -53,15 +54,14 @@ pub(crate) async fn five_commands() -> String {
 }
 
 /// Logs in with the address and password that setup has printed.
-async fn check_console(machine: &Machine, printed: &str) {
+async fn check_console(machine: &Machine, output: &str) {
     let word_after = |label| {
-        printed
+        output
             .rsplit_once(label)
             .and_then(|(_, rest)| rest.split_whitespace().next())
     };
-    let (url, password) = word_after("Console:")
-        .zip(word_after("admin, password"))
-        .expect(printed);
+    let url = word_after("Console:").expect(output);
+    let password = word_after("admin, password").expect(output);
     assert!(url.starts_with("http://127.0.0.1:"), "{url}");
 
     for (password, status) in [(password, "200"), ("wrong", "401")] {
@@ -72,11 +72,11 @@ async fn check_console(machine: &Machine, printed: &str) {
 
 async fn check_second_run(machine: &Machine, setup: &str, mode: &str) {
     let before = machine.state().await;
-    let printed = machine.run(setup).await;
+    let output = machine.run(setup).await;
 
     assert!(
-        printed.contains("Nothing needed to change") && printed.contains(&format!(" {mode}.")),
-        "{printed}"
+        output.contains("Nothing needed to change") && output.contains(&format!(" {mode}.")),
+        "{output}"
     );
     assert_eq!(machine.state().await, before);
 }
@@ -91,23 +91,25 @@ async fn add_alipay(machine: &Machine) {
     let keys = "install -m 600 keys/merchant.key alipay-app.key; cp keys/platform-public.pub alipay.pub
         echo OVERDUE_ALIPAY_BASE_URL=http://127.0.0.1:9000/alipay/gateway.do >>/etc/overdue/overdue.env";
     machine.run(keys).await;
-    machine.run(&documented("Add a gateway")).await;
+    machine.run(&documented_commands("Add a gateway")).await;
 }
 
-async fn check_rights(machine: &Machine) {
+async fn check_permissions(machine: &Machine) {
     let readable = |user: &str| format!("cd /; runuser {user} -- find /etc/overdue -type f -readable 2>&- || true");
     assert_eq!(machine.run(&readable("-u nobody")).await, "");
 
-    let of_roles = machine.run(&readable("-u nobody -G overdue-credentials")).await;
+    let readable_by_roles = machine.run(&readable("-u nobody -G overdue-credentials")).await;
     assert!(
-        of_roles.contains("alipay-app.key") && !of_roles.contains("-url"),
-        "{of_roles}"
+        readable_by_roles.contains("alipay-app.key") && !readable_by_roles.contains("-url"),
+        "{readable_by_roles}"
     );
 
     let as_relay = "psql $(cat /run/credentials/overdue@relay.service/database-url) -c 'table payments'";
-    machine.refuses(as_relay, "permission denied").await;
-    machine.refuses("runuser -u nobody overdue doctor", "as root").await;
+    machine.assert_rejected(as_relay, "permission denied").await;
     machine
-        .prints("rabbitmqctl list_connections user", "overdue-worker")
+        .assert_rejected("runuser -u nobody overdue doctor", "as root")
+        .await;
+    machine
+        .assert_prints("rabbitmqctl list_connections user", "overdue-worker")
         .await;
 }

@@ -1,22 +1,10 @@
 //! A setup that is killed again and again, each time a little later.
 
-use super::machine::{Machine, documented};
+use super::machine::{Machine, documented_commands};
 use super::mall;
 
 /// Kills setup and its child processes when it prints a step for the first time. Ends when a run has no new step.
-const KILL_AT_EACH_STEP: &str = r#"set -m; umask 077; touch seen; mkfifo steps
-    while [ "$(wc -l <seen)" != "$known" ]; do
-        known=$(wc -l <seen)
-        overdue setup --shop-file shop.toml >steps &
-        while read -r line; do
-            if [[ $line == '- '* ]] && ! grep -qxFe "$line" seen; then
-                kill -KILL -- -$!
-                echo "$line" >>seen
-                break
-            fi
-        done <steps
-        wait $! || [ $? = 137 ]
-    done"#;
+const KILL_AT_EACH_STEP: &str = include_str!("kill-at-each-step.sh");
 
 pub(crate) async fn interrupted() -> String {
     let mut machine = Machine::boot().await;
@@ -38,22 +26,24 @@ pub(crate) async fn interrupted() -> String {
         assert!(steps.contains(step), "not killed at {step}:\n{steps}");
     }
 
-    let printed = machine.run("overdue setup").await;
+    let output = machine.run("overdue setup").await;
     assert!(
-        printed.contains("Nothing needed to change") && printed.contains(" watching."),
-        "{printed}"
+        output.contains("Nothing needed to change") && output.contains(" watching."),
+        "{output}"
     );
     machine
         .run("curl -fsL -u admin:$(cat /etc/overdue/logins/console-password) 127.0.0.1:8470/console")
         .await;
 
     machine.run("overdue go-live --force").await;
-    mall::order(&machine, 1).await;
+    mall::create_order(&machine, 1).await;
     machine.reboot().await;
-    mall::orders_close(&machine).await;
+    mall::wait_for_orders_to_close(&machine).await;
 
     backup_is_restored_on_new_servers(&machine).await;
-    machine.prints(&documented("Start again"), " watching.").await;
+    machine
+        .assert_prints(&documented_commands("Start again"), " watching.")
+        .await;
     format!(
         "killed at {} steps, and completed as a watch; reboot; restore",
         steps.lines().count()
@@ -61,7 +51,7 @@ pub(crate) async fn interrupted() -> String {
 }
 
 async fn backup_is_restored_on_new_servers(machine: &Machine) {
-    machine.run(&documented("Back up")).await;
+    machine.run(&documented_commands("Back up")).await;
 
     let lose_all = "systemctl stop 'overdue@*'
         rm -r /etc/overdue /var/lib/overdue
@@ -70,6 +60,6 @@ async fn backup_is_restored_on_new_servers(machine: &Machine) {
         rabbitmqctl stop_app; rabbitmqctl reset; rabbitmqctl start_app";
     machine.run(lose_all).await;
 
-    machine.prints(&documented("Restore"), " live.").await;
-    machine.prints("overdue order show 1", "closed").await;
+    machine.assert_prints(&documented_commands("Restore"), " live.").await;
+    machine.assert_prints("overdue order show 1", "closed").await;
 }

@@ -9,8 +9,8 @@ use tests::manual::{code_blocks, section};
 use tests::{eventually, eventually_within, repository};
 use tokio::process::Command;
 
-use crate::package::the_one;
-use crate::tools::{output, succeeds};
+use crate::package::find_artifact;
+use crate::tools::{output, run_checked};
 
 pub(super) struct Machine {
     folder: TempDir,
@@ -18,7 +18,7 @@ pub(super) struct Machine {
 }
 
 /// Returns the shell commands under a heading of docs/server.md.
-pub(super) fn documented(heading: &str) -> String {
+pub(super) fn documented_commands(heading: &str) -> String {
     let commands = code_blocks(&section("docs/server.md", heading), "sh").concat();
     assert!(!commands.is_empty(), "{heading}");
     commands
@@ -27,9 +27,9 @@ pub(super) fn documented(heading: &str) -> String {
 impl Machine {
     /// Boots a system without servers, with the package in root's home.
     pub(super) async fn boot() -> Self {
-        let clean = succeeds(Command::new(repository("scripts/machine")).arg("prepare")).await;
+        let clean = run_checked(Command::new(repository("scripts/machine")).arg("prepare")).await;
         let folder = tempfile::tempdir_in(repository(".local/machine")).expect("a folder");
-        succeeds(
+        run_checked(
             Command::new("cp")
                 .args(["--archive", clean.trim()])
                 .arg(root_in(&folder)),
@@ -41,7 +41,7 @@ impl Machine {
             folder,
         };
         machine.wait_for_boot().await;
-        machine.copy(&the_one(".deb"), "overdue_new.deb");
+        machine.copy(&find_artifact(".deb"), "overdue_new.deb");
         machine
     }
 
@@ -69,11 +69,11 @@ impl Machine {
 
     /// Runs shell commands as root, which must all succeed. Returns their output and errors.
     pub(super) async fn run(&self, script: &str) -> String {
-        succeeds(&mut self.shell(script)).await.trim().to_owned()
+        run_checked(&mut self.shell(script)).await.trim().to_owned()
     }
 
     /// Runs commands that must fail with this text, and change nothing.
-    pub(super) async fn refuses(&self, script: &str, expected: &str) {
+    pub(super) async fn assert_rejected(&self, script: &str, expected: &str) {
         let before = self.state().await;
 
         let result = output(&mut self.shell(script)).await;
@@ -87,7 +87,7 @@ impl Machine {
     }
 
     /// Runs commands that must succeed, and print this text.
-    pub(super) async fn prints(&self, script: &str, expected: &str) {
+    pub(super) async fn assert_prints(&self, script: &str, expected: &str) {
         let text = self.run(script).await;
         assert!(text.contains(expected), "{script}: expected {expected:?} in:\n{text}");
     }
@@ -114,7 +114,7 @@ impl Machine {
         let mut command = Command::new("nsenter");
         command.args([
             "--target",
-            &self.systemd().expect("systemd runs"),
+            &self.systemd_pid().expect("systemd runs"),
             "--mount",
             "--uts",
             "--ipc",
@@ -128,7 +128,7 @@ impl Machine {
     }
 
     /// Returns the ID that the system's first process has on the host.
-    fn systemd(&self) -> Option<String> {
+    fn systemd_pid(&self) -> Option<String> {
         let mut search = std::process::Command::new("pgrep");
         let found = search
             .args(["--exact", "systemd", "--parent", &self.container.id().to_string()])
@@ -141,21 +141,21 @@ impl Machine {
     }
 
     async fn wait_for_boot(&self) {
-        eventually("systemd starts", async || self.systemd().is_some()).await;
+        eventually("systemd starts", async || self.systemd_pid().is_some()).await;
         self.wait_until("systemctl is-active multi-user.target").await;
     }
 
     fn kill(&mut self) {
         // The kernel ends all other processes of the system with the first one.
-        let first = self.systemd().unwrap_or_else(|| self.container.id().to_string());
-        let _ = std::process::Command::new("kill").args(["-KILL", &first]).status();
+        let init_pid = self.systemd_pid().unwrap_or_else(|| self.container.id().to_string());
+        let _ = std::process::Command::new("kill").args(["-KILL", &init_pid]).status();
         let _ = self.container.wait();
     }
 }
 
 impl Drop for Machine {
     fn drop(&mut self) {
-        if std::thread::panicking() && self.systemd().is_some() {
+        if std::thread::panicking() && self.systemd_pid().is_some() {
             let _ = self
                 .shell("journalctl --unit 'overdue*' --lines=20; overdue watch | tail")
                 .into_std()

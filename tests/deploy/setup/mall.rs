@@ -23,7 +23,7 @@ pub(super) async fn install(machine: &Machine, shop_file: &str) {
 }
 
 /// Places an order for one item, with the trade number `trade_ID`.
-pub(super) async fn order(machine: &Machine, id: u32) {
+pub(super) async fn create_order(machine: &Machine, id: u32) {
     let sql = format!(
         "set time_zone = '+08:00'; begin;
          insert into oms_order values ({id}, 1, null, 'trade_{id}', now(), 30, 1, 0, 0, 0, null, 0, null, null);
@@ -34,7 +34,8 @@ pub(super) async fn order(machine: &Machine, id: u32) {
 }
 
 /// Waits until no order is pending, and checks that all reserved stock has returned.
-pub(super) async fn orders_close(machine: &Machine) {
+pub(super) async fn wait_for_orders_to_close(machine: &Machine) {
+    // Status 4 means closed in mall.
     machine
         .wait_until(&format!("{} | grep -x 4", query("select min(status) from oms_order")))
         .await;

@@ -1,20 +1,20 @@
-//! Setup on servers that others use.
+//! `overdue setup` on PostgreSQL and RabbitMQ servers that other applications also use.
 
-use super::machine::{Machine, documented};
+use super::machine::{Machine, documented_commands};
 use super::mall;
 
-/// Files and processes of the servers.
-const SERVERS: &str = "find /etc/rabbitmq /etc/postgresql -printf '%p %C@\n' | sort
+/// Prints the servers' configuration files and process IDs, to detect a change or a restart.
+const PRINT_SERVER_STATE: &str = "find /etc/rabbitmq /etc/postgresql -printf '%p %C@\n' | sort
     systemctl show --property=MainPID 'postgresql@*' rabbitmq-server";
 
 pub(crate) async fn shared_servers() -> String {
     let machine = Machine::boot().await;
     machine.run("apt install ./overdue_new.deb").await;
-    machine.prints("! overdue setup", "apt install postgresql").await;
+    machine.assert_prints("! overdue setup", "apt install postgresql").await;
     machine
         .run("apt install postgresql rabbitmq-server; rabbitmqctl add_vhost mall")
         .await;
-    let servers = machine.run(SERVERS).await;
+    let state_before = machine.run(PRINT_SERVER_STATE).await;
 
     for (create, delete) in [
         (
@@ -32,41 +32,45 @@ pub(crate) async fn shared_servers() -> String {
         ),
     ] {
         machine.run(create).await;
-        machine.refuses("overdue setup", "that setup did not create").await;
+        machine
+            .assert_rejected("overdue setup", "that setup did not create")
+            .await;
         machine.run(delete).await;
     }
 
     given_database_is_used(&machine).await;
-    assert_eq!(machine.run(SERVERS).await, servers);
+    assert_eq!(machine.run(PRINT_SERVER_STATE).await, state_before);
 
-    let printed = machine.run(&documented("RabbitMQ")).await;
+    let output = machine.run(&documented_commands("RabbitMQ")).await;
     assert!(
-        !printed.contains("not verified: alarms") && !printed.contains("was left alone"),
-        "{printed}"
+        !output.contains("not verified: alarms") && !output.contains("was left alone"),
+        "{output}"
     );
 
     mall::install(&machine, "examples/shops/mall.toml").await;
     machine
-        .refuses("overdue setup --shop-file shop.toml", "overdue shop forget")
+        .assert_rejected("overdue setup --shop-file shop.toml", "overdue shop forget")
         .await;
-    machine.prints(&documented("The mode"), " watching.").await;
-    "foreign names refused; a given database used; no server reconfigured or restarted".to_owned()
+    machine
+        .assert_prints(&documented_commands("The mode"), " watching.")
+        .await;
+    "name conflicts rejected; a given database used; no server reconfigured or restarted".to_owned()
 }
 
 async fn given_database_is_used(machine: &Machine) {
     machine.create_database("given").await;
     machine
-        .refuses(
+        .assert_rejected(
             "overdue setup --database-url postgres://given:wrong@127.0.0.1/given",
             "password",
         )
         .await;
 
-    let printed = machine
+    let output = machine
         .run("overdue setup --database-url-file database-url --console-listen 0.0.0.0:8000")
         .await;
     for expected in ["was left alone", "http://0.0.0.0:8000/console", " live."] {
-        assert!(printed.contains(expected), "{printed}");
+        assert!(output.contains(expected), "{output}");
     }
     let roles = "psql $(cat database-url) -Atc \"select count(*) from pg_roles where rolname ~ 'overdue'\"";
     assert_eq!(machine.run(roles).await, "0");

@@ -7,7 +7,7 @@ use tokio::process::Command;
 
 use super::machine::Machine;
 use super::mall;
-use crate::tools::succeeds;
+use crate::tools::run_checked;
 
 const INSTALL_BY_HAND: &str = r"rabbitmqctl add_vhost overdue
     rabbitmqctl add_user overdue secret
@@ -28,15 +28,15 @@ const INSTALL_BY_HAND: &str = r"rabbitmqctl add_vhost overdue
     overdue topology declare
     systemctl enable --now overdue@relay overdue@worker overdue@sweep overdue.target";
 
-const OWNERS_FILES: &str = "cat /etc/overdue/{overdue.env,shop.toml,credentials/*-url}";
+const PRINT_CONFIGURATION: &str = "cat /etc/overdue/{overdue.env,shop.toml,credentials/*-url}";
 
 /// Fails unless every role runs the installed program.
-const RUNS_INSTALLED: &str = "for role in relay worker sweep console; do
+const CHECK_RUNNING_BINARIES: &str = "for role in relay worker sweep console; do
         test /proc/$(systemctl show --value --property=MainPID overdue@$role)/exe -ef /usr/bin/overdue
     done";
 
 pub(crate) async fn upgrade() -> String {
-    let released = succeeds(&mut Command::new(repository("scripts/package-before"))).await;
+    let released = run_checked(&mut Command::new(repository("scripts/package-before"))).await;
     let machine = Machine::boot().await;
     machine.copy(Path::new(released.trim()), "released.deb");
 
@@ -48,27 +48,29 @@ pub(crate) async fn upgrade() -> String {
     machine.create_database("overdue").await;
     machine.run(INSTALL_BY_HAND).await;
 
-    mall::order(&machine, 1).await;
-    mall::orders_close(&machine).await;
-    let files = machine.run(OWNERS_FILES).await;
+    mall::create_order(&machine, 1).await;
+    mall::wait_for_orders_to_close(&machine).await;
+    let files = machine.run(PRINT_CONFIGURATION).await;
 
     // The second round upgrades an installation that setup has completed.
-    mall::order(&machine, 2).await;
+    mall::create_order(&machine, 2).await;
     for _ in 0..2 {
         machine.run("apt install --reinstall ./overdue_new.deb").await;
         machine
-            .prints(
+            .assert_prints(
                 "overdue setup --dry-run",
                 "would run overdue migrate --roles\nwould run overdue topology",
             )
             .await;
-        machine.prints("overdue setup", " live.").await;
-        machine.run(RUNS_INSTALLED).await;
+        machine.assert_prints("overdue setup", " live.").await;
+        machine.run(CHECK_RUNNING_BINARIES).await;
     }
 
-    mall::orders_close(&machine).await;
-    machine.prints("overdue audit && overdue order show 1", "closed").await;
-    assert_eq!(machine.run(OWNERS_FILES).await, files);
+    mall::wait_for_orders_to_close(&machine).await;
+    machine
+        .assert_prints("overdue audit && overdue order show 1", "closed")
+        .await;
+    assert_eq!(machine.run(PRINT_CONFIGURATION).await, files);
 
     watch_by_variable_continues(&machine).await;
     "from the last release's package: settings and mode kept, a waiting order closed".to_owned()
@@ -83,7 +85,7 @@ async fn watch_by_variable_continues(machine: &Machine) {
     machine.wait_until("overdue doctor 2>&1 | grep 'only watches'").await;
 
     machine
-        .prints(
+        .assert_prints(
             "sed -i /OVERDUE_WATCH/d /etc/overdue/overdue.env; overdue setup",
             " watching.",
         )

@@ -1,0 +1,15 @@
+# shellcheck shell=bash
+# Runs inside the test machine: see interruptions.rs.
+set -m; umask 077; touch seen; mkfifo steps
+while [ "$(wc -l <seen)" != "$known" ]; do
+    known=$(wc -l <seen)
+    overdue setup --shop-file shop.toml >steps &
+    while read -r line; do
+        if [[ $line == '- '* ]] && ! grep -qxFe "$line" seen; then
+            kill -KILL -- -$!
+            echo "$line" >>seen
+            break
+        fi
+    done <steps
+    wait $! || [ $? = 137 ]
+done
